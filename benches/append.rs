@@ -93,7 +93,8 @@ struct WriteBack {
 
 impl WriteBack {
     fn of(file: &File) -> io::Result<Self> {
-        let (file, stop) = (file.try_clone()?, Arc::new(AtomicBool::new(false)));
+        let file = file.try_clone()?;
+        let stop = Arc::new(AtomicBool::new(false));
         let stopped = Arc::clone(&stop);
         let run = move || {
             while !stopped.load(Ordering::Relaxed) && file.sync_data().is_ok() {}

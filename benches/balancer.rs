@@ -76,7 +76,8 @@ impl Cluster {
     }
 
     fn apply(&mut self, records: &[Record]) {
-        let (index, term) = (self.image.index().next(), self.image.term());
+        let index = self.image.index().next();
+        let term = self.image.term();
         self.image = self.image.with_entry(index, term, records).expect("the records fit");
     }
 
@@ -102,7 +103,8 @@ fn rounds(criterion: &mut Criterion) {
     group.sample_size(10);
     for topics in [10, 5_000] {
         let placed = Cluster::new(topics);
-        let (mut grown, mut draining) = (placed.clone(), placed.clone());
+        let mut grown = placed.clone();
+        let mut draining = placed.clone();
         grown.join(BROKERS + 1);
         let broker = BrokerId::new(BROKERS.into());
         draining.submit(&ControllerRequest::Drain {

@@ -28,7 +28,8 @@ pub fn run() {
     let mut fixture = fixture(SETTINGS);
     fill(&fixture, BACKFILL_BYTES);
     let [mut alone, mut hot, mut cold] = [Side::default(), Side::default(), Side::default()];
-    let (mut hot_cost, mut cold_cost) = (Cost::default(), Cost::default());
+    let mut hot_cost = Cost::default();
+    let mut cold_cost = Cost::default();
     for _ in 0..ROUNDS {
         put_out(&mut fixture);
         alone.latency(&fixture);
@@ -83,11 +84,15 @@ impl fmt::Display for Cost {
 /// Measures a producer while a consumer reads from the beginning. The consumer starts again after
 /// `again_after` bytes.
 fn beside_a_reader(fixture: &Fixture, side: &mut Side, again_after: u64) -> Cost {
-    let (pid, me) = (fixture.broker.pid(), std::process::id());
-    let (disk, broker, test) = (disk_bytes(pid), cpu_ms(pid), cpu_ms(me));
+    let pid = fixture.broker.pid();
+    let me = std::process::id();
+    let disk = disk_bytes(pid);
+    let broker = cpu_ms(pid);
+    let test = cpu_ms(me);
     let done = AtomicBool::new(false);
     let read_bytes = std::thread::scope(|scope| {
-        let (done, broker) = (&done, &fixture.broker);
+        let done = &done;
+        let broker = &fixture.broker;
         let reader = scope.spawn(move || {
             let client = good::client(broker);
             runtime().block_on(read_until(&client, done, again_after))

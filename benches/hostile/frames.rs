@@ -18,13 +18,16 @@ pub fn run() {
     let target =
         fixture.runtime.block_on(fixture.client.admin().describe_topic(TARGET)).unwrap().id;
     let generator = Generator::new(target);
-    let (only, rate) = (kind(), rate());
+    let only = kind();
+    let rate = rate();
     let mut frames = 0;
     let (without, with) = in_turn(&fixture, |round, measure| {
         let schedule =
             Schedule { only, rate: Some((Instant::now(), rate)), ..Schedule::new(u64::MAX, None) };
         std::thread::scope(|scope| {
-            let (schedule, generator, address) = (&schedule, &generator, &fixture.broker.address);
+            let schedule = &schedule;
+            let generator = &generator;
+            let address = &fixture.broker.address;
             let seed = u64::try_from(round).unwrap() + 1;
             let attacker = scope.spawn(move || attack(address, generator, schedule, seed));
             measure();

@@ -25,7 +25,8 @@ pub struct Fixture {
 pub fn fixture(settings: &[&str]) -> Fixture {
     let temp = tempfile::tempdir().unwrap();
     let broker = Broker::start_set(&temp.path().join("data"), settings, &[]);
-    let (runtime, client) = (runtime(), good::client(&broker));
+    let runtime = runtime();
+    let client = good::client(&broker);
     runtime.block_on(async {
         good::create(&client, TOPIC, &[("retention.bytes", "2000000000")]).await;
         good::create(&client, TARGET, &[("segment.bytes", "67108864")]).await;
@@ -72,7 +73,8 @@ type Half = fn(&mut Side, &Fixture);
 /// is busy for seconds after the measurements at full speed. `beside` starts the other clients and
 /// then calls the function that it receives.
 pub fn in_turn(fixture: &Fixture, mut beside: impl FnMut(usize, &mut dyn FnMut())) -> (Side, Side) {
-    let (mut without, mut with) = (Side::default(), Side::default());
+    let mut without = Side::default();
+    let mut with = Side::default();
     let halves: [(&str, Half); 2] = [("latency", Side::latency), ("speed", Side::speed)];
     let wanted = std::env::var("MEASURE").unwrap_or_default();
     for (_, measure) in halves.iter().filter(|(name, _)| wanted.is_empty() || wanted == *name) {

@@ -18,7 +18,8 @@ pub fn run() {
     let target =
         fixture.runtime.block_on(fixture.client.admin().describe_topic(TARGET)).unwrap().id;
     let asked = fetch(target, 1 << 20).repeat(100);
-    let (before_kib, mut largest_kib) = (fixture.broker.anonymous_kib().unwrap(), 0);
+    let before_kib = fixture.broker.anonymous_kib().unwrap();
+    let mut largest_kib = 0;
     let (without, with) = in_turn(&fixture, |_, measure| {
         let stalled = |_| {
             let mut raw = Raw::open(&fixture.broker.address).unwrap();

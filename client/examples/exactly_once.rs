@@ -68,7 +68,8 @@ fn next_offset(
 /// Stores the result and the offset in one transaction. A transaction may hold many records, which
 /// is much faster.
 fn store(database: &mut Connection, record: &ConsumedRecord) -> rusqlite::Result<bool> {
-    let (topic, part) = (record.topic.as_str(), record.partition.get());
+    let topic = record.topic.as_str();
+    let part = record.partition.get();
     let offset = record.offset.get();
     let value = record.value.as_deref().map(String::from_utf8_lossy);
     let transaction = database.transaction_with_behavior(TransactionBehavior::Immediate)?;

@@ -382,7 +382,8 @@ impl Admin {
         partition: impl Into<Partition>,
         epoch: LeaderEpoch,
     ) -> Result<Option<EpochEnd>, AdminError> {
-        let (topic, partition) = (name(topic)?, partition.into().0);
+        let topic = name(topic)?;
+        let partition = partition.into().0;
         let operation =
             format!("find the end of epoch {epoch} in partition {partition} of topic {topic}");
         let make = |topic: &Topic, leader_epoch| LeaderEpochRequest {

@@ -39,7 +39,9 @@ impl VoterAttendance {
 
 impl fmt::Display for VoterAttendance {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (answering, voters, majority) = (self.answering.len(), self.voters(), self.majority());
+        let answering = self.answering.len();
+        let voters = self.voters();
+        let majority = self.majority();
         let verb = if answering == 1 { "answers" } else { "answer" };
         write!(f, "{answering} of the {voters} voters {verb}, and a majority is {majority}")?;
         let silent: Vec<String> = self.silent.iter().map(ToString::to_string).collect();

@@ -117,7 +117,8 @@ impl ClientBuilder {
     /// accepted this client before, the client first retries for two seconds: a broker that has
     /// just started may not know a new user yet.
     pub fn password(mut self, user: impl Into<String>, password: impl Into<String>) -> Self {
-        let (user, password) = (user.into(), password.into());
+        let user = user.into();
+        let password = password.into();
         self.options.credentials = Some(Credentials::Password { user, password });
         self
     }

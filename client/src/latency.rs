@@ -73,7 +73,8 @@ mod tests {
 
     #[test]
     fn long_outage_causes_few_questions() {
-        let (mut silent, mut questions) = (OVERDUE_MIN, 0);
+        let mut silent = OVERDUE_MIN;
+        let mut questions = 0;
         while silent < 30_000 * MS {
             silent += ask_again_after(silent);
             questions += 1;

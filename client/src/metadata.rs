@@ -317,7 +317,9 @@ mod tests {
     #[test]
     fn hint_restores_removed_broker() {
         let metadata = Metadata::new();
-        let (name, id, started_at) = (TopicName::new("events").unwrap(), TopicId::random(), now());
+        let name = TopicName::new("events").unwrap();
+        let id = TopicId::random();
+        let started_at = now();
         let listed = || {
             let image = metadata.image();
             let mut ids: Vec<_> = image.brokers.keys().map(|id| id.get()).collect();

@@ -232,7 +232,8 @@ impl Pool {
         let call = self.call(address, Lane::Control, request, limit);
         tokio::time::timeout(limit, call).await.unwrap_or_else(|_| {
             self.suspect(address);
-            let (address, waited_ms) = (address.to_string(), u64::from(millis(limit)));
+            let address = address.to_string();
+            let waited_ms = u64::from(millis(limit));
             Err(CallError::TimedOut { address, api: R::API.name(), waited_ms })
         })
     }

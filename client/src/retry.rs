@@ -163,7 +163,8 @@ mod tests {
         while waited < SHORT_DELAYS {
             let pause = backoff.soon(1.0);
             assert_eq!(pause, if count == 0 { 20 * MS } else { 40 * MS });
-            (waited, count) = (waited + pause, count + 1);
+            waited = waited + pause;
+            count = count + 1;
         }
         assert_eq!(count, 26);
         let later: Vec<_> = (0..5).map(|_| backoff.soon(1.0).as_millis()).collect();
@@ -191,7 +192,8 @@ mod tests {
 
     #[test]
     fn other_failure_restarts_the_time_of_refusals() {
-        let (mut breaker, start) = (Breaker::new(2, MS), now());
+        let mut breaker = Breaker::new(2, MS);
+        let start = now();
         assert_eq!(breaker.refused_for(true, start), Some(Duration::ZERO));
         assert_eq!(breaker.refused_for(true, start + 5 * MS), Some(5 * MS));
         assert_eq!(breaker.refused_for(false, start + 6 * MS), None, "the broker restarts");

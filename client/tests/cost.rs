@@ -144,7 +144,8 @@ fn producer_allocates_nothing_per_record() {
     let producer = apart.own.block_on(producer(&apart.cluster));
     // Allocate all buffers before measuring.
     apart.publish(&producer, MANY);
-    let (few, many) = (apart.publish(&producer, FEW), apart.publish(&producer, MANY));
+    let few = apart.publish(&producer, FEW);
+    let many = apart.publish(&producer, MANY);
     let told = format!("{BATCHES} batches of {FEW} records {few:?}, of {MANY} {many:?}");
     assert!(few.allocations.max(many.allocations) <= BATCHES * BATCH_MAX, "{told}");
     let sent = apart.cluster.state().produce_requests.iter().flatten().count();

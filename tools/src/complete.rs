@@ -130,7 +130,8 @@ fn client() -> Result<Client, Failure> {
         token_file: file("--token-file"),
         allow_cleartext: false,
     };
-    let (broker, context) = (typed("--broker"), typed("--context"));
+    let broker = typed("--broker");
+    let context = typed("--context");
     let used = context::in_use(broker.as_deref(), context.as_deref(), credentials)?;
     let builder = Client::builder().bootstrap(&used.broker).client_name("thalweg-cli");
     let builder = used.credentials.apply(builder, Prompt::Never)?;

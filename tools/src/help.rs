@@ -25,7 +25,8 @@ const FIRST_STEPS: [(&str, &str); 3] = [
 
 /// Changes the help of the top command, and nothing else.
 pub(crate) fn with_headings(top: Command) -> Command {
-    let (header, literal) = (top.get_styles().get_header(), top.get_styles().get_literal());
+    let header = top.get_styles().get_header();
+    let literal = top.get_styles().get_literal();
     let shown = || top.get_subcommands().filter(|command| !command.is_hide_set());
     let width = shown().map(|command| command.get_name().len()).max().unwrap_or_default();
 

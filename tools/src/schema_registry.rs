@@ -64,7 +64,8 @@ impl RegistryArgs {
             Some("off") => return Ok(Some(Decoder::default())),
             Some(url) => url.to_owned(),
         };
-        let (login_file, ca_file) = (self.login_file.clone(), self.ca_file.clone());
+        let login_file = self.login_file.clone();
+        let ca_file = self.ca_file.clone();
         let decoder = Decoder::new(&RegistryOptions { url, login_file, ca_file });
         decoder.map(Some).map_err(|error| Failure::usage(error.to_string()))
     }

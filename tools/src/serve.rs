@@ -428,7 +428,8 @@ pub(crate) struct Ready {
 }
 
 fn membership(id: Option<BrokerId>, image: &Image) -> String {
-    let (cluster, controller) = (image.cluster(), image.controller());
+    let cluster = image.cluster();
+    let controller = image.controller();
     if id == Some(controller) {
         format!("{cluster}, of which this is the controller")
     } else {

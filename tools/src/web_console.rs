@@ -57,13 +57,15 @@ impl ConsoleArgs {
     }
 
     async fn serve(self, console: &mut Console) -> Result<(), Failure> {
-        let (client, decoder) = (self.connect.builder()?, self.registry.named_decoder()?);
+        let client = self.connect.builder()?;
+        let decoder = self.registry.named_decoder()?;
         // A wrong address or password is reported here, with the options that help, and not in the
         // browser.
         client.clone().build()?.admin().list_topics().await?;
         let mut signals = EndSignals::watch()?;
         let (listener, address) = self.bind().await?;
-        let (token, stopping) = (thalweg_web::random_token()?, CancellationToken::new());
+        let token = thalweg_web::random_token()?;
+        let stopping = CancellationToken::new();
         let connection = self.connect.in_use()?;
         let router = thalweg_web::router(Options {
             access: Access::Token { token: token.clone(), client },

@@ -51,7 +51,8 @@ pub struct Identity {
 
 impl Identity {
     pub fn new(principal: Principal, address: IpAddr, client_id: &str) -> Self {
-        let (address, client_id) = (address.to_canonical(), client_id.into());
+        let address = address.to_canonical();
+        let client_id = client_id.into();
         Self { principal, groups: Arc::default(), address, client_id }
     }
 

@@ -84,7 +84,8 @@ impl Reloader {
         let in_use = contents(&files);
         let (sender, receiver) = watch::channel(Arc::new(load(None)?));
         let load = Box::new(move || -> Result<Publish, String> {
-            let (current, sender) = (Arc::clone(&sender.borrow()), sender.clone());
+            let current = Arc::clone(&sender.borrow());
+            let sender = sender.clone();
             let value = load(Some(&*current)).map_err(|error| error.to_string())?;
             Ok(Box::new(move || drop(sender.send_replace(Arc::new(value)))))
         });
@@ -134,7 +135,8 @@ impl Reloader {
                 self.audit
                     .record(&AuditEvent { resource, ..AuditEvent::new(AuditOutcome::Reloaded) });
                 tracing::info!("reloaded {resource}");
-                (watched.in_use, watched.error) = (found, None);
+                watched.in_use = found;
+                watched.error = None;
             }
             Err(error) if watched.error.as_ref() == Some(&error) => {}
             Err(error) => {
@@ -176,8 +178,8 @@ mod tests {
     #[test]
     fn only_valid_content_replaces_the_value() {
         let file = tempfile::NamedTempFile::new().unwrap();
-        let (metrics, (audit, capture)) =
-            (Metrics::new(&BrokerConfig::default()), Audit::capturing());
+        let metrics = Metrics::new(&BrokerConfig::default());
+        let (audit, capture) = Audit::capturing();
         let reloader = Reloader::new(audit, Arc::clone(&metrics.security));
         let path = file.path().to_owned();
         fs::write(&path, "1").unwrap();

@@ -139,7 +139,8 @@ impl Rights {
     /// Checks that the caller may copy the keys of all passwords. No ACL allows that, in any mode.
     /// Audits only a denial: the caller continues with [`audit_export`](Self::audit_export).
     pub fn require_for_keys(&self, request: &str) -> Result<(), Denied> {
-        let (operation, resource) = (Operation::All, Resource::Cluster);
+        let operation = Operation::All;
+        let resource = Resource::Cluster;
         let principal = &self.identity.principal;
         if self.is_super_user && *principal != Principal::Anonymous {
             return Ok(());
@@ -151,7 +152,8 @@ impl Rights {
     /// Checks that the caller may attach the store, which replaces the history of topics. No ACL
     /// allows that.
     pub fn require_for_store(&self, request: &str) -> Result<(), Denied> {
-        let (operation, resource) = (Operation::Alter, Resource::Cluster);
+        let operation = Operation::Alter;
+        let resource = Resource::Cluster;
         if !self.is_restricted() {
             return self.conclude(self.bypasses_acls(), request, operation, resource);
         }
@@ -163,7 +165,8 @@ impl Rights {
     /// despite the right.
     pub fn audit_export(&self, request: &str, refusal: Option<&str>) {
         let outcome = if refusal.is_some() { AuditOutcome::Denied } else { AuditOutcome::Allowed };
-        let (operation, resource) = (Operation::All.name(), &Resource::Cluster.label());
+        let operation = Operation::All.name();
+        let resource = &Resource::Cluster.label();
         let detail = refusal.unwrap_or_default();
         let event = AuditEvent { request, operation, resource, detail, ..AuditEvent::new(outcome) };
         // A flood of other attempts must not hide a copy.
@@ -178,7 +181,8 @@ impl Rights {
     /// Audits an event with the caller's identity.
     pub fn record(&self, event: AuditEvent<'_>, counting: Counting) {
         let Identity { principal, address, client_id, .. } = &self.identity;
-        let (principal, address) = (&format!("User:{}", principal.name()), Some(*address));
+        let principal = &format!("User:{}", principal.name());
+        let address = Some(*address);
         let event = AuditEvent { principal, address, client_id, ..event };
         self.authorizer.audit.record_counted(&event, counting);
     }
@@ -210,7 +214,8 @@ impl Rights {
         operation: Operation,
         resource: Resource<'_>,
     ) -> Decision<'a> {
-        let (user, address) = (self.identity.subject(), Some(self.identity.address));
+        let user = self.identity.subject();
+        let address = Some(self.identity.address);
         decide(image, user, address, operation, resource.kind(), resource.name())
     }
 
@@ -250,7 +255,8 @@ impl Rights {
         operation: Operation,
         resource: Resource<'_>,
     ) {
-        let (operation, resource) = (operation.name(), &resource.label());
+        let operation = operation.name();
+        let resource = &resource.label();
         let event = AuditEvent { request, operation, resource, ..AuditEvent::new(outcome) };
         self.record(event, Counting::Equal);
     }

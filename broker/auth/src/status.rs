@@ -76,7 +76,8 @@ pub struct ConnectedClient {
 
 impl Status {
     pub(crate) fn new(clock: Arc<dyn Clock>, metrics: Arc<SecurityMetrics>) -> Arc<Self> {
-        let (clients, denials) = (Mutex::new(Table::new()), Mutex::new(Table::new()));
+        let clients = Mutex::new(Table::new());
+        let denials = Mutex::new(Table::new());
         Arc::new(Self { clients, denials, clock, metrics })
     }
 
@@ -169,7 +170,8 @@ mod tests {
     }
 
     fn client(client_id: &str, is_plain: bool) -> ClientKey {
-        let (principal, client_id) = ("User:a".to_owned(), client_id.to_owned());
+        let principal = "User:a".to_owned();
+        let client_id = client_id.to_owned();
         let address = [10, 0, 0, 1].into();
         ClientKey { address, principal, client_id, is_plain, is_anonymous: false, is_broker: false }
     }

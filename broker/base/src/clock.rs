@@ -178,7 +178,8 @@ mod tests {
 
     #[test]
     fn differences_are_never_negative() {
-        let (early, late) = (Monotonic::from_ms(10), Monotonic::from_ms(35));
+        let early = Monotonic::from_ms(10);
+        let late = Monotonic::from_ms(35);
         assert_eq!(late.since(early), Duration::from_millis(25));
         assert_eq!(early.since(late), Duration::ZERO);
     }

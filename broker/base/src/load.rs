@@ -42,7 +42,8 @@ impl LoadMeter {
     /// its own cores if that is higher. Without `/proc` only the second share is known. The first
     /// call returns 0.
     pub fn busy_percent(&mut self, now: Monotonic) -> u8 {
-        let (own, machine) = (own_cpu().unwrap_or_default(), machine_ticks().unwrap_or_default());
+        let own = own_cpu().unwrap_or_default();
+        let machine = machine_ticks().unwrap_or_default();
         let Some(last) = self.last.replace(Sample { time: now, own, machine }) else { return 0 };
         let allowed = now.since(last.time).as_micros() * self.cores;
         let busy = machine.busy.saturating_sub(last.machine.busy);

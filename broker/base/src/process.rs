@@ -24,7 +24,8 @@ fn parse(stat: &str) -> Option<Duration> {
     let (_, behind_name) = stat.rsplit_once(')')?;
     let mut fields = behind_name.split_whitespace().skip(11);
     let mut ticks = || fields.next()?.parse::<u64>().ok();
-    let (user, system) = (ticks()?, ticks()?);
+    let user = ticks()?;
+    let system = ticks()?;
     Some(Duration::from_millis(user.checked_add(system)?.checked_mul(TICK_MS)?))
 }
 

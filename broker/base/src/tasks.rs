@@ -34,7 +34,8 @@ pub struct Tasks {
 
 impl Debug for Tasks {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let (running, panics) = (self.running(), self.panics());
+        let running = self.running();
+        let panics = self.panics();
         write!(f, "Tasks {{ running: {running}, panics: {panics} }}")
     }
 }

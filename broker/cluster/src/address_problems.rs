@@ -91,7 +91,8 @@ fn loopback(own: &Broker, other: &Broker) -> Option<AddressProblem> {
 /// Listeners have no names, so another order shows only if two brokers have the same ports or
 /// networks at exchanged positions.
 fn different_listeners(own: &Broker, other: &Broker) -> Option<AddressProblem> {
-    let (ours, theirs) = (&own.endpoints, &other.endpoints);
+    let ours = &own.endpoints;
+    let theirs = &other.endpoints;
     let differ = ours.len() != theirs.len()
         || are_exchanged(ours, theirs, |endpoint| endpoint.port)
         || are_exchanged(ours, theirs, |endpoint| network(&endpoint.host));

@@ -55,7 +55,8 @@ impl<'a> Admission<'a> {
     /// The reply if the former start may still run. `verdict` is that on [`Self::to_examine`].
     pub fn refusal(&self, verdict: Option<Verdict>) -> Option<ClusterReply> {
         if let Some(rival) = self.rival {
-            let (broker, addresses) = (rival.id, rival.addresses());
+            let broker = rival.id;
+            let addresses = rival.addresses();
             let message = format!(
                 "broker {broker} has the same addresses, {addresses}, and its session has not ended; if it still runs, give \
                  each broker addresses of its own in `listeners`"
@@ -69,7 +70,8 @@ impl<'a> Admission<'a> {
                 (ErrorCode::InstanceInUse, IdentityError::running(former).to_string())
             }
             Some(Verdict::Unknown) | None => {
-                let (broker, addresses) = (former.id, former.addresses());
+                let broker = former.id;
+                let addresses = former.addresses();
                 let message = format!(
                     "the former start of broker {broker} may still run: {addresses} does not respond; retrying until its \
                      session ends"

@@ -281,7 +281,8 @@ impl Check<'_> {
     }
 
     fn voters(&self, result: &mut CheckResult) {
-        let (image, voters) = (self.image, self.image.voting_brokers());
+        let image = self.image;
+        let voters = self.image.voting_brokers();
         let has_majority = match voters.as_slice() {
             [only] if Some(*only) == self.stop => return self.only_voter(*only, result),
             // A single voter has no substitute, so its health is no reason to keep another broker

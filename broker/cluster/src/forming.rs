@@ -179,7 +179,8 @@ impl Forming {
     pub fn new(incarnation: u64, list: impl IntoIterator<Item = String>) -> Self {
         let list = list.into_iter().map(|address| (address, None)).collect();
         let plan = BlankBroker::Waits { list };
-        let (configured, difference) = (None, None);
+        let configured = None;
+        let difference = None;
         Self { incarnation, plan, is_listed: false, has_shared_name: false, configured, difference }
     }
 
@@ -386,7 +387,8 @@ pub fn continue_alone(
         match found {
             // It has joined after this copy of the metadata was made.
             ListedBroker::Member { cluster, broker, last } if *cluster == own => {
-                let (ours, theirs) = (image.index().get(), last.get());
+                let ours = image.index().get();
+                let theirs = last.get();
                 return Err(IdentityError::OlderMetadata { ours, by: *broker, theirs });
             }
             ListedBroker::Member { .. } => is_elsewhere = true,

@@ -262,7 +262,9 @@ mod tests {
                 .with_entry(MetadataIndex::new(1), Term::FIRST, &[record.into()])
                 .unwrap()
         };
-        let (empty, own, copy) = (Image::default(), kept_by(1), kept_by(2));
+        let empty = Image::default();
+        let own = kept_by(1);
+        let copy = kept_by(2);
         let missing = || Err(IdentityError::MetadataMissing { cluster: ours });
         let directory = || Err(IdentityError::ForeignDirectory { expected: ours, found: theirs });
         let metadata = Err(IdentityError::ForeignMetadata { configured: theirs, found: ours });

@@ -149,7 +149,8 @@ impl Liveness {
         self.follow(image);
         let silence = silence.min(self.session_max.saturating_sub(FORMER_CONTROLLER_GRACE));
         if let Some(session) = self.sessions.get_mut(&former) {
-            (session.silence, session.witnessed_silence) = (silence, silence);
+            session.silence = silence;
+            session.witnessed_silence = silence;
         }
     }
 
@@ -160,7 +161,8 @@ impl Liveness {
             self.follow(image);
         }
         if let Some(session) = self.session(heartbeat.broker, heartbeat.incarnation) {
-            (session.silence, session.witnessed_silence) = (Duration::ZERO, Duration::ZERO);
+            session.silence = Duration::ZERO;
+            session.witnessed_silence = Duration::ZERO;
             session.is_dead = false;
             let directories = Some((heartbeat.offline.clone(), heartbeat.troubled.clone()));
             if session.directories != directories {
@@ -243,7 +245,8 @@ impl Liveness {
         self.follow(image);
         self.loss.decide(image, self.counted);
         self.sick = self.quarantine.decide(image, &self.loss, self.counted);
-        let (mut due, silence_max) = (Vec::new(), self.silence_max());
+        let mut due = Vec::new();
+        let silence_max = self.silence_max();
         for (broker, session) in &mut self.sessions {
             let Some(known) = image.broker(*broker) else { continue };
             if !known.fenced && session.is_late() {
@@ -369,7 +372,8 @@ impl Session {
         known: &Broker,
         sickness: Option<Sickness>,
     ) -> Vec<ControllerRequest> {
-        let (broker, broker_epoch) = (known.id, known.epoch);
+        let broker = known.id;
+        let broker_epoch = known.epoch;
         let mut requests = Vec::new();
         if self.is_dead {
             let replicas = Vec::new();

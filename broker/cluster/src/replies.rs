@@ -39,7 +39,8 @@ impl Replies {
         }
         let known = self.image.broker(heartbeat.broker);
         let known = known.filter(|known| known.incarnation == heartbeat.incarnation);
-        let (registered, fenced) = (known.is_some(), known.is_none_or(|known| known.fenced));
+        let registered = known.is_some();
+        let fenced = known.is_none_or(|known| known.fenced);
         ClusterReply::Heartbeat(HeartbeatReply { registered, fenced, last: self.image.index() })
     }
 

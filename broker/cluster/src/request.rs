@@ -480,7 +480,8 @@ impl ControllerRequest {
                 Ok((records, ControllerResponse::Registered { broker, epoch }))
             }
             Self::ChangeFence { broker, broker_epoch, fenced, replicas } => {
-                let (broker, epoch) = (*broker, *broker_epoch);
+                let broker = *broker;
+                let epoch = *broker_epoch;
                 controller::change_fence(image, broker, epoch, *fenced, replicas, rules).map(done)
             }
             Self::FenceTogether { starts } => controller::fence_together(image, starts).map(done),
@@ -503,7 +504,8 @@ impl ControllerRequest {
                 controller::register_directory(image, *broker, *broker_epoch, *directory).map(done)
             }
             Self::ReportDirectories { broker, broker_epoch, offline, troubled } => {
-                let (broker, epoch) = (*broker, *broker_epoch);
+                let broker = *broker;
+                let epoch = *broker_epoch;
                 controller::report_directories(image, broker, epoch, offline, troubled).map(done)
             }
             Self::ReportSickness { broker, broker_epoch, sickness } => {

@@ -95,7 +95,8 @@ impl Submission {
 
     /// The error of a request whose timeout has ended.
     pub fn timed_out(&self, timeout: Duration) -> MetadataError {
-        let (what, timeout_ms) = (self.what, timeout.as_millis());
+        let what = self.what;
+        let timeout_ms = timeout.as_millis();
         if self.may_have_happened || self.asked.is_some() {
             MetadataError::OutcomeUnknown { what, timeout_ms }
         } else {
@@ -114,7 +115,8 @@ mod tests {
 
     /// The error at the timeout after these calls. A call without an answer was abandoned.
     fn code_after(answers: Vec<Option<Result<ClusterReply, PeerError>>>) -> ErrorCode {
-        let (broker, image) = (BrokerId::new(1), Image::default());
+        let broker = BrokerId::new(1);
+        let image = Image::default();
         let id = RequestId { broker, incarnation: 1, sequence: 1 };
         let request = ControllerRequest::ReserveProducerIds { broker };
         let mut submission = Submission::new(id, &request, &image, None);

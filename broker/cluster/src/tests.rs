@@ -71,7 +71,8 @@ fn random_requests_keep_the_invariants() {
 fn random_moves_keep_the_invariants() {
     let mut removals = 0;
     for seed in 0..SEEDS {
-        let (mut requests, mut image) = (Requests::new(seed), Image::default());
+        let mut requests = Requests::new(seed);
+        let mut image = Image::default();
         for step in 0..REQUESTS {
             let request =
                 if step % 3 == 2 { requests.about_moves(&image) } else { requests.next(&image) };
@@ -213,7 +214,8 @@ fn cluster(requests: &[ControllerRequest]) -> Image {
         let registration = random.registration(broker);
         image = apply(&image, &ControllerRequest::Register { registration });
         let broker_epoch = image.broker(broker).unwrap().epoch;
-        let (fenced, replicas) = (false, Vec::new());
+        let fenced = false;
+        let replicas = Vec::new();
         let request = ControllerRequest::ChangeFence { broker, broker_epoch, fenced, replicas };
         image = apply(&image, &request);
     }

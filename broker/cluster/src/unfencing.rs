@@ -28,7 +28,8 @@ impl Unfencing {
         known: &Broker,
         reports: impl FnOnce(bool) -> Vec<ReplicaReport>,
     ) -> Option<ControllerRequest> {
-        let (is_first, is_fenced) = (!self.has_reported, known.fenced && !known.stopping);
+        let is_first = !self.has_reported;
+        let is_fenced = known.fenced && !known.stopping;
         // A single broker was never fenced, but the metadata may be older than its logs, so report
         // them once anyway.
         let replicas = if is_first || is_fenced { reports(is_first) } else { Vec::new() };
@@ -36,7 +37,8 @@ impl Unfencing {
             self.has_reported = true;
             return None;
         }
-        let (broker, broker_epoch) = (known.id, known.epoch);
+        let broker = known.id;
+        let broker_epoch = known.epoch;
         Some(ControllerRequest::ChangeFence { broker, broker_epoch, fenced: false, replicas })
     }
 

@@ -54,7 +54,8 @@ impl MetadataWorker {
         mut publisher: Publisher,
     ) -> (Self, MetadataHandle) {
         let (sender, jobs) = mpsc::channel(options.requests_max.max(1));
-        let (current, newest) = (publisher.current(), publisher.subscribe());
+        let current = publisher.current();
+        let newest = publisher.subscribe();
         assert_eq!(
             current.load().index(),
             log.image().index(),
@@ -101,7 +102,8 @@ impl MetadataWorker {
 
     /// Commits all requests with one entry, then serves observers.
     fn process(&mut self, jobs: Vec<Job>) {
-        let (mut requests, mut answers) = (Vec::new(), Vec::new());
+        let mut requests = Vec::new();
+        let mut answers = Vec::new();
         let mut others = Vec::new();
         for job in jobs.into_iter().filter(|job| job.state.start()) {
             match job.work {

@@ -64,7 +64,8 @@ impl Groups {
         item: &CopiedItem,
         context: &GroupContext<'_>,
     ) -> Result<(), GroupError> {
-        let (at, group) = (item.partition, self.groups.get(name));
+        let at = item.partition;
+        let group = self.groups.get(name);
         let old = group.and_then(|group| group.committed(at));
         let mut is_own = !self.pending_offsets.list(name, at).is_empty()
             || group.is_some_and(|group| group.has_own_save(at))

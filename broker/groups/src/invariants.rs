@@ -25,7 +25,8 @@ impl Groups {
         let Some(group) = self.groups.get(name) else { return Ok(()) };
         match record {
             Record::Group(_, Some(stored)) => {
-                let (old, new) = (group.epoch(), stored.epoch);
+                let old = group.epoch();
+                let new = stored.epoch;
                 invariant!(new >= old, "a group's epoch never falls", name, old, new);
             }
             Record::Group(_, None) => {

@@ -112,13 +112,15 @@ impl Groups {
                 format!("there is no assignor {name:?}; choose sticky or range"),
             ));
         }
-        let (min, max) = (self.options.session_timeout_ms_min, self.options.session_timeout_ms_max);
+        let min = self.options.session_timeout_ms_min;
+        let max = self.options.session_timeout_ms_max;
         let session = beat.session_timeout_ms;
         if session != 0 && !(min..=max).contains(&session) {
             let what = format!("session timeout {session} ms is not between {min} and {max} ms");
             return Err(invalid(beat, what));
         }
-        let (drain, max) = (beat.drain_timeout_ms, self.options.drain_timeout_ms_max);
+        let drain = beat.drain_timeout_ms;
+        let max = self.options.drain_timeout_ms_max;
         if drain > max {
             return Err(invalid(
                 beat,
@@ -137,7 +139,8 @@ impl Groups {
         if !beat.has_subscription() {
             return Err(invalid(beat, "a joining member must send its subscription".to_owned()));
         }
-        let (group, id): (Name, Name) = (beat.group.as_str().into(), beat.member.as_str().into());
+        let group: Name = beat.group.as_str().into();
+        let id: Name = beat.member.as_str().into();
         let stored = StoredMember {
             instance: beat.instance.clone(),
             client: beat.client.clone(),
@@ -253,7 +256,8 @@ impl Groups {
         beat: &Heartbeat,
         context: &GroupContext<'_>,
     ) -> Result<EpochClaim, GroupError> {
-        let (group, id): (Name, Name) = (beat.group.as_str().into(), beat.member.as_str().into());
+        let group: Name = beat.group.as_str().into();
+        let id: Name = beat.member.as_str().into();
         let unknown =
             || GroupError::UnknownMember { group: beat.group.clone(), member: beat.member.clone() };
         let member = self.member(&group, &id).ok_or_else(unknown)?;
@@ -316,7 +320,8 @@ impl Groups {
 
     /// A missing member has already left.
     fn leave(&mut self, beat: &Heartbeat) -> HeartbeatAnswer {
-        let (group, id): (Name, Name) = (beat.group.as_str().into(), beat.member.as_str().into());
+        let group: Name = beat.group.as_str().into();
+        let id: Name = beat.member.as_str().into();
         if self.member(&group, &id).is_some() {
             self.forget_member(&group, &id);
             self.change(&group);
@@ -329,7 +334,8 @@ impl Groups {
         beat: &Heartbeat,
         context: &GroupContext<'_>,
     ) -> Result<HeartbeatAnswer, GroupError> {
-        let (group, id): (Name, Name) = (beat.group.as_str().into(), beat.member.as_str().into());
+        let group: Name = beat.group.as_str().into();
+        let id: Name = beat.member.as_str().into();
         let Some(member) = self.member(&group, &id) else { return Ok(self.left(beat)) };
         if member.instance().is_none() {
             let what =

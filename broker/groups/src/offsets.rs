@@ -171,7 +171,8 @@ impl Groups {
                 ),
             });
         }
-        let (bytes, max) = (item.metadata.len(), self.options.metadata_bytes_max);
+        let bytes = item.metadata.len();
+        let max = self.options.metadata_bytes_max;
         if bytes > max {
             return Err(GroupError::MetadataTooLarge {
                 name: context.name_of_partition(at),
@@ -288,7 +289,8 @@ impl Groups {
         let mut each = Vec::with_capacity(delete.partitions.len());
         for at in delete.partitions.iter().copied() {
             if topics.get(&at.topic).is_some_and(|is_read| *is_read) {
-                let (group, topic) = (shortened(&delete.group), context.name_of_topic(at.topic));
+                let group = shortened(&delete.group);
+                let topic = context.name_of_topic(at.topic);
                 each.push((at, Err(GroupError::Subscribed { group, topic })));
                 continue;
             }
@@ -397,7 +399,8 @@ impl Group {
 
 /// The offset that a commit stores.
 pub(crate) fn stored_offset(item: &CommitItem, commit_time: TimestampMs) -> CommittedOffset {
-    let (offset, mut leader_epoch) = (item.offset, own_epoch(item.leader_epoch));
+    let offset = item.offset;
+    let mut leader_epoch = own_epoch(item.leader_epoch);
     if is_empty_entry(offset, leader_epoch) {
         leader_epoch = COMMITTED_NONE;
     }
@@ -450,7 +453,8 @@ fn check_member(
     }
     let known = group.members.get(member).ok_or_else(|| unknown_member(name, member))?;
     let current = known.current.epoch;
-    let (group, member) = (shortened(name), member.to_owned());
+    let group = shortened(name);
+    let member = member.to_owned();
     if found == current && !known.is_away() {
         Ok(())
     } else if found < current && found > MemberEpoch::JOIN {

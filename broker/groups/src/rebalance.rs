@@ -86,7 +86,8 @@ impl Groups {
         let moved = !targets.is_empty();
         if moved || group.changed || stored.empty_since.is_some() {
             group.figures.rebalances += u64::from(moved);
-            let (epoch, assignor) = (after(stored.epoch), assignor.to_owned());
+            let epoch = after(stored.epoch);
+            let assignor = assignor.to_owned();
             let stored = StoredGroup { epoch, assignor, empty_since: None, ..stored };
             self.write(Record::Group(Arc::clone(name), Some(stored)));
         }

@@ -237,7 +237,8 @@ impl Record {
             GROUP_CREATOR => Self::GroupCreator(group, take(value, take_user)?),
             GENERATION => Self::Generation(group, take(value, take_generation)?),
             SAVE => {
-                let (at, slot) = (take_partition(key)?, key.u8("key.slot")?);
+                let at = take_partition(key)?;
+                let slot = key.u8("key.slot")?;
                 Self::Save(group, at, slot, take(value, |it| Save::decode(it, "save"))?)
             }
             QUEUE_TOPIC => {

@@ -337,7 +337,8 @@ impl Groups {
 
     /// Removes a member with one tombstone for each of its records.
     pub(crate) fn forget_member(&mut self, group: &Name, member: &Name) {
-        let (group, member) = (|| Arc::clone(group), || Arc::clone(member));
+        let group = || Arc::clone(group);
+        let member = || Arc::clone(member);
         self.write(Record::Current(group(), member(), None));
         self.write(Record::Target(group(), member(), None));
         self.write(Record::Member(group(), member(), None));

@@ -38,7 +38,8 @@ use crate::{
 
 /// Broker 1 leads in epoch 1, broker 2 follows; both are in sync.
 fn pair(durability: Durability) -> (Node, Node) {
-    let (leader, follower) = (Node::new(1, durability), Node::new(2, durability));
+    let leader = Node::new(1, durability);
+    let follower = Node::new(2, durability);
     leader.lead(1, &[1, 2]);
     follower.follow(&leader, 1);
     (leader, follower)
@@ -84,7 +85,8 @@ fn records_are_committed_once_the_follower_has_synced() {
     follower.sync();
     let told = follower.told.synced.lock().unwrap().last().copied();
     let (epoch, synced_end) = told.expect("a sync between two fetches is reported");
-    let (follower, now) = (follower.me, leader.now());
+    let follower = follower.me;
+    let now = leader.now();
     leader.partition.follower_synced(follower, epoch, synced_end, now).unwrap();
     assert_eq!(commit.try_recv(), Ok(Outcome::Committed));
 }
@@ -196,7 +198,8 @@ fn failed_checkpoint_leaves_the_high_watermark_in_the_log() {
         follower.fetch(&former);
         former.partition.delete_below(None).unwrap();
         follower.fetch(&former);
-        let (partition, epoch) = (&follower.partition, LeaderEpoch::new(1));
+        let partition = &follower.partition;
+        let epoch = LeaderEpoch::new(1);
         partition.dir().write_high_watermarks([(partition.at(), Offset::new(6))]).unwrap();
         follower.disk.fail_write(1);
         let dropped = if starts_over {
@@ -214,7 +217,8 @@ fn failed_checkpoint_leaves_the_high_watermark_in_the_log() {
 #[test]
 fn truncation_waits_until_the_high_watermark_is_lowered_on_disk() {
     let (leader, follower) = diverged(Durability::Replicated);
-    let (partition, disk) = (&follower.partition, &follower.disk);
+    let partition = &follower.partition;
+    let disk = &follower.disk;
     partition.dir().write_high_watermarks([(partition.at(), Offset::new(3))]).unwrap();
     let stored = || disk.durable_bytes("/data/high-watermark.checkpoint".as_ref()).unwrap();
     let before = stored();
@@ -231,7 +235,8 @@ fn truncation_waits_until_the_high_watermark_is_lowered_on_disk() {
 /// miss its tombstone while it is away, and yet claim to lack none.
 #[test]
 fn copy_of_a_log_with_more_removed_tombstones_starts_over() {
-    let (leader, follower) = (Node::new(1, Durability::Synced), Node::new(2, Durability::Synced));
+    let leader = Node::new(1, Durability::Synced);
+    let follower = Node::new(2, Durability::Synced);
     leader.lead(1, &[1]);
     leader.append(0).unwrap();
     follower.follow(&leader, 1);
@@ -372,7 +377,8 @@ fn high_watermark_is_never_below_the_log_start() {
     assert_eq!((follower.high_watermark(), log_start), (0, Offset::new(1)), "vacuous");
     // The checkpoint is written after the snapshot of the producers.
     follower.disk.fail_write(2);
-    let (partition, epoch) = (Arc::clone(&follower.partition), LeaderEpoch::new(1));
+    let partition = Arc::clone(&follower.partition);
+    let epoch = LeaderEpoch::new(1);
     let deleted =
         delete_as_leaders(&[Deletion { partition, epoch, log_start, is_copy_refused: false }])
             .remove(0);
@@ -406,7 +412,8 @@ fn followers_hear_of_what_retention_has_deleted() {
     let mut settings = Settings::clone(&leader.partition.settings());
     settings.log.retention_ms = Some(1_000);
     leader.partition.alter(settings).unwrap();
-    let (at, changes) = (leader.partition.at(), Arc::new(Changes::default()));
+    let at = leader.partition.at();
+    let changes = Arc::new(Changes::default());
     let _watch = Watch::new(&leader.partition, Watched::Appends, &changes);
     assert_eq!(leader.partition.clean(&ManualClock::new(NOW.plus(1_000))).unwrap(), 0);
     assert_eq!(changes.take(), []);
@@ -416,7 +423,8 @@ fn followers_hear_of_what_retention_has_deleted() {
 
 #[test]
 fn follower_with_other_bytes_stops_and_keeps_them() {
-    let (leader, follower) = (Node::new(1, Durability::Synced), Node::new(2, Durability::Synced));
+    let leader = Node::new(1, Durability::Synced);
+    let follower = Node::new(2, Durability::Synced);
     for (node, value) in [(&leader, b"one"), (&follower, b"two")] {
         node.lead(1, &[1, 2]);
         drop(node.append_value(0, value).unwrap());
@@ -460,14 +468,15 @@ fn damaged_checksum_of_a_large_batch_halts_nobody() {
 
 #[test]
 fn follower_below_log_start_starts_over_if_not_electable() {
-    let (leader, follower) =
-        (Node::new(1, Durability::Replicated), Node::new(2, Durability::Replicated));
+    let leader = Node::new(1, Durability::Replicated);
+    let follower = Node::new(2, Durability::Replicated);
     leader.lead(1, &[1]);
     (0..2).for_each(|sequence| drop(leader.append(sequence).unwrap()));
     let log_start = leader.partition.delete_below(None).unwrap();
     leader.lead_by(&leadership(1, 1, &[1, 2]));
     follower.follow(&leader, 1);
-    let (position, now) = (follower.partition.position(), leader.now());
+    let position = follower.partition.position();
+    let now = leader.now();
     let early = leader.partition.follower_fetched(follower.me, &position, now);
     assert!(matches!(early, Err(PartitionError::StillElectable { .. })), "{early:?}");
     leader.lead_by(&leadership(1, 2, &[1]));
@@ -522,7 +531,8 @@ fn partition_of_others_is_refused_with_its_leader() {
     struct Others;
     impl Placement for Others {
         fn find(&self, _: TopicPartition) -> Option<Elsewhere> {
-            let (leader, epoch) = (BrokerId::new(3), LeaderEpoch::new(8));
+            let leader = BrokerId::new(3);
+            let epoch = LeaderEpoch::new(8);
             Some(Elsewhere { name: "events-0".to_owned(), leader, epoch })
         }
     }
@@ -578,7 +588,8 @@ fn defective_log_goes_offline() {
     assert_offline(&follower, "\"synced end <= log end\" is violated (synced_end: ");
     let directory = &follower.partition.directory;
     let recovery_point = || directory.dir().recovery_point(follower.partition.at());
-    let (table, before) = (Table::new(follower.me.broker, Vec::new()), recovery_point());
+    let table = Table::new(follower.me.broker, Vec::new());
+    let before = recovery_point();
     table.insert(Arc::clone(&follower.partition));
     table.checkpoint(directory);
     assert_eq!(recovery_point(), before, "a wrong synced end must not be stored");
@@ -630,7 +641,8 @@ fn defect_ack_on_resigning() {
 async fn wait_until_led_ends_with_leadership_of_epoch() {
     let node = Node::new(1, Durability::Replicated);
     let table = Table::new(node.me.broker, Vec::new());
-    let (at, reasons) = (node.partition.at(), std::cell::RefCell::new(Vec::new()));
+    let at = node.partition.at();
+    let reasons = std::cell::RefCell::new(Vec::new());
     let unusable = |error: &PartitionError| reasons.borrow_mut().push(error.to_string());
     let mut led = Box::pin(table.wait_until_led(at, LeaderEpoch::new(2), unusable));
     assert!((&mut led).now_or_never().is_none(), "the partition is not there");

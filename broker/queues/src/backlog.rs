@@ -366,14 +366,16 @@ impl Backlog {
     }
 
     pub(crate) fn check_invariants(&self) -> Result<(), Violation> {
-        let (entries, end) = (self.entries.by_offset(), self.end);
+        let entries = self.entries.by_offset();
+        let end = self.end;
         let last = entries.last_key_value().map(|(offset, _)| *offset);
         invariant!(last < Some(end), "entries lie below the scanned end", last, end);
-        let (count, indexed) = (entries.len(), self.entries.index().count());
+        let count = entries.len();
+        let indexed = self.entries.index().count();
         invariant!(count == indexed, "each entry is in one index", count, indexed);
         if cfg!(debug_assertions) && count <= 1_000 {
-            let (keys, hashed) =
-                (self.keys.count(), entries.values().filter_map(Entry::head_of).count());
+            let keys = self.keys.count();
+            let hashed = entries.values().filter_map(Entry::head_of).count();
             invariant!(keys == hashed, "each key has one entry", keys, hashed);
         }
         Ok(())

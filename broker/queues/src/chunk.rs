@@ -68,7 +68,8 @@ impl Chunk {
     ) -> Result<Self, BatchError> {
         let mut chunk =
             Self { range: from..from, batches: Vec::new(), stored_bytes: 0, first: None };
-        let (mut filter, mut scratch) = (AbortFilter::new(aborted.iter().copied()), Scratch::new());
+        let mut filter = AbortFilter::new(aborted.iter().copied());
+        let mut scratch = Scratch::new();
         let mut decoded_bytes = 0;
         for batch in BatchReader::new(batches) {
             let decoded = batch.and_then(|batch| {
@@ -108,10 +109,12 @@ impl DecodedBatch {
         // A cached batch must not keep the whole read in memory.
         let batch = Batch::decode(&Bytes::copy_from_slice(batch.bytes()))?;
         let decoded = batch.records_within(bytes_max, scratch)?;
-        let (mut walk, mut records) = (decoded.iter(), Vec::new());
+        let mut walk = decoded.iter();
+        let mut records = Vec::new();
         while let Some(record) = walk.next() {
             let record = record?;
-            let (hash, end) = (record.key.map(crc_fast::crc64_nvme), walk.position());
+            let hash = record.key.map(crc_fast::crc64_nvme);
+            let end = walk.position();
             let due = due_time(&record).unwrap_or(TimestampMs::NONE);
             records.push(RecordFacts {
                 offset: record.offset,
@@ -121,7 +124,8 @@ impl DecodedBatch {
                 end,
             });
         }
-        let (stored, encoded) = (batch.bytes().clone(), decoded.encoded().clone());
+        let stored = batch.bytes().clone();
+        let encoded = decoded.encoded().clone();
         let is_compressed = stored.len() != HEADER_BYTES + encoded.len();
         let memory_bytes = size_of::<Self>()
             + stored.len()

@@ -80,7 +80,8 @@ impl DeliveryBuilder {
         }
         let Some((_, leader_epoch, indexes)) = self.batches.last_mut() else { return };
         indexes.push(index);
-        let (offset, leader_epoch) = (batch.records[index].offset, *leader_epoch);
+        let offset = batch.records[index].offset;
+        let leader_epoch = *leader_epoch;
         match self.acquired.last_mut() {
             Some(it)
                 if (it.last.next(), it.attempt, it.leader_epoch)

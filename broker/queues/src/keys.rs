@@ -136,7 +136,8 @@ impl KeyLists {
         completes: bool,
         records: impl Iterator<Item = &'a RecordFacts>,
     ) -> Vec<Offset> {
-        let (first, last) = (*range.start(), *range.end());
+        let first = *range.start();
+        let last = *range.end();
         for record in records.take_while(|record| record.offset < last) {
             if let Some(list) = record.hash.and_then(|hash| self.by_hash.get_mut(&hash))
                 && list.end.is_some_and(|end| (first..=record.offset).contains(&end))
@@ -205,7 +206,8 @@ impl KeyLists {
     fn halve(&mut self, hash: u64) {
         let Some(list) = self.by_hash.get_mut(&hash) else { return };
         let kept = list.waiting.len() / 2;
-        let (lost, end) = (list.waiting.len() - kept, list.waiting[kept]);
+        let lost = list.waiting.len() - kept;
+        let end = list.waiting[kept];
         list.waiting.truncate(kept);
         list.waiting.shrink_to_fit();
         if let Some(old) = list.end.replace(end) {

@@ -67,8 +67,9 @@ impl Saver {
     ) -> Save {
         let format =
             Format { has_flags: preamble.is_some(), attempts_max: context.settings.attempts_max };
-        let (start, end, changed) =
-            (backlog.start(), backlog.end(), backlog.entries.take_changes());
+        let start = backlog.start();
+        let end = backlog.end();
+        let changed = backlog.entries.take_changes();
         let end_epoch = context.logs.epoch_at(share.at, end.plus(-1));
         let is_same_epoch = std::mem::replace(&mut self.end_epoch, end_epoch) == end_epoch;
         let before = self.newest.filter(|it| is_same_epoch && it.0 < context.limits.deltas_max);
@@ -90,7 +91,8 @@ impl Saver {
             for (offset, entry) in backlog.entries.by_offset() {
                 put_entry(&mut entries, *offset, Some(entry), format);
             }
-            (self.snapshot_bytes, self.deltas_bytes) = (entries.len(), 0);
+            self.snapshot_bytes = entries.len();
+            self.deltas_bytes = 0;
         }
         (self.newest, self.made) = (Some((slot, end)), self.made + 1);
         Save {

@@ -395,7 +395,8 @@ impl SharePartition {
         is_shard_full: bool,
         now: Monotonic,
     ) -> Option<(Vec<Ticket>, LockTerm)> {
-        (self.confirmed_saves, self.confirmed_at) = (self.saver.made(), now);
+        self.confirmed_saves = self.saver.made();
+        self.confirmed_at = now;
         self.is_shard_full = is_shard_full;
         self.in_flight.take().map(|InFlight { tickets, term }| (tickets, term))
     }

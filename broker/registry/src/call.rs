@@ -253,7 +253,8 @@ fn route_without_subject(segments: &[&str]) -> Result<Option<Route>, Error> {
 fn no_route(method: &str, path: &str, segments: &[&str]) -> Error {
     let has_route = |method: &&str| !matches!(find_route(method, segments), Ok(None));
     let methods: Vec<_> = METHODS.into_iter().filter(has_route).collect();
-    let (method, path) = (quoted(method), quoted(path));
+    let method = quoted(method);
+    let path = quoted(path);
     if methods.is_empty() {
         let message = format!("the registry has no path {path}; write a slash in a subject as %2F");
         return Code::UnknownPath.because(message);

@@ -75,7 +75,8 @@ pub(crate) fn with_identity<'a>(
     content: &Content,
     wanted: Identity,
 ) -> Vec<&'a Version> {
-    let (index, family) = (registry.identities(), Family::of(context, content));
+    let index = registry.identities();
+    let family = Family::of(context, content);
     let versions = |identity: Option<Identity>| {
         index.find(family, identity).into_iter().filter_map(|key| registry.version(&key))
     };
@@ -130,7 +131,8 @@ impl<'a> Imports<'a> {
             if !self.names.insert(&reference.name) {
                 continue;
             }
-            let (name, target) = (quoted(&reference.name), reference.target(context));
+            let name = quoted(&reference.name);
+            let target = reference.target(context);
             let version = self.registry.version(&target).ok_or_else(|| {
                 Code::InvalidSchema.because(format!(
                     "the reference {name} names {target}, which does not exist; register that schema first"

@@ -123,7 +123,9 @@ impl Registry {
     }
 
     pub fn check_invariants(&self) -> Result<(), Violation> {
-        let (versions, ids, guids) = (self.versions.len(), self.by_id.len(), self.by_guid.len());
+        let versions = self.versions.len();
+        let ids = self.by_id.len();
+        let guids = self.by_guid.len();
         let identities = self.by_identity.len();
         let are_indexed = [ids, guids, identities] == [versions; 3];
         invariant!(

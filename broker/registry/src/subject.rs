@@ -90,7 +90,8 @@ impl Subject {
 
     /// Checks a name that is to be stored.
     pub(crate) fn check(&self) -> Result<(), Error> {
-        let (context, name) = (self.context(), self.name());
+        let context = self.context();
+        let name = self.name();
         let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"._-".contains(&byte);
         let rule = if name.len() > NAME_BYTES_MAX || name.chars().any(char::is_control) {
             format!("a subject has at most {NAME_BYTES_MAX} bytes, and no control character")

@@ -72,7 +72,8 @@ impl AppendQueue {
         received: TimestampMs,
         gathering: Option<Arc<Gathering>>,
     ) -> QueuedResult {
-        let ((result, receiver), partition) = (oneshot::channel(), Arc::clone(partition));
+        let (result, receiver) = oneshot::channel();
+        let partition = Arc::clone(partition);
         self.state.locked().batches.push(QueuedBatch {
             partition,
             leader_epoch,

@@ -151,7 +151,8 @@ impl AuditedChanges {
     fn audit(&self, intent: &Intent, effect: Effect) {
         let Intent { operation, resource, detail } = intent;
         let record = |outcome, detail: &str, counting| {
-            let (request, operation) = (self.request, operation.name());
+            let request = self.request;
+            let operation = operation.name();
             let event =
                 AuditEvent { request, operation, resource, detail, ..AuditEvent::new(outcome) };
             self.rights.record(event, counting);

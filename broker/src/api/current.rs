@@ -24,7 +24,8 @@ pub(super) fn possibly_outdated(
     if services.lease.is_current() {
         return None;
     }
-    let (image, mut partitions) = (services.metadata.image(), partitions());
+    let image = services.metadata.image();
+    let mut partitions = partitions();
     partitions.retain(|at| image.partition(*at).is_some_and(|it| it.replicas.len() > 1));
     may_be_superseded(services, &partitions).then_some(partitions)
 }

@@ -133,7 +133,8 @@ async fn read_in_pool(
     request: &Arc<Request>,
     mut attempt: Attempt,
 ) -> Attempt {
-    let (table, request) = (Arc::clone(&services.table), Arc::clone(request));
+    let table = Arc::clone(&services.table);
+    let request = Arc::clone(request);
     let read = move || {
         attempt.update_blocking(&table, &request);
         attempt

@@ -76,7 +76,8 @@ impl Call for Request {
 impl Request {
     /// The pair that the producer had so far, if any.
     fn pair(&self) -> Result<Option<ProducerPair>, Failure> {
-        let (producer, epoch) = (self.producer, self.epoch);
+        let producer = self.producer;
+        let epoch = self.epoch;
         if producer == ProducerId::NONE && epoch == ProducerEpoch::NONE {
             return Ok(None);
         }

@@ -291,7 +291,8 @@ impl Appending {
             next = self.go_on(&services, None);
         }
         if let Some(transaction) = self.transaction.take() {
-            let (asked, batches) = (services.clock.now(), std::mem::take(&mut self.unpermitted));
+            let asked = services.clock.now();
+            let batches = std::mem::take(&mut self.unpermitted);
             let results =
                 append_permitted(&services, &transaction, batches, round, self.timeout).await;
             self.timeout = self.timeout.saturating_sub(services.clock.now().since(asked));
@@ -313,7 +314,8 @@ impl Appending {
         batch: CheckedBatch,
         now: TimestampMs,
     ) -> Option<Slow> {
-        let (at, place) = (partition.at(), self.slots.next_place());
+        let at = partition.at();
+        let place = self.slots.next_place();
         let slot = match self.try_append(services, &partition, leader_epoch, batch, now) {
             Ok(AppendAttempt::Accepted(accepted)) => {
                 Slot::Settled(self.accept(place, partition, accepted))

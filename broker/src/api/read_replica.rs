@@ -38,7 +38,8 @@ pub(super) fn route(
     consumer: Location<'_>,
     mut positions: impl Iterator<Item = (TopicPartition, Offset)>,
 ) -> Routing {
-    let (image, me) = (services.metadata.image(), services.table.me());
+    let image = services.metadata.image();
+    let me = services.table.me();
     // Followers of earlier releases would send the consumer back.
     if image.metadata_version() < OPERATIONS_SINCE {
         return Routing::Leader;

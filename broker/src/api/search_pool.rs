@@ -101,7 +101,8 @@ impl SearchPool {
     fn admit(&self, client: Client) -> Result<Admission, Failure> {
         let mut admitted = self.admitted.locked();
         let cause = if admitted.iter().filter(|it| **it == client).count() >= PER_CLIENT_MAX {
-            let (user, address) = (client.0.name(), client.1);
+            let user = client.0.name();
+            let address = client.1;
             format!("user {user} at {address} has {PER_CLIENT_MAX} searches")
         } else if admitted.len() >= RUNNING_MAX + WAITING_MAX {
             format!("{WAITING_MAX} searches are waiting")
@@ -153,7 +154,9 @@ mod tests {
 
     #[test]
     fn one_client_cannot_fill_the_queue() {
-        let (pool, here, there) = (pool(), [10, 0, 0, 1].into(), [10, 0, 0, 2].into());
+        let pool = pool();
+        let here = [10, 0, 0, 1].into();
+        let there = [10, 0, 0, 2].into();
         let admit = |number, address| pool.admit((user(number), address)).map_err(|it| it.code);
         let mut admissions: Vec<_> = (0..PER_CLIENT_MAX).map(|_| admit(1, here).unwrap()).collect();
         assert_eq!(admit(1, here).err(), Some(ErrorCode::Overloaded));

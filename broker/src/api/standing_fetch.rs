@@ -140,7 +140,8 @@ impl WatchedPartitions {
         at: TopicPartition,
         place: usize,
     ) -> Option<(&Slot, Option<usize>)> {
-        let (fetch, slot) = (self.fetches, self.find(at)?);
+        let fetch = self.fetches;
+        let slot = self.find(at)?;
         let earlier = slot.name(fetch, place);
         Some((slot, earlier))
     }
@@ -168,7 +169,8 @@ impl WatchedPartitions {
         &mut self,
         doubted: impl Iterator<Item = TopicPartition>,
     ) -> Vec<usize> {
-        let (fetch, mut places) = (self.fetches, Vec::new());
+        let fetch = self.fetches;
+        let mut places = Vec::new();
         for at in self.changes.take().into_iter().chain(doubted) {
             let Some(slot) = self.find(at) else { continue };
             slot.idle = None;
@@ -186,7 +188,8 @@ impl WatchedPartitions {
     }
 
     fn forget_unnamed(&mut self) {
-        let (count, fetch) = (self.slots.len(), self.fetches);
+        let count = self.slots.len();
+        let fetch = self.fetches;
         self.slots.retain(|slot| fetch - slot.named.0 < UNNAMED_FETCHES_MAX);
         if self.slots.len() < count {
             self.slots.shrink_to_fit();

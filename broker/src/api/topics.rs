@@ -153,7 +153,8 @@ fn with_similar_topic(
     name: &str,
     refusal: Refusal,
 ) -> Failure {
-    let (mut failure, image) = (Failure::from(refusal), services.metadata.image());
+    let mut failure = Failure::from(refusal);
+    let image = services.metadata.image();
     if failure.code == ErrorCode::InvalidTopicName
         && let Ok(name) = TopicName::new(name)
         && let Some(other) = image.with_same_metric_name(&name)
@@ -185,7 +186,8 @@ async fn create_once_formed(
     let needs_brokers = |result: &Result<CreatedTopic, Refusal>| {
         result.as_ref().is_err_and(|refusal| refusal.code() == ErrorCode::LeaderNotAvailable)
     };
-    let (mut newest, waiting_ends) = (metadata.subscribe(), deadline - left() / 2);
+    let mut newest = metadata.subscribe();
+    let waiting_ends = deadline - left() / 2;
     while metadata.create_topics(topics.clone(), true, left()).await?.iter().any(needs_brokers) {
         if !matches!(timeout_at(waiting_ends, newest.changed()).await, Ok(Ok(()))) {
             break;
@@ -406,7 +408,8 @@ async fn alter(
     );
     // After an error the effects stay unknown, because earlier parts may be stored.
     let results = alter_in_parts(&services, &request.topics, validate_only, deadline).await?;
-    let (after, defaults) = (services.metadata.image(), services.defaults());
+    let after = services.metadata.image();
+    let defaults = services.defaults();
     audited.conclude(results.iter().zip(&request.topics).map(|(result, change)| {
         Effect::of(result, |()| audit::altered(&before, &after, change, &defaults))
     }));

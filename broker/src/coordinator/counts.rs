@@ -37,7 +37,8 @@ impl ShardCounts {
                 all.fetch_sub(before, Ordering::Relaxed);
             }
         };
-        let (all, old) = (&self.all, std::mem::replace(&mut self.own, new));
+        let all = &self.all;
+        let old = std::mem::replace(&mut self.own, new);
         change(&all.groups, old.groups, new.groups);
         change(&all.members, old.members, new.members);
         change(&all.classic_bytes, old.classic_bytes, new.classic_bytes);

@@ -25,7 +25,8 @@ pub(super) async fn append_letters(
         message: error.to_string(),
     };
     let partition = options.table.get(target).map_err(failed)?;
-    let (settings, now) = (partition.settings(), options.clock.stamp());
+    let settings = partition.settings();
+    let now = options.clock.stamp();
     // Compaction would remove all letters of a key but the last.
     if settings.keys_required || partition.topic().as_str() == OFFSETS_TOPIC {
         let message = format!("{partition}: a compacted topic cannot take dead letters");
@@ -38,7 +39,8 @@ pub(super) async fn append_letters(
     let batches = run_blocking(build).await;
     // All letters get one epoch, so that the commit of the last letter includes the others.
     let entry = options.metadata.image().partition(target).map(|entry| entry.leader_epoch);
-    let (epoch, mut commit) = (entry.unwrap_or(LeaderEpoch::FIRST), None);
+    let epoch = entry.unwrap_or(LeaderEpoch::FIRST);
+    let mut commit = None;
     for bytes in batches {
         let header = BatchHeader::decode(&bytes).expect("the batch was just built");
         let accepted = partition.append(&CheckedBatch::new(header, bytes), epoch, true, now);

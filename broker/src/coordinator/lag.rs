@@ -254,7 +254,8 @@ impl Lag {
         series: &GroupSeries,
     ) -> Vec<(Name, TopicPartition)> {
         let mut wakes = Vec::new();
-        let (wall, image) = (self.clock.wall(), self.metadata.image());
+        let wall = self.clock.wall();
+        let image = self.metadata.image();
         let mut showing = series.begin();
         for group in groups {
             let state = match group.state {
@@ -325,7 +326,8 @@ fn count_queue(
 
 /// The position of a group in a local replica. May wait for the disk.
 fn position_in(cache: Option<&Cache>, partition: &Partition, committed: Offset) -> GroupPosition {
-    let (log_start, high_watermark) = (partition.log_start(), partition.high_watermark());
+    let log_start = partition.log_start();
+    let high_watermark = partition.high_watermark();
     let last_stable = partition.reader().last_stable_offset(high_watermark);
     // Deleted records do not count. Without a committed offset, all others do.
     let next = committed.max(log_start);

@@ -64,7 +64,9 @@ pub(super) fn load(
     let reader = partition.reader();
     // The end is final: only this shard's worker appends here, and it has not started yet.
     let end = reader.log_end();
-    let (mut at, mut records, mut skipped) = (reader.local_start(), 0, Vec::new());
+    let mut at = reader.local_start();
+    let mut records = 0;
+    let mut skipped = Vec::new();
     while at < end {
         let read = match reader.read(at, READ_BYTES, end, true) {
             Err(damage) if partition.may_repair(&damage) => {

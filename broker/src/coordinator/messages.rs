@@ -161,13 +161,15 @@ mod tests {
     #[test]
     fn calls_keep_their_bytes() {
         let check = |call, hex| check(&call, ShardCall::encode, ShardCall::decode, hex);
-        let (id, shard) = ("x".to_owned(), PartitionIndex::new(4));
+        let id = "x".to_owned();
+        let shard = PartitionIndex::new(4);
         check(
             ShardCall::Permit { id, pair: PAIR, enlists: true, participants: vec![partition()] },
             "01 0001 78 0000000000000007 0002 01 00000001 P",
         );
         let outcome = Outcome { pair: PAIR, number: NUMBER, marker: Marker::Commit };
-        let (shard_epoch, participants) = (LeaderEpoch::new(5), vec![partition()]);
+        let shard_epoch = LeaderEpoch::new(5);
+        let participants = vec![partition()];
         check(
             ShardCall::WriteMarkers { shard, shard_epoch, outcome, participants },
             "02 00000004 00000005 0000000000000007 0002 00000009 01 00000001 P",
@@ -181,7 +183,8 @@ mod tests {
     #[test]
     fn calls_of_queues_keep_their_bytes() {
         let check_call = |call, hex| check(&call, ShardCall::encode, ShardCall::decode, hex);
-        let (group, at) = (|| "g".to_owned(), partition());
+        let group = || "g".to_owned();
+        let at = partition();
         let open = ShareStep::Open { leader_epoch: LeaderEpoch::new(5), may_add_topic: true };
         let steps = vec![(at, open), (at, ShareStep::Compare { basis: Basis::Save { id: 6 } })];
         check_call(

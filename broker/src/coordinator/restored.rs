@@ -42,7 +42,8 @@ pub(crate) fn restored_shards(
 }
 
 fn log_of(records: &[Record], now: TimestampMs) -> Bytes {
-    let (mut log, mut end) = (Vec::new(), Offset::ZERO);
+    let mut log = Vec::new();
+    let mut end = Offset::ZERO;
     for batch in batches(records, now, usize::MAX) {
         let head = patched_head(&batch, end, LeaderEpoch::FIRST);
         log.extend_from_slice(&head);

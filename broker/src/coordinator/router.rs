@@ -60,7 +60,8 @@ impl Router {
             let shard = shard_of(request.shard_key(), topic.partitions.len());
             return Either::Left(self.ask_shard(shard, request, timeout));
         }
-        let (this, request) = (self.clone(), Box::new(request));
+        let this = self.clone();
+        let request = Box::new(request);
         Either::Right(async move {
             let shards = this.offsets_topic(timeout).await?.partitions.len();
             this.ask_shard(shard_of(request.shard_key(), shards), *request, timeout).await

@@ -100,8 +100,10 @@ impl Coordinator {
     /// Starts the coordinator, which runs the shards that are led here according to the metadata.
     pub fn start(options: CoordinatorOptions) -> Self {
         let config = &options.config;
-        let (data, clock) = (options.data.clone(), Arc::clone(&options.clock));
-        let (table, metadata) = (Arc::clone(&options.table), options.metadata.clone());
+        let data = options.data.clone();
+        let clock = Arc::clone(&options.clock);
+        let table = Arc::clone(&options.table);
+        let metadata = options.metadata.clone();
         let lag = Lag::new(table, options.cache.clone(), metadata, options.leaders, clock, data);
         let (markers, released) = mpsc::channel(RELEASED_MAX);
         let mut groups = GroupOptions::of(&config.groups);
@@ -129,7 +131,9 @@ impl Coordinator {
                 .unwrap_or(usize::MAX),
             metrics: options.metrics,
         };
-        let (tasks, control, data) = (options.tasks, options.control, options.data);
+        let tasks = options.tasks;
+        let control = options.control;
+        let data = options.data;
         let shared = Arc::new(Shared {
             me: config.broker_id(),
             shards_at_creation: i32::try_from(config.groups.offsets_partitions).unwrap_or(50),
@@ -347,8 +351,10 @@ impl Coordinator {
                 let (reply, figures) = oneshot::channel();
                 shard.ask_if_loaded(Job::Figures(reply)).map(|()| figures)
             });
-            let (has_shards, mut is_whole) = (!asked.is_empty(), true);
-            let (mut groups, mut all) = (Vec::new(), TransactionFigures::default());
+            let has_shards = !asked.is_empty();
+            let mut is_whole = true;
+            let mut groups = Vec::new();
+            let mut all = TransactionFigures::default();
             for figures in asked {
                 let figures = async { figures?.await.ok()? };
                 let Ok(Some(figures)) = tokio::time::timeout(FIGURES_TIMEOUT, figures).await else {

@@ -198,7 +198,8 @@ impl Serving {
         let topics = self.follow_topics().await;
         let shares = Arc::clone(&self.shares);
         let context = self.options.context(&topics, &self.counts, &shares);
-        let (mut requests, mut replies) = (Vec::with_capacity(jobs.len()), Vec::new());
+        let mut requests = Vec::with_capacity(jobs.len());
+        let mut replies = Vec::new();
         for job in jobs.drain(..) {
             match job {
                 Job::Ask(request, reply) if reply.is_closed() && !outlives_timeout(&request) => {}
@@ -289,7 +290,8 @@ impl Serving {
             self.shares.publish(&self.state);
         }
         let answers = self.match_replies(round.answers, round.completed, replies);
-        let (records, markers) = (round.records, round.markers);
+        let records = round.records;
+        let markers = round.markers;
         if records.is_empty() && answers.is_empty() && markers.is_empty() {
             return;
         }
@@ -315,8 +317,8 @@ impl Serving {
     }
 
     fn count(&self, decision: &Decision) {
-        let (metrics, Decision { id, open_for, .. }) =
-            (&self.options.metrics.transactions, decision);
+        let metrics = &self.options.metrics.transactions;
+        let Decision { id, open_for, .. } = decision;
         let counter = match decision.cause {
             Cause::Commit => &metrics.committed,
             Cause::Abort => &metrics.aborted,

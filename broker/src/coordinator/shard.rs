@@ -106,7 +106,8 @@ impl Shard {
     /// Loads and processes requests until the shard is no longer led here. Requests that a panic
     /// interrupts are dropped, and their clients are asked to repeat them.
     pub(super) async fn run(mut self) {
-        let (tasks, clock) = (self.options.tasks.clone(), Arc::clone(&self.options.clock));
+        let tasks = self.options.tasks.clone();
+        let clock = Arc::clone(&self.options.clock);
         let mut restarts = Restarts::default();
         while tasks.watch("group shard", self.work()).await != Some(Ok(())) {
             self.options.metrics.reloads.increment(1);
@@ -143,15 +144,19 @@ impl Shard {
     /// Loads the shard. `None` if it is no longer led here.
     async fn load(&mut self) -> Option<Serving> {
         self.is_loaded.send_replace(false);
-        let (options, at, epoch) = (self.options.clone(), self.at, self.epoch);
-        let (began, failure) = (options.clock.now(), self.load_failure.clone());
+        let options = self.options.clone();
+        let at = self.at;
+        let epoch = self.epoch;
+        let began = options.clock.now();
+        let failure = self.load_failure.clone();
         let permit = Arc::clone(&self.append_permit);
         let reading = load_with_retries(options, at, epoch, permit, failure);
         let opened = self.queue_during(reading).await;
         self.load_failure.clear();
         let opened = opened?;
         let took = self.options.clock.now().since(began);
-        let (partition, records) = (Arc::clone(&opened.partition), opened.loaded.records);
+        let partition = Arc::clone(&opened.partition);
+        let records = opened.loaded.records;
         self.options.metrics.loaded(records, took);
         tracing::debug!(%partition, records, ?took, "groups are loaded");
         let options = self.options.clone();
@@ -183,7 +188,8 @@ impl Shard {
     /// Refuses all requests until an operator restarts the broker or another broker leads the
     /// shard.
     async fn give_up(&mut self) {
-        let (part, shard) = (self.load_failure.part(), self.number());
+        let part = self.load_failure.part();
+        let shard = self.number();
         let reason = CoordinatorError::GivenUp { shard }.to_string();
         self.options.readiness.fail(&part, ProblemKind::BrokerFailed, reason);
         tracing::error!(%shard, "a shard of __consumer_offsets is given up, because its worker has panicked too often, or violated invariants");
@@ -266,8 +272,10 @@ async fn load_with_retries(
     loop {
         let partition = options.table.wait_until_led(at, epoch, &unusable).await;
         let permit = Arc::clone(&options.loads).acquire_owned().await;
-        let (reading, empty) = (Arc::clone(&partition), options.empty_state());
-        let (skip_damage, wall) = (options.skip_damage, options.clock.stamp());
+        let reading = Arc::clone(&partition);
+        let empty = options.empty_state();
+        let skip_damage = options.skip_damage;
+        let wall = options.clock.stamp();
         let load = move || -> Result<Loaded, LoadError> {
             let _permit = permit;
             let loaded = load::load(&reading, empty, skip_damage)?;

@@ -77,7 +77,8 @@ impl Topics for ImageTopics {
         address: IpAddr,
         topic: TopicId,
     ) -> bool {
-        let (acls, user) = (self.image.access().acls(), Subject { user, groups: token_groups });
+        let acls = self.image.access().acls();
+        let user = Subject { user, groups: token_groups };
         self.name_of(topic).is_some_and(|name| {
             acls.decide(user, address, Operation::Describe, ResourceKind::Topic, name).is_allowed()
         })

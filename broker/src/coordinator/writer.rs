@@ -103,10 +103,12 @@ impl Writer {
     /// Appends rounds in order until the channel is closed.
     pub(super) async fn run(self, mut rounds: mpsc::Receiver<Written>) {
         let (waiting, commits) = mpsc::channel(ROUNDS_MAX);
-        let (shard, failure) = (self.shard, self.failure.clone());
+        let shard = self.shard;
+        let failure = self.failure.clone();
         // Commits complete in the order of the appends, so a separate task waits for one after the
         // other. It continues after the last append.
-        let (sender, shard_epoch) = (self.markers.clone(), self.leader_epoch);
+        let sender = self.markers.clone();
+        let shard_epoch = self.leader_epoch;
         let release = move |markers: Vec<Markers>| {
             if !markers.is_empty() {
                 drop(sender.try_send(Released { shard, shard_epoch, markers }));
@@ -134,7 +136,8 @@ impl Writer {
     /// Appends the records of a round, and advances `end` past them. Returns the future of their
     /// commit, unless they are committed already.
     fn append(&self, records: &[Record], end: &mut Offset) -> Result<Option<Commit>, ()> {
-        let (mut commit, mut appended) = (None, 0);
+        let mut commit = None;
+        let mut appended = 0;
         let bytes_max = self.partition.settings().batch_bytes_max;
         for bytes in batches(records, self.clock.stamp(), bytes_max) {
             let header = BatchHeader::decode(&bytes).expect("the batch was just built");

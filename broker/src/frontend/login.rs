@@ -106,13 +106,15 @@ impl LoginRequest {
         let (header, body) = frame::decode_request_header(frame)?;
         let AuthenticateRequest { mechanism, token } = decode_body(body)?;
         let request = Self::Token { mechanism: Some(mechanism), token: token[..].into() };
-        let (api, correlation) = (Some(Api::Authenticate), header.correlation);
+        let api = Some(Api::Authenticate);
+        let correlation = header.correlation;
         Ok((header.version == 0).then_some((request, LoginResponder::Native { api, correlation })))
     }
 
     fn decode_kafka(frame: Bytes) -> Result<Option<(Self, LoginResponder)>, DecodeError> {
         let (header, body) = kafka::decode_request_header(frame)?;
-        let (version, correlation) = (header.api_version, header.correlation_id);
+        let version = header.api_version;
+        let correlation = header.correlation_id;
         Ok(match header.api() {
             Some(ApiKey::SaslHandshake) => {
                 let SaslHandshakeRequest { mechanism } = kafka::decode_request(body)?;
@@ -152,7 +154,8 @@ impl LoginResponder {
                     user: session.principal().name().to_owned(),
                     lifetime_ms: lifetime_ms.map(u64::from),
                 });
-                let (done, token) = (login.is_some(), Bytes::copy_from_slice(token));
+                let done = login.is_some();
+                let token = Bytes::copy_from_slice(token);
                 let header = ResponseHeader { login, ..ResponseHeader::ok(correlation) };
                 frame::response_frame(&header, Some(&AuthenticateResponse { done, token }))
             }

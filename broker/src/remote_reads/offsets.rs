@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use thalweg_protocol::batch::{AbortFilter, BatchHeader};
 use thalweg_protocol::{Isolation, LeaderEpoch, Offset};
-use thalweg_tiering::{Cache, CacheRead, Chain, Purpose};
 use thalweg_storage::object::BlockRead;
+use thalweg_tiering::{Cache, CacheRead, Chain, Purpose};
 use tokio::time::{Instant, timeout_at};
 
 use super::records::{require, unavailable};
@@ -77,7 +77,8 @@ pub(crate) fn records_end(
         return end;
     };
     for _ in 0..TRAILING_BATCHES_MAX {
-        let (from, isolation) = (end.plus(-1), Isolation::ReadCommitted);
+        let from = end.plus(-1);
+        let isolation = Isolation::ReadCommitted;
         let read = BlockRead { from, bytes_max: 0, below: end, at_least_one: true, isolation };
         let request = CacheRead { chain, leader_epoch, read, purpose: Purpose::Consumer };
         let Ok(Some(read)) = cache.read(&request, Waker::noop()) else { break };

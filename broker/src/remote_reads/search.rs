@@ -1,7 +1,7 @@
 //! Loads the records with which a search continues below the local start.
 
-use thalweg_tiering::{Cache, Chain, RemoteSearch};
 use thalweg_storage::RemotePiece;
+use thalweg_tiering::{Cache, Chain, RemoteSearch};
 
 use super::records::{require, unavailable};
 use crate::partition::{Partition, PartitionError, Search};
@@ -21,7 +21,8 @@ pub(crate) async fn pieces_below(
     let Some(chain) = Chain::of(partition.at(), &head).filter(|_| !offsets.is_empty()) else {
         return Ok(Vec::new());
     };
-    let (key, isolation) = (search.filter.key.as_deref(), search.isolation);
+    let key = search.filter.key.as_deref();
+    let isolation = search.isolation;
     let remote = RemoteSearch { chain, offsets, key, isolation, bytes_max: search.read_bytes_max };
     let pieces = remote.load(require(cache, partition)?.objects()).await;
     pieces.map_err(|error| unavailable(partition, format!("a request to it has failed: {error}")))

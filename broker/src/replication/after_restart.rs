@@ -119,7 +119,8 @@ impl AfterRestart {
     /// The requests that are due. They are repeated only for another image, or after
     /// [`Self::failed`].
     pub fn due(&mut self, image: &Image, now: Monotonic) -> Vec<ControllerRequest> {
-        let (broker, broker_epoch) = (self.table.me(), self.epoch);
+        let broker = self.table.me();
+        let broker_epoch = self.epoch;
         let known = image.broker(broker).filter(|it| it.epoch == broker_epoch);
         let ended = self.waits(image, now).map(|left| left.is_zero());
         let [has_waited, may_heal] = ended;

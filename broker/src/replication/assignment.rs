@@ -146,7 +146,8 @@ impl Assignment {
 
     /// The first half of applying an image: makes open logs resign, lead or follow.
     pub(super) fn take_roles(&mut self, image: &Arc<Image>) -> Option<Plan> {
-        let (me, epoch) = (self.options.broker, self.options.epoch);
+        let me = self.options.broker;
+        let epoch = self.options.epoch;
         let registered = image.broker(me).map(|known| known.epoch);
         self.is_registered = registered == Some(epoch);
         if !self.is_registered {
@@ -342,7 +343,8 @@ impl Assignment {
         let Wanted { at, entry, .. } = wanted;
         let Ok(partition) = self.options.table.get(*at) else { return };
         let now = self.options.clock.now();
-        let (leader, epoch) = (entry.leader, entry.leader_epoch);
+        let leader = entry.leader;
+        let epoch = entry.leader_epoch;
         partition.set_joining(!entry.isr.contains(&self.options.broker));
         partition.set_head(wanted.head);
         partition.set_pending_markers(&wanted.pending_markers);
@@ -392,7 +394,8 @@ impl Assignment {
             if is_unclean {
                 let log_end =
                     self.options.table.get(*at).ok().map(|it| it.reader().log_end().get());
-                let (partition, epoch) = (wanted.name(), entry.leader_epoch);
+                let partition = wanted.name();
+                let epoch = entry.leader_epoch;
                 let cause = if wanted.head.is_some() {
                     "an attachment of the store or an unclean election; records that were not uploaded"
                 } else {

@@ -114,7 +114,8 @@ mod tests {
     fn rate_holds_over_several_pieces() {
         let rate = CatchUpRate::new(1_000_000);
         assert_eq!(rate.allowance().bytes_max, 125_000);
-        let (mut now, mut copied) = (at(5_000), 0);
+        let mut now = at(5_000);
+        let mut copied = 0;
         while now < at(15_000) {
             // The transfer of each part takes 40 ms.
             now = now.max(rate.allowance().from).plus(Duration::from_millis(40));

@@ -99,11 +99,14 @@ impl AssignmentDriver {
             fetch: FetchOptions::default(),
             catch_up: Arc::clone(&catch_up),
         };
-        let (data, tasks, stop) = (options.data, options.tasks, options.stop);
+        let data = options.data;
+        let tasks = options.tasks;
+        let stop = options.stop;
         let isr_requests = Arc::new(IsrRequestQueue::default());
         let leader = Member { broker, broker_epoch: epoch };
         let asking = Arc::clone(&isr_requests).run(leader, metadata.clone(), Arc::clone(&clock));
-        let (until, control) = (stop.clone(), &options.control);
+        let until = stop.clone();
+        let control = &options.control;
         let asking = async move { until.run_until_cancelled(asking).await };
         drop(tasks.spawn("isr reporter", control, asking));
         let healer = Healer::new(fetcher.clone(), metadata.clone(), Arc::clone(&reports), &stop);
@@ -128,7 +131,8 @@ impl AssignmentDriver {
             follower_events: reports,
             threads_max: THREADS_MAX,
         });
-        let (assigning, assigns_again) = (None, false);
+        let assigning = None;
+        let assigns_again = false;
         Self { broker, assignment, metadata, fetchers, catch_up, assigning, assigns_again }
     }
 

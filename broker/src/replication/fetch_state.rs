@@ -160,8 +160,10 @@ struct Followed {
 
 impl Followed {
     const fn new(position: ReplicaPosition) -> Self {
-        let (last_sent, leader_high_watermark) = (None, Offset::ZERO);
-        let (backlog, backoff) = (Backlog::NONE, Backoff::NONE);
+        let last_sent = None;
+        let leader_high_watermark = Offset::ZERO;
+        let backlog = Backlog::NONE;
+        let backoff = Backoff::NONE;
         Self { position, last_sent, leader_high_watermark, backlog, backoff }
     }
 
@@ -383,8 +385,8 @@ impl FetchState {
     pub fn lag(&self, now: Monotonic) -> Lag {
         let missing = |at: &TopicPartition| {
             let followed = self.partitions.get(at)?;
-            let (end, has) =
-                (followed.leader_high_watermark.get(), followed.position.log_end.get());
+            let end = followed.leader_high_watermark.get();
+            let has = followed.position.log_end.get();
             u64::try_from(end - has).ok()
         };
         Lag {

@@ -64,20 +64,23 @@ impl Fetcher {
         lag: Arc<LeaderLag>,
     ) -> Self {
         let state = FetchState::new(options.me, lane.first_session(), options.fetch);
-        let (repairs, halts) = (Repairs::default(), FuturesUnordered::new());
+        let repairs = Repairs::default();
+        let halts = FuturesUnordered::new();
         Self { leader, lane, options, inbox, state, lag, lag_due: Monotonic::ZERO, repairs, halts }
     }
 
     /// Fetches until the broker stops.
     pub(super) async fn run(mut self, stop: CancellationToken) {
         let leaders = Arc::clone(&self.options.leaders);
-        let (mut fetches, mut reports) = (FutureSet::default(), FutureSet::default());
+        let mut fetches = FutureSet::default();
+        let mut reports = FutureSet::default();
         loop {
             self.take_updates();
             let now = self.options.clock.now();
             self.state.limit_catch_up(self.options.catch_up.allowance());
             if let Some(fetch) = self.state.due(fetches.len(), now) {
-                let (id, leader) = (fetch.id(), self.leader);
+                let id = fetch.id();
+                let leader = self.leader;
                 let answer = leaders.fetch(leader, fetch);
                 fetches.push(async move { (id, answer.await) });
             }
@@ -107,15 +110,18 @@ impl Fetcher {
             Event::Updated => return,
             Event::Repaired((partition, Some(done))) => self.executed(&partition, false, done),
             Event::Repaired((partition, None)) => {
-                let (at, now) = (partition.at(), self.options.clock.now());
+                let at = partition.at();
+                let now = self.options.clock.now();
                 self.state.failed(at, partition.position(), now);
             }
             Event::Fetched(id, Ok(fetched)) => {
                 let now = self.options.clock.now();
                 let is_bulk =
                     self.state.is_behind() && fetched.record_bytes() >= BLOCKING_BYTES_MIN;
-                let (mut appends, mut slow_steps) = (Vec::new(), Vec::new());
-                let (mut deletions, mut diverged) = (Vec::new(), Vec::new());
+                let mut appends = Vec::new();
+                let mut slow_steps = Vec::new();
+                let mut deletions = Vec::new();
+                let mut diverged = Vec::new();
                 for (at, step) in self.state.answered(id, fetched, now) {
                     let Ok(partition) = self.options.table.get(at) else {
                         self.state.forget(at);
@@ -257,7 +263,8 @@ impl Fetcher {
             None => {}
             Some(Setback::Halted(reason)) => {
                 self.options.metrics.contradictions.increment(1);
-                let (options, partition) = (self.options.clone(), Arc::clone(partition));
+                let options = self.options.clone();
+                let partition = Arc::clone(partition);
                 self.halts.push(report_halt(options, self.leader, partition, reason).boxed());
             }
             Some(Setback::Failed(error)) => {

@@ -19,12 +19,17 @@ pub(super) fn show_figures(
 ) {
     // Use weak references: the metrics must keep neither themselves nor the logs alive. The
     // subscription does not keep the metadata's worker alive either.
-    let (image, counts) = (metadata.subscribe(), Arc::downgrade(&metrics.replication));
-    let (table, clock) = (Arc::downgrade(table), Arc::clone(clock));
+    let image = metadata.subscribe();
+    let counts = Arc::downgrade(&metrics.replication);
+    let table = Arc::downgrade(table);
+    let clock = Arc::clone(clock);
     metrics.before_render(move || {
         let (Some(figures), Some(table)) = (counts.upgrade(), table.upgrade()) else { return };
-        let (image, now) = (Arc::clone(&image.borrow()), clock.now());
-        let (mut leaderless, mut under_replicated, mut below_min) = (0, 0, 0);
+        let image = Arc::clone(&image.borrow());
+        let now = clock.now();
+        let mut leaderless = 0;
+        let mut under_replicated = 0;
+        let mut below_min = 0;
         for (topic, partition) in image.partitions() {
             leaderless += u64::from(partition.leader == BrokerId::NONE);
             if partition.leader == table.me() {

@@ -78,7 +78,8 @@ impl Healer {
         reports: Arc<FollowerReports>,
         stop: &CancellationToken,
     ) -> Self {
-        let (rewrites, stop) = (Semaphore::new(1), stop.clone());
+        let rewrites = Semaphore::new(1);
+        let stop = stop.clone();
         let repairer = Arc::new(Repairer { options, metadata, rewrites, stop });
         Self { repairer, reports, cases: BTreeMap::new(), running: FuturesUnordered::new() }
     }
@@ -142,7 +143,8 @@ impl Healer {
     }
 
     fn elect(&mut self, partition: Arc<Partition>, leader: BrokerId) {
-        let (repairer, replica) = (Arc::clone(&self.repairer), Arc::clone(&partition));
+        let repairer = Arc::clone(&self.repairer);
+        let replica = Arc::clone(&partition);
         self.start(partition, async move {
             repairer.elect(&replica, leader).await;
             Attempted::default()
@@ -185,7 +187,8 @@ impl Healer {
     /// Does not wait for an attempt to end: repairs rewrite one segment at a time, so that may take
     /// hours.
     fn join_if_needed(&self, partition: &Partition) {
-        let (image, at) = (self.repairer.metadata.image(), partition.at());
+        let image = self.repairer.metadata.image();
+        let at = partition.at();
         if let Some((topic, entry)) = image.topic(at.topic).zip(image.partition(at))
             && partition.join_if_needed(entry.isr.len(), topic.insync_replicas_min())
         {

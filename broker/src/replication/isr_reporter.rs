@@ -104,7 +104,8 @@ mod tests {
     }
 
     fn proposal(partition_epoch: i32) -> IsrProposal {
-        let (members, removed) = (Vec::new(), Vec::new());
+        let members = Vec::new();
+        let removed = Vec::new();
         IsrProposal { leader_epoch: LeaderEpoch::new(1), partition_epoch, members, removed }
     }
 

@@ -41,7 +41,8 @@ impl LogReports {
         let is_fenced = image.broker(self.broker).is_some_and(|it| it.fenced);
         let report = |partition: Arc<Partition>| {
             let at = partition.at();
-            let (entry, log_end) = (image.partition(at)?, partition.reader().log_end());
+            let entry = image.partition(at)?;
+            let log_end = partition.reader().log_end();
             let last_epoch = partition.reader().latest_epoch().unwrap_or(LeaderEpoch::UNCHECKED);
             let lacks_records = is_first && is_fenced && self.lacking.contains(&at);
             let is_needed =
@@ -82,7 +83,8 @@ impl LogReports {
 
 /// The registered log directories that are missing or offline, and those that are full or hang.
 pub fn directory_trouble(table: &Table, known: &Broker, all_hang: bool) -> DirectoryTrouble {
-    let (mut offline, mut troubled) = (Vec::new(), Vec::new());
+    let mut offline = Vec::new();
+    let mut troubled = Vec::new();
     for id in &known.directories {
         let found = table.directories().iter().find(|it| it.dir().directory_id() == *id);
         match found.map(|directory| (directory.dir().state(), all_hang || directory.hangs())) {
@@ -98,7 +100,8 @@ pub fn directory_trouble(table: &Table, known: &Broker, all_hang: bool) -> Direc
 /// considered intact, truncated batches count. Damage before the end does not: it hides no records
 /// from a comparison, and is repaired from other replicas.
 fn lacks_records(partition: &Partition) -> bool {
-    let (dir, reader) = (partition.dir(), partition.reader());
+    let dir = partition.dir();
+    let reader = partition.reader();
     let is_cut = !reader.was_complete() && dir.last_stop() != LastStop::Unclean;
     let committed = dir.high_watermark(partition.at());
     is_cut

@@ -12,7 +12,8 @@ pub(crate) struct MetadataPlacement(pub(crate) MetadataHandle);
 impl Placement for MetadataPlacement {
     fn find(&self, at: TopicPartition) -> Option<Elsewhere> {
         let image = self.0.image();
-        let (topic, entry) = (image.topic(at.topic)?, image.partition(at)?);
+        let topic = image.topic(at.topic)?;
+        let entry = image.partition(at)?;
         let name = format!("{}:{}", topic.name, at.partition);
         Some(Elsewhere { name, leader: entry.leader, epoch: entry.leader_epoch })
     }

@@ -42,7 +42,9 @@ impl Sources {
     pub(super) async fn read(&self, from: Offset, options: &FetcherOptions) -> Search {
         let is_down = |broker| Search::Unknown { broker, reason: "the broker is down".to_owned() };
         let mut result = self.absent.map_or(Search::Lost, is_down);
-        let (follower, at, leader_epoch) = (options.me, self.at, self.epoch);
+        let follower = options.me;
+        let at = self.at;
+        let leader_epoch = self.epoch;
         for broker in self.brokers.iter().copied() {
             let read = ReplicaRead { follower, at, leader_epoch, from, bytes_max: BYTES_MAX };
             match options.leaders.read(broker, read).await {
@@ -58,7 +60,8 @@ impl Sources {
     /// damage ends, so a binary search finds that. It misses records that have lost ones on both
     /// sides within the range.
     pub(super) async fn first_in(&self, range: BadRange, options: &FetcherOptions) -> Search {
-        let (mut lost, mut readable) = (range.from, range.next_good.plus(-1));
+        let mut lost = range.from;
+        let mut readable = range.next_good.plus(-1);
         let first = self.read(lost, options).await;
         if !matches!(first, Search::Lost) || readable <= lost {
             return first;

@@ -15,8 +15,8 @@ pub fn measure_usage(table: &Table, image: &Image, incarnation: u64) -> Usage {
     usage.disks = table.directories().iter().filter_map(|it| empty_disk(it.dir())).collect();
     let mut sizes = Vec::new();
     for partition in table.online() {
-        let (directory, bytes) =
-            (partition.dir().directory_id(), partition.reader().bytes_on_disk());
+        let directory = partition.dir().directory_id();
+        let bytes = partition.reader().bytes_on_disk();
         if let Some(disk) = usage.disks.iter_mut().find(|disk| disk.directory == directory) {
             disk.log_bytes += bytes;
         }

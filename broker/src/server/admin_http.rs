@@ -184,7 +184,8 @@ async fn answer_ready(
     without_reasons: Option<Extension<WithoutReasons>>,
     headers: HeaderMap,
 ) -> Response {
-    let (reasons, problems) = (sources.readiness.reasons(), sources.readiness.problems());
+    let reasons = sources.readiness.reasons();
+    let problems = sources.readiness.problems();
     let ready = reasons.is_empty();
     let (reasons, problems) =
         if without_reasons.is_some() { (Vec::new(), Vec::new()) } else { (reasons, problems) };

@@ -369,8 +369,9 @@ impl Connection {
     /// that never reads would decide how much memory its responses take.
     fn may_begin(&self) -> bool {
         let limits = &self.limits;
-        let (mut count, mut bytes, mut copied_bytes) =
-            (self.unsent.count(), self.unsent.bytes(), self.unsent.copied_bytes());
+        let mut count = self.unsent.count();
+        let mut bytes = self.unsent.bytes();
+        let mut copied_bytes = self.unsent.copied_bytes();
         for held in self.order.held() {
             count += 1;
             bytes += held.response.bytes;

@@ -130,7 +130,8 @@ pub(super) async fn greet(
         }
         let First { handshake, purpose, client_name, client_version: version } = first;
         let name: String = client_name.chars().take(NAME_CHARS_MAX).collect();
-        let (tls, certificate) = (channel.is_encrypted, channel.certificate_user.as_deref());
+        let tls = channel.is_encrypted;
+        let certificate = channel.certificate_user.as_deref();
         tracing::debug!(client = name, %address, version, ?purpose, tls, certificate, "connected");
         Ok((stream, Greeting { frames, handshake, purpose, peer: Peer { address, name }, channel }))
     };
@@ -197,7 +198,8 @@ impl Greeting {
         listener: &ListenerContext,
         admitted: Admitted,
     ) -> Opened {
-        let (policy, Peer { address, name }) = (listener.logins, &self.peer);
+        let policy = listener.logins;
+        let Peer { address, name } = &self.peer;
         let applicant = policy.is_active.then(|| policy.applicant(*address, name, &self.channel));
         let (mechanisms, is_required) =
             applicant.as_ref().map(|it| (it.mechanisms(), it.must_log_in())).unwrap_or_default();
@@ -291,7 +293,8 @@ async fn first_kafka_request(
         let client_id = first_client_id(frames.peek())
             .map_err(|reason| Closed::Protocol(Frontend::Kafka, reason))?;
         if let Some(client_name) = client_id {
-            let (purpose, client_version) = (Purpose::Data, String::new());
+            let purpose = Purpose::Data;
+            let client_version = String::new();
             return Ok(First { handshake: None, purpose, client_name, client_version });
         }
         read_more(stream, frames, listener).await?;

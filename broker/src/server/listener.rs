@@ -66,7 +66,8 @@ pub(super) fn take(stream: TcpStream, address: SocketAddr, listener: &Arc<Listen
     // The gate may be shut because no thread of the runtime for data is free.
     let is_shut = listener.clients.get().is_some_and(|service| service.gate.is_shut());
     let runtime = if is_shut { &listener.control } else { &listener.data };
-    let (stream, context) = (stream.into_std(), Arc::clone(listener));
+    let stream = stream.into_std();
+    let context = Arc::clone(listener);
     let task = async move {
         match stream.and_then(TcpStream::from_std) {
             Ok(stream) => serve(stream, address, admitted, slot, is_shut, context, counted).await,
@@ -187,7 +188,8 @@ async fn serve_broker(
     listener: Arc<ListenerContext>,
     counted: Counted,
 ) {
-    let (purpose, peer) = (greeting.purpose, greeting.peer.clone());
+    let purpose = greeting.purpose;
+    let peer = greeting.peer.clone();
     let limits = Arc::clone(listener.brokers.limits(purpose));
     let slot = limits.handshakes.occupy(peer.address.ip());
     let accepted = tokio::select! {
@@ -260,7 +262,8 @@ fn move_to_control(stream: Stream, ready: Ready, listener: Arc<ListenerContext>,
 
 async fn run(stream: Stream, ready: Ready, listener: Arc<ListenerContext>, counted: Counted) {
     let Ready { opened, service, limits, purpose } = ready;
-    let (peer, channel) = (opened.peer.clone(), opened.channel.clone());
+    let peer = opened.peer.clone();
+    let channel = opened.channel.clone();
     let connection = Connection::new(stream, opened, service, limits, &listener);
     let is_gated = !is_for_control(purpose) && !purpose.is_between_brokers();
     let gate = listener.clients.get().filter(|_| is_gated).map(|service| &service.gate);

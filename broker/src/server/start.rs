@@ -148,7 +148,8 @@ impl Broker {
         }
         security::check_settings(&config)?;
         let (mut listening, sockets) = Listening::bind(config)?;
-        let (links, contexts) = (listening.links(), listening.contexts()?);
+        let links = listening.links();
+        let contexts = listening.contexts()?;
         listening.serve_http(routes, &contexts, &links)?;
         listening.accept(sockets, contexts);
         for warning in &listening.config.warnings {

@@ -18,8 +18,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::{BrokerId, TimestampMs};
-use thalweg_tiering::{Cause, Condition, Operation, Part, Store, StoreError};
 use thalweg_storage::object::CATALOG_FOLDER;
+use thalweg_tiering::{Cause, Condition, Operation, Part, Store, StoreError};
 
 use crate::base::Monotonic;
 use crate::cluster::{
@@ -152,7 +152,8 @@ impl CatalogWriter {
     ) -> Option<CatalogStep> {
         let claim = image.tiering().claim();
         if image.controller() != self.me {
-            (self.state, self.written) = (State::Idle, None);
+            self.state = State::Idle;
+            self.written = None;
             return None;
         }
         if claim.written.is_none() {
@@ -169,7 +170,8 @@ impl CatalogWriter {
                 if planted(Defect::SweepUnwritten) {
                     self.written = Some(Arc::clone(&catalog));
                 }
-                (self.state, self.due) = (State::Begun(catalog), now);
+                self.state = State::Begun(catalog);
+                self.due = now;
                 let revision = claim.revision;
                 Some(submit(ControllerRequest::BeginCatalog { revision, catalog: label }))
             }
@@ -231,7 +233,8 @@ impl CatalogWriter {
 
     pub fn stored(&mut self) {
         if let State::Begun(catalog) = std::mem::take(&mut self.state) {
-            (self.state, self.due) = (State::Stored(catalog), Monotonic::ZERO);
+            self.state = State::Stored(catalog);
+            self.due = Monotonic::ZERO;
         }
     }
 }

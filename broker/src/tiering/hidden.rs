@@ -3,8 +3,8 @@
 use std::ops::Range;
 
 use thalweg_protocol::{Offset, TimestampMs, TopicName, TopicPartition};
-use thalweg_tiering::{Cause, Chain, Objects, RemoteError, is_loss_mark, object_names};
 use thalweg_storage::{Head, LogReader, RetentionLimits};
+use thalweg_tiering::{Cause, Chain, Objects, RemoteError, is_loss_mark, object_names};
 
 use super::log_starts::start_by_objects;
 use crate::base::run_blocking;

@@ -11,9 +11,9 @@ mod tests;
 use std::collections::BTreeMap;
 
 use thalweg_protocol::{LeaderEpoch, Offset, TimestampMs, TopicPartition};
-use thalweg_tiering::{Chain, Oldest};
 use thalweg_storage::object::ObjectRef;
 use thalweg_storage::{ActivePolicy, Head, RetentionLimits, RetentionState, SegmentAge, expired};
+use thalweg_tiering::{Chain, Oldest};
 
 use super::led::Led;
 use crate::cluster::StartRaise;
@@ -264,7 +264,8 @@ fn retained_start(
     }
     if ages.last().map_or(head.log_start, |age| age.end) < head.remote_end {
         let bytes = bytes.saturating_sub(ages.iter().map(|age| age.bytes).sum());
-        let (end, newest) = (head.remote_end, head.newest);
+        let end = head.remote_end;
+        let newest = head.newest;
         ages.push(SegmentAge { end, bytes, largest_timestamp: newest, last_append: newest });
     }
     ages.extend(disk.ages);

@@ -12,8 +12,8 @@
 //! heads stay as they are. Reads no clock and starts no task.
 
 use thalweg_protocol::Offset;
-use thalweg_tiering::{Cause, Chain, Condition, Depth, Objects, Part, RemoteError, loss_mark};
 use thalweg_storage::object::{BuiltObject, ObjectLimits, ObjectRef, Trailer};
+use thalweg_tiering::{Cause, Chain, Condition, Depth, Objects, Part, RemoteError, loss_mark};
 
 use super::led::Led;
 use super::uploads::BuildOrder;

@@ -7,8 +7,8 @@
 use bytes::Bytes;
 use thalweg_protocol::LeaderEpoch;
 use thalweg_registry::Registry;
-use thalweg_tiering::{Cause, Condition, Part, Store, StoreError};
 use thalweg_storage::object::SCHEMAS_FOLDER;
+use thalweg_tiering::{Cause, Condition, Part, Store, StoreError};
 
 use super::catalogs::names_in;
 use crate::cluster::{Catalog, CatalogName, ControllerRequest, Image, Ownership};

@@ -23,8 +23,8 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use thalweg_protocol::{PartitionIndex, TimestampMs, TopicId, TopicPartition};
-use thalweg_tiering::{Objects, Store, StoreError, object_names};
 use thalweg_storage::object::{CATALOG_FOLDER, ObjectName, SCHEMAS_FOLDER};
+use thalweg_tiering::{Objects, Store, StoreError, object_names};
 
 #[cfg(test)]
 pub(super) use self::partition::is_decided;

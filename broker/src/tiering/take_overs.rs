@@ -15,8 +15,8 @@ use std::ops::Range;
 use std::time::Duration;
 
 use thalweg_protocol::{LeaderEpoch, Offset, TimestampMs, TopicPartition};
-use thalweg_tiering::{Store, StoreError};
 use thalweg_storage::object::{CATALOG_FOLDER, ObjectName};
+use thalweg_tiering::{Store, StoreError};
 
 use super::catalogs::{names_in, read_catalog};
 use crate::cluster::{Catalog, CatalogName};

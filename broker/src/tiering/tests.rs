@@ -71,7 +71,8 @@ fn object_is_stored_once_and_then_committed() {
     let steps = after_check(Ownership::Owner, &|_| ());
     let [UploadStep::Build(job, order)] = &steps[..] else { panic!("{steps:?}") };
     assert_eq!(order.name, (LeaderEpoch::new(3), 7), "the name may exist");
-    let (object, bytes) = (ObjectRef::sample(0, 10, 3), Bytes::from_static(b"records"));
+    let object = ObjectRef::sample(0, 10, 3);
+    let bytes = Bytes::from_static(b"records");
     let list = ObjectList::default().with(object);
     let built = BuiltObject {
         partition: AT,
@@ -93,14 +94,17 @@ fn object_is_stored_once_and_then_committed() {
 
 #[test]
 fn partitions_take_turns_between_two_observations() {
-    let (mut uploads, mut steps, mut built) = (planner(1_000), VecDeque::new(), Vec::new());
+    let mut uploads = planner(1_000);
+    let mut steps = VecDeque::new();
+    let mut built = Vec::new();
     uploads.checked(Some(Ownership::Owner), NOW);
     steps.extend(uploads.next(NOW, &mut || 7));
     while let Some(step) = steps.pop_front() {
         match step {
             UploadStep::Build(job, order) => {
-                let (partition, object, bytes) =
-                    (job.partition, ObjectRef::sample(0, 10, 3), Bytes::new());
+                let partition = job.partition;
+                let object = ObjectRef::sample(0, 10, 3);
+                let bytes = Bytes::new();
                 let list = order.earlier.with(object);
                 built.push(partition);
                 let object = BuiltObject {
@@ -161,7 +165,8 @@ async fn backlog_is_measured_only_after_a_change() {
         UploadFacts::of(led)
     });
     let retention = RetentionLimits { ms: None, bytes: None };
-    let (partition, settings) = (trimmed_leader(), TierSettings { retention, uploads: true });
+    let partition = trimmed_leader();
+    let settings = TierSettings { retention, uploads: true };
     let mut led = Led {
         partition,
         epoch: LeaderEpoch::FIRST,
@@ -212,7 +217,8 @@ fn deleted_records_are_not_stored_as_a_lost_range() {
 
 #[test]
 fn attachment_withdraws_the_catalog_from_the_sweep() {
-    let (mut image, time) = (Image::default(), TimestampMs::new(5));
+    let mut image = Image::default();
+    let time = TimestampMs::new(5);
     let mut writer = CatalogWriter::new(image.controller(), Duration::from_secs(30));
     let mut after = |writer: &mut CatalogWriter, records: &[Record]| {
         image = image.with_entry(image.index().next(), image.term(), records).unwrap();

@@ -20,8 +20,8 @@ use std::time::Duration;
 
 use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::{DirectoryId, TopicPartition};
-use thalweg_tiering::Chain;
 use thalweg_storage::object::{BuiltObject, ObjectLimits, ObjectList};
+use thalweg_tiering::Chain;
 
 pub use self::building::{BuildOrder, UploadFacts};
 pub use self::partition::Backlog;
@@ -56,7 +56,8 @@ pub struct UploadOptions {
 
 impl UploadOptions {
     pub fn of(config: &BrokerConfig) -> Self {
-        let (usual, memory_bytes_max) = (ObjectLimits::default(), config.tiering.half_of_memory());
+        let usual = ObjectLimits::default();
+        let memory_bytes_max = config.tiering.half_of_memory();
         Self {
             delay: config.tiering.upload_delay_ms.duration(),
             interval: config.tiering.interval_ms.duration(),

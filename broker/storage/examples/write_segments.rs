@@ -366,7 +366,8 @@ impl ExpectedBatch {
     fn text(&self) -> String {
         let header = &self.header;
         let clock = if self.append_time.is_some() { "LogAppendTime" } else { "CreateTime" };
-        let (base, last) = (header.base_offset, header.last_offset());
+        let base = header.base_offset;
+        let last = header.last_offset();
         let has_sequence = header.base_sequence != Sequence::NONE;
         let last_sequence =
             if has_sequence { header.last_sequence() } else { Sequence::NONE }.get();
@@ -440,7 +441,8 @@ fn recover(
     options: LogOptions,
     now: TimestampMs,
 ) -> Result<Log, Failure> {
-    let (partition, folder) = (log.partition(), log.reader().folder().to_owned());
+    let partition = log.partition();
+    let folder = log.reader().folder().to_owned();
     drop(log);
     for entry in fs::read_dir(&folder)? {
         let path = entry?.path();
@@ -525,9 +527,11 @@ fn main() -> Result<(), Failure> {
     let root = PathBuf::from(std::env::args_os().nth(1).ok_or("say into which folder")?);
     let dir = open_dir(&root)?;
     let topic = TopicId::from_bytes([7; 16]);
-    let (mut truncated, mut marks) = (Vec::new(), Vec::new());
-    let (mut partitions, mut expected, mut producers) =
-        (String::new(), String::new(), String::new());
+    let mut truncated = Vec::new();
+    let mut marks = Vec::new();
+    let mut partitions = String::new();
+    let mut expected = String::new();
+    let mut producers = String::new();
     for (number, kind) in (0_i32..).zip(kinds()) {
         let at = TopicPartition::new(topic, PartitionIndex::new(number));
         let scribe = write_log(&dir, at, kind, number.unsigned_abs().into())?;

@@ -89,7 +89,8 @@ fn allocations(records: usize) -> usize {
 
 #[test]
 fn allocations_are_independent_of_record_count() {
-    let (few, many) = (allocations(10), allocations(10_000));
+    let few = allocations(10);
+    let many = allocations(10_000);
     // Larger batches cause entries in the indexes, which grow occasionally.
     assert!(many <= few + 2, "{many} allocations a batch of 10,000 records, {few} of 10");
     assert!(few <= 20, "{few} allocations a batch");

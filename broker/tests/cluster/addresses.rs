@@ -71,7 +71,8 @@ fn with_http(config: BrokerConfig) -> BrokerConfig {
 /// Restarts the third broker with the folder `disk` in the place of its own, which becomes
 /// `former`. Checks that it is ready only with its replica and its vote.
 async fn exchange_disk(cluster: &mut Cluster, disk: &Path, former: &Path) {
-    let (config, lost_vote) = (with_http(cluster.config(3)), cluster.voters(1).of(THIRD).unwrap());
+    let config = with_http(cluster.config(3));
+    let lost_vote = cluster.voters(1).of(THIRD).unwrap();
     cluster.abandon_broker(3);
     std::fs::rename(&config.data_dirs[0], former).unwrap();
     std::fs::rename(disk, &config.data_dirs[0]).unwrap();
@@ -93,7 +94,8 @@ async fn blank_broker_takes_the_place_of_the_dead_one() {
     let producer = client.producer().build().await.unwrap();
     within(producer.send(Record::to(&single).value("only")).await.unwrap()).await.unwrap();
     let folder = &cluster.config(3).data_dirs[0];
-    let (volume, blank) = (folder.with_extension("volume"), folder.with_extension("blank"));
+    let volume = folder.with_extension("volume");
+    let blank = folder.with_extension("blank");
     std::fs::create_dir(&blank).unwrap();
 
     exchange_disk(&mut cluster, &blank, &volume).await;

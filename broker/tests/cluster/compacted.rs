@@ -26,7 +26,8 @@ pub async fn publish(producer: &Producer, key: &str, value: Option<&str>) {
 pub async fn keys(client: &Client) -> Vec<String> {
     let latest = client.admin().list_offset(TOPIC, 0, OffsetQuery::Latest).await.unwrap();
     let consumer = client.consumer().topic(TOPIC, StartAt::Earliest).build();
-    let (mut consumer, mut keys) = (within(consumer).await.unwrap(), Vec::new());
+    let mut consumer = within(consumer).await.unwrap();
+    let mut keys = Vec::new();
     loop {
         let record = within(consumer.next()).await.unwrap().unwrap();
         keys.push(String::from_utf8(record.key.unwrap().to_vec()).unwrap());

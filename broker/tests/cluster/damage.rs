@@ -126,7 +126,8 @@ async fn elect(client: &Client, topic: &str, broker: u16) -> DescribedPartition 
 async fn read(client: &Client, from: usize) -> (Vec<String>, Option<ConsumeError>) {
     let start = StartAt::Offset(Offset::new(from.try_into().unwrap()));
     let consumer = client.consumer().assign([(TOPIC, 0, start)]).build();
-    let (mut consumer, mut values) = (within(consumer).await.unwrap(), Vec::new());
+    let mut consumer = within(consumer).await.unwrap();
+    let mut values = Vec::new();
     while from + values.len() < RECORDS {
         match within(consumer.next()).await.unwrap() {
             Ok(record) => values.push(String::from_utf8(record.value.unwrap().to_vec()).unwrap()),

@@ -20,7 +20,8 @@ fn config(cluster: &Cluster, number: u16, defaults: &[(&str, &str)]) -> BrokerCo
 async fn fill(client: &Client, topic: NewTopic, name: &str) {
     within(client.admin().create_topic(topic.partitions(1).replication_factor(3))).await.unwrap();
     partition_until(client, name, "led", |it| it.leader.get() > 0).await;
-    let (admin, first) = (client.admin(), LeaderChoice::Broker(BrokerId::new(1)));
+    let admin = client.admin();
+    let first = LeaderChoice::Broker(BrokerId::new(1));
     within(admin.elect_leader(name, PartitionIndex::new(0), first)).await.unwrap();
     publish_value(client, name, "record").await;
 }

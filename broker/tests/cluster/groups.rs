@@ -20,7 +20,8 @@ async fn lag_in_partitions_of_other_leaders() {
     }
     until("broker 2 is unfenced", || cluster.image(1).live_brokers().count() == 2).await;
     let client = cluster.client();
-    let (admin, producer) = (client.admin(), client.producer().build().await.unwrap());
+    let admin = client.admin();
+    let producer = client.producer().build().await.unwrap();
     // Each broker leads one of the two topics without copies.
     for (topic, replicas) in [("copied", 2), ("one", 1), ("two", 1)] {
         let topic = NewTopic::new(topic).partitions(1).replication_factor(replicas);

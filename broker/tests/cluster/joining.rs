@@ -82,7 +82,8 @@ fn lone_broker_continues_for_the_others_of_its_list() {
 
 #[test]
 fn join_list_of_two_clusters_is_refused() {
-    let (ours, theirs) = (Cluster::start(1), Cluster::start(1));
+    let ours = Cluster::start(1);
+    let theirs = Cluster::start(1);
     let mut blank = ours.config(2);
     blank.join.push(theirs.address(1));
     let addresses = blank.join.iter().map(ToString::to_string).collect::<Vec<_>>();

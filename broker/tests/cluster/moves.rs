@@ -296,7 +296,8 @@ async fn tombstone_expires_while_the_target_is_down() {
 #[ignore = "slow: waits for checks of the free space"]
 async fn move_waits_while_the_disk_of_the_target_is_full() {
     let mut scene = Scene::start(1, &[1]).await;
-    let (disk, padding) = (SimDisk::new(1), "0".repeat(500_000));
+    let disk = SimDisk::new(1);
+    let padding = "0".repeat(500_000);
     scene.cluster.start_on(2, &disk);
     for number in 0..20 {
         publish_value(&scene.client, TOPIC, &format!("{padding}{number}")).await;

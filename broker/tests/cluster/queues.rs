@@ -14,7 +14,8 @@ async fn locks_and_key_order_survive_their_leader() {
     let mut cluster = Cluster::start(3);
     let client = cluster.client();
     voters_until(&client, 3).await;
-    let (admin, producer) = (client.admin(), client.producer().build().await.unwrap());
+    let admin = client.admin();
+    let producer = client.producer().build().await.unwrap();
     for topic in ["jobs", "dead"] {
         within(admin.create_topic(NewTopic::new(topic).partitions(1).replication_factor(3)))
             .await
@@ -49,7 +50,8 @@ async fn locks_and_key_order_survive_their_leader() {
         let acknowledgement = Acknowledgement::new(&delivery.receipt, verdict);
         within(queue.acknowledge([acknowledgement])).await.remove(0).unwrap();
     };
-    let (a1, b1) = (take("a1").await, take("b1").await);
+    let a1 = take("a1").await;
+    let b1 = take("b1").await;
     decide(a1, Verdict::Reject).await;
     let a2 = take("a2").await;
     assert_eq!(read_values(&client, "dead", 1).await, ["a1"]);

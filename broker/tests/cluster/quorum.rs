@@ -69,7 +69,8 @@ async fn single_broker_grows_into_a_quorum() {
 async fn stopping_controller_hands_over_its_role() {
     let (mut cluster, client) = quorum().await;
     let former = controller(&client).await;
-    let (away, heir) = (former % 3 + 1, (former + 1) % 3 + 1);
+    let away = former % 3 + 1;
+    let heir = (former + 1) % 3 + 1;
     assert!(cluster.stop_broker(away));
     assert!(cluster.stop_broker(former));
     let image = cluster.image(heir);

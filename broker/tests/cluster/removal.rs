@@ -7,7 +7,8 @@ use crate::support::{Cluster, partition_until, publish_value, start, topic_on, w
 #[tokio::test]
 async fn replicas_of_a_removed_broker_are_copied() {
     let mut cluster = Cluster::start(3);
-    let (client, removed) = (cluster.client_of(1), BrokerId::new(3));
+    let client = cluster.client_of(1);
+    let removed = BrokerId::new(3);
     let topic = topic_on(&client, &[2, 3], &[]).await;
     publish_value(&client, &topic, "kept").await;
     let refusal = within(client.admin().remove_broker(removed, true)).await.unwrap_err();
@@ -34,7 +35,8 @@ async fn replicas_of_a_removed_broker_are_copied() {
 #[tokio::test]
 async fn last_copy_begins_empty_only_on_request() {
     let mut cluster = Cluster::start(2);
-    let (client, removed) = (cluster.client_of(1), BrokerId::new(2));
+    let client = cluster.client_of(1);
+    let removed = BrokerId::new(2);
     let topic = topic_on(&client, &[2], &[]).await;
     publish_value(&client, &topic, "lost").await;
     cluster.abandon_broker(2);

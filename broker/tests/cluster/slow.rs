@@ -36,7 +36,8 @@ struct Machines(BTreeMap<u16, Machine>);
 impl Machines {
     /// Starts brokers, of which the first one is the controller and three vote.
     async fn start(count: u16) -> Self {
-        let (mut machines, mut join) = (Self(BTreeMap::new()), Vec::new());
+        let mut machines = Self(BTreeMap::new());
+        let mut join = Vec::new();
         for id in 1..=count {
             let front = TcpListener::bind("127.0.0.1:0").await.unwrap();
             let advertised = Address::new("127.0.0.1", front.local_addr().unwrap().port());
@@ -45,7 +46,8 @@ impl Machines {
             config.join.clone_from(&join);
             config.http_address = None;
             config.groups.offsets_partitions = 2;
-            let (disk, link) = (SimDisk::new(id.into()), SharedLink::default());
+            let disk = SimDisk::new(id.into());
+            let link = SharedLink::default();
             let files: Arc<dyn FileSystem> = Arc::new(disk.clone());
             let mut node = Node::default();
             block_in_place(|| node.start_on(&files, config)).unwrap();
@@ -155,7 +157,8 @@ async fn large_entry_passes_slow_links() {
     let before = machines.image(4);
     for machine in machines.0.values() {
         let mut link = machine.link.lock().unwrap();
-        (link.per_byte, link.bytes) = (Duration::from_micros(50), 0);
+        link.per_byte = Duration::from_micros(50);
+        link.bytes = 0;
     }
     machines.create(number(before.controller()), "wide", 600);
     machines.until("all have the topic", None, |it| it.topic_named("wide").is_some()).await;

@@ -43,7 +43,8 @@ impl Book {
         let folder = folders.into_iter().find(is_its).expect("a folder");
         let mut files = disk.list(&folder).unwrap();
         files.retain(|path| path.extension().is_some_and(|it| it == "log"));
-        let (partition, file) = (Arc::clone(partition), files.pop().expect("a log"));
+        let partition = Arc::clone(partition);
+        let file = files.pop().expect("a log");
         Self { partition, file, appended: 0, acknowledged: 0, waiting: Vec::new() }
     }
 
@@ -73,7 +74,8 @@ impl Book {
             batch.as_ref().is_ok_and(|batch| batch.verify_checksum().is_ok())
         };
         let covered = BatchReader::new(durable).take_while(is_whole).count();
-        let (at, acknowledged) = (self.partition.at(), self.acknowledged);
+        let at = self.partition.at();
+        let acknowledged = self.acknowledged;
         let counts = format!("{acknowledged} acknowledged, {readable} readable, {covered} synced");
         demand(
             acknowledged.max(readable) <= covered,

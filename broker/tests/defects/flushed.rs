@@ -52,7 +52,8 @@ impl Flushed {
         let fs: Arc<dyn FileSystem> = Arc::new(disk.clone());
         let dir = LogDir::open(fs, Path::new("/data"), &owner, options).unwrap();
         let figures = metrics.directory(dir.path());
-        let (tasks, syncs) = (Tasks::new(|_| {}), Arc::clone(&figures.syncs));
+        let tasks = Tasks::new(|_| {});
+        let syncs = Arc::clone(&figures.syncs);
         let (flusher, worker) =
             Flusher::start(&dir, threads_max, Arc::clone(&clock), syncs, &tasks).unwrap();
         let (preparer, preparing) = Preparer::start(&tasks).unwrap();

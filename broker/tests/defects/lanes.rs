@@ -86,7 +86,8 @@ fn ack_waits_only_for_its_own_log() {
     let first = publish(2);
     syncs.wait_for_sync();
     // Both logs join the next round, in which one thread syncs them in this order.
-    let (mine, others) = (publish(0), publish(1));
+    let mine = publish(0);
+    let others = publish(1);
     let directory = r#"thalweg_sync_queue_logs{directory="/data"}"#;
     until_blocking("both wait", || machine.metric(directory) == Some(3.0));
     syncs.release_sync();

@@ -166,7 +166,8 @@ impl Machine {
     /// Produces a record during a fault, and waits until the fault has happened. An acknowledgement
     /// must be correct even then.
     pub fn publish_into(&mut self, partition: i32, value: &str, fault: impl Fn(&SimDisk) -> bool) {
-        let (client, record) = (self.client(), value.to_owned());
+        let client = self.client();
+        let record = value.to_owned();
         let mut publishing = self.spawn(async move {
             let producer = client.producer().delivery_timeout(PATIENCE).build().await?;
             let record = Record::to(TOPIC).partition(partition).value(&record);

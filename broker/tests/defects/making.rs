@@ -26,7 +26,8 @@ fn power_cut_while_a_topic_is_created() {
 fn cut_at_sync(nth: u64, survivors: Survivors) -> bool {
     let mut machine = Machine::start();
     machine.disk.crash_at_sync(nth);
-    let (client, disk) = (machine.client(), machine.disk.clone());
+    let client = machine.client();
+    let disk = machine.disk.clone();
     let topic = || NewTopic::new(TOPIC).partitions(PARTITIONS);
     let making = machine.spawn(async move { client.admin().create_topic(topic()).await });
     until_blocking("the topic is created or missing", || making.is_finished() || disk.is_down());

@@ -154,7 +154,8 @@ fn checkpoints_omit_deleted_partitions() {
     let commit = one.append(0, EPOCH).unwrap().commit.expect("vacuous: no append waits");
     one.let_sync();
     commit.blocking_recv().unwrap();
-    let (at, dir) = (one.partition.at(), one.partition.dir());
+    let at = one.partition.at();
+    let dir = one.partition.dir();
     // The partition is still in the table, like in the list of a checkpoint that has started.
     let table = Table::new(BrokerId::new(1), vec![Arc::clone(&one.directory)]);
     table.insert(Arc::clone(&one.partition));

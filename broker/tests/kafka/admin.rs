@@ -421,7 +421,8 @@ async fn new_partitions_of_several_topics() {
         let request = CreatePartitionsRequest { topics, timeout_ms: 10_000, validate_only: false };
         let results = client.call(version, &request).await.results;
         let codes: Vec<_> = results.iter().map(|it| (it.name.as_str(), it.error_code)).collect();
-        let (none, unknown) = (ErrorCode::NONE, ErrorCode::UNKNOWN_TOPIC_OR_PARTITION);
+        let none = ErrorCode::NONE;
+        let unknown = ErrorCode::UNKNOWN_TOPIC_OR_PARTITION;
         assert_eq!(codes, [("a", none), ("b", none), ("c", unknown)]);
     }
     let topics = vec![topic("a", 5, None), topic("b", 6, on(7))];

@@ -34,7 +34,8 @@ async fn broker_survives_altered_requests() {
     let mut fixture = Fixture::start();
     let requests = requests();
     let mut rng = Rng::with_seed(7);
-    let (mut answered, mut closed) = (0, 0);
+    let mut answered = 0;
+    let mut closed = 0;
     for _ in 0..ROUNDS {
         for request in &requests {
             let mut altered = request.clone();

@@ -92,7 +92,8 @@ async fn timed_out_batch_is_repeated() {
     let mut client = KafkaClient::connect(&fixture).await;
     client.produce(9, "events", batch(&["before"])).await;
     let given = client.call(4, &InitProducerIdRequest::default()).await;
-    let (id, epoch) = (given.producer_id, given.producer_epoch);
+    let id = given.producer_id;
+    let epoch = given.producer_epoch;
     let records = idempotent_batch(&["once"], id, epoch, Sequence::FIRST);
     let mut request = produce(-1, &[("events", records)]);
     request.timeout_ms = 1;

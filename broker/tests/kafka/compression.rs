@@ -23,7 +23,8 @@ async fn batch_of_every_codec_keeps_its_bytes() {
         Compression::Zstd,
     ] {
         let mut builder = BatchBuilder::new(codec, 1 << 20);
-        let (time, value) = (TimestampMs::new(1), value.as_bytes());
+        let time = TimestampMs::new(1);
+        let value = value.as_bytes();
         builder.try_append(time, Some(b"key"), Some(value), NO_HEADERS).unwrap();
         let sent = builder.build(ProducerId::NONE, ProducerEpoch::NONE, Sequence::NONE);
         create(&fixture.client(), codec.name(), 1, &[]).await;

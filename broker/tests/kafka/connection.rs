@@ -19,7 +19,8 @@ fn software(name: &str, version: &str) -> ApiVersionsRequest {
 /// A request with this API and version in its header.
 fn patched(api: u8, version: u8) -> Vec<Bytes> {
     let mut frame = request_frame(0, 1, Some("patched"), &ApiVersionsRequest::default()).concat();
-    (frame[5], frame[7]) = (api, version);
+    frame[5] = api;
+    frame[7] = version;
     vec![frame.into()]
 }
 

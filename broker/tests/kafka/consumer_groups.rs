@@ -210,7 +210,8 @@ async fn consumer_commits_while_it_learns_a_new_epoch() {
     let mut second = Consumer::new(&fixture, "g", "b").await;
     second.heartbeat().await;
     first.heartbeat().await;
-    let (new, kept) = (first.epoch(), first.assigned[0]);
+    let new = first.epoch();
+    let kept = first.assigned[0];
     assert!(new > old, "an order to release partitions has a new epoch");
     for partition in [0, 1] {
         assert_eq!(first.commit(old, partition, 1).await, ErrorCode::NONE, "it still owns both");

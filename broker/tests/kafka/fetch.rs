@@ -53,7 +53,8 @@ async fn client_skips_records_before_its_offset() {
     // Even if it is larger than the client wants, one batch is returned: it could never continue
     // otherwise.
     let mut request = fetch("events", 0, 0);
-    (request.max_bytes, request.topics[0].partitions[0].partition_max_bytes) = (1, 1);
+    request.max_bytes = 1;
+    request.topics[0].partitions[0].partition_max_bytes = 1;
     let response = client.call(11, &request).await;
     assert_eq!(fetched_values(&response.responses[0].partitions[0]), ["a", "b", "c"]);
 }
@@ -64,7 +65,8 @@ async fn segments_that_compaction_emptied_are_skipped() {
     let fixture = Fixture::start();
     let native = fixture.client();
     create(&native, "events", 1, &[("cleanup.policy", "compact"), ("segment.bytes", "1024")]).await;
-    let (producer, admin) = (native.producer().build().await.unwrap(), native.admin());
+    let producer = native.producer().build().await.unwrap();
+    let admin = native.admin();
     // Each record fills a segment.
     let values: Vec<_> = (0..15).map(|number| format!("{number:0800}")).collect();
     for value in &values {

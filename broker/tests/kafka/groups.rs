@@ -163,7 +163,8 @@ pub fn commit(group: &str, offset: i64) -> OffsetCommitRequest {
 pub fn offset_fetch(group: &str) -> OffsetFetchRequest {
     let partition_indexes = vec![PartitionIndex::new(0)];
     let topic = OffsetFetchTopic { name: "t".to_owned(), partition_indexes, ..Default::default() };
-    let (group_id, topics) = (group.to_owned(), Some(vec![topic]));
+    let group_id = group.to_owned();
+    let topics = Some(vec![topic]);
     let asked = OffsetFetchGroup {
         group_id: group_id.clone(),
         topics: topics.clone(),

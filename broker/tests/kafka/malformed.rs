@@ -12,7 +12,8 @@ use crate::support::{Fixture, create};
 
 /// A frame with this body.
 fn frame(api: ApiKey, version: i16, body: &[u8]) -> Vec<u8> {
-    let (key, version_bytes) = (api.number().to_be_bytes(), version.to_be_bytes());
+    let key = api.number().to_be_bytes();
+    let version_bytes = version.to_be_bytes();
     // A correlation id and no client id.
     let header = [&key[..], &version_bytes, &[0, 0, 0, 1], &[0xff, 0xff]].concat();
     let tags: &[u8] = if api.is_flexible(version) { &[0] } else { &[] };
@@ -72,7 +73,8 @@ async fn newer_client_sends_unknown_tagged_fields() {
     for body in [FLEXIBLE, &tagged] {
         client.send_bytes(&vec![frame(ApiKey::Metadata, 9, body).into()]).await;
     }
-    let (plain, tagged) = (client.frame().await, client.frame().await);
+    let plain = client.frame().await;
+    let tagged = client.frame().await;
     assert!(plain.is_some() && plain == tagged, "{plain:?} {tagged:?}");
 }
 

@@ -265,7 +265,8 @@ async fn epochs_without_records_have_an_end() {
 async fn topics_and_brokers_are_resources_with_settings() {
     let (fixture, mut client) = start_with_events().await;
     let broker = fixture.broker().cluster().unwrap().0.to_string();
-    let (broker, topic) = ((4, broker.as_str()), (2, "events"));
+    let broker = (4, broker.as_str());
+    let topic = (2, "events");
     for (version, resource_types, error, expected) in [
         (0, vec![], 0, vec![]),
         (1, vec![], 0, vec![broker, topic]),
@@ -284,7 +285,9 @@ async fn topics_and_brokers_are_resources_with_settings() {
 #[tokio::test]
 async fn faust_creates_a_topic_in_version_1() {
     let (_fixture, mut client) = start_connected().await;
-    let (name, num_partitions, replication_factor) = ("t".to_owned(), 1, 1);
+    let name = "t".to_owned();
+    let num_partitions = 1;
+    let replication_factor = 1;
     let topic = CreatableTopic { name, num_partitions, replication_factor, ..Default::default() };
     client.send(1, &CreateTopicsRequest { topics: vec![topic], ..Default::default() }).await;
     // Correlation id, one topic, its name, no error, no message.

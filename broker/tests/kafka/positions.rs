@@ -66,8 +66,8 @@ async fn consumer_that_missed_an_election_is_fenced() {
 async fn fetch_waits_for_as_many_bytes_as_it_wants() {
     let fixture = Fixture::start();
     create(&fixture.client(), "events", 1, &[]).await;
-    let (mut reader, mut writer) =
-        (KafkaClient::connect(&fixture).await, KafkaClient::connect(&fixture).await);
+    let mut reader = KafkaClient::connect(&fixture).await;
+    let mut writer = KafkaClient::connect(&fixture).await;
     let records = batch(&["v"]);
     let mut request = fetch("events", 0, 100_000);
     request.min_bytes = i32::try_from(3 * records.len()).unwrap();

@@ -169,7 +169,8 @@ pub async fn kafkajs_encodes_a_repeated_batch_anew() {
 
 /// Sends one record of a producer, and returns the error.
 async fn send_one(client: &mut KafkaClient, producer: ProducerId, sequence: i32) -> ErrorCode {
-    let (epoch, sequence) = (ProducerEpoch::new(0), Sequence::new(sequence));
+    let epoch = ProducerEpoch::new(0);
+    let sequence = Sequence::new(sequence);
     let records = idempotent_batch(&["v"], producer, epoch, sequence);
     client.produce(9, "events", records).await.error_code
 }
@@ -187,7 +188,8 @@ async fn idle_producer_continues_its_sequence() {
     });
     create(&fixture.client(), "events", 1, &[("producer.id.expiration.ms", "1")]).await;
     let mut client = KafkaClient::connect(&fixture).await;
-    let (older, idle) = (new_id(&mut client).await, new_id(&mut client).await);
+    let older = new_id(&mut client).await;
+    let idle = new_id(&mut client).await;
     assert_eq!(send_one(&mut client, idle, 0).await, ErrorCode::NONE);
     // Accepted once the state of the idle one is discarded. No batch is repeated, which would be
     // another reason.
@@ -295,7 +297,8 @@ async fn tool_describes_the_producers_of_partitions() {
 async fn kafkajs_sends_sequence_without_producer_id() {
     let (_fixture, mut client) = start_with_events().await;
     for base_offset in 0..2 {
-        let (epoch, sequence) = (ProducerEpoch::new(0), Sequence::FIRST);
+        let epoch = ProducerEpoch::new(0);
+        let sequence = Sequence::FIRST;
         let records = idempotent_batch(&["v"], ProducerId::NONE, epoch, sequence);
         let produced = client.produce(7, "events", records).await;
         assert_eq!(produced.base_offset, Offset::new(base_offset));
@@ -310,7 +313,8 @@ async fn requests_in_flight_are_stored_in_order() {
         let configs = [("compression.type", compression)];
         create(&fixture.client(), compression, 1, &configs).await;
         let mut client = KafkaClient::connect(&fixture).await;
-        let (producer, epoch) = (new_id(&mut client).await, ProducerEpoch::new(0));
+        let producer = new_id(&mut client).await;
+        let epoch = ProducerEpoch::new(0);
         let mut sent = Vec::new();
         for (place, value) in (0..).zip(numbered("v", 5)) {
             let records = idempotent_batch(&[&value], producer, epoch, Sequence::new(place));

@@ -14,7 +14,8 @@ async fn send(
     given: &InitProducerIdResponse,
     sequence: i32,
 ) -> ProducedPartition {
-    let (id, epoch) = (given.producer_id, given.producer_epoch);
+    let id = given.producer_id;
+    let epoch = given.producer_epoch;
     let value = format!("v{sequence}");
     let records = idempotent_batch(&[&value], id, epoch, Sequence::new(sequence));
     client.produce(9, "events", records).await

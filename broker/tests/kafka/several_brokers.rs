@@ -175,7 +175,8 @@ async fn follower_answers_tools_that_compare_replicas() {
     let replica_id = BrokerId::new(-2);
     let mut request = fetch("events", 0, 0);
     request.topics[0].topic_id = created.topic_id;
-    (request.replica_id, request.replica_state.replica_id) = (replica_id, replica_id);
+    request.replica_id = replica_id;
+    request.replica_state.replica_id = replica_id;
     for version in 4..=18 {
         until_async("the follower knows that the records are committed", async || {
             let fetched =
@@ -187,7 +188,8 @@ async fn follower_answers_tools_that_compare_replicas() {
     let latest = ListOffsetsPartition { timestamp: -1, ..Default::default() };
     let topics = vec![ListOffsetsTopic { name: "events".to_owned(), partitions: vec![latest] }];
     for (replica_id, expected) in [(-2, (0, 2)), (-1, (6, -1))] {
-        let (replica_id, topics) = (BrokerId::new(replica_id), topics.clone());
+        let replica_id = BrokerId::new(replica_id);
+        let topics = topics.clone();
         let request = ListOffsetsRequest { replica_id, topics, ..Default::default() };
         let listed = client.call(7, &request).await.topics.remove(0).partitions.remove(0);
         assert_eq!((listed.error_code.get(), listed.offset.get()), expected);

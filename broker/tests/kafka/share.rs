@@ -168,8 +168,8 @@ impl Member {
 #[tokio::test]
 async fn members_share_one_partition() {
     let fixture = start().await;
-    let (mut one, mut two) =
-        (Member::new(&fixture, "q", "1").await, Member::new(&fixture, "q", "2").await);
+    let mut one = Member::new(&fixture, "q", "1").await;
+    let mut two = Member::new(&fixture, "q", "2").await;
     for member in [&mut one, &mut two] {
         let assignment = member.heartbeat(MemberEpoch::JOIN).await.assignment.unwrap();
         assert_eq!(assignment.topic_partitions[0].partitions, [PartitionIndex::new(0)]);
@@ -222,7 +222,8 @@ async fn backlog_does_not_starve_another_partition() {
     assert_eq!(member.acquire(1, &[]).await, [(0, 0, 1)]);
 
     member.topic = quiet;
-    let (mut of_busy, mut of_quiet) = (1, 0);
+    let mut of_busy = 1;
+    let mut of_quiet = 0;
     while of_quiet < 5 {
         let response = member.fetch(1, &[]).await;
         let mut topics = response.responses.iter();
@@ -254,11 +255,12 @@ async fn fetch_of_zero_bytes_acquires_nothing() {
 #[tokio::test]
 async fn bad_acknowledgements_change_nothing() {
     let fixture = start().await;
-    let (mut one, mut two) =
-        (Member::new(&fixture, "q", "1").await, Member::new(&fixture, "q", "2").await);
+    let mut one = Member::new(&fixture, "q", "1").await;
+    let mut two = Member::new(&fixture, "q", "2").await;
     assert_eq!(one.acquire(2, &[]).await, [(0, 1, 1)]);
     assert_eq!(two.acquire(2, &[]).await, [(2, 3, 1)]);
-    let (lost, invalid) = (ErrorCode::INVALID_RECORD_STATE, ErrorCode::INVALID_REQUEST);
+    let lost = ErrorCode::INVALID_RECORD_STATE;
+    let invalid = ErrorCode::INVALID_REQUEST;
     let cases: [(&[Batch<'_>], _); 8] = [
         (&[(0, 2, &[ACCEPT])], lost),
         (&[(0, i64::MAX, &[ACCEPT])], lost),

@@ -44,7 +44,8 @@ async fn client_learns_when_its_batch_was_appended() {
         let stored: Batch = BatchReader::new(fetched.records.unwrap()).next().unwrap().unwrap();
         stored.verify_checksum().unwrap();
         assert_eq!(stored.header.attributes.timestamp_type(), timestamp_type);
-        let (appended, time) = (produced.log_append_time_ms, stored.header.max_timestamp);
+        let appended = produced.log_append_time_ms;
+        let time = stored.header.max_timestamp;
         let expected = match timestamp_type {
             TimestampType::CreateTime => (TimestampMs::NONE, TimestampMs::new(1)),
             TimestampType::LogAppendTime => (time, appended),

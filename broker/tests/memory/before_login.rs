@@ -33,7 +33,8 @@ async fn stall_in_handshake(broker: &Secured) -> TcpStream {
 /// client's state of TLS.
 async fn stall_in_token(broker: &Secured) -> TcpStream {
     let socket = TcpStream::connect(broker.address()).await.unwrap();
-    let (config, name) = (client_config(&broker.authority.trust(), None), server_name("localhost"));
+    let config = client_config(&broker.authority.trust(), None);
+    let name = server_name("localhost");
     let mut stream = within(Stream::connect(socket, config, name.unwrap())).await.unwrap();
     let mechanism = SaslHandshakeRequest { mechanism: "OAUTHBEARER".into() };
     stream.write_all(&request_frame(1, 1, None, &mechanism).concat()).await.unwrap();
@@ -60,7 +61,8 @@ async fn check(sent_bytes: usize, stall: impl AsyncFn(&Secured) -> TcpStream) {
     broker.config.limits.handshake_ms_max = Millis::minutes(5);
     broker.config.limits.slow_reader_ms_max = Millis::minutes(5);
     broker.start().unwrap();
-    let (before, mut sockets) = (bytes_live(), Vec::new());
+    let before = bytes_live();
+    let mut sockets = Vec::new();
     for _ in 0..CONNECTIONS {
         sockets.push(stall(&broker).await);
     }

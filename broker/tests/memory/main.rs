@@ -48,7 +48,8 @@ const FULL_AFTER: usize = 2_000;
 const FULL_BYTES_MAX: usize = 100;
 
 async fn create_use_and_delete(client: &Client, producer: &Producer, number: usize) {
-    let (admin, name) = (client.admin(), format!("passing-{number}"));
+    let admin = client.admin();
+    let name = format!("passing-{number}");
     let topic = NewTopic::new(&name).partitions(2).config("cleanup.policy", "compact");
     within(admin.create_topic(topic)).await.unwrap();
     // Large, so that the buffers of the connections between brokers change.
@@ -64,7 +65,8 @@ async fn create_use_and_delete(client: &Client, producer: &Producer, number: usi
 /// Lets these topics come and go. Returns the smallest heap during the last quarter of them:
 /// buffers come and go too, and the voters shorten their logs in steps.
 async fn churn(cluster: &Cluster, topics: std::ops::Range<usize>) -> usize {
-    let (measured_from, mut smallest) = (topics.end - topics.len() / 4, usize::MAX);
+    let measured_from = topics.end - topics.len() / 4;
+    let mut smallest = usize::MAX;
     for first in topics.step_by(TOPICS_AT_ONCE) {
         // A new client, because its memory would be counted too.
         let client = cluster.client();

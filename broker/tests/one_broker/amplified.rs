@@ -108,7 +108,8 @@ async fn fetch_with_many_repeated_partitions() {
         topics: vec![FetchTopic { topic, partitions: vec![partition; 5_000] }],
         isolation: Isolation::ReadCommitted,
     };
-    let (mut reader, mut writer) = (Raw::open(&fixture).await, Raw::open(&fixture).await);
+    let mut reader = Raw::open(&fixture).await;
+    let mut writer = Raw::open(&fixture).await;
     reader.send(&request(1, &fetch)).await;
     until_async("the fetch waits", async || {
         figure(&fixture, "thalweg_requests_waiting{door=\"native\",request=\"fetch\"").await >= 1.0
@@ -186,7 +187,8 @@ async fn unread_responses_leave_memory_to_others() {
     })
     .await;
     assert_eq!(refused.code, ErrorCode::Overloaded, "{refused}");
-    let (held, max) = (figure(&fixture, ANSWERS).await, figure(&fixture, ANSWERS_MAX).await);
+    let held = figure(&fixture, ANSWERS).await;
+    let max = figure(&fixture, ANSWERS_MAX).await;
     assert!(held > 0.0 && held <= max && max == MIB, "{held} of {max} bytes are in use");
     // Small responses still work, and large ones as soon as the slow readers have disconnected.
     other.send(&request(2, &described("told", 1))).await;

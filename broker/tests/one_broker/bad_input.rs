@@ -391,14 +391,16 @@ async fn processes_with_same_identity_get_different_ones() {
     let fixture = Fixture::start();
     let mut raw = Raw::open(&fixture).await;
     let mut seen = std::collections::BTreeSet::new();
-    let (mut producer, mut epoch) = (-1, -1);
+    let mut producer = -1;
+    let mut epoch = -1;
     for _ in 0..3 {
         raw.send(&init_producer(2, producer, epoch)).await;
         let (_, given) = raw.answer::<InitProducerResponse>().await.unwrap();
         let given = given.unwrap();
         assert!(seen.insert(given.producer), "{given:?}");
         if producer == -1 {
-            (producer, epoch) = (given.producer.get(), given.epoch.get());
+            producer = given.producer.get();
+            epoch = given.epoch.get();
         }
     }
 }

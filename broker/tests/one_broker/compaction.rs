@@ -17,7 +17,8 @@ async fn write_rounds(client: &Client, topic: &'static str, rounds: i32) {
     let producer = client.producer().build().await.unwrap();
     for round in 0..rounds {
         for key in 0..10 {
-            let (key, value) = (format!("key {key}"), format!("round {round}"));
+            let key = format!("key {key}");
+            let value = format!("round {round}");
             let record = Record::to(topic).partition(0).key(&key).value(&value);
             within(producer.send(record).await.unwrap()).await.unwrap();
         }

@@ -58,7 +58,8 @@ impl Shown {
     fn phases_add_up_to_the_total(&self) {
         for kind in ["produce", "create_topics", "init_producer", "list_offsets"] {
             let labels = format!("{{door=\"native\",request=\"{kind}\"");
-            let (mut parts, mut counts) = (0.0, Vec::new());
+            let mut parts = 0.0;
+            let mut counts = Vec::new();
             for phase in ["queue", "handling", "waiting", "sending"] {
                 let figure = |of| {
                     self.get(&format!(
@@ -206,7 +207,8 @@ async fn bytes_and_connections_are_counted_exactly() {
     raw.stream.read_exact(&mut length).await.unwrap();
     let mut answer = vec![0; usize::try_from(u32::from_be_bytes(length)).unwrap()];
     raw.stream.read_exact(&mut answer).await.unwrap();
-    let (received, answered) = (sent.len(), length.len() + answer.len());
+    let received = sent.len();
+    let answered = length.len() + answer.len();
     let shown = Shown::once(&fixture, "thalweg_sent_bytes_total", number(answered)).await;
     shown.all(&[
         ("thalweg_received_bytes_total", number(received)),

@@ -50,7 +50,8 @@ impl Jobs {
     }
 
     async fn send_all(&self, records: impl IntoIterator<Item = Record<'_>>) {
-        let (producer, mut sent) = (self.client.producer().build().await.unwrap(), Vec::new());
+        let producer = self.client.producer().build().await.unwrap();
+        let mut sent = Vec::new();
         for record in records {
             sent.push(producer.send(record).await.unwrap());
         }
@@ -196,7 +197,8 @@ async fn compressed_partitions_keep_their_key_order() {
     within(jobs.client.admin().create_queue(NewQueue::new("mail").topic("more"))).await.unwrap();
     let producer = jobs.client.producer().compression(Compression::Zstd).build().await.unwrap();
     for (number, topic) in (0..120_u8).zip(["jobs", "more"].into_iter().cycle()) {
-        let (key, value) = ([number % 12], [number / 12; 200]);
+        let key = [number % 12];
+        let value = [number / 12; 200];
         drop(producer.send(Record::to(topic).key(&key).value(&value)).await.unwrap());
     }
     let mut finished = [0; 12];
@@ -297,7 +299,8 @@ async fn late_repeated_and_false_receipts() {
 #[tokio::test]
 async fn records_wait_for_back_off_and_delay() {
     let jobs = Jobs::start(&[("share.retry.backoff.ms", "600000")]).await;
-    let (soon, late) = (now().plus(300), i64::MAX.to_string());
+    let soon = now().plus(300);
+    let late = i64::MAX.to_string();
     let soon_text = soon.get().to_string();
     let records = [("late", &*late), ("a", "no number"), ("b", "-5"), ("soon", &soon_text)];
     jobs.send_all(
@@ -376,7 +379,8 @@ async fn reset_needs_a_queue_without_members() {
     for receipt in jobs.take(&["a", "b"]).await {
         jobs.decide(&receipt, Verdict::Accept).await.unwrap();
     }
-    let (admin, second) = (jobs.client.admin(), || [CommitOffset::new("jobs", 0, Offset::new(1))]);
+    let admin = jobs.client.admin();
+    let second = || [CommitOffset::new("jobs", 0, Offset::new(1))];
     let joined = within(jobs.queue.heartbeat("w", MemberEpoch::JOIN)).await.unwrap();
     assert_eq!(joined.topics[0].name, "jobs");
     within(jobs.queue.heartbeat("w", joined.epoch)).await.unwrap();
@@ -411,7 +415,8 @@ async fn group_becomes_a_queue_at_its_offsets() {
 async fn group_takes_the_given_start_where_it_has_no_offset() {
     let mut jobs = Jobs::start(&[]).await;
     create(&jobs.client, "two", 2, &[]).await;
-    let (producer, admin) = (jobs.client.producer().build().await.unwrap(), jobs.client.admin());
+    let producer = jobs.client.producer().build().await.unwrap();
+    let admin = jobs.client.admin();
     publish(&producer, "two", 1, &numbered("old", 2)).await;
     within(admin.commit_group_offsets("old", [CommitOffset::new("two", 0, Offset::ZERO)]))
         .await

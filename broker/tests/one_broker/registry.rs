@@ -131,7 +131,8 @@ async fn hostile_schemas_do_not_harm_the_broker() {
 #[tokio::test]
 async fn topic_of_the_registry_is_protected() {
     let fixture = Fixture::start();
-    let (client, alter) = (fixture.client(), || AlterTopic::new(TOPIC));
+    let client = fixture.client();
+    let alter = || AlterTopic::new(TOPIC);
     let admin = client.admin();
     register(&admin, "s", "\"int\"").await;
     assert!(produce(&client, "key", "value").await.unwrap_err().contains("schema.registry=true"));
@@ -195,8 +196,8 @@ async fn mirror_is_read_only_until_its_promotion() {
     let id = admin.create_topic(topic()).await.unwrap().id;
     assert_eq!(get(&admin, "/subjects").await, json!([]));
 
-    let (mut builder, (key, value)) =
-        (BatchBuilder::new(Compression::None, 1 << 20), foreign("s", 7));
+    let mut builder = BatchBuilder::new(Compression::None, 1 << 20);
+    let (key, value) = foreign("s", 7);
     builder
         .try_append(TimestampMs::new(1), Some(key.as_bytes()), Some(value.as_bytes()), NO_HEADERS)
         .unwrap();

@@ -72,7 +72,8 @@ async fn new_cluster_takes_the_store_over() {
     fill(&former.client()).await;
     drop(former);
     let fixture = start(store.path());
-    let (client, how) = (fixture.client(), || AttachRemote::new().take_over(true));
+    let client = fixture.client();
+    let how = || AttachRemote::new().take_over(true);
     assert_eq!(client.admin().validate_attach(how()).await.unwrap().created_topics.len(), 1);
     assert!(tiers(&client).await.is_none(), "a dry run changes nothing");
     assert!(client.admin().attach_remote(how()).await.unwrap().is_adopted);

@@ -94,7 +94,8 @@ fn with_tls(keys: &Keys, config: BrokerConfig, mode: TlsMode) -> BrokerConfig {
 
 /// Replicates a large record in each direction, which needs calls and fetches from both brokers.
 async fn replicate(cluster: &Cluster) {
-    let (client, value) = (cluster.client(), "7".repeat(500_000));
+    let client = cluster.client();
+    let value = "7".repeat(500_000);
     let topic = NewTopic::new("events").partitions(2).replication_factor(2);
     within(client.admin().create_topic(topic.config("min.insync.replicas", "2"))).await.unwrap();
     in_sync(&client, 2).await;
@@ -110,7 +111,8 @@ async fn replicate(cluster: &Cluster) {
 /// act in their name.
 #[tokio::test]
 async fn proof_for_another_broker_is_refused() {
-    let (keys, mut cluster) = (Keys::new(), Cluster::start(0));
+    let keys = Keys::new();
+    let mut cluster = Cluster::start(0);
     cluster.start_with(1, with_secrets(&keys, cluster.config(1), NEW, None));
     let at = cluster.address(1);
     assert_eq!(call_in_plain(&at, NEW, 1).await, Ok(()));
@@ -121,7 +123,8 @@ async fn proof_for_another_broker_is_refused() {
 /// While a broker restarts, the others look for it at each address of `join`.
 #[tokio::test]
 async fn search_for_another_broker_causes_no_warning() {
-    let (log, cluster) = (Log::of_process(), Cluster::start(1));
+    let log = Log::of_process();
+    let cluster = Cluster::start(1);
     let mut raw = Raw::plain(&cluster.address(1)).await;
     raw.handshake(Purpose::Broker).await.unwrap().unwrap();
     let name = raw.name();
@@ -132,7 +135,8 @@ async fn search_for_another_broker_causes_no_warning() {
 
 #[tokio::test]
 async fn proof_over_tls_fits_one_connection_and_purpose() {
-    let (keys, mut cluster) = (Keys::new(), Cluster::start(0));
+    let keys = Keys::new();
+    let mut cluster = Cluster::start(0);
     let config = with_secrets(&keys, cluster.config(1), NEW, None);
     cluster.start_with(1, keys.secure(config, TlsMode::Required));
     let call = async |binding: fn([u8; 32]) -> Vec<u8>| {
@@ -192,20 +196,23 @@ async fn until_unfenced(cluster: &Cluster, count: usize) {
 #[tokio::test]
 #[ignore = "slow: opens 5,000 connections"]
 async fn flood_from_one_host_keeps_out_no_user_and_no_broker() {
-    let (keys, mut cluster) = (Keys::new(), Cluster::start(0));
+    let keys = Keys::new();
+    let mut cluster = Cluster::start(0);
     let start_broker = |cluster: &mut Cluster, number| {
         let mut config = with_secrets(&keys, cluster.config(number), NEW, None);
         config.access.mode = Some(AccessMode::Enforce);
         config.access.admin_password_file = Some(keys.write("admin", ADMIN_PASSWORD));
         config.broker_session_timeout_ms = Millis::seconds(10);
         config.limits.handshake_ms_max = Millis::minutes(5);
-        (config.limits.handshakes_max, config.limits.connections_per_address_max) = (100, 100);
+        config.limits.handshakes_max = 100;
+        config.limits.connections_per_address_max = 100;
         cluster.start_with(number, keys.secure(config, TlsMode::Optional));
     };
     start_broker(&mut cluster, 1);
     start_broker(&mut cluster, 2);
     until_unfenced(&cluster, 2).await;
-    let (at, openings) = (cluster.address(1), fruitless_openings());
+    let at = cluster.address(1);
+    let openings = fruitless_openings();
     for round in 0..25 {
         let mut flood = Vec::new();
         for _ in 0..200 {
@@ -225,7 +232,8 @@ async fn flood_from_one_host_keeps_out_no_user_and_no_broker() {
 
 #[tokio::test]
 async fn secrets_follow_their_files() {
-    let (keys, mut cluster) = (Keys::new(), Cluster::start(0));
+    let keys = Keys::new();
+    let mut cluster = Cluster::start(0);
     let mut config = keys.secure(cluster.config(1), TlsMode::Optional);
     config.cluster_secret_file = Some(keys.write("current", OLD));
     config.cluster_secret_previous_file = Some(keys.write("previous", ""));
@@ -247,7 +255,8 @@ async fn secrets_follow_their_files() {
 
 #[tokio::test]
 async fn enforce_accepts_no_broker_without_a_secret() {
-    let (keys, mut cluster) = (Keys::new(), Cluster::start(0));
+    let keys = Keys::new();
+    let mut cluster = Cluster::start(0);
     let mut config = with_secrets(&keys, cluster.config(1), NEW, Some(""));
     config.access.mode = Some(AccessMode::Enforce);
     config.access.admin_password_file = Some(keys.write("admin", "a password of the test"));
@@ -269,7 +278,8 @@ async fn neighbouring_steps_of_a_migration_work_together() {
         [(Optional, NEW, Some("")), (Required, NEW, None)],
         [(Required, NEW, Some(OLD)), (Required, OLD, None)],
     ] {
-        let (keys, mut cluster) = (Keys::new(), Cluster::start(0));
+        let keys = Keys::new();
+        let mut cluster = Cluster::start(0);
         for (number, (mode, secret, previous)) in (1..).zip(pair) {
             let config = with_secrets(&keys, cluster.config(number), secret, previous);
             cluster.start_with(number, with_tls(&keys, config, mode));
@@ -280,7 +290,8 @@ async fn neighbouring_steps_of_a_migration_work_together() {
 
 #[tokio::test]
 async fn broker_shows_its_certificate_when_it_is_demanded() {
-    let (keys, mut cluster) = (Keys::new(), Cluster::start(0));
+    let keys = Keys::new();
+    let mut cluster = Cluster::start(0);
     for (number, mode) in (1..).zip([TlsMode::Mutual, TlsMode::Required, TlsMode::Mutual]) {
         cluster.start_with(number, keys.secure(cluster.config(number), mode));
     }
@@ -289,7 +300,9 @@ async fn broker_shows_its_certificate_when_it_is_demanded() {
 
 #[tokio::test]
 async fn certificate_error_never_falls_back_to_plain() {
-    let (keys, strange, mut cluster) = (Keys::new(), Keys::new(), Cluster::start(0));
+    let keys = Keys::new();
+    let strange = Keys::new();
+    let mut cluster = Cluster::start(0);
     keys.install(&keys.ca.issue_broker(&["other.example"], always()).unwrap());
     cluster.start_with(1, keys.secure(cluster.config(1), TlsMode::Optional));
     for (keys, setting) in [(&keys, "the host that it advertises"), (&strange, "tls.ca_file")] {
@@ -301,7 +314,8 @@ async fn certificate_error_never_falls_back_to_plain() {
 #[tokio::test]
 async fn required_and_off_refuse_each_other() {
     for [first, second] in [[TlsMode::Required, TlsMode::Off], [TlsMode::Off, TlsMode::Required]] {
-        let (keys, mut cluster) = (Keys::new(), Cluster::start(0));
+        let keys = Keys::new();
+        let mut cluster = Cluster::start(0);
         cluster.start_with(1, with_tls(&keys, cluster.config(1), first));
         let error = start(with_tls(&keys, cluster.config(2), second)).err().unwrap();
         assert!(error.to_string().contains("tls.mode = \"optional\""), "{error}");
@@ -315,7 +329,8 @@ async fn required_and_off_refuse_each_other() {
 /// against the names.
 #[tokio::test]
 async fn cluster_forms_with_certificates_for_names_only() {
-    let (keys, mut cluster) = (Keys::new(), Cluster::start(0));
+    let keys = Keys::new();
+    let mut cluster = Cluster::start(0);
     keys.install(&keys.ca.issue_broker(&["localhost"], always()).unwrap());
     let join = [1, 2].map(|number| Address::new("localhost", cluster.reserve(number).port));
     let configs = [1, 2].map(|number| {
@@ -330,7 +345,8 @@ async fn cluster_forms_with_certificates_for_names_only() {
 #[tokio::test]
 #[ignore = "slow: starts two brokers"]
 async fn brokers_follow_a_change_of_the_ca() {
-    let (keys, mut cluster) = (Keys::new(), Cluster::start(0));
+    let keys = Keys::new();
+    let mut cluster = Cluster::start(0);
     cluster.start_with(1, with_tls(&keys, cluster.config(1), TlsMode::Required));
     let next = Authority::new("next CA", always()).unwrap();
     keys.write("ca.pem", &next.pem().certificate);
@@ -344,7 +360,8 @@ async fn brokers_follow_a_change_of_the_ca() {
 #[tokio::test]
 #[ignore = "slow: starts three brokers"]
 async fn recovery_asks_the_other_brokers_over_tls() {
-    let (keys, mut cluster) = (Keys::new(), Cluster::start(0));
+    let keys = Keys::new();
+    let mut cluster = Cluster::start(0);
     for number in 1..=3 {
         cluster.start_with(number, with_tls(&keys, cluster.config(number), TlsMode::Required));
     }

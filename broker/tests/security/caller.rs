@@ -42,7 +42,8 @@ impl Caller {
             features: Vec::new(),
         };
         caller.native(&handshake).await.unwrap();
-        let (mechanism, token) = ("PLAIN".to_owned(), format!("\0{user}\0{password}").into());
+        let mechanism = "PLAIN".to_owned();
+        let token = format!("\0{user}\0{password}").into();
         assert!(
             caller.native(&native::AuthenticateRequest { mechanism, token }).await.unwrap().done
         );

@@ -183,11 +183,13 @@ impl Connection {
     /// Fetches from the start, and would wait long for three records. Returns the number of
     /// records, and whether there is a throttle time.
     async fn fetch(&mut self) -> (usize, bool) {
-        let (bytes_min, wait_ms, offset) =
-            (u16::try_from(3 * VALUE_BYTES).unwrap(), 600_000, Offset::new(0));
+        let bytes_min = u16::try_from(3 * VALUE_BYTES).unwrap();
+        let wait_ms = 600_000;
+        let offset = Offset::new(0);
         let (records, is_throttled) = match self.protocol {
             Protocol::Native => {
-                let (leader_epoch, last_epoch) = (LeaderEpoch::UNCHECKED, LeaderEpoch::UNCHECKED);
+                let leader_epoch = LeaderEpoch::UNCHECKED;
+                let last_epoch = LeaderEpoch::UNCHECKED;
                 let bytes_max = 1 << 20;
                 let partitions = vec![native::FetchPartition {
                     partition: PARTITION,
@@ -325,7 +327,8 @@ async fn handling_time_counts_except_for_heartbeats() {
 /// of 100 seconds.
 #[tokio::test]
 async fn queued_appends_count_as_handling_time() {
-    let (disk, mut secured) = (SimDisk::new(1), Secured::new(TlsMode::Off, AccessMode::Enforce));
+    let disk = SimDisk::new(1);
+    let mut secured = Secured::new(TlsMode::Off, AccessMode::Enforce);
     // The writes of a journal would only prolong the test.
     secured.config.storage.journal_bytes_max = ByteSize::new(0);
     secured.start_on(disk.clone()).unwrap();
@@ -378,7 +381,8 @@ async fn broker_pauses_a_connection_without_closing_it() {
     let limited = Limited::on(secured).await;
     limited.limit(QuotaKey::ProducerByteRate, 4_000.0).await;
     let mut connection = limited.connect(Protocol::Kafka).await;
-    let (frame, began) = (connection.produce_frame(VALUE_BYTES), Instant::now());
+    let frame = connection.produce_frame(VALUE_BYTES);
+    let began = Instant::now();
     connection.caller.send(&frame).await;
     connection.caller.send(&frame).await;
     assert_eq!(connection.produced().await.0, 0);
@@ -396,7 +400,8 @@ async fn throttled_client_keeps_every_record_in_order() {
     limited.limit(QuotaKey::ConsumerByteRate, 400_000.0).await;
     let client = limited.client(USER, PASSWORD);
     let value = |number: usize| format!("{number:VALUE_BYTES$}");
-    let (producer, began) = (client.producer().build().await.unwrap(), Instant::now());
+    let producer = client.producer().build().await.unwrap();
+    let began = Instant::now();
     for number in 0..RECORDS {
         let receipt = producer.send(Record::to(TOPIC).value(&value(number))).await.unwrap();
         within(receipt).await.unwrap();
@@ -426,7 +431,8 @@ async fn throttled_kcat_keeps_every_record_in_order() {
     );
     let settings = limited.secured.write("kcat.properties", &settings);
     let run = |options: &[&str]| {
-        let (mut kcat, began) = (Command::new("kcat"), Instant::now());
+        let mut kcat = Command::new("kcat");
+        let began = Instant::now();
         kcat.args(["-b", &limited.secured.address(), "-t", TOPIC, "-F"]).arg(&settings);
         let output = kcat.args(options).output().unwrap();
         assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));

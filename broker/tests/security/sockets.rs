@@ -37,7 +37,8 @@ impl Keys {
 
     /// Replaces a file at once, and returns its path.
     pub fn write(&self, name: &str, content: &str) -> PathBuf {
-        let (draft, path) = (self.folder.path().join("draft"), self.folder.path().join(name));
+        let draft = self.folder.path().join("draft");
+        let path = self.folder.path().join(name);
         std::fs::write(&draft, content).unwrap();
         std::fs::rename(&draft, &path).unwrap();
         path
@@ -52,7 +53,8 @@ impl Keys {
         let path = |name| Some(self.folder.path().join(name));
         config.tls.mode = Some(mode);
         config.tls.cert_file = path("broker.pem");
-        (config.tls.ca_file, config.tls.client_ca_file) = (path("ca.pem"), path("ca.pem"));
+        config.tls.ca_file = path("ca.pem");
+        config.tls.client_ca_file = path("ca.pem");
         config.reload_interval_ms = Millis::new(100);
         config
     }
@@ -108,7 +110,8 @@ impl Raw {
         &mut self,
         request: &R,
     ) -> Result<Result<R::Response, ApiError>, Cause> {
-        let (api, version) = (R::API.number(), R::API.range().version_max);
+        let api = R::API.number();
+        let version = R::API.range().version_max;
         let header =
             RequestHeader { api, version, correlation: 1, timeout_ms: 0, tags: Tags::default() };
         self.send(&request_frame(&header, request).concat()).await.map_err(cause)?;
@@ -121,7 +124,8 @@ impl Raw {
         purpose: Purpose,
     ) -> Result<Result<HandshakeResponse, ApiError>, Cause> {
         self.send(&PREFACE).await.map_err(cause)?;
-        let (client_name, client_version) = ("raw".to_owned(), String::new());
+        let client_name = "raw".to_owned();
+        let client_version = String::new();
         self.call(&HandshakeRequest { client_name, client_version, purpose, features: Vec::new() })
             .await
     }

@@ -74,7 +74,8 @@ async fn cluster_with_users_needs_a_mode() {
     admin.alter_access(vec![user]).await.unwrap();
     secured.stop();
 
-    (secured.config.access.mode, secured.config.access.admin_password_file) = (None, None);
+    secured.config.access.mode = None;
+    secured.config.access.admin_password_file = None;
     assert!(matches!(secured.start(), Err(StartError::AccessModeMissing)));
     secured.config.access.mode = Some(AccessMode::Open);
     secured.start().unwrap();

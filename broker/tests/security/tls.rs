@@ -58,7 +58,8 @@ async fn logged(log: &Log, parts: &[&str]) {
 #[tokio::test]
 async fn each_mode_admits_its_clients() {
     use Cause::{CertificateRequired, NotTls, Rejected};
-    let (keys, other) = (Keys::new(), Authority::new("other CA", always()).unwrap());
+    let keys = Keys::new();
+    let other = Authority::new("other CA", always()).unwrap();
     let own = keys.ca.issue_client("alice", always()).unwrap();
     let foreign = other.issue_client("alice", always()).unwrap();
     let needs_tls = Some(ErrorCode::TlsRequired);
@@ -82,7 +83,8 @@ async fn each_mode_admits_its_clients() {
 
 #[tokio::test]
 async fn log_names_the_setting_that_helps() {
-    let (log, keys) = (Log::of_process(), Keys::new());
+    let log = Log::of_process();
+    let keys = Keys::new();
     let (_broker, at) = broker(|it| keys.secure(it, TlsMode::Mutual));
     let mut kafka = Raw::plain(&at).await;
     let request = request_frame(0, 1, Some("plain"), &ApiVersionsRequest::default());
@@ -115,7 +117,8 @@ async fn fetches_have_the_same_bytes_with_and_without_tls() {
     const FETCHES: i32 = 40;
     let keys = Keys::new();
     let (cluster, at) = broker(|it| keys.secure(it, TlsMode::Optional));
-    let (client, mut random) = (cluster.client(), fastrand::Rng::with_seed(1));
+    let client = cluster.client();
+    let mut random = fastrand::Rng::with_seed(1);
     let mut topics = Vec::new();
     for bytes in [10, 2_000, 300_000, 17_000] {
         let topic = format!("of-{bytes}");
@@ -124,7 +127,8 @@ async fn fetches_have_the_same_bytes_with_and_without_tls() {
         publish_value(&client, &topic, &value).await;
         topics.push(from_start(topic));
     }
-    let (fetch, name) = (FetchRequest { topics, ..Default::default() }, "c".repeat(200));
+    let fetch = FetchRequest { topics, ..Default::default() };
+    let name = "c".repeat(200);
     let requests: Vec<_> =
         (0..FETCHES).flat_map(|id| request_frame(4, id, Some(&name), &fetch)).collect();
     let mut connections = [Raw::plain(&at).await, Raw::tls(&at, &keys.ca, None).await.unwrap()];
@@ -133,7 +137,8 @@ async fn fetches_have_the_same_bytes_with_and_without_tls() {
     }
     let [plain, tls] = &mut connections;
     for _ in 0..FETCHES {
-        let (plain, tls) = (plain.receive().await.unwrap(), tls.receive().await.unwrap());
+        let plain = plain.receive().await.unwrap();
+        let tls = tls.receive().await.unwrap();
         assert!(plain.len() > 200_000 && plain == tls, "{} and {} bytes", plain.len(), tls.len());
     }
 }
@@ -179,7 +184,8 @@ async fn requests_in_pieces_are_served_at_any_size() {
 async fn lost_pages_of_a_response_end_only_its_connection() {
     let keys = Keys::new();
     let (cluster, at) = broker(|it| keys.secure(it, TlsMode::Optional));
-    let (client, value) = (cluster.client(), "7".repeat(900_000));
+    let client = cluster.client();
+    let value = "7".repeat(900_000);
     within(client.admin().create_topic(NewTopic::new("events").partitions(1))).await.unwrap();
     // More than the sockets can buffer.
     for _ in 0..16 {
@@ -203,7 +209,8 @@ async fn lost_pages_of_a_response_end_only_its_connection() {
 
 #[tokio::test]
 async fn new_certificate_leaves_connections_open() {
-    let (log, keys) = (Log::of_process(), Keys::new());
+    let log = Log::of_process();
+    let keys = Keys::new();
     let (_broker, at) = broker(|it| keys.secure(it, TlsMode::Required));
     let mut early = open(&at, &keys.ca, None).await.unwrap();
     let next = Authority::new("next CA", always()).unwrap();
@@ -223,7 +230,8 @@ async fn new_certificate_leaves_connections_open() {
 /// Under `mutual`, other brokers would refuse every new connection of this broker.
 #[tokio::test]
 async fn calls_to_brokers_do_not_take_an_expired_certificate() {
-    let (log, keys) = (Log::of_process(), Keys::new());
+    let log = Log::of_process();
+    let keys = Keys::new();
     let _broker = broker(|it| keys.secure(it, TlsMode::Mutual));
     let past = always().start..always().start + Duration::from_hours(24);
     let expired = keys.ca.issue_broker(&[HOST], past).unwrap();
@@ -253,7 +261,8 @@ async fn revocation_closes_only_the_revoked_client() {
 #[tokio::test]
 #[ignore = "slow: waits until a certificate has expired"]
 async fn connection_ends_with_its_certificate() {
-    let (log, keys) = (Log::of_process(), Keys::new());
+    let log = Log::of_process();
+    let keys = Keys::new();
     let (_broker, at) = broker(|it| keys.secure(it, TlsMode::Mutual));
     // On a busy machine, the certificate may expire before the handshake.
     let mut raw = until_async("a connection", async || {
@@ -269,7 +278,8 @@ async fn connection_ends_with_its_certificate() {
 
 #[test]
 fn unusable_key_files_fail_the_start() {
-    let (keys, cluster) = (Keys::new(), Cluster::start(0));
+    let keys = Keys::new();
+    let cluster = Cluster::start(0);
     let error =
         || start(keys.secure(cluster.config(1), TlsMode::Required)).err().unwrap().to_string();
     let past = always().start..always().start + Duration::from_hours(24);

@@ -110,7 +110,8 @@ impl World {
         let Some(controller) = &mut self.machines[self.controller].process else { return false };
         let image = controller.core.image();
         let Some(known) = image.broker(broker_of(index)) else { return false };
-        let (broker, broker_epoch) = (known.id, known.epoch);
+        let broker = known.id;
+        let broker_epoch = known.epoch;
         let request = ControllerRequest::StopBroker { broker, broker_epoch };
         // Stop whatever the response is: the change may take effect even if the controller's disk
         // has failed.

@@ -37,7 +37,8 @@ pub struct Leaders {
 
 impl Leaders {
     fn new() -> Self {
-        let (known, newest) = (BTreeMap::new(), BTreeMap::new());
+        let known = BTreeMap::new();
+        let newest = BTreeMap::new();
         Self { known, newest, wanted: None, asked: None, lookup: None, last_number: 0 }
     }
 

@@ -59,7 +59,8 @@ impl Consumer {
         rng: &mut Rng,
     ) -> Vec<AddressedRequest> {
         if self.sent.is_some_and(|(_, until)| until <= now) {
-            (self.sent, self.follower) = (None, None);
+            self.sent = None;
+            self.follower = None;
             leaders.forget(self.at);
         }
         if self.sent.is_some() || now < self.next {

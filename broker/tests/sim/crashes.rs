@@ -111,7 +111,8 @@ impl World {
                 self.damage_log(index, at, damage, checked_from);
             }
         }
-        (self.machines[index].is_damaged, self.hides_loss) = (true, is_hidden);
+        self.machines[index].is_damaged = true;
+        self.hides_loss = is_hidden;
         true
     }
 

@@ -101,9 +101,11 @@ impl ExpectedLog {
     pub fn note_durability(&mut self, is_leader: bool, is_synced: bool) {
         let committed = self.committed.len();
         if !is_synced {
-            (self.unsynced_end, self.may_lose) = (committed, true);
+            self.unsynced_end = committed;
+            self.may_lose = true;
         } else if is_leader && committed > self.unsynced_end {
-            (self.synced_end, self.may_lose) = (committed, false);
+            self.synced_end = committed;
+            self.may_lose = false;
         }
     }
 
@@ -153,8 +155,8 @@ impl ExpectedLog {
         let start = records.iter().zip(&self.committed).position(differs);
         let Some(start) = start.filter(|start| Some(*start) <= self.last_loss()) else { return };
         let tail: Vec<_> = records[start..].iter().flatten().map(|record| record.epoch).collect();
-        let (earlier, later) =
-            (LeaderEpoch::UNCHECKED..tail[0], tail[tail.len() - 1].next()..epoch);
+        let earlier = LeaderEpoch::UNCHECKED..tail[0];
+        let later = tail[tail.len() - 1].next()..epoch;
         self.losses.extend([earlier, later].map(|epochs| Loss { epochs, start }));
     }
 
@@ -241,7 +243,9 @@ mod tests {
 
     #[test]
     fn later_unclean_election_takes_a_loss_back() {
-        let (mut expected, returned, replaced) = (after_loss(), log(&[1, 1, 1]), log(&[1, 2]));
+        let mut expected = after_loss();
+        let returned = log(&[1, 1, 1]);
+        let replaced = log(&[1, 2]);
         assert_eq!(expected.lost_start(&returned, None), 1);
         expected.start_uncleanly(LeaderEpoch::new(3), &returned).unwrap();
         assert!(!expected.is_lost(1, &returned[1].unwrap()));
@@ -251,7 +255,9 @@ mod tests {
 
     #[test]
     fn returned_records_replace_an_older_tail() {
-        let (mut expected, first, second) = (ExpectedLog::default(), log(&[1, 2]), log(&[1, 1, 3]));
+        let mut expected = ExpectedLog::default();
+        let first = log(&[1, 2]);
+        let second = log(&[1, 1, 3]);
         expected.commit(&first).unwrap();
         expected.start_uncleanly(LeaderEpoch::new(3), &second).unwrap();
         expected.commit(&second).unwrap();
@@ -262,8 +268,9 @@ mod tests {
 
     #[test]
     fn uncommitted_tail_replaces_committed_records() {
-        let (mut expected, committed, elected) =
-            (ExpectedLog::default(), log(&[1, 1, 3]), log(&[1, 2, 2]));
+        let mut expected = ExpectedLog::default();
+        let committed = log(&[1, 1, 3]);
+        let elected = log(&[1, 2, 2]);
         expected.commit(&committed).unwrap();
         expected.start_uncleanly(LeaderEpoch::new(4), &elected).unwrap();
         assert_eq!((expected.committed.len(), expected.last_unclean().get()), (1, 4));
@@ -281,7 +288,8 @@ mod tests {
 
     #[test]
     fn replica_that_deleted_lost_records_commits_nothing() {
-        let (expected, deleted) = (after_loss(), [None; 3]);
+        let expected = after_loss();
+        let deleted = [None; 3];
         assert_eq!(expected.lost_start(&deleted, None), 1);
         assert_eq!(expected.lost_start(&deleted, Some(LeaderEpoch::new(2))), usize::MAX);
     }

@@ -35,7 +35,8 @@ impl World {
                 return true;
             }
             Fault::PowerLoss => {
-                let (crash, downtime) = (Crash::seeded(self.rng.u64(..)), self.choose_downtime());
+                let crash = Crash::seeded(self.rng.u64(..));
+                let downtime = self.choose_downtime();
                 self.count_fault(fault, index);
                 self.lose_power(index, crash, downtime);
                 return true;
@@ -76,7 +77,8 @@ impl World {
     pub fn count_fault(&mut self, fault: Fault, index: usize) {
         self.is_disturbed |= fault.disturbs();
         // Each fault of a leader may cost its producer another timeout.
-        let (image, hit) = (self.invariants.image(), fault.disturbs().then(|| broker_of(index)));
+        let image = self.invariants.image();
+        let hit = fault.disturbs().then(|| broker_of(index));
         self.stalls.retain(|at, _| image.partition(*at).is_none_or(|it| Some(it.leader) != hit));
         let process = self.machines[index].process.as_ref();
         let replicas = process.and_then(|process| process.replicas.as_ref());
@@ -112,7 +114,8 @@ impl World {
 
     /// Sets a fault on the disk that a later call triggers.
     fn arm(&mut self, fault: Fault, index: usize) -> bool {
-        let (rng, machine) = (&mut self.rng, &mut self.machines[index]);
+        let rng = &mut self.rng;
+        let machine = &mut self.machines[index];
         match fault {
             Fault::PowerLossInSync => machine.disk.crash_at_sync(rng.u64(1..12)),
             Fault::FailedSync => machine.disk.fail_sync(rng.u64(1..12)),

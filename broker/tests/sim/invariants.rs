@@ -214,7 +214,8 @@ impl Invariants {
         if observed.start != address.start {
             observed.restart(address.start);
         }
-        let (log_start, log_end) = (partition.reader().local_start(), partition.reader().log_end());
+        let log_start = partition.reader().local_start();
+        let log_end = partition.reader().log_end();
         let high_watermark = partition.high_watermark();
         ensure(log_start <= high_watermark && high_watermark <= log_end, || {
             format!("the high watermark {high_watermark} is outside the log {log_start}..{log_end}")
@@ -248,8 +249,8 @@ impl Invariants {
         expected.note_durability(entry.is_some(), !is_replicated && !was_replicated);
         observed.compare(&expected.committed);
         ensure(observed.matching >= committed, || {
-            let (ours, known) =
-                (observed.records[observed.matching], expected.committed.get(observed.matching));
+            let ours = observed.records[observed.matching];
+            let known = expected.committed.get(observed.matching);
             format!(
                 "holds {ours:?} below its high watermark {committed}, but {known:?} is committed there"
             )
@@ -359,7 +360,8 @@ impl Invariants {
 
     /// Checks the records that a consumer has read, or the error that it got.
     pub fn check_consumer(&self, consumer: &mut Consumer) -> CheckResult {
-        let (offset, refused) = (consumer.offset, consumer.refused.take());
+        let offset = consumer.offset;
+        let refused = consumer.refused.take();
         let Some(expected) = self.expected.get(&consumer.at) else { return Ok(()) };
         if refused.is_some() && offset.get() < i64::try_from(expected.deleted).unwrap() {
             consumer.seek(expected.deleted);

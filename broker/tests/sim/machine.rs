@@ -184,7 +184,9 @@ impl Machine {
     }
 
     pub fn take_blank_disk(&mut self, rng: &mut Rng) {
-        (self.disk, self.copy, self.may_lack_replicas) = (blank_disk(rng), None, true);
+        self.disk = blank_disk(rng);
+        self.copy = None;
+        self.may_lack_replicas = true;
         self.stored_clock = None;
     }
 
@@ -247,7 +249,8 @@ impl Machine {
         self.presence = Presence::Member;
         self.starts += 1;
         self.started = now;
-        (self.is_powered_off, self.sync_event_at) = (false, Duration::ZERO);
+        self.is_powered_off = false;
+        self.sync_event_at = Duration::ZERO;
         let process = Process::start(self, self.wall(now), rng)?;
         self.last_mark = Some(process.mark);
         self.process = Some(process);

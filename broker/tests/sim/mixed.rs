@@ -32,7 +32,8 @@ impl World {
     pub fn begin_mixed(&mut self) -> Result<Vec<Role>, String> {
         use Occurrence::{CompactedMirror, CompactedOutput, TieredMirror, TieredOutput};
         let plan = TopicPlan::for_queue(self.theme.for_transactions(), false, &mut self.planner);
-        let (tiered, compacted) = (plan.clone().for_tiering(), plan.compacted());
+        let tiered = plan.clone().for_tiering();
+        let compacted = plan.compacted();
         let (mirror, output, occurrences) = match self.planner.u8(..8) {
             0..2 => (compacted, tiered, [CompactedMirror, TieredOutput]),
             2..5 => (tiered, compacted, [TieredMirror, CompactedOutput]),
@@ -67,7 +68,8 @@ impl World {
 
     /// Creates a further topic with one partition, which faults may hit.
     pub fn add_topic(&mut self, topic: NewTopic) -> Result<TopicPartition, String> {
-        let (name, topics) = (topic.name.clone(), vec![topic]);
+        let name = topic.name.clone();
+        let topics = vec![topic];
         self.request(&ControllerRequest::CreateTopics { topics, validate_only: false })?;
         let created = self.invariants.image().topic_named(&name);
         let at = created.and_then(|topic| topic.partition_ids().next());

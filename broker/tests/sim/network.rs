@@ -47,7 +47,8 @@ pub struct Network {
 
 impl Network {
     pub fn new() -> Self {
-        let (blocked_links, last) = (BTreeSet::new(), BTreeMap::new());
+        let blocked_links = BTreeSet::new();
+        let last = BTreeMap::new();
         Self {
             filters: Vec::new(),
             held: Vec::new(),

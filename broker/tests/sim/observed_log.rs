@@ -130,7 +130,8 @@ impl ObservedLog {
         else {
             return Ok(());
         };
-        let (was, is) = (before.high_watermark, leader_state.high_watermark);
+        let was = before.high_watermark;
+        let is = leader_state.high_watermark;
         ensure(was <= is, || format!("the high watermark fell from {was} to {is}"))?;
         // The ISR may have shrunk after the commit, so the ISR before counts, too.
         ensure(was == is || leader_state.has_min_isr || before.has_min_isr, || {

@@ -68,7 +68,8 @@ impl World {
     /// Has the controller rebuild the replicas that the machine's new disk lacks.
     fn rebuild(&mut self, index: usize) -> CheckResult {
         let machine = &self.machines[index];
-        let (broker, incarnation) = (broker_of(index), machine.incarnation());
+        let broker = broker_of(index);
+        let incarnation = machine.incarnation();
         let process = machine.process.as_ref().filter(|_| machine.may_lack_replicas);
         let Some(table) = process.and_then(|it| Some(Arc::clone(&it.replicas.as_ref()?.table)))
         else {

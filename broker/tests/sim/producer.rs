@@ -160,7 +160,8 @@ impl Producer {
             {
                 batches.push(batch.bytes.clone());
             } else {
-                let (at, batches) = (self.at, vec![batch.bytes.clone()]);
+                let at = self.at;
+                let batches = vec![batch.bytes.clone()];
                 requests.push((leader, number, ClientRequest::Produce { at, epoch, batches }));
             }
         }
@@ -183,8 +184,8 @@ impl Producer {
                 due = is_delayed.then(|| time.plus(rng.i64(0..1_500)).get().to_string());
             }
             let header = due.as_ref().map(|due| (DELIVER_AT_HEADER, Some(due.as_bytes())));
-            let (key, value) =
-                (key.as_ref().map(|it| &it[..]), (!is_tombstone).then_some(&value[..]));
+            let key = key.as_ref().map(|it| &it[..]);
+            let value = (!is_tombstone).then_some(&value[..]);
             builder.try_append(time, key, value, header.as_slice()).unwrap();
         }
         let bytes = builder.build(self.id, ProducerEpoch::new(0), Sequence::new(self.sequence));

@@ -102,7 +102,8 @@ fn take_part(search: &Mutex<Search>, setup: Setup) {
 
 /// A failure in one line, with the command that repeats it.
 fn headline(seed: u64, setup: Setup, wrong: &str) -> String {
-    let (command, theme) = (setup.command(seed), setup.of_seed(seed).theme_of(seed));
+    let command = setup.command(seed);
+    let theme = setup.of_seed(seed).theme_of(seed);
     format!("{command} ({theme:?}): {}", wrong.lines().next().unwrap_or_default())
 }
 
@@ -290,7 +291,8 @@ fn same_seed_gives_the_same_history() {
     let others = [(1, plain.with_tiering()), (1, plain.with_queue()), (2, Setup::mixed())];
     // Seed 8 has no quorum.
     for (seed, setup) in [0, 1, 8].map(|seed| (seed, plain)).into_iter().chain(others) {
-        let (one, other) = (history(seed, setup), history(seed, setup));
+        let one = history(seed, setup);
+        let other = history(seed, setup);
         assert!(one.lines().count() > 100, "too few events to compare: {one}");
         assert!(one == other, "seed {seed} has two histories");
     }

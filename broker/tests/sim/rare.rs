@@ -43,7 +43,8 @@ fn one_image_removes_the_leader_and_ends_the_syncs() {
     script.set_sync_time(C, 2 * WHILE);
     script.append_on(&REPLICAS);
     script.run_for(WHILE / 8);
-    let (leader, paused_until) = (script.replica(C), script.world.now + WHILE);
+    let leader = script.replica(C);
+    let paused_until = script.world.now + WHILE;
     let high_watermark = leader.high_watermark();
     script.world.machines[C].paused_until = Some(paused_until);
     move_to(&mut script, [A, B]);

@@ -185,7 +185,9 @@ pub fn records_of(batches: &Bytes) -> impl Iterator<Item = Record> {
 /// Computes the record's number from its position in the batch, because a tombstone has no value
 /// that could contain it.
 fn record_of(header: &BatchHeader, record: &RecordRef<'_>) -> Record {
-    let (offset, epoch, kind) = (record.offset.get(), header.leader_epoch, kind_of(header, record));
+    let offset = record.offset.get();
+    let epoch = header.leader_epoch;
+    let kind = kind_of(header, record);
     if kind != Kind::Plain {
         let number = UNSEQUENCED | u64::try_from(offset).unwrap();
         let is_tombstone = matches!(kind, Kind::Mirrored(_)) && record.value.is_none();

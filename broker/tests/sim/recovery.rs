@@ -58,7 +58,8 @@ impl World {
         self.kill(successor, downtime);
         let last = self.machines[successor].recover_metadata();
         self.invariants.metadata_lost(last);
-        (self.controller, self.controller_lost_at) = (successor, None);
+        self.controller = successor;
+        self.controller_lost_at = None;
         for machine in &mut self.machines {
             machine.controller = broker_of(successor);
             if let Some(process) = &mut machine.process {

@@ -49,8 +49,11 @@ pub fn run(seed: u64, history: History, setup: Setup) -> (CheckResult, World) {
     let records = committed.sum::<usize>() as u64;
     let World { totals, network, now, invariants, quorum, .. } = &mut world;
     totals.epochs = invariants.epochs() as u64;
-    (totals.histories, totals.time, totals.records) = (1, *now, records);
-    (totals.messages_lost, totals.messages_duplicated) = (network.lost, network.duplicated);
+    totals.histories = 1;
+    totals.time = *now;
+    totals.records = records;
+    totals.messages_lost = network.lost;
+    totals.messages_duplicated = network.duplicated;
     totals.quorum = quorum.lock().unwrap().commits.figures;
     (result, world)
 }
@@ -82,7 +85,8 @@ impl World {
         self.start_clients(roles);
         let begin = later + Duration::from_millis(500);
         let has_spare_copies = self.topic.as_ref().is_some_and(TopicPlan::has_spare_copies);
-        let (theme, has_quorum) = (self.theme, self.has_quorum);
+        let theme = self.theme;
+        let has_quorum = self.has_quorum;
         self.plan = Plan::new(theme, begin, has_spare_copies, has_quorum, &mut self.planner);
         if setup.has_mirror {
             self.plan.shorten(begin);
@@ -126,7 +130,8 @@ impl World {
 
     /// Runs until every planned fault has happened.
     fn inject_faults(&mut self) -> CheckResult {
-        let (end, planned) = (self.now + FAULTS_MAX, self.plan.left());
+        let end = self.now + FAULTS_MAX;
+        let planned = self.plan.left();
         while self.plan.next().is_some() || self.machines.iter().any(|it| it.armed.is_some()) {
             if self.plan.next().is_some_and(|due| due <= self.now)
                 && let Some(fault) = self.plan.take()
@@ -233,8 +238,8 @@ impl World {
                 writeln!(text, "  {report:?}, draining {:?}", image.draining()).unwrap();
             }
             for partition in process.replicas.iter().flat_map(|it| it.table.online()) {
-                let (entry, high_watermark) =
-                    (image.partition(partition.at()), partition.high_watermark());
+                let entry = image.partition(partition.at());
+                let high_watermark = partition.high_watermark();
                 writeln!(
                     text,
                     "  {partition}: high watermark {high_watermark}, last stable offset {}, {:?}; {entry:?}",

@@ -74,7 +74,8 @@ impl Script {
         if std::env::var_os("HISTORY").is_some() {
             world.history = History::recording();
         }
-        (world.is_disturbed, world.voters) = (true, 3);
+        world.is_disturbed = true;
+        world.voters = 3;
         for machine in &mut world.machines {
             machine.speed = FAST;
         }
@@ -221,7 +222,8 @@ impl Script {
     }
 
     pub fn elect(&mut self, machine: usize) {
-        let (partitions, leader) = (vec![self.at], broker_of(machine));
+        let partitions = vec![self.at];
+        let leader = broker_of(machine);
         self.request(&ControllerRequest::Elect { partitions, leader, unclean: false });
     }
 
@@ -232,7 +234,8 @@ impl Script {
     }
 
     pub fn rebuild(&mut self, machine: usize) {
-        let (broker, partitions) = (broker_of(machine), vec![self.at]);
+        let broker = broker_of(machine);
+        let partitions = vec![self.at];
         self.request(&ControllerRequest::Rebuild { broker, partitions });
     }
 

@@ -39,7 +39,8 @@ pub fn segment_of(disk: &impl FileSystem, at: TopicPartition, offset: i64) -> Op
 
 /// The base offset and the bytes of each batch, up to the first one that a crash has torn.
 pub fn batches(segment: &[u8]) -> Vec<(i64, Range<usize>)> {
-    let (mut batches, mut start) = (Vec::new(), 0);
+    let mut batches = Vec::new();
+    let mut start = 0;
     while let Some(head) = segment.get(start..start + 12) {
         let base_offset = i64::from_be_bytes(head[..8].try_into().unwrap());
         let length = u32::from_be_bytes(head[8..].try_into().unwrap());

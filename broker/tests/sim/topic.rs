@@ -44,7 +44,8 @@ impl TopicPlan {
             _ => rng.choice([(3, 2), (3, 2), (3, 1), (2, 1), (2, 2)]),
         }
         .unwrap();
-        let (is_synced, may_lose) = (!may_lose, may_lose || theme.may_lose());
+        let is_synced = !may_lose;
+        let may_lose = may_lose || theme.may_lose();
         // Do not compact topics that can lose committed records in an unclean election: compaction
         // relies on them.
         let is_compacted = !may_lose && (theme == Theme::Absence || rng.u8(..4) == 0);

@@ -22,7 +22,8 @@ impl World {
             world.members().all(|it| last(it) == last(&world.machines[0]))
         })?;
         let core = &self.controller().unwrap().core;
-        let (image, last) = (core.image(), core.last());
+        let image = core.image();
+        let last = core.last();
         self.quorum.lock().unwrap().form(self.voters, &image, last);
         self.vote();
         Ok(())
@@ -51,7 +52,8 @@ impl World {
             }
         }
         let mut quorum = self.quorum.lock().unwrap();
-        (quorum.links, quorum.now) = (links, self.now);
+        quorum.links = links;
+        quorum.now = self.now;
     }
 
     /// Sends the regular messages between the voters, and holds an election if it is due.
@@ -98,7 +100,8 @@ impl World {
     /// elect another one.
     pub fn replace_by_vote(&mut self) -> bool {
         let index = self.controller;
-        let (controller, mut quorum) = (Node::Broker(index), self.quorum.lock().unwrap());
+        let controller = Node::Broker(index);
+        let mut quorum = self.quorum.lock().unwrap();
         let others = quorum.others(index);
         let [there, back] = self.rng.choice([[true, true], [true, false], [false, true]]).unwrap();
         for other in &others {

@@ -160,7 +160,8 @@ impl World {
         let quorum = Arc::new(Mutex::new(Quorum::new(seed, driver_defect)));
         let counts = if setup.has_moves { [4, 4, 5, 5, 5] } else { [3, 3, 3, 4, 5] };
         let count = rng.choice(counts).unwrap();
-        let (config, speed) = (theme.config(has_journal, &mut rng), theme.disk_speed());
+        let config = theme.config(has_journal, &mut rng);
+        let speed = theme.disk_speed();
         let machine = |index| {
             let quorum = QuorumHandle { broker: index, quorum: Arc::clone(&quorum) };
             let mut machine = Machine::new(index, &config, speed, quorum, driver_defect, &mut rng);
@@ -399,7 +400,8 @@ impl World {
         let mut outbox = Vec::new();
         match node {
             Node::Client(index) => {
-                let (now, brokers) = (self.now, self.machines.len());
+                let now = self.now;
+                let brokers = self.machines.len();
                 let client = &mut self.clients[index];
                 if let Some((_, message)) = message {
                     client.receive(message, now, &mut self.rng);
@@ -462,7 +464,8 @@ impl World {
         let machine = &mut self.machines[index];
         let (Some(due), Some(process)) = (machine.next_sync(), &machine.process) else { return };
         if due < machine.sync_event_at || machine.sync_event_at <= self.now {
-            let (at, address) = (due.max(self.now + Duration::from_micros(10)), process.address);
+            let at = due.max(self.now + Duration::from_micros(10));
+            let address = process.address;
             machine.sync_event_at = at;
             self.add(at, Event::SyncDue(address));
         }
@@ -595,7 +598,8 @@ impl World {
         let machine = &mut self.machines[index];
         let Some(process) = machine.process.take() else { return };
         self.quorum.lock().unwrap().stopped(index, machine.is_powered_off);
-        (machine.paused_until, machine.blocked) = (None, None);
+        machine.paused_until = None;
+        machine.blocked = None;
         if let Some(Armed { fault, .. }) = machine.armed.take() {
             // The armed fault has not been triggered: disarm the disk and schedule the fault again.
             machine.disk.set_capacity(None);

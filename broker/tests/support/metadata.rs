@@ -21,7 +21,8 @@ pub async fn metadata(broker: BrokerId, patience: Duration) -> MetadataHandle {
     let folder = PathBuf::from("/data/metadata");
     let options = FileMetadataLogOptions { folder, snapshot_log_bytes: 1 << 20 };
     let log = FileMetadataLog::open(Arc::new(disk), options).unwrap();
-    let (rules, clock) = (Rules::default(), Arc::new(SystemClock::new()));
+    let rules = Rules::default();
+    let clock = Arc::new(SystemClock::new());
     let options = MetadataOptions { broker, incarnation: 1, rules, requests_max: 16, clock };
     let publisher = Publisher::new(log.image());
     let (worker, metadata) = MetadataWorker::new(options, log, publisher);

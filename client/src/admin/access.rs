@@ -125,7 +125,9 @@ impl Admin {
         }
         let mut lines = vec![user.to_owned()];
         lines.extend(groups.iter().map(|group| format!("{TOKEN_GROUP_PREFIX}{group}")));
-        let (user, name, host) = (lines.join("\n"), name.to_owned(), host.map(|it| it.to_string()));
+        let user = lines.join("\n");
+        let name = name.to_owned();
+        let host = host.map(|it| it.to_string());
         let request = ExplainAccessRequest { user, host, operation, resource, name };
         self.router.ask_cluster(operation_name, self.any(), &request, |it, _| Ok(it)).await
     }

@@ -61,7 +61,8 @@ impl Admin {
         from: BatchPosition,
         bytes_max: u32,
     ) -> Result<StoredBatches, AdminError> {
-        let (topic, BatchPosition { partition, offset, last_epoch, .. }) = (name(topic)?, from);
+        let topic = name(topic)?;
+        let BatchPosition { partition, offset, last_epoch, .. } = from;
         let operation = format!("read offset {offset} in partition {partition} of topic {topic}");
         let make = |_: &Topic, leader_epoch| {
             let wanted = FetchPartition { partition, leader_epoch, last_epoch, offset, bytes_max };
@@ -80,7 +81,8 @@ impl Admin {
     /// brokers store them. Only for `admin` and super users. Returns `None` if access is open, or
     /// if the broker's release has no users.
     pub async fn export_access(&self) -> Result<Option<Secret>, AdminError> {
-        let (operation, request) = ("copy users, ACLs and quotas", ExportAccessRequest {});
+        let operation = "copy users, ACLs and quotas";
+        let request = ExportAccessRequest {};
         let asked = self
             .router
             .ask_cluster(operation, Target::Controller, &request, |it, _| Ok(it.records));

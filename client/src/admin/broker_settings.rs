@@ -29,7 +29,8 @@ impl Admin {
         &self,
         broker: &DescribedBroker,
     ) -> Result<Vec<BrokerSetting>, AdminError> {
-        let (address, started_at) = (address(&broker.host, broker.port), now());
+        let address = address(&broker.host, broker.port);
+        let started_at = now();
         let failed = |error: CallError| {
             let operation = format!("describe the settings of broker {}", broker.id);
             AdminError::after(&operation, 1, now() - started_at, error)

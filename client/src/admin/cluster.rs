@@ -198,7 +198,8 @@ impl Admin {
                 let own = topic.partitions.into_iter().filter(|it| it.replicas.contains(&broker));
                 offline.extend(own.filter_map(|it| {
                     let error = it.error.filter(|it| it.code == ErrorCode::StorageOffline)?;
-                    let (topic, partition) = (topic.name.clone(), it.partition);
+                    let topic = topic.name.clone();
+                    let partition = it.partition;
                     Some(OfflineReplica { broker, topic, partition, reason: error.message })
                 }));
             }
@@ -287,7 +288,8 @@ impl Admin {
             if let Err(CallError::Refused { api, error, .. }) = answer
                 && error.code == ErrorCode::NotAuthorized
             {
-                let (operation, message) = (api.replace('_', " "), error.message.clone());
+                let operation = api.replace('_', " ");
+                let message = error.message.clone();
                 return Err(AdminError::Refused { operation, code: error.code, message });
             }
         }

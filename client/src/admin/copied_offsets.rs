@@ -89,11 +89,13 @@ impl Admin {
         is_queue: bool,
         offsets: Vec<CopiedOffset>,
     ) -> Result<(), CommitError> {
-        let (operation, count) = (format!("copy offsets of group {group}"), offsets.len());
+        let operation = format!("copy offsets of group {group}");
+        let count = offsets.len();
         if count == 0 {
             return Ok(());
         }
-        let (mut partitions, mut names) = (Vec::with_capacity(count), BTreeMap::new());
+        let mut partitions = Vec::with_capacity(count);
+        let mut names = BTreeMap::new();
         for CopiedOffset { topic, partition, offset, metadata, replaces, entries, entries_end } in
             offsets
         {

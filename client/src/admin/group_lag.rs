@@ -45,7 +45,8 @@ impl Admin {
     /// Asks each leader once, and leaves out the partitions of a leader that does not respond.
     pub async fn stable_ends(&self, groups: &[DescribedGroup]) -> Vec<StableEnd> {
         let mut places = self.locate(groups, |it| it.lag_records > 0).await;
-        let (latest, committed) = (OffsetQuery::Latest, Isolation::ReadCommitted);
+        let latest = OffsetQuery::Latest;
+        let committed = Isolation::ReadCommitted;
         let last_stable = self.ends(&places, latest, committed, false).await;
         let mut open = BTreeSet::new();
         for topic in groups.iter().flat_map(|group| &group.offsets) {
@@ -72,7 +73,8 @@ impl Admin {
     pub(super) async fn add_lag(&self, groups: &mut [GroupDetails]) {
         let mut groups: Vec<_> =
             groups.iter_mut().filter(|it| it.queue.is_none()).map(|it| &mut it.group).collect();
-        let (unknown, all) = (self.locate(&groups, is_unknown).await, Isolation::ReadUncommitted);
+        let unknown = self.locate(&groups, is_unknown).await;
+        let all = Isolation::ReadUncommitted;
         let (starts, records_ends, high_watermarks) = tokio::join!(
             self.ends(&unknown, OffsetQuery::Earliest, all, false),
             self.ends(&unknown, OffsetQuery::Latest, all, true),
@@ -124,7 +126,8 @@ impl Admin {
             if let Some(leader) = self.router.leader(name, *partition)
                 && self.any().includes(&leader.address)
             {
-                let (partition, leader_epoch) = (*partition, leader.epoch);
+                let partition = *partition;
+                let leader_epoch = leader.epoch;
                 let asked = by_leader.entry(leader.address).or_default().entry(*topic).or_default();
                 asked.push(ListOffsetsPartition { partition, leader_epoch, query });
             }
@@ -162,7 +165,8 @@ fn complete(
     records_end: Offset,
     high_watermark: Offset,
 ) {
-    (offset.log_start, offset.high_watermark) = (log_start, high_watermark);
+    offset.log_start = log_start;
+    offset.high_watermark = high_watermark;
     // Deleted records do not count. Without a committed offset, all others do.
     offset.lag_records =
         records_end.min(high_watermark).since(offset.committed.max(log_start)).max(0);

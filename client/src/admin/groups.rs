@@ -90,7 +90,9 @@ impl Admin {
         };
         let answers =
             self.router.ask_every_broker("list groups", self.any(), &request, lacks).await?;
-        let (mut groups, mut missing, mut queues) = (Vec::new(), Vec::new(), BTreeSet::new());
+        let mut groups = Vec::new();
+        let mut missing = Vec::new();
+        let mut queues = BTreeSet::new();
         for answer in answers {
             groups.extend(answer.groups);
             missing.extend(answer.missing);
@@ -270,7 +272,8 @@ impl Admin {
         if count == 0 {
             return Ok(());
         }
-        let (member, epoch) = (String::new(), MemberEpoch::NONE);
+        let member = String::new();
+        let epoch = MemberEpoch::NONE;
         let request = CommitOffsetsRequest {
             group: group.to_owned(),
             member,

@@ -292,7 +292,9 @@ impl Admin {
                     .map(|it| MirrorAppend::new(name.clone(), topic.id, it.partition)),
             );
         }
-        let (started_at, mut backoff, mut attempts) = (now(), self.router.backoff(), 0);
+        let started_at = now();
+        let mut backoff = self.router.backoff();
+        let mut attempts = 0;
         loop {
             attempts += 1;
             let results = self.append_mirrored(&probes).await;
@@ -301,7 +303,8 @@ impl Admin {
                 Err(MirrorError::Failed(error)) => Some((probe, error)),
                 _ => Some((probe, CallError::NoLeader)),
             });
-            let (late, waited): (Vec<_>, _) = (late.collect(), now() - started_at);
+            let late: Vec<_> = late.collect();
+            let waited = now() - started_at;
             if late.iter().all(|(_, error)| error.retry() == Retry::Never)
                 || waited >= self.router.options().api_timeout
             {

@@ -305,7 +305,8 @@ impl Admin {
         topic: &str,
         partition: impl Into<Partition>,
     ) -> Result<Offset, AdminError> {
-        let (topic, partition) = (name(topic)?, partition.into().0);
+        let topic = name(topic)?;
+        let partition = partition.into().0;
         let operation = format!("find the local start of partition {partition} of topic {topic}");
         let make = |_: &Topic, _| DescribeTiersRequest { names: Some(vec![topic.to_string()]) };
         self.router
@@ -343,7 +344,8 @@ impl Admin {
         from: Offset,
         records: bool,
     ) -> Result<RemoteVerification, AdminError> {
-        let (topic, partition) = (name(topic)?, partition.into().0);
+        let topic = name(topic)?;
+        let partition = partition.into().0;
         let operation = format!("verify the objects of partition {partition} of topic {topic}");
         let make =
             |topic: &Topic, _| VerifyRemoteRequest { topic: topic.id, partition, from, records };

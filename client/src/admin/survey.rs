@@ -67,7 +67,8 @@ struct Answer {
 impl ClusterSurvey {
     /// Like [`Admin::check_cluster`], without another survey.
     pub async fn check(&self, stop: Option<BrokerId>) -> Result<CheckClusterResponse, AdminError> {
-        let (admin, request) = (&self.admin, CheckClusterRequest { stop });
+        let admin = &self.admin;
+        let request = CheckClusterRequest { stop };
         admin.router.ask_cluster("check the cluster", admin.any(), &request, |it, _| Ok(it)).await
     }
 
@@ -88,7 +89,8 @@ impl ClusterSurvey {
         broker: &DescribedBroker,
         request: &DescribeTopicsRequest,
     ) -> Option<(BrokerId, Vec<Vec<DescribedConfig>>)> {
-        let (pool, address) = (self.admin.router.pool(), address(&broker.host, broker.port));
+        let pool = self.admin.router.pool();
+        let address = address(&broker.host, broker.port);
         let topics = pool.call_within(&address, request, ANSWER_MAX).await.ok()?.topics;
         let settings = topics.into_iter().map(|it| it.error.is_none().then_some(it.configs));
         Some((broker.id, settings.collect::<Option<_>>()?))
@@ -107,7 +109,8 @@ impl Admin {
             return Ok(ClusterSurvey { cluster: newest, silent: vec![], clocks: vec![], admin });
         }
         let answers = self.ask_brokers(&mut newest).await;
-        let (mut silent, mut useful) = (Vec::new(), Vec::new());
+        let mut silent = Vec::new();
+        let mut useful = Vec::new();
         let is_any_current = answers.values().any(|answer| answer.cluster.is_current);
         for broker in &mut newest.brokers {
             broker.fenced_ms = fenced_ms(broker, &answers);
@@ -156,8 +159,10 @@ impl Admin {
         let started_at = now();
         let limit = self.router.options().request_timeout.min(ANSWER_MAX);
         let mut unwell_limit = limit;
-        let (mut asked, mut ended) = (BTreeSet::new(), BTreeSet::new());
-        let (mut calls, mut answers) = (FuturesUnordered::new(), BTreeMap::new());
+        let mut asked = BTreeSet::new();
+        let mut ended = BTreeSet::new();
+        let mut calls = FuturesUnordered::new();
+        let mut answers = BTreeMap::new();
         loop {
             for broker in &newest.brokers {
                 let at = (broker.id, address(&broker.host, broker.port));
@@ -192,7 +197,8 @@ impl Admin {
         address: Arc<str>,
         limit: Duration,
     ) -> ((BrokerId, Arc<str>), Option<Answer>) {
-        let (request, sent) = (DescribeClusterRequest {}, wall_clock().get());
+        let request = DescribeClusterRequest {};
+        let sent = wall_clock().get();
         let answer = self.router.pool().call_within(&address, &request, limit).await;
         let error_ms = (wall_clock().get() - sent) / 2;
         let answer = answer.ok().filter(|it| responder(it) == Some(broker)).map(|cluster| {

@@ -142,14 +142,16 @@ impl AlterTopic {
 
     /// Sets an option.
     pub fn set(mut self, key: impl Into<String>, value: impl Into<String>) -> Self {
-        let (key, value) = (key.into(), Some(value.into()));
+        let key = key.into();
+        let value = Some(value.into());
         self.wire.configs.push(ConfigChange { key, value });
         self
     }
 
     /// Resets an option to its default.
     pub fn reset(mut self, key: impl Into<String>) -> Self {
-        let (key, value) = (key.into(), None);
+        let key = key.into();
+        let value = None;
         self.wire.configs.push(ConfigChange { key, value });
         self
     }

@@ -35,7 +35,8 @@ impl Admin {
             errors.find(|error| error.code.is_retriable()).cloned()
         };
         let asked = self.router.ask_every_broker("list transactions", self.any(), &request, lacks);
-        let (mut transactions, mut missing) = (Vec::new(), Vec::new());
+        let mut transactions = Vec::new();
+        let mut missing = Vec::new();
         for answer in asked.await.map_err(AdminError::without_transactions)? {
             transactions.extend(answer.transactions);
             missing.extend(answer.missing);
@@ -75,8 +76,10 @@ impl Admin {
         topic: &str,
         partition: impl Into<Partition>,
     ) -> Result<Offset, AdminError> {
-        let (topic, partition) = (name(topic)?, partition.into().0);
-        let (query, isolation) = (OffsetQuery::Latest, Isolation::ReadCommitted);
+        let topic = name(topic)?;
+        let partition = partition.into().0;
+        let query = OffsetQuery::Latest;
+        let isolation = Isolation::ReadCommitted;
         Ok(self.router.list_offset(&topic, partition, query, isolation).await?.offset)
     }
 
@@ -88,7 +91,8 @@ impl Admin {
         partitions: &[PartitionIndex],
     ) -> Result<Vec<Offset>, AdminError> {
         let topic = name(topic)?;
-        let (query, isolation) = (OffsetQuery::Latest, Isolation::ReadCommitted);
+        let query = OffsetQuery::Latest;
+        let isolation = Isolation::ReadCommitted;
         let listed = self.router.list_offsets(&topic, partitions, query, isolation).await?;
         Ok(listed.into_iter().map(|it| it.offset).collect())
     }
@@ -99,7 +103,8 @@ impl Admin {
         id: &str,
         request: &R,
     ) -> Result<R::Response, AdminError> {
-        let (key, mut link) = (CoordinatorKey::TransactionalId(id), CoordinatorLink::default());
+        let key = CoordinatorKey::TransactionalId(id);
+        let mut link = CoordinatorLink::default();
         let accept = |response, _| Ok(response);
         let asked = self.router.ask_coordinator_over(&mut link, operation, key, request, accept);
         asked.await.map_err(AdminError::without_transactions)

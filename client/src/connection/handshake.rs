@@ -190,11 +190,13 @@ mod tests {
     async fn silent_address_does_not_hide_the_next() {
         let bind = || TcpListener::bind("127.0.0.1:0");
         // The kernel accepts the connection, but nothing responds.
-        let (silent, alive) = (bind().await.unwrap(), bind().await.unwrap());
+        let silent = bind().await.unwrap();
+        let alive = bind().await.unwrap();
         let refusing = bind().await.unwrap().local_addr().unwrap();
         let candidates = vec![refusing, silent.local_addr().unwrap(), alive.local_addr().unwrap()];
         tokio::spawn(answer(alive));
-        let (name, options) = ("broker.example:9092".into(), ClientOptions::default());
+        let name = "broker.example:9092".into();
+        let options = ClientOptions::default();
         let opened = open_first(candidates, &name, Purpose::Control, &options).await;
         assert!(opened.is_ok(), "{opened:?}");
         let refused = open_first(vec![refusing], &name, Purpose::Control, &options).await;

@@ -161,7 +161,8 @@ impl Task {
             if in_flight > 0 {
                 tracing::warn!(%address, %reason, in_flight, "connection lost");
             }
-            let (address, reason) = (address.clone(), reason.clone());
+            let address = address.clone();
+            let reason = reason.clone();
             self.state.events.tell(ConnectionEvent::Lost { address, reason, in_flight });
         }
         for (correlation, request) in self.state.inflight.drain() {
@@ -398,8 +399,9 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn throttling_does_not_count_against_deadlines() {
-        let (frames, requests, events) =
-            (FrameReader::new(64), mpsc::channel(1).1, ConnectionEvents::default());
+        let frames = FrameReader::new(64);
+        let requests = mpsc::channel(1).1;
+        let events = ConnectionEvents::default();
         let mut state =
             Task::new(frames, None, "a:1".into(), requests, Arc::default(), events).state;
         let started_at = now();
@@ -419,7 +421,8 @@ mod tests {
     #[tokio::test]
     async fn request_added_while_the_connection_ends_fails() {
         let (queue, requests) = mpsc::channel(1);
-        let (frames, events) = (FrameReader::new(64), ConnectionEvents::default());
+        let frames = FrameReader::new(64);
+        let events = ConnectionEvents::default();
         let task = Task::new(frames, None, "a:1".into(), requests, Arc::default(), events);
         let reserved = queue.try_reserve().unwrap();
         let (answer, mut outcome) = oneshot::channel();

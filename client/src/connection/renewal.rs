@@ -52,7 +52,8 @@ impl Renewal {
         if remaining.is_zero() {
             return;
         }
-        let (provider, limit) = (self.provider.clone(), self.timeout);
+        let provider = self.provider.clone();
+        let limit = self.timeout;
         let due = sleep((remaining / 3 * 2).max(PAUSE_MIN));
         self.next = Box::pin(async move {
             due.await;
@@ -93,7 +94,8 @@ mod tests {
     /// A session of 90 s whose provider fails `failures` times, and the seconds at which it was
     /// called.
     fn session(failures: usize) -> (Renewal, Arc<Mutex<Vec<u64>>>) {
-        let (calls, started_at) = (Arc::new(Mutex::new(Vec::new())), now());
+        let calls = Arc::new(Mutex::new(Vec::new()));
+        let started_at = now();
         let seen = calls.clone();
         let provider = TokenProvider::new(move || {
             let mut calls = seen.lock().unwrap();

@@ -200,7 +200,8 @@ impl Fetcher {
     fn end_pauses(&mut self) {
         for (address, broker) in &mut self.brokers {
             if broker.is_unreachable && self.router.pool().is_back(address) {
-                (broker.is_unreachable, broker.retry_at) = (false, None);
+                broker.is_unreachable = false;
+                broker.retry_at = None;
             }
         }
     }
@@ -256,8 +257,8 @@ impl Fetcher {
     fn fetch(&mut self, image: &Image, now: Instant) {
         let by_broker = self.wanted(image, now);
         let buffered = self.shared.buffer().buffered_bytes();
-        let (free, free_for_prefetch) =
-            (self.budget.free(buffered), self.budget.free_for_prefetch(buffered));
+        let free = self.budget.free(buffered);
+        let free_for_prefetch = self.budget.free_for_prefetch(buffered);
         if free == 0 {
             return;
         }
@@ -442,7 +443,8 @@ impl Fetcher {
     fn refresh(&mut self, image: &Image, now: Instant) {
         match self.refresh.turn(image.refreshed, now) {
             RefreshStep::Ask => {
-                let (router, seen) = (self.router.clone(), image.version);
+                let router = self.router.clone();
+                let seen = image.version;
                 let refresh = async move { Event::Refreshed(router.refresh(seen).await) };
                 self.events.push(Box::pin(refresh));
             }
@@ -455,9 +457,11 @@ impl Fetcher {
     /// decision on, so that the lookup cannot undo a seek.
     fn seek_anew(&self, slot: usize, state: &mut PartitionState, start: StartAt) {
         state.in_flight = Some(state.generation);
-        let (topic, partition, generation) =
-            (state.topic.clone(), state.partition, state.generation);
-        let (router, isolation) = (self.router.clone(), self.options.isolation);
+        let topic = state.topic.clone();
+        let partition = state.partition;
+        let generation = state.generation;
+        let router = self.router.clone();
+        let isolation = self.options.isolation;
         self.events.push(Box::pin(async move {
             let outcome = resolve(&router, &topic, partition, start, isolation).await;
             Event::Resolved { slot, generation, outcome }

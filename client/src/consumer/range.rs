@@ -65,7 +65,8 @@ impl PartitionRange {
 
     /// Replaces the start, as for a reader that continues at its position.
     pub fn start_at(&mut self, offset: Offset) {
-        (self.origin, self.start_timestamp) = (StartAt::Offset(offset), None);
+        self.origin = StartAt::Offset(offset);
+        self.start_timestamp = None;
         self.request(offset..self.requested.end);
     }
 
@@ -90,7 +91,8 @@ impl PartitionRange {
         origin: StartAt,
     ) -> Self {
         let readable_end = readable_end.max(log.start);
-        let (offsets, requested) = (log.start..readable_end, log.start..NO_END);
+        let offsets = log.start..readable_end;
+        let requested = log.start..NO_END;
         let topic = topic.clone();
         Self {
             topic,
@@ -107,7 +109,8 @@ impl PartitionRange {
     /// Applies the start and the end. For a time, `first` and `end` are the results of its lookup.
     fn select(&mut self, first: Option<&ListedOffset>, until: StartAt, end: Option<&ListedOffset>) {
         let is_found = |listed: &&ListedOffset| listed.offset != Offset::NONE;
-        let (first, end) = (first.filter(is_found), end.filter(is_found));
+        let first = first.filter(is_found);
+        let end = end.filter(is_found);
         self.start_timestamp = first.map(|record| record.timestamp);
         let start = match self.origin {
             // A range that ends before the log start can only mean deleted records.

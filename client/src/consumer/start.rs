@@ -34,7 +34,8 @@ pub(crate) async fn assigned_partitions(
         if let Some((offset, _)) = committed.get(&TopicPartition::new(state.id, state.partition)) {
             starts.push(StartAt::Offset(*offset));
         } else if let (StartAt::Committed, Some(group)) = (origin, &options.group.group) {
-            let (group, topic) = (group.clone(), state.topic.to_string());
+            let group = group.clone();
+            let topic = state.topic.to_string();
             let partition = state.partition;
             return Err(ConsumeError::NothingCommitted { group, topic, partition });
         } else if state.stop.is_some() {

@@ -68,7 +68,8 @@ impl Unfinished {
             record.is_finished = true;
         }
         while let Some(first) = partition.records.pop_front_if(|first| first.is_finished) {
-            (partition.finished, partition.epoch) = (first.next, first.epoch);
+            partition.finished = first.next;
+            partition.epoch = first.epoch;
         }
     }
 
@@ -95,7 +96,8 @@ impl Unfinished {
 impl Partition {
     /// Starts at `record`, without waiting for earlier records.
     fn at(record: &ConsumedRecord) -> Self {
-        let (finished, epoch) = (record.offset, LeaderEpoch::UNCHECKED);
+        let finished = record.offset;
+        let epoch = LeaderEpoch::UNCHECKED;
         Self { records: VecDeque::new(), finished, epoch, committed: finished }
     }
 }

@@ -108,7 +108,8 @@ impl Accumulator {
     /// Adds buffers for a topic's partitions. A topic with the same name and another id is replaced
     /// as a whole.
     pub(crate) fn update_topic(&self, known: &Topic) {
-        let (topic, id) = (&known.name, known.id);
+        let topic = &known.name;
+        let id = known.id;
         let mut topics = self.topics.write().unwrap_or_else(PoisonError::into_inner);
         let replaced = topics.remove(topic, |known| known != id);
         if !replaced.is_empty() {

@@ -39,7 +39,8 @@ impl Sticky {
             return current;
         }
         let other = || (current + fastrand::usize(1..count)) % count;
-        let (one, two) = (other(), other());
+        let one = other();
+        let two = other();
         let next = if backlog(two) < backlog(one) { two } else { one };
         self.current.store(next, Ordering::Relaxed);
         next

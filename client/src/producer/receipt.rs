@@ -124,7 +124,8 @@ impl Span {
         let end = self.first + self.records;
         let ends = parts.iter().skip(1).map(|part| part.first).chain([u32::MAX]);
         let spans = parts.iter().zip(ends).map(|(part, part_end)| {
-            let (from, to) = (self.first.max(part.first), end.min(part_end));
+            let from = self.first.max(part.first);
+            let to = end.min(part_end);
             let records = to.saturating_sub(from);
             Self { outcome: part.outcome.clone(), first: from.saturating_sub(part.first), records }
         });
@@ -161,11 +162,13 @@ impl Receipt {
 
     /// The outcome of the batch that holds the record now, and the record's index there.
     fn sent_in(&self) -> (&Arc<Outcome>, u32) {
-        let (mut outcome, mut delta) = (&self.outcome, self.delta);
+        let mut outcome = &self.outcome;
+        let mut delta = self.delta;
         while let Some(Resolution::Split(parts)) = outcome.resolution.get()
             && let Some(part) = parts.iter().rfind(|part| part.first <= delta)
         {
-            (outcome, delta) = (&part.outcome, delta - part.first);
+            outcome = &part.outcome;
+            delta = delta - part.first;
         }
         (outcome, delta)
     }
@@ -308,7 +311,8 @@ mod tests {
     /// A batch of ten records, split at `firsts`.
     fn split(firsts: &[u32]) -> (Arc<Outcome>, Vec<Part>) {
         let part = |first: &u32| Part { first: *first, outcome: Outcome::new() };
-        let (whole, parts) = (Outcome::new(), firsts.iter().map(part).collect::<Vec<_>>());
+        let whole = Outcome::new();
+        let parts = firsts.iter().map(part).collect::<Vec<_>>();
         whole.split(parts.clone());
         (whole, parts)
     }

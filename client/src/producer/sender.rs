@@ -194,7 +194,8 @@ impl Sender {
     /// Does everything that is possible without waiting.
     fn work(&mut self) {
         let now = now();
-        (self.turn_began, self.wake_at) = (now, now + IDLE);
+        self.turn_began = now;
+        self.wake_at = now + IDLE;
         self.take_changed(now);
         self.end_replaced();
         if now >= self.next_expiry {
@@ -218,7 +219,8 @@ impl Sender {
             self.mark(index);
             let soon = self.options.delivery_timeout.min(10 * expiry::SCAN);
             self.next_expiry = self.next_expiry.min(now + soon);
-            let (options, router) = (&self.options, &self.router);
+            let options = &self.options;
+            let router = &self.router;
             self.queues.entry(index).or_insert_with(|| PartitionQueue {
                 buffer,
                 inflight: InflightBatches::new(options.is_idempotent(), options.in_flight_max),
@@ -282,7 +284,8 @@ impl Sender {
         let image = self.router.image();
         match self.refresh.turn(image.refreshed, now) {
             RefreshStep::Ask => {
-                let (router, seen) = (self.router.clone(), image.version);
+                let router = self.router.clone();
+                let seen = image.version;
                 let asked = async move { Event::Refreshed(router.refresh(seen).await) };
                 self.events.push(Box::pin(asked));
             }
@@ -317,7 +320,8 @@ impl Sender {
     fn end_pauses(&mut self) {
         for (address, broker) in &mut self.brokers {
             if broker.is_unreachable && self.router.pool().is_back(address) {
-                (broker.is_unreachable, broker.retry_at) = (false, None);
+                broker.is_unreachable = false;
+                broker.retry_at = None;
             }
         }
     }

@@ -43,8 +43,8 @@ impl Batch {
     }
 
     fn part(&self, builder: &mut BatchBuilder, accumulator: &Accumulator) -> Self {
-        let (records, uncompressed_bytes) =
-            (builder.record_count().unsigned_abs(), builder.bytes());
+        let records = builder.record_count().unsigned_abs();
+        let uncompressed_bytes = builder.bytes();
         Self {
             bytes: accumulator.build(builder, Identity::NONE, Sequence::NONE),
             records,

@@ -29,8 +29,9 @@ impl Delivery {
     /// The record in the form in which a consumer returns it, and the receipt.
     pub fn into_parts(self) -> (ConsumedRecord, LockReceipt) {
         let Self { record: Record { offset, timestamp, key, value, headers }, receipt, .. } = self;
-        let (topic, partition, leader_epoch) =
-            (receipt.topic.clone(), receipt.partition, receipt.leader_epoch);
+        let topic = receipt.topic.clone();
+        let partition = receipt.partition;
+        let leader_epoch = receipt.leader_epoch;
         let record = ConsumedRecord {
             topic,
             partition,
@@ -112,7 +113,8 @@ impl Acknowledgement {
     pub fn new(receipt: &LockReceipt, verdict: Verdict) -> Self {
         let LockReceipt { topic_id: topic, partition, offset, attempt, leader_epoch, .. } =
             *receipt;
-        let (delay_ms, reason) = (None, String::new());
+        let delay_ms = None;
+        let reason = String::new();
         let wire = native::Acknowledgement {
             topic,
             partition,
@@ -156,7 +158,9 @@ pub(super) fn deliveries(
             let offset = record.offset;
             let range = acquired.get(acquired.partition_point(|range| range.last < offset));
             let Some(range) = range.filter(|range| range.first <= offset) else { continue };
-            let (topic, attempt, leader_epoch) = (topic.clone(), range.attempt, range.leader_epoch);
+            let topic = topic.clone();
+            let attempt = range.attempt;
+            let leader_epoch = range.leader_epoch;
             let receipt = LockReceipt { topic, topic_id, partition, offset, attempt, leader_epoch };
             deliveries.push(Delivery { record, receipt, lock });
         }

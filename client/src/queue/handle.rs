@@ -161,10 +161,13 @@ impl Queue {
     /// respond. The records of a later response stay locked, too. Damage fails the call only if all
     /// partitions have it.
     pub async fn receive(&self, count: usize, wait: Duration) -> Result<Vec<Delivery>, AdminError> {
-        let (operation, started) = (format!("receive from queue {}", self.group), now());
-        let (mut last_response, mut attempts) = (started, 0);
+        let operation = format!("receive from queue {}", self.group);
+        let started = now();
+        let mut last_response = started;
+        let mut attempts = 0;
         loop {
-            let (mut round, mut received) = (Round::default(), Held::default());
+            let mut round = Round::default();
+            let mut received = Held::default();
             let leaders = self.leaders(&self.topics().await?, &mut round);
             for (address, led) in &leaders {
                 if received.len() >= count {
@@ -322,7 +325,8 @@ impl Queue {
 
     /// The leaders of the topics' partitions, in random order, so that none starves the others.
     pub(super) fn leaders(&self, topics: &[TopicName], round: &mut Round) -> Vec<(Arc<str>, Led)> {
-        let (image, mut leaders) = (self.router.image(), BTreeMap::<_, Led>::new());
+        let image = self.router.image();
+        let mut leaders = BTreeMap::<_, Led>::new();
         for name in topics.iter().filter(|name| !image.missing.contains(*name)) {
             let Some(topic) = image.topics.get(name) else {
                 round.fail(CallError::NoLeader);
@@ -368,8 +372,8 @@ impl Queue {
             shares_process,
             ..self.request()
         };
-        let (role, timeout) =
-            (Role::Leader(&led.partitions), self.router.options().request_timeout + wait);
+        let role = Role::Leader(&led.partitions);
+        let timeout = self.router.options().request_timeout + wait;
         let call =
             Call { address, lane: Lane::Fetch, role, timeout, wait_max: wait, watcher: None };
         let response = self.router.call(call, &request).await?;
@@ -438,9 +442,11 @@ impl Round {
         };
         self.has_response |= response.partitions.iter().filter(|it| it.error.is_some()).count()
             < led.partitions.len();
-        let (lock, mut received) = (Duration::from_millis(response.lock_ms.into()), Vec::new());
+        let lock = Duration::from_millis(response.lock_ms.into());
+        let mut received = Vec::new();
         for mut partition in response.partitions {
-            let (address, api) = (|| address.to_owned(), "receive");
+            let address = || address.to_owned();
+            let api = "receive";
             if let Some(error) = partition.error.take() {
                 let is_damaged = error.code == ErrorCode::Corrupt;
                 let failure = CallError::Refused { address: address(), api, error };

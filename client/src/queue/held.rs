@@ -55,7 +55,8 @@ mod tests {
     use super::*;
 
     fn delivery() -> Delivery {
-        let (offset, timestamp) = (Offset::new(0), TimestampMs::new(0));
+        let offset = Offset::new(0);
+        let timestamp = TimestampMs::new(0);
         let record =
             Record { offset, timestamp, key: None, value: None, headers: Headers::default() };
         let receipt = format!("jobs~0~0~1~0~{}", TopicId::from_bytes([1; 16])).parse().unwrap();

@@ -54,7 +54,8 @@ impl Router {
         let answer = self.pool.call_within(&address, &question, limit);
         let (answer, lost) = join(answer, self.lost_majority(cluster.brokers.len(), limit)).await;
         let answers = answer.is_ok_and(|it| responder(&it) == Some(controller.id));
-        let (broker, address) = (controller.id, address.to_string());
+        let broker = controller.id;
+        let address = address.to_string();
         lost.or((!answers).then_some(CallError::NoController { broker, address }))
     }
 

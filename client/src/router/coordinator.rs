@@ -101,7 +101,8 @@ impl Router {
         request: &R,
         judge: impl FnMut(R::Response, bool) -> Result<T, ApiError>,
     ) -> Result<T, AdminError> {
-        let (key, mut link) = (CoordinatorKey::Group(group), CoordinatorLink::default());
+        let key = CoordinatorKey::Group(group);
+        let mut link = CoordinatorLink::default();
         self.ask_coordinator_over(&mut link, operation, key, request, judge).await
     }
 

@@ -63,7 +63,9 @@ impl Router {
         request: &R,
         timeout: Duration,
     ) -> Result<R::Response, CallError> {
-        let (lane, wait_max, watcher) = (Lane::Control, Duration::ZERO, None);
+        let lane = Lane::Control;
+        let wait_max = Duration::ZERO;
+        let watcher = None;
         self.call(Call { address, lane, role, timeout, wait_max, watcher }, request).await
     }
 
@@ -74,7 +76,10 @@ impl Router {
         call: Call<'_>,
         request: &R,
     ) -> Result<R::Response, CallError> {
-        let (address, lane, wait_max, started_at) = (call.address, call.lane, call.wait_max, now());
+        let address = call.address;
+        let lane = call.lane;
+        let wait_max = call.wait_max;
+        let started_at = now();
         let answer = self.wait(call, request).await;
         if answer.is_ok() {
             self.pool.record(address, lane, (now() - started_at).saturating_sub(wait_max));

@@ -75,7 +75,8 @@ impl Refresh {
         if now >= self.not_before + CALM {
             self.backoff.reset();
         }
-        (self.is_in_flight, self.is_wanted) = (true, false);
+        self.is_in_flight = true;
+        self.is_wanted = false;
         RefreshStep::Ask
     }
 

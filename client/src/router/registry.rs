@@ -57,7 +57,8 @@ impl Router {
             } else if error.code.retry() == Retry::Later {
                 known = Some(Arc::clone(&asked));
             }
-            let (address, api) = (asked.to_string(), Api::CallRegistry.name());
+            let address = asked.to_string();
+            let api = Api::CallRegistry.name();
             let failure = attempts.failed(CallError::Refused { address, api, error })?;
             if attempts.pause(failure).await.is_err() {
                 return Ok(response);

@@ -34,7 +34,8 @@ pub struct Search {
 
 impl Search {
     pub(super) fn new(query: Query, plan: Plan) -> Self {
-        let (requests, silent) = (JoinSet::new(), HashMap::new());
+        let requests = JoinSet::new();
+        let silent = HashMap::new();
         Self { query: Arc::new(query), plan, requests, silent, has_failed: false }
     }
 

@@ -134,7 +134,8 @@ impl Plan {
             self.progress.partitions_done += 1;
             self.preferred = None;
         } else {
-            let (start, end) = (Some(start), Some(resume));
+            let start = Some(start);
+            let end = Some(resume);
             let rest = SearchGap { partition, start, end, reason: GapReason::NotReached };
             self.remaining.insert(partition, rest);
             if self.preferred.is_some() {
@@ -147,7 +148,8 @@ impl Plan {
     }
 
     fn add_damage(&mut self, partition: PartitionIndex, start: Offset, end: Offset) {
-        let (start, end) = (Some(start), Some(end));
+        let start = Some(start);
+        let end = Some(end);
         // Two responses may each report a part of one damaged range.
         match self.damaged.iter_mut().rfind(|gap| gap.partition == partition) {
             Some(above) if above.start == end => above.start = start,

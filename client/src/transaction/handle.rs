@@ -131,7 +131,8 @@ impl<'a, C> Transaction<'a, C> {
         if positions.is_some() {
             self.session.open();
         }
-        let (session, producer) = (&*self.session, &self.producer);
+        let session = &*self.session;
+        let producer = &self.producer;
         let records = async {
             let flushed = producer.flush().await;
             flushed.map_err(|error| failure::of_record(session.id(), &error.first))

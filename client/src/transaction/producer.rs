@@ -114,7 +114,8 @@ impl TransactionalProducer {
             Ok(()) => Ok(transaction),
             // This producer has no commit in doubt, so the consumer comes from another producer.
             Err(error) => {
-                let (id, reason) = (transaction.id().to_owned(), error.to_string());
+                let id = transaction.id().to_owned();
+                let reason = error.to_string();
                 Err(TransactionError::Unknown { id, reason, can_retry: false })
             }
         }

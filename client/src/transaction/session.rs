@@ -157,8 +157,8 @@ impl Session {
             self.latest = Some(Marker::Commit);
         }
         matches!(self.state, State::Open).then(|| {
-            let (requests_before, outcome) =
-                (self.coordinator.requests(), CommitOutcome::default());
+            let requests_before = self.coordinator.requests();
+            let outcome = CommitOutcome::default();
             self.state = State::Committing { requests_before, outcome: Arc::clone(&outcome) };
             outcome
         })
@@ -174,7 +174,8 @@ impl Session {
         let refusal = match self.coordinator.end(Marker::Commit).await {
             Ok(()) => {
                 let _ = outcome.set(Marker::Commit);
-                (self.state, self.latest) = (State::Ready, Some(Marker::Commit));
+                self.state = State::Ready;
+                self.latest = Some(Marker::Commit);
                 return Ok(());
             }
             Err(refusal @ AdminError::Refused { .. }) => refusal,
@@ -208,7 +209,8 @@ impl Session {
         match self.latest {
             Some(Marker::Commit) => Ok(()),
             Some(Marker::Abort) => {
-                let (id, reason) = (self.id().to_owned(), "the transaction was aborted".to_owned());
+                let id = self.id().to_owned();
+                let reason = "the transaction was aborted".to_owned();
                 Err(TransactionError::Aborted { id, reason })
             }
             None => {

@@ -145,7 +145,8 @@ async fn repeated_deletion_of_latest_deletes_one_version() {
         let cluster = Cluster::start(1).await;
         cluster.state().schema_versions = vec![1, 2, 3];
         cluster.state().faults = Faults::script([Some(Fault::CutAfter)]);
-        let (admin, path) = (cluster.client().admin(), format!("/subjects/s/versions/{version}"));
+        let admin = cluster.client().admin();
+        let path = format!("/subjects/s/versions/{version}");
         admin.call_registry("DELETE", &path, "").await.unwrap();
         let state = cluster.state();
         assert_eq!(

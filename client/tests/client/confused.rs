@@ -136,7 +136,8 @@ async fn queued_commit_ends_with_membership() {
     next(&mut consumer).await;
     let gate = hold_commits(&cluster);
     let offset = |offset| [CommitOffset::new("events", 0, Offset::new(offset))];
-    let (first, second) = (consumer.commit_offsets(offset(1)), consumer.commit_offsets(offset(2)));
+    let first = consumer.commit_offsets(offset(1));
+    let second = consumer.commit_offsets(offset(2));
     let id = consumer.member_id().unwrap();
     let disturb = async {
         heartbeats_more(&cluster, 2).await;
@@ -260,11 +261,13 @@ async fn live(client: Client, seed: u64, read: Read, end: Arc<Semaphore>) {
 #[tokio::test]
 #[ignore = "slow: tries many cases"]
 async fn random_faults_lose_no_record_and_no_progress() {
-    let (first, runs) = (number("SEED").unwrap_or(1), number("N").unwrap_or(2));
+    let first = number("SEED").unwrap_or(1);
+    let runs = number("N").unwrap_or(2);
     for seed in first..first + runs {
         let (cluster, client) = cluster(5, 200).await;
         cluster.state().groups.chaos = Chaos::seeded(seed, 6);
-        let (read, end) = (Read::default(), Arc::new(Semaphore::new(0)));
+        let read = Read::default();
+        let end = Arc::new(Semaphore::new(0));
         let lives: Vec<_> = (0..3)
             .map(|one| {
                 let seed = 10 * seed + one;

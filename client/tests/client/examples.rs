@@ -123,7 +123,8 @@ fn stored(file: &Path) -> Vec<String> {
     let mut rows = select.query([]).unwrap();
     let mut lines = Vec::new();
     while let Some(row) = rows.next().unwrap() {
-        let (part, offset): (i64, i64) = (row.get(0).unwrap(), row.get(1).unwrap());
+        let part: i64 = row.get(0).unwrap();
+        let offset: i64 = row.get(1).unwrap();
         lines.push(format!("{part}/{offset} {}", row.get::<_, String>(2).unwrap()));
     }
     lines.sort();
@@ -138,7 +139,8 @@ async fn killed_table_writer_stores_each_record_once() {
     sent.sort();
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("results.db");
-    let (broker, path) = (cluster.address(0), file.to_str().unwrap());
+    let broker = cluster.address(0);
+    let path = file.to_str().unwrap();
 
     // Only one partition's records arrive, so that the kill happens in the middle on any machine.
     cluster.state().fetch_gate = Some(Arc::new(Semaphore::new(1)));

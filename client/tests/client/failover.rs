@@ -217,7 +217,8 @@ async fn connection_events_are_reported() {
     assert_eq!(events.recv().await, Some(ConnectionEvent::Opened { address: address.clone() }));
     cluster.kill(0);
     let receipt = producer.send(Record::to("events").value("second")).await.unwrap();
-    let (mut lost, mut failed) = (0, 0);
+    let mut lost = 0;
+    let mut failed = 0;
     while failed == 0 {
         match events.recv().await.unwrap() {
             ConnectionEvent::Lost { .. } => lost += 1,

@@ -128,7 +128,8 @@ impl History {
         let producer = client.producer().batch_bytes(1024).build().await.unwrap();
         let consumer = client.consumer().topic("events", StartAt::Earliest);
         let consumer = consumer.build().await.unwrap();
-        let (partitions, cluster) = (self.partitions, self.cluster.clone());
+        let partitions = self.partitions;
+        let cluster = self.cluster.clone();
         let all = async {
             let published = Self::publish(&producer, partitions, seed);
             let reading = Self::read(consumer, partitions);
@@ -161,9 +162,10 @@ impl History {
 #[test]
 #[ignore = "slow: tries many cases"]
 fn records_arrive_once_and_in_order_despite_faults() {
-    let (first, count) =
-        (thalweg_harness::number("SEED").unwrap_or(0), thalweg_harness::number("N").unwrap_or(48));
-    let (next, happened) = (AtomicU64::new(first), Mutex::new(Counts::new()));
+    let first = thalweg_harness::number("SEED").unwrap_or(0);
+    let count = thalweg_harness::number("N").unwrap_or(48);
+    let next = AtomicU64::new(first);
+    let happened = Mutex::new(Counts::new());
     // Histories mostly wait, so run many at a time.
     std::thread::scope(|scope| {
         for _ in 0..count.min(16) {

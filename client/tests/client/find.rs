@@ -42,7 +42,8 @@ async fn dead_leader_costs_one_timeout_and_can_be_resumed() {
         Client::builder().bootstrap(cluster.address(0)).api_timeout(Duration::from_secs(1));
     let mut search = start(&impatient.build().unwrap()).await;
     finish(&mut search).await;
-    let (mut partitions, mut errors) = (Vec::new(), BTreeSet::new());
+    let mut partitions = Vec::new();
+    let mut errors = BTreeSet::new();
     for gap in search.gaps() {
         let GapReason::Unavailable(error) = gap.reason else { panic!("{gap:?}") };
         partitions.push(gap.partition.get());

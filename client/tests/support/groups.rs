@@ -139,7 +139,9 @@ impl Server {
         let gate = state.groups.commit_gate.clone().filter(|_| api == Api::CommitOffsets);
         if let Some(gate) = gate {
             drop(state);
-            let (server, header, answers) = (self.clone(), header.clone(), answers.clone());
+            let server = self.clone();
+            let header = header.clone();
+            let answers = answers.clone();
             let request: CommitOffsetsRequest = decode_body(body).unwrap();
             self.spawn(async move {
                 gate.acquire().await.unwrap().forget();
@@ -155,7 +157,8 @@ impl Server {
             "done and mute" => {}
             "done and cut" => return None,
             "late" => {
-                let (wait, answers) = (state.groups.chaos.delay_ms(), answers.clone());
+                let wait = state.groups.chaos.delay_ms();
+                let answers = answers.clone();
                 self.spawn(async move {
                     tokio::time::sleep(Duration::from_millis(wait)).await;
                     let _ = answers.send(answer);
@@ -311,7 +314,8 @@ fn heartbeat(
 
 fn partitions(state: &State) -> Vec<(String, At)> {
     let of_topic = |(name, topic): (&String, &Topic)| {
-        let (name, id) = (name.clone(), topic.id);
+        let name = name.clone();
+        let id = topic.id;
         let count = i32::try_from(topic.partitions.len()).unwrap();
         (0..count).map(move |partition| (name.clone(), (id, partition)))
     };

@@ -73,7 +73,8 @@ impl PartitionLog {
         self.batches.push(stored.freeze());
         if header.producer != ProducerId::NONE {
             let producer = self.producers.entry(header.producer.get()).or_default();
-            let (first, last) = (header.base_sequence.get(), header.last_sequence().get());
+            let first = header.base_sequence.get();
+            let last = header.last_sequence().get();
             if producer.epoch != header.producer_epoch.get() {
                 producer.batches.clear();
             }

@@ -102,7 +102,8 @@ impl Server {
     async fn serve(self, stream: TcpStream, cut: CancellationToken) {
         let (mut reader, mut writer) = stream.into_split();
         let (answers, mut outgoing) = mpsc::unbounded_channel::<Vec<Bytes>>();
-        let (state, server) = (self.state.clone(), self.clone());
+        let state = self.state.clone();
+        let server = self.clone();
         let writing = async move {
             while let Some(chunks) = outgoing.recv().await {
                 server.awake().await;
@@ -161,7 +162,8 @@ impl Server {
                     answers.send(access.log_in(header.correlation, &decode_body(body).unwrap()));
             }
             Api::Metadata => {
-                let (ok, body) = (ResponseHeader::ok(header.correlation), self.metadata(body));
+                let ok = ResponseHeader::ok(header.correlation);
+                let body = self.metadata(body);
                 let _ = answers.send(response_frame_in(header.version, &ok, Some(&body)));
             }
             Api::InitProducer => Self::reply_or_fail(&header, answers, self.init_producer(body)),
@@ -267,7 +269,8 @@ impl Server {
         };
         for topic in answer.topics.iter_mut().filter(|it| state.access.denied.contains(&*it.name)) {
             topic.error = Some(ApiError::new(ErrorCode::NotAuthorized, "no right"));
-            (topic.id, topic.partitions) = (TopicId::NONE, Vec::new());
+            topic.id = TopicId::NONE;
+            topic.partitions = Vec::new();
         }
         state.outdate(self.id, &mut answer);
         answer
@@ -396,7 +399,8 @@ impl Server {
         }
         let leader = i32::try_from(log.leader).unwrap();
         if leader != self.id || fault == Some(Fault::Moved) {
-            let (leader, epoch) = (log.leader, log.epoch);
+            let leader = log.leader;
+            let epoch = log.epoch;
             return failed(ErrorCode::NotLeader, state.hint(leader, epoch));
         }
         if one.leader_epoch.get() < log.epoch {
@@ -435,7 +439,9 @@ impl Server {
             let asked = request.topics.iter().flat_map(|topic| &topic.partitions);
             state.fetches.push(asked.map(|one| (one.partition.get(), one.offset.get())).collect());
         }
-        let (server, answers, header) = (self.clone(), answers.clone(), header.clone());
+        let server = self.clone();
+        let answers = answers.clone();
+        let header = header.clone();
         let cut = cut.clone();
         self.spawn(async move {
             let wait = Duration::from_millis(u64::from(request.wait_ms_max));

@@ -127,7 +127,8 @@ impl Request<'_> {
     }
 
     async fn connect(&self) -> Result<Stream, DownloadError> {
-        let (host, is_https) = (self.url.authority.host(), self.url.is_https());
+        let host = self.url.authority.host();
+        let is_https = self.url.is_https();
         let port = self.url.authority.port_u16().unwrap_or(if is_https { 443 } else { 80 });
         let socket = TcpStream::connect((host.trim_matches(['[', ']']), port)).await;
         let socket = socket.map_err(DownloadError::Connect)?;

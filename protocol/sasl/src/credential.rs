@@ -80,7 +80,8 @@ pub fn credential_from_salted(
     if !(1..=SALT_BYTES_MAX).contains(&salt.len()) {
         return Err(CredentialError::Salt(salt.len()));
     }
-    let (found, expected) = (salted_password.len(), hash.key_bytes());
+    let found = salted_password.len();
+    let expected = hash.key_bytes();
     if found != expected {
         return Err(CredentialError::SaltedPassword { found, expected });
     }

@@ -46,7 +46,8 @@ fn only_the_password_fits_its_credential() {
 #[test]
 fn decoy_looks_like_a_credential_and_fits_nothing() {
     let hash = ScramHash::Sha256;
-    let (decoy, real) = (decoy_credential(hash, b"key", "a"), derive_credential(hash, "x"));
+    let decoy = decoy_credential(hash, b"key", "a");
+    let real = derive_credential(hash, "x");
     assert_eq!((decoy.salt.len(), decoy.iterations), (real.salt.len(), real.iterations));
     assert_eq!(decoy.salt, decoy_credential(hash, b"key", "a").salt);
     assert_ne!(decoy.salt, decoy_credential(hash, b"key", "b").salt);

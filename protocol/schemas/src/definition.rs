@@ -67,7 +67,8 @@ impl Definition {
         }
         let (model, canonical, text) = match source.format {
             SchemaFormat::Avro => {
-                let (schema, text) = (AvroSchema::compile(source)?, json::standard(&source.text)?);
+                let schema = AvroSchema::compile(source)?;
+                let text = json::standard(&source.text)?;
                 let canonical = schema.canonical(&text)?;
                 (Model::Avro(schema), canonical, json::compact(&text))
             }
@@ -185,7 +186,8 @@ impl Definition {
             (Model::Protobuf(reader), Model::Protobuf(writer)) => reader.check_reading(writer),
             (Model::Json(reader), Model::Json(writer)) => reader.check_reading(writer, policy),
             _ => {
-                let (reader, writer) = (self.format(), writer.format());
+                let reader = self.format();
+                let writer = writer.format();
                 let reason = format!("the reader's format is {reader}, and the writer's {writer}");
                 vec![Finding::incompatible(".", reason)]
             }

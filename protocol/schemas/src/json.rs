@@ -34,7 +34,8 @@ pub(crate) fn standard(text: &str) -> Result<Cow<'_, str>, String> {
 
 /// Valid JSON without the white space between its tokens.
 pub(crate) fn compact(json: &str) -> String {
-    let (mut is_in_string, mut is_escaped) = (false, false);
+    let mut is_in_string = false;
+    let mut is_escaped = false;
     let is_kept = |char: &char| {
         is_in_string ^= *char == '"' && !is_escaped;
         is_escaped = *char == '\\' && !is_escaped;
@@ -49,7 +50,8 @@ pub(crate) fn quoted(text: &str) -> String {
 
 fn without_extensions(mut rest: &str) -> String {
     let mut json = String::with_capacity(rest.len());
-    let (mut is_in_string, mut is_escaped) = (false, false);
+    let mut is_in_string = false;
+    let mut is_escaped = false;
     while let Some(char) = rest.chars().next() {
         if !is_in_string {
             if let Some(after) = after_comment(rest) {

@@ -78,7 +78,9 @@ impl Source {
     }
 
     pub fn check_size(&self) -> Result<(), String> {
-        let (own, all, imports) = (self.text.len(), self.bytes(), self.imports.len());
+        let own = self.text.len();
+        let all = self.bytes();
+        let imports = self.imports.len();
         if own > SCHEMA_BYTES_MAX {
             Err(format!("the schema has {own} bytes, and the limit is {SCHEMA_BYTES_MAX}"))
         } else if all > SOURCE_BYTES_MAX {

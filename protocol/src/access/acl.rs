@@ -94,7 +94,8 @@ pub struct Acl {
 impl Acl {
     /// Allows the operation from every host.
     pub fn allow(user: impl Into<String>, operation: Operation, pattern: Pattern) -> Self {
-        let (user, host) = (user.into(), WILDCARD.to_owned());
+        let user = user.into();
+        let host = WILDCARD.to_owned();
         Self { user, host, pattern, operation, permission: Permission::Allow }
     }
 

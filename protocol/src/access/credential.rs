@@ -49,7 +49,8 @@ impl ScramCredential {
 
     /// Checks that the credential can be stored.
     pub fn check(&self) -> Result<(), AccessError> {
-        let (min, max) = (Self::ITERATIONS_MIN, Self::ITERATIONS_MAX);
+        let min = Self::ITERATIONS_MIN;
+        let max = Self::ITERATIONS_MAX;
         let key_bytes = self.hash.key_bytes();
         let keys = [&self.stored_key, &self.server_key];
         let message = if !(min..=max).contains(&self.iterations) {
@@ -71,7 +72,8 @@ mod tests {
 
     fn credential(iterations: u32, salt_bytes: usize, key_bytes: usize) -> ScramCredential {
         let key = Secret::from(vec![77; key_bytes]);
-        let (hash, salt) = (ScramHash::Sha256, vec![1; salt_bytes]);
+        let hash = ScramHash::Sha256;
+        let salt = vec![1; salt_bytes];
         ScramCredential { hash, iterations, salt, stored_key: key.clone(), server_key: key }
     }
 

@@ -178,7 +178,8 @@ fn check_header(header: &BatchHeader) -> Result<Compression, BatchError> {
     if header.base_offset.get() != 0 {
         return Err(BatchError::BaseOffset { found: header.base_offset.get() });
     }
-    let (record_count, last_offset_delta) = (header.record_count, header.last_offset_delta);
+    let record_count = header.record_count;
+    let last_offset_delta = header.last_offset_delta;
     if record_count < 1 || record_count - 1 != last_offset_delta {
         return Err(BatchError::Count { record_count, last_offset_delta });
     }
@@ -254,7 +255,8 @@ fn check_record(
         let fault = RecordFault::TimestampDelta { found: delta };
         return Err(BatchError::Record { index, position, fault });
     };
-    let (timestamp_min, timestamp_max) = (limits.timestamp_min.get(), limits.timestamp_max.get());
+    let timestamp_min = limits.timestamp_min.get();
+    let timestamp_max = limits.timestamp_max.get();
     let allowed = (timestamp_min..=timestamp_max).contains(&timestamp);
     if !allowed && timestamp != TimestampMs::NONE.get() {
         return Err(BatchError::Timestamp {

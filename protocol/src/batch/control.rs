@@ -48,14 +48,15 @@ impl ControlRecord {
             Marker::Abort => 0,
             Marker::Commit => 1,
         };
-        let ([v0, v1], [k0, k1]) = (VERSION.to_be_bytes(), kind.to_be_bytes());
+        let [v0, v1] = VERSION.to_be_bytes();
+        let [k0, k1] = kind.to_be_bytes();
         [v0, v1, k0, k1]
     }
 
     /// The record's value.
     pub const fn encode_value(&self) -> [u8; 6] {
-        let ([v0, v1], [e0, e1, e2, e3]) =
-            (VERSION.to_be_bytes(), self.coordinator_epoch.to_be_bytes());
+        let [v0, v1] = VERSION.to_be_bytes();
+        let [e0, e1, e2, e3] = self.coordinator_epoch.to_be_bytes();
         [v0, v1, e0, e1, e2, e3]
     }
 
@@ -98,7 +99,8 @@ impl ControlRecord {
         producer_epoch: ProducerEpoch,
         timestamp: TimestampMs,
     ) -> Bytes {
-        let (key, value) = (self.encode_key(), self.encode_value());
+        let key = self.encode_key();
+        let value = self.encode_value();
         let mut builder = BatchBuilder::new(Compression::None, HEADER_BYTES);
         builder.try_append(timestamp, Some(&key), Some(&value), NO_HEADERS);
         let attributes = Attributes::default().with_transactional().with_control();

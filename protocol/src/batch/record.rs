@@ -161,7 +161,8 @@ pub struct Headers {
 impl Headers {
     /// Validates consecutive headers in the format of a batch.
     pub(crate) fn parse(bytes: Bytes) -> Option<Self> {
-        let (mut rest, mut count) = (&*bytes, 0);
+        let mut rest = &*bytes;
+        let mut count = 0;
         while !rest.is_empty() {
             take_header(&mut rest).ok()?;
             count += 1;

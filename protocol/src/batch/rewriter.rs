@@ -135,7 +135,8 @@ pub fn excerpt<'a>(
     records: impl IntoIterator<Item = &'a [u8]>,
     target: &mut Vec<u8>,
 ) {
-    let (start, mut record_count) = (target.len(), 0);
+    let start = target.len();
+    let mut record_count = 0;
     target.resize(start + HEADER_BYTES, 0);
     for record in records {
         target.extend_from_slice(record);

@@ -7,7 +7,8 @@ const BYTES_MAX: usize = 64;
 
 /// The order of two numbers; `None` if a text is no number.
 pub(super) fn compare(left: &[u8], right: &[u8]) -> Option<Ordering> {
-    let (left, right) = (Decimal::parse(left)?, Decimal::parse(right)?);
+    let left = Decimal::parse(left)?;
+    let right = Decimal::parse(right)?;
     let magnitudes = left.magnitude().cmp(&right.magnitude());
     let same_sign = if left.is_negative { magnitudes.reverse() } else { magnitudes };
     Some(right.is_negative.cmp(&left.is_negative).then(same_sign))

@@ -64,7 +64,8 @@ pub(super) fn unescape(bytes: &[u8]) -> Option<Vec<u8>> {
 /// Keeps a backslash that begins no escape.
 fn unescaped(mut bytes: &[u8]) -> impl Iterator<Item = u8> {
     let characters = std::iter::from_fn(move || {
-        let (mut encoded, mut length) = ([*bytes.split_off_first()?, 0, 0, 0], 1);
+        let mut encoded = [*bytes.split_off_first()?, 0, 0, 0];
+        let mut length = 1;
         let mut rest = bytes;
         if encoded[0] == b'\\'
             && let Some(character) = take_escape(&mut rest)

@@ -3,7 +3,8 @@ use crate::batch::{Headers, HeadersRef};
 use crate::{Offset, TimestampMs};
 
 fn record<'a>(key: Option<&'a [u8]>, value: Option<&'a [u8]>) -> RecordRef<'a> {
-    let (offset, timestamp) = (Offset::new(0), TimestampMs::new(0));
+    let offset = Offset::new(0);
+    let timestamp = TimestampMs::new(0);
     RecordRef { offset, timestamp, key, value, headers: HeadersRef::default() }
 }
 
@@ -26,7 +27,8 @@ fn key_matches_whole_and_empty_is_not_absent() {
 #[test]
 fn framed_value_passes_only_fields_and_texts() {
     let strict = RecordFilter::new().key("k").field("a", "1").contains("text");
-    let (passing, framed) = (strict.clone().pass_framed(), Some(&b"\0\0\0\0\x07"[..]));
+    let passing = strict.clone().pass_framed();
+    let framed = Some(&b"\0\0\0\0\x07"[..]);
     assert!(passing.matches(&record(Some(b"k"), framed)));
     assert!(!strict.matches(&record(Some(b"k"), framed)) && !passing.matches_value(framed));
     assert!(!passing.matches(&record(Some(b"other"), framed)));
@@ -197,7 +199,8 @@ fn only_comparisons_have_wildcards() {
 
 #[test]
 fn framed_key_might_match_only_a_decoded_key() {
-    let (mut filter, framed) = (RecordFilter::new().key("k"), record(Some(b"\0\0\0\0\x07k"), None));
+    let mut filter = RecordFilter::new().key("k");
+    let framed = record(Some(b"\0\0\0\0\x07k"), None);
     assert!(!filter.might_match_decoded(&framed));
     filter.decodes_key = true;
     assert!(filter.might_match_decoded(&framed) && !filter.matches(&framed));

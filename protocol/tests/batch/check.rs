@@ -80,7 +80,8 @@ fn batch_above_size_limit_is_refused() {
     check_produced(&batch, &limits, &mut Scratch::new()).unwrap();
     limits.batch_bytes_max = batch.len() - 1;
     let error = check_produced(&batch, &limits, &mut Scratch::new()).unwrap_err();
-    let (found, batch_bytes_max) = (batch.len(), batch.len() - 1);
+    let found = batch.len();
+    let batch_bytes_max = batch.len() - 1;
     assert_eq!(error, BatchError::TooLarge { found, batch_bytes_max });
     assert_eq!(error.code(), ErrorCode::BatchTooLarge);
 }
@@ -154,7 +155,8 @@ fn transactional_batches_are_accepted_only_on_request() {
     let batch =
         builder.build_transactional(ProducerId::new(7), ProducerEpoch::new(1), Sequence::FIRST);
     refuse(&batch, &BatchError::Transactional, ErrorCode::InvalidRequest, &["transactional id"]);
-    let (mut recompressor, limits) = (Recompressor::new(Compression::None, None), sample::limits());
+    let mut recompressor = Recompressor::new(Compression::None, None);
+    let limits = sample::limits();
     assert_eq!(recompressor.recompress(&batch, &limits), Err(BatchError::Transactional));
 
     let header = check_transactional(&batch, &limits, &mut Scratch::new()).unwrap();
@@ -298,11 +300,13 @@ fn wrong_max_timestamp_is_corrected() {
 fn timestamps_outside_limits_are_refused() {
     let batch = plain_batch();
     let check = |min: i64, max: i64| {
-        let (timestamp_min, timestamp_max) = (TimestampMs::new(min), TimestampMs::new(max));
+        let timestamp_min = TimestampMs::new(min);
+        let timestamp_max = TimestampMs::new(max);
         let limits = BatchLimits { timestamp_min, timestamp_max, ..sample::limits() };
         check_produced(&batch, &limits, &mut Scratch::new())
     };
-    let (min, max) = (1_699_999_999_999, 1_700_000_000_250);
+    let min = 1_699_999_999_999;
+    let max = 1_700_000_000_250;
     check(min, max).unwrap();
     let error = check(min, max - 1).unwrap_err();
     assert_eq!(

@@ -146,7 +146,8 @@ fn builder_reuses_memory_of_dropped_batches() {
         })
         .collect();
     // Ten batches of 422 bytes fit into the first buffer; then its start is reused.
-    let (first, last) = (places.iter().min().unwrap(), places.iter().max().unwrap());
+    let first = places.iter().min().unwrap();
+    let last = places.iter().max().unwrap();
     assert!(last - first < 8192);
     assert!(places.iter().filter(|place| **place == places[0]).count() > 5);
 }
@@ -187,7 +188,8 @@ fn builder_limit_is_exact() {
     let taken = |bytes_max| {
         let mut builder = BatchBuilder::new(Compression::None, bytes_max);
         let append = |record: &Plain| {
-            let (key, value) = (record.key.as_deref(), record.value.as_deref());
+            let key = record.key.as_deref();
+            let value = record.value.as_deref();
             let timestamp = TimestampMs::new(record.timestamp);
             builder.try_append_with(timestamp, key, value, &record.headers).is_some()
         };

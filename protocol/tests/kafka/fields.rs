@@ -91,7 +91,8 @@ fn all_apis_have_messages() {
     assert_eq!(found, ApiKey::ALL);
     for api in ApiKey::ALL {
         assert_eq!(ApiKey::from_number(api.number()), Some(*api));
-        let (advertised, decoded) = (api.advertised_versions(), api.versions());
+        let advertised = api.advertised_versions();
+        let decoded = api.versions();
         assert_eq!(advertised.end(), decoded.end(), "{api:?}");
         let is_all_advertised = advertised.start() <= decoded.start();
         assert_eq!(is_all_advertised, *api != ApiKey::CreateTopics, "{api:?}");

@@ -50,7 +50,8 @@ fn extra_bytes_are_an_error() {
 
 #[test]
 fn changed_byte_is_an_error_or_another_value() {
-    let (mut refused, mut taken) = (0_u64, 0_u64);
+    let mut refused = 0_u64;
+    let mut taken = 0_u64;
     for Golden { message, version, frame } in golden() {
         for place in 0..frame.len() {
             for change in [1, 2, 3, 0x10, 0x7f, 0x80, 0xff] {

@@ -57,7 +57,8 @@ impl Message {
 
     /// The versions that Kafka's classes have, too: those that are both advertised and decoded.
     pub(crate) fn shared_versions(&self) -> RangeInclusive<i16> {
-        let (advertised, decoded) = (self.api.advertised_versions(), self.api.versions());
+        let advertised = self.api.advertised_versions();
+        let decoded = self.api.versions();
         *advertised.start().max(decoded.start())..=*decoded.end()
     }
 

@@ -71,8 +71,10 @@ fn check_file(mut file: Bytes) -> usize {
     let messages = messages::all();
     let mut count = 0;
     while file.has_remaining() {
-        let (key, is_request) = (file.get_i16(), file.get_u8() == 1);
-        let (version, length) = (file.get_i16(), file.get_u32());
+        let key = file.get_i16();
+        let is_request = file.get_u8() == 1;
+        let version = file.get_i16();
+        let length = file.get_u32();
         let frame = file.split_to(usize::try_from(length).unwrap());
         let is_meant = |it: &&Message| it.api.number() == key && it.is_request == is_request;
         check(messages.iter().find(is_meant).unwrap(), version, &frame);

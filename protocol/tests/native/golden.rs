@@ -233,7 +233,8 @@ fn messages_between_brokers_match_vectors() {
 
 #[test]
 fn fetched_batch_equals_produced_one_except_offset_and_epoch() {
-    let (produced, fetched) = (produced_batch(), fetched_batch());
+    let produced = produced_batch();
+    let fetched = fetched_batch();
     let differing: BTreeSet<usize> =
         (0..produced.len()).filter(|place| produced[*place] != fetched[*place]).collect();
     assert!(!differing.is_empty());

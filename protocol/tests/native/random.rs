@@ -193,9 +193,11 @@ impl Sample for OffsetQuery {
 impl Sample for RecordFilter {
     fn sample(rng: &mut Rng) -> Self {
         let mut filter = Self::new();
-        (filter.key, filter.texts) = (Sample::sample(rng), Sample::sample(rng));
+        filter.key = Sample::sample(rng);
+        filter.texts = Sample::sample(rng);
         filter.key_part = Sample::sample(rng);
-        (filter.passes_framed, filter.decodes_key) = (rng.bool(), rng.bool());
+        filter.passes_framed = rng.bool();
+        filter.decodes_key = rng.bool();
         for _ in 0..rng.usize(0..3) {
             filter = filter.header(String::sample(rng), Bytes::sample(rng));
             filter = filter.field(String::sample(rng), String::sample(rng));
@@ -209,7 +211,8 @@ impl Sample for RecordFilter {
 
 impl Sample for Record {
     fn sample(rng: &mut Rng) -> Self {
-        let (name, value) = (String::sample(rng), Option::<Bytes>::sample(rng));
+        let name = String::sample(rng);
+        let value = Option::<Bytes>::sample(rng);
         let headers = vec![(name.as_str(), value.as_deref()); rng.usize(0..3)];
         Self {
             offset: Sample::sample(rng),
@@ -603,7 +606,8 @@ where
     R::Response: Sample + PartialEq + Debug,
 {
     let rng = &mut Rng::with_seed(seed);
-    let (mut header, request) = (RequestHeader::sample(rng), R::sample(rng));
+    let mut header = RequestHeader::sample(rng);
+    let request = R::sample(rng);
     // Older versions omit fields.
     header.version = header.version.max(R::API.range().version_max);
     let mut answer = ResponseHeader::sample(rng);

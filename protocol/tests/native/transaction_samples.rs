@@ -84,7 +84,8 @@ pub(crate) fn commit_offsets_1() -> (CommitOffsetsRequest, CommitOffsetsResponse
 }
 
 pub(crate) fn fetch_offsets_1() -> (FetchOffsetsRequest, FetchOffsetsResponse) {
-    let (group, member) = ("alerts".into(), String::new());
+    let group = "alerts".into();
+    let member = String::new();
     let request = FetchOffsetsRequest { group, member, epoch: MemberEpoch::NONE, topics: None };
     let unstable = PartitionOffset {
         partition: PartitionIndex::new(0),

@@ -88,7 +88,8 @@ impl Problem {
 
     #[expect(clippy::too_many_lines, reason = "a flat table")]
     fn explain(&self, file: &str) -> String {
-        let (source, converted) = (shell_word(file), shell_word(&format!("{file}.p12")));
+        let source = shell_word(file);
+        let converted = shell_word(&format!("{file}.p12"));
         match self {
             Self::Unreadable(reason) => reason.clone(),
             Self::TooLarge => "it is too large for a key file; check the path".into(),

@@ -100,7 +100,8 @@ impl Identity {
     pub fn check_dates(&self, now: SystemTime) -> Result<(), FileError> {
         for certificate in &self.chain {
             let subject = certificate.subject().to_owned();
-            let (since, until) = (Date(certificate.expires()), Date(certificate.starts()));
+            let since = Date(certificate.expires());
+            let until = Date(certificate.starts());
             if now > since.0 {
                 return Err(Problem::Expired { subject, since }.of(&self.file));
             }
@@ -202,7 +203,8 @@ fn chain_of(leaf: &Certificate, certificates: &[Certificate]) -> Vec<Certificate
 
 /// Tells apart the certificates of a CA that has changed its key.
 fn names_key_of(certificate: &Certificate, issuer: &Certificate) -> bool {
-    let (certificate, issuer) = (certificate.parsed(), issuer.parsed());
+    let certificate = certificate.parsed();
+    let issuer = issuer.parsed();
     let wanted = certificate.iter_extensions().find_map(|field| match field.parsed_extension() {
         ParsedExtension::AuthorityKeyIdentifier(authority) => authority.key_identifier.as_ref(),
         _ => None,

@@ -197,7 +197,8 @@ fn params(common_name: &str, valid: &Range<SystemTime>) -> Result<CertificatePar
     }
     let (start, end) = dates(valid)?;
     let mut params = CertificateParams::default();
-    (params.not_before, params.not_after) = (start.to_datetime(), end.to_datetime());
+    params.not_before = start.to_datetime();
+    params.not_after = end.to_datetime();
     params.distinguished_name = DistinguishedName::new();
     params.distinguished_name.push(DnType::CommonName, common_name);
     Ok(params)

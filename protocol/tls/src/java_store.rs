@@ -26,7 +26,9 @@ pub(crate) fn parse(bytes: &[u8]) -> Option<JavaStore<'_>> {
     let mut store = JavaStore { certificates: Vec::new(), has_key: false };
     fields.number(4).filter(|version| *version == VERSION)?;
     for _ in 0..fields.number(4)? {
-        let (tag, _alias, _time) = (fields.number(4)?, fields.sized(2)?, fields.take(8)?);
+        let tag = fields.number(4)?;
+        let _alias = fields.sized(2)?;
+        let _time = fields.take(8)?;
         let certificates = match tag {
             KEY => {
                 store.has_key = true;

@@ -33,7 +33,8 @@ fn block(after_begin: &str) -> Option<Block> {
         return None;
     }
     let (body, _) = rest.split_once(&format!("-----END {label}-----"))?;
-    let (mut dek_info, mut encoded) = (None, String::new());
+    let mut dek_info = None;
+    let mut encoded = String::new();
     for line in body.split(['\r', '\n']) {
         match line.trim().split_once(':') {
             Some(("DEK-Info", value)) => dek_info = Some(value.trim().to_owned()),

@@ -180,7 +180,8 @@ impl Copier {
     }
 
     async fn await_partitions(&self) -> Result<(), Failure> {
-        let (mut seen, mut moved_at) = (None, Instant::now());
+        let mut seen = None;
+        let mut moved_at = Instant::now();
         while let Some((topic, ends)) = self.unfinished() {
             let state = Some((ends, self.context.figures.compared_bytes.load(Ordering::Relaxed)));
             if std::mem::replace(&mut seen, state) != state {
@@ -200,7 +201,8 @@ impl Copier {
     /// A topic that has not caught up, and the sum of the ends of all such partitions.
     fn unfinished(&self) -> Option<(String, i128)> {
         let (mut mirrors, now) = (self.context.mirrors.locked(), wall_clock());
-        let (mut topic, mut ends) = (None, 0);
+        let mut topic = None;
+        let mut ends = 0;
         for mirror in mirrors.current() {
             for partition in mirror.partitions.iter().filter(|it| mirror.is_running(it, now)) {
                 let progress = partition.planner.progress(now);

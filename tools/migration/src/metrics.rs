@@ -81,7 +81,8 @@ fn seconds(ms: i64) -> String {
 }
 
 pub(crate) fn render(status: &MigrationStatus, figures: &Figures, now: TimestampMs) -> String {
-    let (mut text, topics) = (Text::default(), || status.topics.iter());
+    let mut text = Text::default();
+    let topics = || status.topics.iter();
     let count = |counter: &AtomicU64| counter.load(Ordering::Relaxed);
     let age = |at: &AtomicI64| seconds(now.get() - at.load(Ordering::Relaxed));
     let in_state =

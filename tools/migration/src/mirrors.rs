@@ -162,7 +162,8 @@ impl MirrorPartition {
     }
 
     fn report(&mut self, head: &Head, index: usize, now: TimestampMs) -> Reported {
-        let (progress, earlier) = (self.planner.progress(now), &self.earlier);
+        let progress = self.planner.progress(now);
+        let earlier = &self.earlier;
         let end = progress.mirror.map_or(earlier.end, |it| it.high_watermark);
         let lag = progress.source_end.map(|it| it.since(end).max(0));
         let is_recent = Self::is_recent(&progress, now);
@@ -276,7 +277,8 @@ impl Mirror {
     }
 
     pub(crate) fn status(&mut self, now: TimestampMs) -> MirrorStatus {
-        let (reports, Head { name, origin, .. }) = (self.reports(now), &self.head);
+        let reports = self.reports(now);
+        let Head { name, origin, .. } = &self.head;
         MirrorStatus::of(name.as_str(), &origin.to_string(), reports.len(), &reports)
     }
 }
@@ -291,7 +293,9 @@ impl Mirrors {
     /// The mirror with this id, which has no partitions if it is new.
     pub(crate) fn adopt(&mut self, name: TopicName, id: TopicId, origin: Origin) -> &mut Mirror {
         self.generations += 1;
-        let (generation, source_id, limits) = (self.generations, origin.topic, Limits::default());
+        let generation = self.generations;
+        let source_id = origin.topic;
+        let limits = Limits::default();
         let head = Head {
             name,
             id,

@@ -185,7 +185,8 @@ impl Planning<'_> {
         if records == 0 {
             return Some(0);
         }
-        let (partitions, wait) = (vec![position], Duration::ZERO);
+        let partitions = vec![position];
+        let wait = Duration::ZERO;
         let fetch =
             Fetch { partitions, wait, bytes_max: SAMPLE_BYTES, partition_bytes_max: SAMPLE_BYTES };
         let fetched = self.source.fetcher(leader.broker?).fetch(&fetch).await.ok()?.pop()?.ok()?;

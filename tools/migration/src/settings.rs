@@ -276,14 +276,16 @@ mod tests {
 
     #[test]
     fn old_limit_for_timestamps_is_copied_only_alone() {
-        let (old, new) = (format!("{TIMESTAMP_DIFFERENCE}=7"), format!("{TIMESTAMP_AFTER}=8"));
+        let old = format!("{TIMESTAMP_DIFFERENCE}=7");
+        let new = format!("{TIMESTAMP_AFTER}=8");
         assert_eq!(created(&settings("orders", &[&old], &[])), [old.as_str()]);
         assert_eq!(created(&settings("orders", &[&old, &new], &[])), [new.as_str()]);
     }
 
     #[test]
     fn chosen_settings_replace_those_of_the_source() {
-        let (source, chosen) = (["!retention.ms=1"], [("retention.ms", "-1")]);
+        let source = ["!retention.ms=1"];
+        let chosen = [("retention.ms", "-1")];
         let orders = settings("orders", &source, &chosen);
         assert_eq!(
             (created(&orders), orders.copied.len()),

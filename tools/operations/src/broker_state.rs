@@ -168,7 +168,8 @@ mod tests {
         assert_eq!(states.map(|state| words(state, true)), states);
         let silent = states.map(|state| words(state, false));
         assert_eq!(silent, ["no answer", "no answer", "down", "down"]);
-        let (is_fenced, fenced_ms) = (true, Some(370_000));
+        let is_fenced = true;
+        let fenced_ms = Some(370_000);
         let stopped = DescribedBroker { is_fenced, fenced_ms, ..broker(1, "stopping") };
         assert_eq!(BrokerState::of(&stopped, false).to_string(), "down for 6 min");
     }

@@ -65,7 +65,8 @@ mod tests {
     #[test]
     fn reservations_share_and_release_their_bytes() {
         let budget = MemoryBudget::new(10);
-        let (mut first, mut second) = (budget.reservation(), budget.reservation());
+        let mut first = budget.reservation();
+        let mut second = budget.reservation();
         assert!(first.try_resize(7) && !second.try_resize(4));
         assert!(first.try_resize(6) && second.try_resize(4));
         drop(first);

@@ -367,11 +367,14 @@ mod tests {
     #[test]
     fn hint_depends_on_whether_a_broker_answered() {
         let text = |last| {
-            let (operation, attempts, waited_ms) = ("list topics".to_owned(), 3, 2000);
+            let operation = "list topics".to_owned();
+            let attempts = 3;
+            let waited_ms = 2000;
             Failure::from(AdminError::Unreachable { operation, attempts, waited_ms, last })
                 .into_text()
         };
-        let (address, reason) = ("127.0.0.1:1".to_owned(), "Connection refused".to_owned());
+        let address = "127.0.0.1:1".to_owned();
+        let reason = "Connection refused".to_owned();
         let silent = text(CallError::Connect { address, reason });
         assert!(silent.starts_with("nobody listens on 127.0.0.1:1 (tried for 2 s)\n"), "{silent}");
         assert!(silent.contains("is a broker running there?"), "{silent}");

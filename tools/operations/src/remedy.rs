@@ -78,7 +78,8 @@ mod tests {
     #[test]
     fn no_remedy_of_the_library_reaches_the_user() {
         for &problem in SecurityProblem::ALL {
-            let (address, reason) = ("a:1".to_owned(), "the cause".to_owned());
+            let address = "a:1".to_owned();
+            let reason = "the cause".to_owned();
             let error = CallError::Security { address, problem, reason };
             let text = format!("send: {error} ({})", ErrorCode::AuthenticationFailed);
             let (cause, hint) = split(&text).unwrap();

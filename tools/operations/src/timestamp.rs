@@ -41,7 +41,8 @@ fn in_24_hours(text: &str) -> Option<String> {
         Some(at) => (at, 12),
         None => (upper.find("AM")?, 0),
     };
-    let (before, after) = (text.get(..at)?.trim_end(), text.get(at + 2..)?);
+    let before = text.get(..at)?.trim_end();
+    let after = text.get(at + 2..)?;
     let (date, clock) = before.split_at(before.rfind([' ', 'T']).map_or(0, |at| at + 1));
     let (hours, rest) = clock.split_once(':')?;
     let hours = hours.parse::<u8>().ok().filter(|hours| (1..=12).contains(hours))?;
@@ -160,7 +161,9 @@ pub fn parse_number(text: &str) -> Option<TimestampMs> {
         0 if fraction.bytes().all(|digit| digit == b'0') => 0,
         100_000_000_000..100_000_000_000_000 => whole,
         19_000_101..=21_001_231 if fraction.is_empty() => {
-            let (year, month, day) = (whole / 10_000, whole / 100 % 100, whole % 100);
+            let year = whole / 10_000;
+            let month = whole / 100 % 100;
+            let day = whole % 100;
             return parse(&format!("{year}-{month:02}-{day:02}"));
         }
         ..100_000_000 => return None,
@@ -185,10 +188,13 @@ pub fn print(timestamp: TimestampMs) -> String {
     if timestamp == TimestampMs::NONE {
         return "-".to_owned();
     }
-    let (days, of_day) = (ms.div_euclid(MS_PER_DAY), ms.rem_euclid(MS_PER_DAY));
+    let days = ms.div_euclid(MS_PER_DAY);
+    let of_day = ms.rem_euclid(MS_PER_DAY);
     let (year, month, day) = days_to_date(days);
-    let (hours, minutes) = (of_day / 3_600_000, of_day / 60_000 % 60);
-    let (seconds, millis) = (of_day / 1_000 % 60, of_day % 1_000);
+    let hours = of_day / 3_600_000;
+    let minutes = of_day / 60_000 % 60;
+    let seconds = of_day / 1_000 % 60;
+    let millis = of_day % 1_000;
     format!("{year:04}-{month:02}-{day:02}T{hours:02}:{minutes:02}:{seconds:02}.{millis:03}Z")
 }
 
@@ -215,14 +221,16 @@ fn date_to_days(text: &str) -> Option<i64> {
 /// leap day is the last one.
 fn days_from_civil(year: i64, month: i64, day: i64) -> i64 {
     let (year, month) = if month > 2 { (year, month - 3) } else { (year - 1, month + 9) };
-    let (era, of_era) = (year.div_euclid(400), year.rem_euclid(400));
+    let era = year.div_euclid(400);
+    let of_era = year.rem_euclid(400);
     let of_year = (153 * month + 2) / 5 + day - 1;
     era * 146_097 + of_era * 365 + of_era / 4 - of_era / 100 + of_year - 719_468
 }
 
 fn days_to_date(days: i64) -> (i64, i64, i64) {
     let days = days + 719_468;
-    let (era, of_era) = (days.div_euclid(146_097), days.rem_euclid(146_097));
+    let era = days.div_euclid(146_097);
+    let of_era = days.rem_euclid(146_097);
     let year = (of_era - of_era / 1_460 + of_era / 36_524 - of_era / 146_096) / 365;
     let of_year = of_era - (365 * year + year / 4 - year / 100);
     let month = (5 * of_year + 2) / 153;

@@ -115,7 +115,8 @@ mod tests {
 
     #[test]
     fn oldest_schemas_are_evicted_by_count_and_size() {
-        let (mut cache, now) = (Cache::default(), Instant::now());
+        let mut cache = Cache::default();
+        let now = Instant::now();
         for number in 1..=SCHEMAS_MAX + 1 {
             cache.insert(id(number), Arc::new(Schema::Json { title: None }), 1);
         }
@@ -126,7 +127,8 @@ mod tests {
 
     #[test]
     fn wrong_guesses_count_for_their_topic_and_expire() {
-        let (mut cache, now) = (Cache::default(), Instant::now());
+        let mut cache = Cache::default();
+        let now = Instant::now();
         let kind =
             |topic: &str| KeyKind { topic: Some(topic.into()), value_schema: None, magnitude: 0 };
         cache.insert_wrong_guess(kind("own"), now);
@@ -137,7 +139,8 @@ mod tests {
 
     #[test]
     fn failures_expire_and_evict_no_schema() {
-        let (mut cache, now) = (Cache::default(), Instant::now());
+        let mut cache = Cache::default();
+        let now = Instant::now();
         cache.insert(id(1), Arc::new(Schema::Json { title: None }), 1);
         for number in 2..3 * FAILURES_MAX {
             let error = DecodeError::Missing {

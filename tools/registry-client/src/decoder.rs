@@ -206,7 +206,8 @@ impl Decoder {
         if !may_be_coincidence(bytes) {
             return self.decode_part(part, bytes).await;
         }
-        let (shared, (id, payload)) = (self.shared.as_ref()?, split(bytes)?);
+        let shared = self.shared.as_ref()?;
+        let (id, payload) = split(bytes)?;
         let schema = SchemaKey::Id(id);
         let named = self.named(part, schema);
         let value_schema = value.and_then(schema_id);
@@ -220,8 +221,8 @@ impl Decoder {
         let guesses_max = if must_know { SEARCH_WRONG_GUESSES_MAX } else { WRONG_GUESSES_MAX };
         let is_guess = shared.cached(&named).is_none();
         if is_guess && shared.cache().wrong_guesses(&kind, Instant::now()) >= guesses_max {
-            let (json, annotations) =
-                (Err(DecodeError::NotTried { schema }), Annotations::default());
+            let json = Err(DecodeError::NotTried { schema });
+            let annotations = Annotations::default();
             return must_know.then_some(Decoded { schema, format: None, json, annotations });
         }
         let decoded = shared.decode(&named, payload).await;
@@ -245,7 +246,8 @@ impl Decoder {
     }
 
     async fn decode_part(&self, part: Part, bytes: &[u8]) -> Option<Decoded> {
-        let (shared, (id, payload)) = (self.shared.as_ref()?, split(bytes)?);
+        let shared = self.shared.as_ref()?;
+        let (id, payload) = split(bytes)?;
         self.reported(shared.decode(&self.named(part, SchemaKey::Id(id)), payload).await)
     }
 
@@ -256,7 +258,8 @@ impl Decoder {
         header: (SchemaKey, &[u8]),
         payload: &[u8],
     ) -> Option<Decoded> {
-        let (shared, (schema, indexes)) = (self.shared.as_ref()?, header);
+        let shared = self.shared.as_ref()?;
+        let (schema, indexes) = header;
         self.reported(shared.decode(&self.named(part, schema), &[indexes, payload].concat()).await)
     }
 
@@ -285,7 +288,8 @@ impl Shared {
     async fn decode(&self, named: &Named, payload: &[u8]) -> Decoded {
         // A long run of records must not keep the other tasks of the thread waiting.
         tokio::task::yield_now().await;
-        let (id, schema) = (named.schema, self.schema(named).await);
+        let id = named.schema;
+        let schema = self.schema(named).await;
         let format = schema.as_deref().ok().map(Schema::format);
         let decoded = schema.and_then(|schema| {
             schema.decode(payload).map_err(|cause| DecodeError::BadPayload { schema: id, cause })

@@ -210,7 +210,8 @@ impl Registry {
     /// As in Confluent's clients, the first reference with a name decides its version, and versions
     /// that were soft-deleted still count.
     pub async fn source(&self, subject: &str, root: Document) -> Result<Source, RegistryError> {
-        let (format, mut bytes) = (root.format(), root.schema.len());
+        let format = root.format();
+        let mut bytes = root.schema.len();
         if bytes > SOURCE_BYTES_MAX {
             return Err(RegistryError::Unusable(format!(
                 "it has more than {SOURCE_BYTES_MAX} bytes"

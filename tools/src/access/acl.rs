@@ -102,13 +102,15 @@ impl AclArgs {
     }
 
     async fn add(self, console: &mut Console) -> Result<(), Failure> {
-        let (named, admin) = (self.acls()?, self.connect.client()?.admin());
+        let named = self.acls()?;
+        let admin = self.connect.client()?.admin();
         let acls = noted(access::add_acls(&admin, named).await?, console);
         print_acls(console, &self.name, "added", &acls)
     }
 
     async fn remove(self, console: &mut Console) -> Result<(), Failure> {
-        let (named, admin) = (self.acls()?, self.connect.client()?.admin());
+        let named = self.acls()?;
+        let admin = self.connect.client()?.admin();
         let acls = noted(access::remove_acls(&admin, &self.name, named).await?, console);
         print_acls(console, &self.name, "removed", &acls)
     }
@@ -132,7 +134,8 @@ impl ListArgs {
     }
 
     async fn run(self, console: &mut Console) -> Result<(), Failure> {
-        let (admin, mut acls) = (self.connect.client()?.admin(), BTreeSet::new());
+        let admin = self.connect.client()?.admin();
+        let mut acls = BTreeSet::new();
         for filter in self.filters() {
             acls.extend(admin.list_acls(filter).await?);
         }

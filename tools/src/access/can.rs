@@ -57,11 +57,14 @@ impl CanArgs {
                 "name one resource: a topic, --group NAME, --transactional-id NAME or --cluster",
             ));
         };
-        let (user, operation, admin) = (&self.name, self.operation, self.connect.client()?.admin());
+        let user = &self.name;
+        let operation = self.operation;
+        let admin = self.connect.client()?.admin();
         let decision = admin
             .explain_member_access(user, &self.member_of, operation, *kind, resource, self.host)
             .await?;
-        let (allowed, super_user) = (decision.allowed, decision.super_user);
+        let allowed = decision.allowed;
+        let super_user = decision.super_user;
         if console.is_json() {
             let acl = decision.acl.as_ref().map(ShownAcl::from);
             console.json(&Decision { allowed, super_user, acl })?;

@@ -99,7 +99,8 @@ impl Clients {
 
 impl SetArgs {
     async fn run(self, console: &mut Console) -> Result<(), Failure> {
-        let (entity, limits) = (self.clients.entity(), self.limits);
+        let entity = self.clients.entity();
+        let limits = self.limits;
         let given = [
             (QuotaKey::ProducerByteRate, limits.produce),
             (QuotaKey::ConsumerByteRate, limits.consume),
@@ -114,7 +115,8 @@ impl SetArgs {
 
 impl RemoveArgs {
     async fn run(self, console: &mut Console) -> Result<(), Failure> {
-        let (entity, admin) = (self.clients.entity(), self.connect.client()?.admin());
+        let entity = self.clients.entity();
+        let admin = self.connect.client()?.admin();
         let quotas = noted(access::remove_quotas(&admin, &entity, &self.only).await?, console);
         print_changed(console, "removed", &quotas)
     }

@@ -122,8 +122,10 @@ impl Subject {
 }
 
 async fn add(args: AddArgs, console: &mut Console) -> Result<(), Failure> {
-    let (name, password) = (&args.subject.name, args.password.new_password()?);
-    let (admin, connection) = (args.subject.admin()?, args.subject.connect.in_use()?);
+    let name = &args.subject.name;
+    let password = args.password.new_password()?;
+    let admin = args.subject.admin()?;
+    let connection = args.subject.connect.in_use()?;
     let added = access::add_user(&admin, name, &password, &args.roles.named()).await?;
     let acls = noted(added, console);
     if !console.is_json() {
@@ -134,20 +136,24 @@ async fn add(args: AddArgs, console: &mut Console) -> Result<(), Failure> {
 }
 
 async fn grant(args: RoleArgs, console: &mut Console) -> Result<(), Failure> {
-    let (admin, name) = (args.subject.admin()?, &args.subject.name);
+    let admin = args.subject.admin()?;
+    let name = &args.subject.name;
     let acls = noted(access::grant(&admin, name, &args.roles.named()).await?, console);
     print_acls(console, name, "added", &acls)
 }
 
 async fn revoke(args: RoleArgs, console: &mut Console) -> Result<(), Failure> {
-    let (admin, name) = (args.subject.admin()?, &args.subject.name);
+    let admin = args.subject.admin()?;
+    let name = &args.subject.name;
     let acls = noted(access::revoke(&admin, name, &args.roles.named()).await?, console);
     print_acls(console, name, "removed", &acls)
 }
 
 async fn set_password(args: NewPasswordArgs, console: &mut Console) -> Result<(), Failure> {
-    let (name, password) = (&args.subject.name, args.password.new_password()?);
-    let (admin, connection) = (args.subject.admin()?, args.subject.connect.in_use()?);
+    let name = &args.subject.name;
+    let password = args.password.new_password()?;
+    let admin = args.subject.admin()?;
+    let connection = args.subject.connect.in_use()?;
     let acls = noted(access::set_password(&admin, name, &password).await?, console);
     if !console.is_json() {
         console.line(&format!("set the password of user {name}"))?;
@@ -166,7 +172,8 @@ async fn unblock(subject: Subject, console: &mut Console) -> Result<(), Failure>
 }
 
 async fn remove(args: RemoveArgs, console: &mut Console) -> Result<(), Failure> {
-    let (admin, name) = (args.subject.admin()?, &args.subject.name);
+    let admin = args.subject.admin()?;
+    let name = &args.subject.name;
     if !args.yes {
         confirm(
             console,

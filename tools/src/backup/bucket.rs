@@ -246,7 +246,8 @@ impl Medium for Bucket {
     }
 
     fn remove_unused(&self, used: &HashSet<String>) -> Result<(), Failure> {
-        let (store, is_over) = (&self.requests.store, |run| run <= self.own().run);
+        let store = &self.requests.store;
+        let is_over = |run| run <= self.own().run;
         let top = self.requests.all([store.list("")])?.into_iter().flat_map(|it| it.folders);
         let mut folders: Vec<String> = top.filter(|it| run_of(it).is_some_and(is_over)).collect();
         let mut unused = self.journal_keys(is_over)?;

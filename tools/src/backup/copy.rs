@@ -99,7 +99,8 @@ impl Source<'_> {
     }
 
     const fn position(&self, offset: i64, last_epoch: LeaderEpoch) -> BatchPosition {
-        let (topic, partition) = (self.topic.id, self.described.partition);
+        let topic = self.topic.id;
+        let partition = self.described.partition;
         BatchPosition { topic, partition, offset: Offset::new(offset), last_epoch }
     }
 }
@@ -140,7 +141,8 @@ impl Run<'_> {
     }
 
     fn find(&self, source: &Source<'_>, query: OffsetQuery) -> Result<i64, Failure> {
-        let (topic, partition) = (source.topic.name.as_str(), source.described.partition);
+        let topic = source.topic.name.as_str();
+        let partition = source.described.partition;
         Ok(self.runtime.block_on(self.admin.list_offset(topic, partition, query))?.offset.get())
     }
 
@@ -148,7 +150,8 @@ impl Run<'_> {
         if !source.is_without_remote {
             return Ok(log_start);
         }
-        let (topic, partition) = (source.topic.name.as_str(), source.described.partition);
+        let topic = source.topic.name.as_str();
+        let partition = source.described.partition;
         Ok(self.runtime.block_on(self.admin.local_start(topic, partition))?.get().max(log_start))
     }
 
@@ -229,7 +232,8 @@ impl Run<'_> {
                 break;
             }
             copy.segments.push(segment);
-            (copy.log_end, copy.last_epoch) = (segment.end_offset, last_epoch);
+            copy.log_end = segment.end_offset;
+            copy.last_epoch = last_epoch;
             self.progress.skip(segment.bytes);
         }
         Ok(())
@@ -253,7 +257,8 @@ impl Run<'_> {
             // them.
             return self.lacks_epoch(source, epoch, end - 1..log_end);
         }
-        let (topic, partition) = (source.topic.name.as_str(), source.described.partition);
+        let topic = source.topic.name.as_str();
+        let partition = source.described.partition;
         let found = self.runtime.block_on(self.admin.epoch_end(topic, partition, epoch))?;
         Ok(found.is_none_or(|found| found.epoch != epoch || found.end.get() < end))
     }
@@ -290,12 +295,15 @@ impl Run<'_> {
         mut copy: Partition,
         mut end: i64,
     ) -> Result<Result<Partition, Restart>, Failure> {
-        let (at, has_earlier_files) = (source.at(), !copy.segments.is_empty());
+        let at = source.at();
+        let has_earlier_files = !copy.segments.is_empty();
         // The next run copies compacted and lost records again: tombstones may have expired, and
         // damage may be repaired.
         let mut is_resumable = !source.topic.config().cleanup_policy.compacts();
         let mut open: Option<SegmentWriter<'_>> = None;
-        let (started, mut next, mut is_compacted) = (Started::now(), None, false);
+        let started = Started::now();
+        let mut next = None;
+        let mut is_compacted = false;
         while copy.log_end < end {
             let fetch = next.take().unwrap_or_else(|| self.fetch(source, &copy));
             let Some(batches) = self.receive(source, &copy, fetch)? else {
@@ -351,7 +359,8 @@ impl Run<'_> {
 
     /// Starts to fetch the batches after `copy`.
     fn fetch(&self, source: &Source<'_>, copy: &Partition) -> Fetch {
-        let (admin, topic) = (self.admin.clone(), source.topic.name.clone());
+        let admin = self.admin.clone();
+        let topic = source.topic.name.clone();
         let from = source.position(copy.log_end, LeaderEpoch::new(copy.last_epoch));
         self.runtime
             .spawn(async move { admin.read_batches(topic.as_str(), from, FETCH_BYTES).await })

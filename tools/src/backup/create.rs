@@ -199,7 +199,8 @@ fn unfinished(cause: Failure, kept_bytes: u64) -> Failure {
     if kept_bytes == 0 {
         return cause;
     }
-    let (cause, kept) = (cause.into_text(), size(kept_bytes));
+    let cause = cause.into_text();
+    let kept = size(kept_bytes);
     Failure::failed(format!(
         "{cause}\n  the next run continues after the {kept} that are copied already"
     ))
@@ -219,14 +220,16 @@ fn check_complete(
     let missing = former.topics.iter().filter(|topic| !copied.contains_key(&topic.id));
     let missing: Vec<String> = missing.map(|topic| topic.name.to_string()).collect();
     let loss = if !missing.is_empty() {
-        let (topics, named) = (count(missing.len(), "topic"), first_names(&missing));
+        let topics = count(missing.len(), "topic");
+        let named = first_names(&missing);
         format!("{topics} that the cluster has deleted or that this run leaves out: {named}")
     } else if let Some(topic) = former.topics.iter().find(has_shrunk) {
         format!("partitions of topic {} that the cluster has lost", topic.name)
     } else if former.access.is_some() && !has_access {
         "its users, ACLs and quotas".to_owned()
     } else if !hidden_groups.is_empty() {
-        let (groups, named) = (count(hidden_groups.len(), "group"), first_names(hidden_groups));
+        let groups = count(hidden_groups.len(), "group");
+        let named = first_names(hidden_groups);
         format!("{groups} for which this user lacks the right describe: {named}")
     } else if !former.settings.is_empty() && inventory.settings.is_none() {
         "the cluster's settings, for which this user lacks the right describe-configs".to_owned()
@@ -243,7 +246,8 @@ fn check_keeps_history(former: &Manifest) -> Result<(), Failure> {
     if whole.is_empty() {
         return Ok(());
     }
-    let (topics, named) = (count(whole.len(), "tiered topic"), first_names(&whole));
+    let topics = count(whole.len(), "tiered topic");
+    let named = first_names(&whole);
     Err(would_lose(&format!("the older records of {topics} with --without-remote: {named}")))
 }
 

@@ -128,7 +128,8 @@ impl Medium for Disk {
     }
 
     fn read(&self, name: &str, range: Range<u64>, buffer: &mut Vec<u8>) -> Result<(), FileError> {
-        let (path, start) = (self.path.join(name), buffer.len());
+        let path = self.path.join(name);
+        let start = buffer.len();
         let bytes = usize::try_from(range.end - range.start).expect("addresses have 64 bits");
         buffer.resize(start + bytes, 0);
         let file = File::open(&path).map_err(unreadable(&path))?;

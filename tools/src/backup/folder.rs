@@ -51,7 +51,8 @@ impl Folder {
         run: u32,
         access: &ExportedAccess,
     ) -> Result<AccessFile, Failure> {
-        let (encoded, mut file) = (access.encode(), self.medium.create(&access_name(run))?);
+        let encoded = access.encode();
+        let mut file = self.medium.create(&access_name(run))?;
         file.append(encoded.expose())?;
         file.close()?;
         Ok(AccessFile { crc32c: crc_fast::crc32_iscsi(encoded.expose()) })
@@ -62,7 +63,8 @@ impl Folder {
         manifest: &Manifest,
     ) -> Result<Option<ExportedAccess>, FileError> {
         let Some(AccessFile { crc32c }) = manifest.access else { return Ok(None) };
-        let (name, mut bytes) = (access_name(manifest.run), Vec::new());
+        let name = access_name(manifest.run);
+        let mut bytes = Vec::new();
         self.medium.read(&name, 0..self.medium.size(&name)?, &mut bytes)?;
         if crc_fast::crc32_iscsi(&bytes) != crc32c {
             return Err(self.damaged(&name, "its checksum does not match"));

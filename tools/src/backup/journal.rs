@@ -80,7 +80,8 @@ impl<'a> Journal<'a> {
         segment: Segment,
         last_epoch: i32,
     ) -> Result<(), Failure> {
-        let (topic, partition) = (at.topic, at.partition.get());
+        let topic = at.topic;
+        let partition = at.partition.get();
         let entry = Entry { cluster: self.cluster, topic, partition, last_epoch, segment };
         self.folder.medium().add_to_journal(&entry.file(), entry.line())?;
         self.added.locked().push(entry);

@@ -199,7 +199,8 @@ impl StoredManifest {
         if let Some((topic, at, _)) =
             backup.iter().flat_map(Manifest::partitions).find(|(.., it)| !it.is_gapless())
         {
-            let (name, index) = (&topic.name, at.partition);
+            let name = &topic.name;
+            let index = at.partition;
             return Err(format!("is damaged: the files of {name}:{index} leave out offsets"));
         }
         Ok(Self { manifest: backup, claim })

@@ -21,7 +21,8 @@ const MERGED_BYTES_MAX: u64 = 64 << 20;
 /// The position of the first file to merge with all later files, if there is one. A file whose
 /// first records were deleted is left alone: it would never expire if it kept getting new records.
 pub(super) fn first_to_merge(partition: &Partition) -> Option<usize> {
-    let (mut first, mut later_bytes) = (None, 0);
+    let mut first = None;
+    let mut later_bytes = 0;
     for (position, segment) in partition.segments.iter().enumerate().rev() {
         let bytes = segment.bytes.saturating_add(later_bytes);
         if bytes > MERGED_BYTES_MAX || segment.base_offset < partition.log_start {
@@ -56,7 +57,9 @@ mod tests {
     /// Runs that each add one offset of this size. Returns the highest number of files, and the
     /// bytes that merges have written.
     fn simulate(runs: i64, bytes: u64, retained: i64) -> (usize, u64) {
-        let (mut partition, mut files_max, mut rewritten) = (Partition::empty(0, 0), 0, 0);
+        let mut partition = Partition::empty(0, 0);
+        let mut files_max = 0;
+        let mut rewritten = 0;
         for offset in 0..runs {
             let log_start = (offset - retained).max(0);
             partition.log_start = log_start;
@@ -67,7 +70,8 @@ mod tests {
                 partition.segments.push(Segment { end_offset: offset, bytes, ..small[0] });
                 rewritten += bytes;
             }
-            let (base_offset, end_offset) = (offset, offset + 1);
+            let base_offset = offset;
+            let end_offset = offset + 1;
             partition.segments.push(Segment { run: 1, base_offset, end_offset, bytes, crc32c: 0 });
             files_max = files_max.max(partition.segments.len());
             assert!(partition.segments[0].base_offset >= log_start - retained, "nothing expires");

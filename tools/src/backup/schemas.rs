@@ -49,7 +49,8 @@ async fn describe_readable(admin: &Admin) -> Result<Option<DescribedTopic>, Admi
     let topic = admin.describe_topic(SCHEMAS_TOPIC).await?;
     if is_registry_topic(&topic) {
         // Beyond the log end, a read returns at once, but needs the right all the same.
-        let (partition, offset) = (PartitionIndex::new(0), Offset::new(i64::MAX));
+        let partition = PartitionIndex::new(0);
+        let offset = Offset::new(i64::MAX);
         let from = BatchPosition {
             topic: topic.id,
             partition,

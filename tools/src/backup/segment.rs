@@ -16,7 +16,8 @@ const READ_BYTES: u64 = 4 << 20;
 
 /// Checks that a batch is intact and begins at `offset`. Returns the offset after the batch.
 pub(super) fn check_batch(batch: &Batch, offset: i64) -> Result<i64, String> {
-    let (base, next) = (batch.header.base_offset.get(), batch.header.next_offset().get());
+    let base = batch.header.base_offset.get();
+    let next = batch.header.next_offset().get();
     if base != offset || next <= base {
         return Err(format!("expected a batch at offset {offset}, found offsets {base} to {next}"));
     }
@@ -95,7 +96,9 @@ pub(super) fn read_segment(
 ) -> Result<(), FileError> {
     check_size(folder, at, segment)?;
     let name = segment_name(at, segment);
-    let (mut position, mut offset, mut digest) = (0, segment.base_offset, new_digest());
+    let mut position = 0;
+    let mut offset = segment.base_offset;
+    let mut digest = new_digest();
     // The start of a batch that the last read has cut off.
     let mut rest = Bytes::new();
     while position < segment.bytes {

@@ -67,8 +67,8 @@ impl Summary {
         }
         let time = timestamp::print(TimestampMs::new(self.started_at));
         console.line(&format!("backup of cluster {} at {time}", self.cluster))?;
-        let (topics, partitions) =
-            (count(self.topics, "topic"), count(self.partitions, "partition"));
+        let topics = count(self.topics, "topic");
+        let partitions = count(self.partitions, "partition");
         let mut parts = vec![topics, partitions, size(self.bytes), count(self.groups, "group")];
         for (number, noun) in [(self.users, "user"), (self.acls, "ACL"), (self.quotas, "quota")] {
             parts.extend(number.map(|number| count(number, noun)));

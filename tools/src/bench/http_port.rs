@@ -121,7 +121,8 @@ fn reason_to_withhold(port: &Address, has_tls: bool, used: &Context) -> Option<&
 
 fn tls_config(credentials: &Credentials) -> Result<Arc<ClientConfig>, FileError> {
     let Credentials { ca_file, cert_file, key_file, key_password_file, .. } = credentials;
-    let (key_file, password_file) = (key_file.as_deref(), key_password_file.as_deref());
+    let key_file = key_file.as_deref();
+    let password_file = key_password_file.as_deref();
     let trust = ca_file.as_ref().map_or_else(Trust::system, |it| Trust::read(it, password_file))?;
     let identity = cert_file.as_ref().map(|it| Identity::read(it, key_file, password_file));
     Ok(client_config(&trust, identity.transpose()?.as_ref()))

@@ -96,7 +96,8 @@ mod tests {
 
     #[test]
     fn histograms_are_added() {
-        let (mut one, mut other) = (Latencies::new(), Latencies::new());
+        let mut one = Latencies::new();
+        let mut other = Latencies::new();
         one.record(Duration::from_micros(10));
         other.record(Duration::from_millis(10));
         one.add(&other);

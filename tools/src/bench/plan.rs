@@ -224,7 +224,8 @@ mod tests {
 
     #[test]
     fn bytes_max_follows_rate_time_and_records() {
-        let (produce, end_to_end) = (Workload::Produce, Workload::EndToEnd);
+        let produce = Workload::Produce;
+        let end_to_end = Workload::EndToEnd;
         assert_eq!(bytes_max(produce, "--rate 20000 --duration 5s --warm-up 1s"), 140_000_000);
         assert_eq!(bytes_max(produce, "--rate 20000 --records 10"), 10_000);
         assert_eq!(bytes_max(end_to_end, "--duration 1s --warm-up 0s"), 100_000_000);

@@ -173,7 +173,8 @@ impl Writers<'_> {
         for step in steps {
             self.repeat(step, WARM_UP.min(time / 2), &mut Measured::new()).await?;
         }
-        let ([control, measured], mut sums) = (steps, (Measured::new(), Measured::new()));
+        let [control, measured] = steps;
+        let mut sums = (Measured::new(), Measured::new());
         self.repeat(control, time / 2, &mut sums.0).await?;
         self.repeat(measured, time, &mut sums.1).await?;
         self.repeat(control, time / 2, &mut sums.0).await?;
@@ -199,7 +200,8 @@ impl Writers<'_> {
     /// Returns the number of records.
     async fn step(&mut self, step: Step, time: Duration) -> Result<u64, Failure> {
         let record = || Record::to(self.topic).value(&self.value);
-        let (started, mut records) = (Started::now(), 0);
+        let started = Started::now();
+        let mut records = 0;
         match step {
             Step::Write => {
                 self.plain.send(record().partition(0)).await?.await?;

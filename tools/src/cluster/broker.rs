@@ -60,7 +60,8 @@ fn print_status(status: &BrokerStatus, console: &mut Console) -> Result<(), Fail
     }
     let mut table = Table::new(&["folder", "state", "#free", "#of", "#replicas"]);
     for it in &status.directories {
-        let (free, total) = (values::size(it.free_bytes), values::size(it.total_bytes));
+        let free = values::size(it.free_bytes);
+        let total = values::size(it.total_bytes);
         table.row([it.path.clone(), it.state.clone(), free, total, values::grouped(it.replicas)]);
     }
     console.line("")?;

@@ -111,7 +111,8 @@ impl CheckArgs {
         let admins = self.admins()?;
         let deadline = Instant::now() + self.connect.timeout;
         let mut round = self.check(&admins.next()?).await?;
-        let (mut told, mut alone_since) = (None, None);
+        let mut told = None;
+        let mut alone_since = None;
         while let Some(problem) = round.result.problems.first().filter(|_| self.wait) {
             if !round.is_alone {
                 alone_since = None;

@@ -69,7 +69,8 @@ impl ElectArgs {
         let pins = matches!(choice, LeaderChoice::Broker(broker) if broker != BrokerId::NONE)
             && admin.describe_cluster().await?.metadata_version >= OPERATIONS_SINCE;
         let elected = admin.elect_leader(topic, *partition, choice).await.map_err(failure)?;
-        let (leader, leader_epoch) = (elected.leader.get(), elected.leader_epoch.get());
+        let leader = elected.leader.get();
+        let leader_epoch = elected.leader_epoch.get();
         if let Some(loss) = loss {
             console.note(&loss);
         }
@@ -172,7 +173,8 @@ fn failure(error: AdminError) -> Failure {
 fn held(copy: Option<&DescribedPartition>) -> String {
     match copy {
         Some(copy) if copy.log_end.get() >= 0 => {
-            let (start, end) = (copy.log_start.get(), copy.log_end.get());
+            let start = copy.log_start.get();
+            let end = copy.log_end.get();
             let committed = copy.high_watermark.get();
             if start == end {
                 format!("has no records, the next offset is {end}")

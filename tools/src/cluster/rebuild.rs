@@ -32,9 +32,11 @@ pub(crate) struct Outcome {
 
 impl RebuildArgs {
     pub(super) async fn run(self, console: &mut Console) -> Result<(), Failure> {
-        let (admin, broker) = (self.connect.client()?.admin(), self.id);
+        let admin = self.connect.client()?.admin();
+        let broker = self.id;
         let ordered = admin.rebuild_replicas(BrokerId::new(broker)).await?;
-        let (replicas, without_copy) = (ordered.replicas, ordered.without_copy);
+        let replicas = ordered.replicas;
+        let without_copy = ordered.without_copy;
         if console.is_json() {
             return console.json(&Outcome { broker, replicas, without_copy });
         }

@@ -156,7 +156,8 @@ fn form_new_cluster(
         ));
     }
     if console.is_json() {
-        let (former_cluster, partitions_emptied) = (Some(former.to_string()), emptied.len());
+        let former_cluster = Some(former.to_string());
+        let partitions_emptied = emptied.len();
         let shown = Shown { former_cluster, partitions_emptied, ..Shown::of(&found, true, None) };
         return console.json(&shown);
     }
@@ -211,7 +212,8 @@ fn losses(found: &CopiedMetadata) -> String {
 fn head(found: &CopiedMetadata) -> String {
     let CopiedMetadata { cluster, broker, controller, .. } = found;
     let time = found.last_time.map(|at| format!(" ({})", timestamp::print(at))).unwrap_or_default();
-    let (entry, topics) = (grouped(found.last_entry), grouped(found.topics));
+    let entry = grouped(found.last_entry);
+    let topics = grouped(found.topics);
     let partitions = grouped(found.partitions);
     format!(
         "cluster {cluster}   broker {broker}   controller {controller}\n\
@@ -220,7 +222,8 @@ fn head(found: &CopiedMetadata) -> String {
 }
 
 fn text(found: &CopiedMetadata, shown: &Shown, losses: &str) -> String {
-    let (head, broker) = (head(found), found.broker);
+    let head = head(found);
+    let broker = found.broker;
     let others: Vec<&str> = found.others.iter().map(|(_, address)| address.as_str()).collect();
     let next = if let Some(aside) = &shown.forgotten {
         format!(

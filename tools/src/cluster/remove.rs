@@ -54,7 +54,8 @@ struct Loss<'a> {
 
 impl RemoveArgs {
     pub(super) async fn run(self, console: &mut Console) -> Result<(), Failure> {
-        let (admin, broker) = (self.connect.client()?.admin(), BrokerId::new(self.id));
+        let admin = self.connect.client()?.admin();
+        let broker = BrokerId::new(self.id);
         let mut removal = admin.remove_broker(broker, false).await?;
         let mut lost = Vec::new();
         if !removal.removed {
@@ -107,7 +108,8 @@ fn show(
     lost: &[(LastCopy, Option<BrokerId>)],
     console: &mut Console,
 ) -> Result<(), Failure> {
-    let (replaced, not_replaced) = (removal.replaced, removal.not_replaced);
+    let replaced = removal.replaced;
+    let not_replaced = removal.not_replaced;
     if console.is_json() {
         let lost = lost.iter().map(loss).collect();
         return console.json(&Outcome { broker: broker.get(), replaced, not_replaced, lost });
@@ -137,7 +139,8 @@ fn show(
 }
 
 fn loss((copy, leader): &(LastCopy, Option<BrokerId>)) -> Loss<'_> {
-    let (partition, leader) = (copy.partition.get(), leader.map(BrokerId::get));
+    let partition = copy.partition.get();
+    let leader = leader.map(BrokerId::get);
     Loss { topic: &copy.topic, partition, leader }
 }
 
@@ -145,7 +148,8 @@ fn loss((copy, leader): &(LastCopy, Option<BrokerId>)) -> Loss<'_> {
 /// copy lacks records.
 fn consequences(removed: BrokerId, lost: &[(LastCopy, Option<BrokerId>)]) -> Vec<String> {
     let mut continued: BTreeMap<BrokerId, Vec<&LastCopy>> = BTreeMap::new();
-    let (mut empty, mut lines) = (Vec::new(), Vec::new());
+    let mut empty = Vec::new();
+    let mut lines = Vec::new();
     for (copy, leader) in lost {
         match leader {
             Some(leader) => continued.entry(*leader).or_default().push(copy),

@@ -44,7 +44,8 @@ fn table(
     leaderless: &[String],
     console: &mut Console,
 ) -> Result<(), Failure> {
-    let (cluster, moves) = (&inspection.survey.cluster, inspection.moves.as_ref());
+    let cluster = &inspection.survey.cluster;
+    let moves = inspection.moves.as_ref();
     if let Some(line) = &inspection.health.headline {
         console.line(line)?;
     }
@@ -132,7 +133,8 @@ fn replicas_behind(inspection: &Inspection, console: &mut Console) -> Result<(),
             || why_no_progress(state(it.broker).as_ref(), it).to_owned(),
             |ms| values::age(Duration::from_millis(ms)),
         );
-        let (replicas, records) = (values::grouped(it.replicas), values::grouped(it.lag_records));
+        let replicas = values::grouped(it.replicas);
+        let records = values::grouped(it.lag_records);
         table.row([it.broker.to_string(), replicas, records, needs]);
     }
     console.line("")?;

@@ -40,7 +40,9 @@ pub(crate) struct Shown<'a> {
 impl StrayArgs {
     pub(super) async fn run(self, console: &mut Console) -> Result<(), Failure> {
         let admin = self.connect.client()?.admin();
-        let (mut strays, mut answered, mut silent) = (Vec::new(), Vec::new(), Vec::new());
+        let mut strays = Vec::new();
+        let mut answered = Vec::new();
+        let mut silent = Vec::new();
         for (broker, found) in admin.stray_replicas().await? {
             if found.is_some() {
                 answered.push(broker);
@@ -111,7 +113,8 @@ fn show(
             (None, true) => "removed".to_owned(),
             (None, false) => "set aside".to_owned(),
         };
-        let (name, partition) = (it.name.clone(), it.partition.to_string());
+        let name = it.name.clone();
+        let partition = it.partition.to_string();
         let size = values::size(it.bytes);
         table.row([broker.to_string(), name, partition, size, it.path.clone(), state]);
     }

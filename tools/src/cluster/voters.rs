@@ -173,7 +173,9 @@ mod tests {
                 })
                 .collect(),
         };
-        let (leads, votes, learns) = ("controller", "voter", "learner");
+        let leads = "controller";
+        let votes = "voter";
+        let learns = "learner";
         assert_eq!(explained(&voters(&[], &[(1, leads)])), None);
         let done = explained(&voters(&[1, 2, 3], &[(1, leads), (2, votes), (3, votes)])).unwrap();
         assert!(done.starts_with("chosen by an operator"), "{done}");

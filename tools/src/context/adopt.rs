@@ -53,9 +53,12 @@ pub(crate) fn adopt_for_cluster(
     cluster: &str,
     data_folders: &[PathBuf],
 ) -> Result<ClusterContext, Failure> {
-    let (mut contexts, mut owners) = (Contexts::load()?, Owners::load()?);
+    let mut contexts = Contexts::load()?;
+    let mut owners = Owners::load()?;
     let new = Owner::new(cluster, context, data_folders);
-    let (mut name, mut shares_files, mut remarks) = (usual_name.to_owned(), false, Vec::new());
+    let mut name = usual_name.to_owned();
+    let mut shares_files = false;
+    let mut remarks = Vec::new();
     if let Some(former) = contexts.contexts.get(usual_name)
         && let Some(owner) = owners.get(usual_name, former)
         && owner.cluster != cluster

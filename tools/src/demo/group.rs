@@ -172,7 +172,8 @@ impl Members {
         console.table_indented(&table, 5)?;
         console.line("")?;
         good(console, "the other two have taken over, and lag is back at zero")?;
-        let (events, twice) = (grouped(summed.events as u64), grouped(summed.counted_twice as u64));
+        let events = grouped(summed.events as u64);
+        let twice = grouped(summed.counted_twice as u64);
         good(
             console,
             &format!(
@@ -332,7 +333,8 @@ mod tests {
             commit_time: TimestampMs::new(-1),
         };
         let partitions = owned.iter().map(offset).collect();
-        let (topic, name) = (TopicId::from_bytes([7; 16]), TOPIC.to_owned());
+        let topic = TopicId::from_bytes([7; 16]);
+        let name = TOPIC.to_owned();
         DescribedGroup {
             error: None,
             group: GROUP.to_owned(),

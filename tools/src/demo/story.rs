@@ -204,11 +204,14 @@ impl Stage<'_> {
         let publishing = tokio::spawn(self.round(2, &tally).publish());
         let total = u64::try_from(self.events.len()).unwrap_or(u64::MAX);
         reached(&tally, total / 3).await?;
-        let (address, http, pid) = (broker.address.clone(), broker.http.clone(), broker.pid);
+        let address = broker.address.clone();
+        let http = broker.http.clone();
+        let pid = broker.pid;
         broker.kill()?;
         // Acknowledgements that the process sent before it was killed may still arrive.
         settled(&tally).await;
-        let (sent, before) = (tally.sent(), tally.acknowledged());
+        let sent = tally.sent();
+        let before = tally.acknowledged();
         step(self.console, 3, "Published again, and kill -9", &format!("process {pid}"))?;
         let text = format!(
             "{} acknowledged, {} on their way, {} still to come",

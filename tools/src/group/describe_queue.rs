@@ -14,7 +14,8 @@ use crate::table::Table;
 
 pub(super) fn print(inspected: &Inspected, console: &mut Console) -> Result<(), Failure> {
     let Inspected { group, diagnosed, settings } = inspected;
-    let (name, state) = (printable(&group.group), groups::state(group.state));
+    let name = printable(&group.group);
+    let state = groups::state(group.state);
     console.heading(&format!("group {name}   {state}   kind queue"))?;
     if let Some(Ok(settings)) = settings {
         print_settings(settings, console)?;

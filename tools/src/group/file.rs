@@ -11,7 +11,8 @@ use crate::console::Console;
 
 /// Writes the file, and says so; `-` is standard output.
 pub(super) fn export(path: &Path, offsets: &Offsets, console: &Console) -> Result<(), Failure> {
-    let (text, name) = (print_offsets(offsets), path.display());
+    let text = print_offsets(offsets);
+    let name = path.display();
     if path == Path::new("-") {
         io::stdout().write_all(text.as_bytes())?;
     } else {

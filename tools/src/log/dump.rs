@@ -192,7 +192,8 @@ impl<'a> Dump<'a> {
                     });
                 }
             };
-            let (first_offset, end_offset) = (run.from.get(), run.end.get());
+            let first_offset = run.from.get();
+            let end_offset = run.end.get();
             self.item(&Item::KeyRun { position, first_offset, end_offset, entries: run.entries })?;
             if self.deep {
                 entries.into_iter().try_for_each(|entry| {
@@ -223,7 +224,8 @@ impl<'a> Dump<'a> {
             })?;
         }
         if let Some((position, reason)) = &content.trouble {
-            let (position, reason) = (*position as u64, reason.clone());
+            let position = *position as u64;
+            let reason = reason.clone();
             self.item(&Item::Damage { position, end: bytes, reason })?;
         }
         Ok(())
@@ -236,7 +238,8 @@ impl<'a> Dump<'a> {
             Err(error) => return self.damaged(error.to_string(), bytes.len() as u64),
         };
         table.entries().iter().try_for_each(|entry| {
-            let (leader_epoch, first_offset) = (entry.epoch.get(), entry.start.get());
+            let leader_epoch = entry.epoch.get();
+            let first_offset = entry.start.get();
             self.item(&Item::LeaderEpoch { leader_epoch, first_offset })
         })
     }
@@ -248,7 +251,8 @@ impl<'a> Dump<'a> {
             Err(reason) => return self.damaged(reason, bytes),
         };
         rows.iter().try_for_each(|row| {
-            let (segment, value) = (row.segment, row.value);
+            let segment = row.segment;
+            let value = row.value;
             self.item(&Item::Checkpoint { partition: row.partition.to_string(), segment, value })
         })
     }

@@ -52,7 +52,9 @@ impl<'a> Cursor<'a> {
     fn records(&mut self, count: usize) -> Option<Vec<String>> {
         let mut kinds = Vec::new();
         for _ in 0..count {
-            let (kind, version, length) = (self.number(2)?, self.number(2)?, self.count()?);
+            let kind = self.number(2)?;
+            let version = self.number(2)?;
+            let length = self.count()?;
             self.take(length)?;
             let name = u16::try_from(kind).ok().and_then(Record::name_of_kind);
             kinds.push(
@@ -117,7 +119,8 @@ fn entry(bytes: &[u8], position: usize, format: u64) -> Result<(Entry, usize), &
     let mut body = Cursor { left: body };
     let plan_bytes = if format < FORMAT_WITH_PLANS { 0 } else { 16 };
     let mut fields = || {
-        let (index, term) = (body.number(8)?, body.number(8)?);
+        let index = body.number(8)?;
+        let term = body.number(8)?;
         body.take(plan_bytes)?;
         Some((index, term, body.count()?))
     };
@@ -152,7 +155,8 @@ fn whole(bytes: &[u8]) -> Result<Entry, &'static str> {
         cursor.take(8)?;
         let format = cursor.number(2)?;
         cursor.take(2)?;
-        let (index, term) = (cursor.number(8)?, cursor.number(8)?);
+        let index = cursor.number(8)?;
+        let term = cursor.number(8)?;
         cursor.take(if format < FORMAT_WITH_PLANS { 0 } else { 12 })?;
         Some((index, term, cursor.count()?))
     };

@@ -287,7 +287,8 @@ impl Check<'_> {
         }
         for what in wrong {
             let damage = Finding::of_bytes(here.path, found.position, found.position + bytes, what);
-            let (from, to) = (header.base_offset.get(), header.next_offset().get());
+            let from = header.base_offset.get();
+            let to = header.next_offset().get();
             self.findings.damages.push(damage.with_offsets(from, to));
         }
         self.compare_epoch(here, header);
@@ -362,7 +363,8 @@ impl Check<'_> {
             );
             self.findings.notes.push(Finding { what, ..finding });
         } else {
-            let (from, to) = (expected.get(), end.unwrap_or(expected).get());
+            let from = expected.get();
+            let to = end.unwrap_or(expected).get();
             self.findings.damages.push(finding.with_offsets(from, to));
         }
     }

@@ -100,7 +100,8 @@ impl Segment {
             Err(reason) => {
                 let to = self.next_good(from + 1)?;
                 self.position = to;
-                let (expected, is_tail) = (self.expected, to == self.end);
+                let expected = self.expected;
+                let is_tail = to == self.end;
                 Ok(Some(Step::Bad(BadRange { from, to, reason, expected, is_tail })))
             }
         }
@@ -131,7 +132,8 @@ impl Segment {
             return Ok(Err(format!("magic {magic}: this release reads batches of magic 2 only")));
         }
         if header.base_offset < self.expected {
-            let (found, expected) = (header.base_offset, self.expected);
+            let found = header.base_offset;
+            let expected = self.expected;
             return Ok(Err(format!("base offset {found} where {expected} or more was expected")));
         }
         if u64::try_from(total).is_ok_and(|total| total > left) {

@@ -64,8 +64,9 @@ impl Transactions {
         let is_damaged = std::mem::take(&mut self.is_damaged);
         let index = index.filter(|_| !is_damaged)?;
         for entry in &index.aborts {
-            let (producer, first, marker) =
-                (entry.producer, entry.first_offset, entry.marker_offset);
+            let producer = entry.producer;
+            let first = entry.first_offset;
+            let marker = entry.marker_offset;
             let Some(found) = aborted.remove(&(marker, producer)) else {
                 return Some(format!("offset {marker} is no abort marker of producer {producer}"));
             };

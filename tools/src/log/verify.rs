@@ -313,7 +313,8 @@ fn table(findings: &Findings, console: &mut Console) -> Result<(), Failure> {
     for damage in &findings.damages {
         console.painted_line("", Paint::Red, "DAMAGED", &format!(" {}", damage.text()))?;
     }
-    let (files, size) = (values::grouped(findings.files), values::size(findings.bytes));
+    let files = values::grouped(findings.files);
+    let size = values::size(findings.bytes);
     if findings.damages.is_empty() {
         let checked = format!("checked {files} files, {size}: ");
         console.painted_line(&checked, Paint::Green, "no damage found", "")?;

@@ -90,9 +90,11 @@ impl CopyArgs {
         if let Some(address) = &self.metrics {
             metrics::serve(address, Arc::clone(&observed)).await?;
         }
-        let (line, started) = (StatusLine::new(console), Started::now());
+        let line = StatusLine::new(console);
+        let started = Started::now();
         let copier = Copier::start(admin, source, options, line.notes()).await?;
-        let (copier, mut signals) = (observed.get_or_init(|| copier), EndSignals::watch()?);
+        let copier = observed.get_or_init(|| copier);
+        let mut signals = EndSignals::watch()?;
         if !self.once {
             let topics = values::count(copier.status().topics.len(), "topic");
             line.notes().note(&format!(
@@ -128,10 +130,12 @@ async fn show(
     is_following: bool,
     console: &mut Console,
 ) -> Result<(), Failure> {
-    let (mut logged, mut sample) = (Started::now(), (Started::now(), 0));
+    let mut logged = Started::now();
+    let mut sample = (Started::now(), 0);
     loop {
         sleep(2 * REDRAW).await;
-        let (is_due, bytes) = (logged.elapsed() >= LOG_INTERVAL, copier.copied_bytes());
+        let is_due = logged.elapsed() >= LOG_INTERVAL;
+        let bytes = copier.copied_bytes();
         if !is_due && !console.errors_are_terminal() {
             continue;
         }

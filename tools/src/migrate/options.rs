@@ -45,7 +45,8 @@ impl SourceArgs {
                 "name the source with --from HOST:PORT or --from-config FILE{instead}"
             )));
         }
-        let (config, token) = (self.from_config.as_deref(), self.from_token_file.as_deref());
+        let config = self.from_config.as_deref();
+        let token = self.from_token_file.as_deref();
         let options = SourceOptions::load(self.from.as_deref(), config, token);
         let mut options = options.map_err(|error| Failure::usage(error.to_string()))?;
         options.timeout = options.timeout.max(timeout);

@@ -75,7 +75,8 @@ impl PromoteArgs {
             let instead = "; if it is lost, fail over with --force";
             source = Some(self.source.connect(self.connect.timeout, instead).await?);
         }
-        let (admin, notes) = (self.connect.client()?.admin(), Notes::new(stderr::note));
+        let admin = self.connect.client()?.admin();
+        let notes = Notes::new(stderr::note);
         let wanted =
             Wanted { names: self.topics, patterns: self.patterns, excluded: self.excluded };
         let mirrors = choose_mirrors(&admin, source.as_ref(), &wanted, &notes).await?;

@@ -56,12 +56,13 @@ impl VerifyArgs {
 }
 
 async fn show(progress: &VerifyProgress, console: &Console) -> std::convert::Infallible {
-    let (line, mut logged) = (StatusLine::new(console), Started::now());
+    let line = StatusLine::new(console);
+    let mut logged = Started::now();
     let get = |figure: &AtomicU64| figure.load(Ordering::Relaxed);
     loop {
         sleep(REDRAW).await;
-        let (done, all) =
-            (get(&progress.partitions_done), count(get(&progress.partitions), "partition"));
+        let done = get(&progress.partitions_done);
+        let all = count(get(&progress.partitions), "partition");
         let text =
             format!("compared {done} of {all}; read {}", values::size(get(&progress.read_bytes)));
         if !console.errors_are_terminal() && logged.elapsed() >= LOG_INTERVAL {

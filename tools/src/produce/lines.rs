@@ -208,7 +208,8 @@ impl Reader {
 
     /// Reads one file to its end.
     fn read(&self, mut text: Box<dyn Read + Send>, file: usize, name: &str) -> io::Result<()> {
-        let (mut buffer, mut line) = (Vec::new(), 1);
+        let mut buffer = Vec::new();
+        let mut line = 1;
         let is_exact = self.shape.format == Format::Bytes;
         let bytes_max =
             LINE_BYTES_MAX * if self.shape.format == Format::Json { JSON_FACTOR } else { 1 };

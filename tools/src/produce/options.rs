@@ -226,7 +226,8 @@ impl ProduceArgs {
             console.note(&format!("warning: {warning}"));
         }
         let input = Input::read(&self.files, &shape, rules)?;
-        let (builder, topic) = (self.producer(&client, &described), self.topic.as_str());
+        let builder = self.producer(&client, &described);
+        let topic = self.topic.as_str();
         let Some(id) = &self.transaction else {
             let mut producer = builder.build().await?;
             let progress = self.progress(Some(producer.clone()), console);
@@ -304,7 +305,8 @@ impl ProduceArgs {
     }
 
     fn schemas(&self) -> SchemaOptions {
-        let (key, value) = (self.key_schema.clone(), self.value_schema.clone());
+        let key = self.key_schema.clone();
+        let value = self.value_schema.clone();
         SchemaOptions { key, value, message: self.message.clone() }
     }
 

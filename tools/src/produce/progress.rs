@@ -68,7 +68,8 @@ impl Progress {
         }
         let mut looks = interval(LOOK);
         looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        let (still, tell_after) = (Started::now(), PATIENCE);
+        let still = Started::now();
+        let tell_after = PATIENCE;
         Self { audience, bar, producer, looks, delivered: 0, still, tell_after, reminder }
     }
 
@@ -110,8 +111,9 @@ impl Progress {
         let stats = producer.stats();
         self.bar.set_message(message(&stats));
         if stats.records > self.delivered || stats.buffered_bytes == 0 {
-            (self.delivered, self.still, self.tell_after) =
-                (stats.records, Started::now(), PATIENCE);
+            self.delivered = stats.records;
+            self.still = Started::now();
+            self.tell_after = PATIENCE;
         }
         let waited = self.still.elapsed();
         if waited >= self.tell_after
@@ -159,7 +161,8 @@ mod tests {
     #[test]
     fn progress_fits_80_columns() {
         let mut stats = ProducerStats::default();
-        (stats.records, stats.buffered_bytes) = (1_234_567_890, 64 << 20);
+        stats.records = 1_234_567_890;
+        stats.buffered_bytes = 64 << 20;
         let others = " 100%  1023.99 MiB/s    59m left";
         assert!(message(&stats).len() + others.len() <= 80 - 5, "{}", message(&stats));
     }

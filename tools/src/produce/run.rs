@@ -42,7 +42,8 @@ impl<'a, S: Sink> Run<'a, S> {
         sink: &'a mut S,
         progress: Progress,
     ) -> Self {
-        let (waiting, counts) = (VecDeque::new(), Counts::default());
+        let waiting = VecDeque::new();
+        let counts = Counts::default();
         Self { shape, rules, input, sink, waiting, counts, progress }
     }
 

@@ -32,7 +32,8 @@ pub(super) struct Summary<'a> {
 impl Summary<'_> {
     /// Says which part of the input a failed run has published.
     pub(super) fn print_failed(&self, console: &Console) {
-        let (topic, Counts { sent, delivered, .. }) = (self.topic, self.counts);
+        let topic = self.topic;
+        let Counts { sent, delivered, .. } = self.counts;
         self.warn_of_odd_lines(console);
         if sent == 0 {
             return console.note(&format!("nothing was sent to {topic}"));
@@ -47,7 +48,9 @@ impl Summary<'_> {
     }
 
     pub(super) fn print(&self, console: &mut Console) -> Result<(), Failure> {
-        let (topic, time, Counts { bytes, delivered, .. }) = (self.topic, self.time, self.counts);
+        let topic = self.topic;
+        let time = self.time;
+        let Counts { bytes, delivered, .. } = self.counts;
         self.warn_of_odd_lines(console);
         let per_second = values::rate(delivered, time);
         if console.is_json() {

@@ -90,7 +90,8 @@ impl SetArgs {
 
 impl DeleteArgs {
     pub(super) async fn run(self, console: &mut Console) -> Result<(), Failure> {
-        let (name, registry) = (&self.name, Registry::of_cluster(self.connect.client()?.admin()));
+        let name = &self.name;
+        let registry = Registry::of_cluster(self.connect.client()?.admin());
         if !self.yes {
             // Report a misspelt name before asking for confirmation.
             schemas::show(&registry, name).await?;

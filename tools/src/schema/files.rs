@@ -39,9 +39,11 @@ struct Found {
 impl SchemaFiles {
     /// Each schema comes after its imports, so the last schema is that of `subject`.
     pub(super) async fn read(&self, subject: &str) -> Result<Vec<NewSchema>, Failure> {
-        let (format, subject) = (self.format()?, subject.to_owned());
+        let format = self.format()?;
+        let subject = subject.to_owned();
         if format != SchemaFormat::Protobuf {
-            let (text, references) = (text::read_file(&self.file)?, self.references.clone());
+            let text = text::read_file(&self.file)?;
+            let references = self.references.clone();
             return Ok(vec![NewSchema { subject, format, text, references }]);
         }
         let files = self.clone();
@@ -75,7 +77,8 @@ impl SchemaFiles {
         found: &mut Found,
     ) -> Result<(), Failure> {
         let failed = |problem: String| Failure::failed(format!("{}: {problem}", text::name(file)));
-        let (text, mut references) = (text::read_file(file)?, Vec::new());
+        let text = text::read_file(file)?;
+        let mut references = Vec::new();
         for import in protobuf_imports(&text).map_err(failed)? {
             if let Some(given) = self.references.iter().find(|(name, _)| *name == import) {
                 references.push(given.clone());

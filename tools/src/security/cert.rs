@@ -54,14 +54,15 @@ impl CertArgs {
         for (file, content) in self.issue(&folder, &folder.authority()?)? {
             private_file::replace(&file, &content)?;
             let identity = Identity::parse(&KeyFile::new("the new file", content), None, None)?;
-            let (subject, names) =
-                (identity.certificate().subject(), identity.certificate().names());
+            let subject = identity.certificate().subject();
+            let names = identity.certificate().names();
             if console.is_json() {
                 let expires_at = clock::timestamp(identity.expires()).get();
                 console.json(&Issued { file, subject, names, expires_at })?;
             } else {
                 let owner = self.user.clone().unwrap_or_else(|| names.join(", "));
-                let (file, until) = (file.display(), Date(identity.expires()));
+                let file = file.display();
+                let until = Date(identity.expires());
                 console.line(&format!(
                     "wrote {file}: key and certificate for {owner}, until {until}"
                 ))?;

@@ -108,7 +108,8 @@ impl InitArgs {
         let addresses = self.addresses();
 
         let issuer = folder.create_authority()?;
-        let (secret, password) = (generate_password(), generate_password());
+        let secret = generate_password();
+        let password = generate_password();
         let mut brokers = Vec::new();
         for (index, host) in self.hosts.iter().enumerate() {
             let own = folder.of_broker(&host.name);

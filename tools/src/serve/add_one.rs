@@ -94,7 +94,8 @@ mod tests {
 
     #[test]
     fn command_works_where_it_is_needed() {
-        let (here, far) = ("127.0.0.1:9092", "10.0.0.1:9092");
+        let here = "127.0.0.1:9092";
+        let far = "10.0.0.1:9092";
         let secret = Some("/etc/thalweg/secret");
         check("localhost:0", here, None, "thalweg serve --join localhost:9092");
         check(

@@ -88,7 +88,8 @@ fn hosts(config: &BrokerConfig, api: &HttpApi, mode: HttpApiMode) -> Vec<String>
 
 fn with_connection(mut request: Request, clients: &Arc<Clients>) -> Request {
     if let Some(caller) = request.extensions_mut().remove::<HttpCaller>() {
-        let (address, is_encrypted) = (caller.address(), caller.is_encrypted());
+        let address = caller.address();
+        let is_encrypted = caller.is_encrypted();
         let waits: Arc<dyn Waits> = Arc::new(BrokerWaits(caller.clone()));
         let logins: Arc<dyn Logins> =
             Arc::new(BrokerLogins { caller, clients: Arc::clone(clients) });

@@ -67,7 +67,8 @@ impl Layout {
         }
         let kept = columns.iter().enumerate().filter(|(_, it)| !it.is_blank);
         layout.columns = kept.map(|(at, it)| (at, narrow(it))).collect();
-        (layout.gap, layout.is_narrow) = (2, true);
+        layout.gap = 2;
+        layout.is_narrow = true;
         if layout.width() <= width {
             return Some(layout);
         }

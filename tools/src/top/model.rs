@@ -156,7 +156,9 @@ impl Model {
     }
 
     fn go(&mut self, route: Route, column: usize) {
-        (self.route, self.sort, self.chosen) = (route, (column, false), None);
+        self.route = route;
+        self.sort = (column, false);
+        self.chosen = None;
         self.filter.clear();
     }
 

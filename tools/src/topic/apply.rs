@@ -118,7 +118,8 @@ async fn note_moved_keys(admin: &Admin, changed: &[&Difference], console: &Conso
 /// Compares the cluster's topics with those in the file. The error lists every impossible change.
 async fn compare(admin: &Admin, wanted: &[WantedTopic]) -> Result<Vec<Difference>, Failure> {
     let known = admin.list_topics().await?;
-    let (mut differences, mut refusals) = (Vec::new(), Vec::new());
+    let mut differences = Vec::new();
+    let mut refusals = Vec::new();
     for topic in wanted {
         let found = if known.iter().any(|it| it.name == topic.name) {
             Some(admin.describe_topic(&topic.name).await?)
@@ -148,7 +149,8 @@ fn show(differences: &[Difference], console: &mut Console) -> Result<(), Failure
     let count = |is_counted: fn(&Difference) -> bool| {
         differences.iter().filter(|it| is_counted(it)).count()
     };
-    let (new, same) = (count(|it| it.is_new), count(|it| !it.is_change()));
+    let new = count(|it| it.is_new);
+    let same = count(|it| !it.is_change());
     if same == differences.len() {
         let topics = values::count(same, "topic");
         return Ok(console.line(&format!("{topics} as the file says: nothing to change"))?);

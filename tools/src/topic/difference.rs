@@ -71,7 +71,8 @@ impl Difference {
             let after = "the broker's default".to_owned();
             settings.push(Setting { key: PARTITIONS.to_owned(), before: None, after });
         }
-        let (topic, is_new) = (wanted.name.clone(), found.is_none());
+        let topic = wanted.name.clone();
+        let is_new = found.is_none();
         Ok(Self { topic, is_new, settings, wanted: wanted.clone() })
     }
 

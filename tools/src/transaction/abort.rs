@@ -51,7 +51,8 @@ impl AbortArgs {
             return self.report(false, &text, console);
         }
         if !self.yes {
-            let (age, partitions) = (shown.age(), shown.partition_names());
+            let age = shown.age();
+            let partitions = shown.partition_names();
             let question = format!(
                 "The transaction of {id} began {age} ago (partitions: {partitions}). Abort it, and fence its producer?"
             );

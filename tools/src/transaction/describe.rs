@@ -54,7 +54,9 @@ async fn ends(admin: &Admin, at: &TransactionPartition) -> Ends {
 
 fn print(shown: &ShownTransaction, console: &mut Console) -> io::Result<()> {
     console.line(&format!("transactional id {}: {}", shown.id(), shown.state))?;
-    let (producer, epoch, timeout) = (shown.producer, shown.producer_epoch, shown.timeout());
+    let producer = shown.producer;
+    let epoch = shown.producer_epoch;
+    let timeout = shown.timeout();
     console.line(&format!("producer {producer} with epoch {epoch}, timeout {timeout}"))?;
     if let Some(start) = shown.started_at {
         let start = timestamp::print(TimestampMs::new(start));

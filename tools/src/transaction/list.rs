@@ -52,7 +52,8 @@ impl ListArgs {
 fn table(shown: &[ShownTransaction]) -> Table {
     let mut table = Table::new(&["id", "state", "#age", "#?timeout", "#?producer", "~partitions"]);
     for it in shown {
-        let (state, producer) = (it.state.to_owned(), it.producer.to_string());
+        let state = it.state.to_owned();
+        let producer = it.producer.to_string();
         table.row([it.id(), state, it.age(), it.timeout(), producer, it.partition_names()]);
     }
     table

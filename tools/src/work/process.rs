@@ -95,7 +95,8 @@ impl JobCommand {
                 values::shell_word(&program.to_string_lossy())
             )));
         }
-        let (program, arguments) = (program.clone(), arguments.to_vec());
+        let program = program.clone();
+        let arguments = arguments.to_vec();
         let names = std::env::vars_os().map(|(name, _)| name);
         let inherited = names.filter(|name| is_optional_variable(name)).collect();
         Ok(Self { queue: queue.to_owned(), program, arguments, time_limit, inherited })
@@ -115,7 +116,8 @@ impl JobCommand {
         let group = child.id().and_then(|id| Pid::from_raw(i32::try_from(id).ok()?));
         // Dropping the set ends its task.
         let mut forwarding = JoinSet::new();
-        let ((sender, tail), over) = (watch::channel(Vec::new()), CancellationToken::new());
+        let (sender, tail) = watch::channel(Vec::new());
+        let over = CancellationToken::new();
         forwarding.spawn(forward(child.stderr.take(), sender, over.clone()));
         let ended = tokio::select! {
             biased;

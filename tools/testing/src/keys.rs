@@ -23,7 +23,8 @@ impl Keys {
     pub(crate) fn create() -> Result<Self, Box<dyn Error>> {
         let authority = Authority::new("thalweg-test", always())?;
         let broker = authority.issue_broker(&["127.0.0.1", "::1", "localhost"], always())?;
-        let (folder, admin_password) = (tempfile::tempdir()?, generate_password());
+        let folder = tempfile::tempdir()?;
+        let admin_password = generate_password();
         let mut settings = vec![("access.mode", "enforce".to_owned())];
         for (setting, name, content) in [
             ("tls.ca_file", CA_FILE, &authority.pem().certificate),

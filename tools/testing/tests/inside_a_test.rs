@@ -36,7 +36,8 @@ async fn read_orders(client: &Client) -> Vec<String> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn brokers_of_several_tests_know_nothing_of_each_other() {
-    let (one, other) = (TestBroker::start(), TestBroker::start_with(&["default_partitions=3"]));
+    let one = TestBroker::start();
+    let other = TestBroker::start_with(&["default_partitions=3"]);
     one.client().admin().create_topic(NewTopic::new("orders")).await.unwrap();
     assert!(other.client().admin().list_topics().await.unwrap().is_empty());
 }
@@ -91,7 +92,8 @@ async fn cluster_continues_without_its_first_broker() {
 #[ignore = "slow: takes seconds"]
 async fn records_survive_an_outage_of_all_brokers() {
     let mut cluster = TestCluster::start(3);
-    let (client, bootstrap) = (cluster.client(), cluster.bootstrap());
+    let client = cluster.client();
+    let bootstrap = cluster.bootstrap();
     client.admin().create_topic(NewTopic::new("orders")).await.unwrap();
     publish(&client, "before").await;
     for id in cluster.ids() {

@@ -99,7 +99,8 @@ fn stored(file: &Path) -> Vec<String> {
     let mut select = database.prepare("SELECT part, offset, value FROM results").unwrap();
     let rows = select
         .query_map([], |row| {
-            let (part, offset): (i64, i64) = (row.get(0)?, row.get(1)?);
+            let part: i64 = row.get(0)?;
+            let offset: i64 = row.get(1)?;
             Ok(format!("{part}/{offset} {}", row.get::<_, String>(2)?))
         })
         .unwrap();
@@ -203,7 +204,8 @@ fn replay_reads_requested_time_and_changes_no_group() {
     };
     let before: Vec<_> = kept();
 
-    let (from, until) = (DAY.start.to_string(), DAY.end.to_string());
+    let from = DAY.start.to_string();
+    let until = DAY.end.to_string();
     let told = to_its_end(example("replay-yesterday", &broker, &["events", &from, &until])).stdout;
     let told: BTreeSet<&str> = told.lines().collect();
     let read = broker.run(&["consume", "events", "--format", "%T %p/%o %v"]).good().stdout;

@@ -17,7 +17,8 @@ const STATUS: &[&str] = &["cluster", "status", "--output", "json", "--timeout", 
 #[ignore = "slow: runs real processes"]
 async fn backup_under_load_is_restored_beside_the_original() {
     let mut original = Cluster::start(&[]);
-    let (client, folder) = (original.client(), original.folder().to_owned());
+    let client = original.client();
+    let folder = original.folder().to_owned();
     voters(&client.admin()).await;
     create_topics(&client, &TOPICS).await;
     let load = Load::start(&client, &TOPICS).await;

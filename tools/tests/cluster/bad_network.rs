@@ -50,7 +50,8 @@ async fn start(folder: &Path, mut network: Network, setting: &str) -> (Vec<Machi
     std::fs::write(&secret, "a secret that is long enough for a cluster").unwrap();
     let mut machines: Vec<Machine> = Vec::new();
     for place in 0..BROKERS {
-        let (link, data) = (network.connect(), folder.join(format!("broker-{}", id(place))));
+        let link = network.connect();
+        let data = folder.join(format!("broker-{}", id(place)));
         let [listen, http] = [9092, 9644].map(|port| format!("{}:{port}", link.address()));
         let mut command = enter(&link);
         command.arg(built("thalweg"));

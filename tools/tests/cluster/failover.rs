@@ -63,8 +63,10 @@ async fn writes_stop_briefly() {
             voters(&client.admin()).await;
         }
         times.sort();
-        let (p50, longest) = (times[times.len() / 2], times[times.len() - 1]);
-        let (p50, longest) = (p50.as_millis(), longest.as_millis());
+        let p50 = times[times.len() / 2];
+        let longest = times[times.len() - 1];
+        let p50 = p50.as_millis();
+        let longest = longest.as_millis();
         say(&format!("{row:<22} {:>6} {p50:>7} ms {longest:>7} ms", times.len()));
     }
 }

@@ -30,10 +30,12 @@ pub struct Feed {
 
 impl Feed {
     pub fn start(mut stdin: ChildStdin) -> Self {
-        let (count, (stop, stopped)) = (Arc::new(AtomicU64::new(0)), channel());
+        let count = Arc::new(AtomicU64::new(0));
+        let (stop, stopped) = channel();
         let fed = Arc::clone(&count);
         let feed = move || {
-            let (started, mut next) = (Instant::now(), 0);
+            let started = Instant::now();
+            let mut next = 0;
             while stopped.recv_timeout(PAUSE) == Err(RecvTimeoutError::Timeout) {
                 let due = u64::try_from(started.elapsed().as_millis()).unwrap() * RATE / 1_000;
                 let line = |number| format!("{{\"key\":{},\"number\":{number}}}\n", number % KEYS);
@@ -66,10 +68,13 @@ pub struct Lines {
 
 impl Lines {
     pub fn read(stdout: ChildStdout) -> Self {
-        let (count, is_right) = (Arc::new(AtomicU64::new(0)), Arc::new(AtomicBool::new(true)));
-        let (read, right) = (Arc::clone(&count), Arc::clone(&is_right));
+        let count = Arc::new(AtomicU64::new(0));
+        let is_right = Arc::new(AtomicBool::new(true));
+        let read = Arc::clone(&count);
+        let right = Arc::clone(&is_right);
         let check = move || {
-            let (mut next, mut found): (Vec<u64>, _) = ((0..KEYS).collect(), Vec::new());
+            let mut next: Vec<u64> = (0..KEYS).collect();
+            let mut found = Vec::new();
             for line in BufReader::new(stdout).lines() {
                 let line: Value = serde_json::from_str(&line.unwrap()).unwrap();
                 let number = line["number"].as_u64().unwrap();

@@ -124,7 +124,8 @@ async fn survives_its_controller(group: &Group, mut brokers: Vec<Starting>) {
 #[tokio::test]
 async fn different_lists_form_no_cluster() {
     let group = Group::new();
-    let (all, without_second) = (group.list(&[0, 1, 2]), group.list(&[0, 2]));
+    let all = group.list(&[0, 1, 2]);
+    let without_second = group.list(&[0, 2]);
     let mut brokers =
         [(0, &all), (1, &all), (2, &without_second)].map(|(place, it)| group.start(place, it, &[]));
     let ended = until("a broker gives up", || {

@@ -19,7 +19,8 @@ pub struct Keys(Arc<TempDir>);
 impl Keys {
     /// Runs the command with these further options.
     pub fn init(options: &[&str]) -> Self {
-        let (keys, mut init) = (Self(Arc::new(tempfile::tempdir().unwrap())), thalweg());
+        let keys = Self(Arc::new(tempfile::tempdir().unwrap()));
+        let mut init = thalweg();
         init.env("XDG_CONFIG_HOME", keys.0.path()).args(["security", "init"]).arg(keys.folder());
         run(init.args(["--hosts", HOST]).args(options), b"").good();
         keys

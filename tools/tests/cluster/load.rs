@@ -101,14 +101,16 @@ impl Load {
         let partitions =
             topics.iter().flat_map(|topic| (0..PARTITIONS).map(move |it| (*topic, it)));
         let progress: Progress = Arc::new(partitions.map(|at| (at, AtomicU64::new(0))).collect());
-        let (stop, mut tasks) = (watch::Sender::new(false), JoinSet::new());
+        let stop = watch::Sender::new(false);
+        let mut tasks = JoinSet::new();
         let journal = Journal::start(topics).identify_with(identify);
         for topic in topics.iter().copied() {
             for (codec, compression) in (0..).zip(CODECS) {
                 let builder = client.producer().compression(compression).batch_bytes(BATCH_BYTES);
                 let producer = builder.build().await.unwrap();
                 let (receipts, waiting) = mpsc::channel(IN_FLIGHT_MAX);
-                let (stop, journal) = (stop.subscribe(), journal.clone());
+                let stop = stop.subscribe();
+                let journal = journal.clone();
                 tasks.spawn(publish(producer, topic, codec, pause, stop, journal, receipts));
                 tasks.spawn(collect(waiting, topic, Arc::clone(&progress)));
             }
@@ -150,12 +152,15 @@ async fn publish(
     journal: Journal,
     receipts: mpsc::Sender<(Sending, Receipt)>,
 ) {
-    let (mut ticks, mut number) = (interval(pause), 0);
+    let mut ticks = interval(pause);
+    let mut number = 0;
     while !*stop.borrow() {
         ticks.tick().await;
         for _ in 0..RECORDS {
             let id = RecordId { producer: codec, number };
-            let (name, key, value) = (id.value(0..1), key(id), value(id));
+            let name = id.value(0..1);
+            let key = key(id);
+            let value = value(id);
             let record = Record::to(topic).key(&key).header("id", &name);
             let record = match &value {
                 Some(value) => record.value(value),

@@ -21,7 +21,8 @@ async fn names_the_problem(survivor: &Broker, lost: [usize; 2], controller: &str
     })
     .await;
 
-    let (first, second) = (id(lost[0].min(lost[1])), id(lost[0].max(lost[1])));
+    let first = id(lost[0].min(lost[1]));
+    let second = id(lost[0].max(lost[1]));
     let count = format!(
         "1 of the 3 voters answers, and a majority is 2; no answer from brokers {first}, {second}"
     );

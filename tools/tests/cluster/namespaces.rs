@@ -62,7 +62,8 @@ impl Network {
 
     pub fn connect(&mut self) -> Link {
         self.assigned += 1;
-        let (number, link) = (self.assigned, Link(self.assigned));
+        let number = self.assigned;
+        let link = Link(self.assigned);
         ip(&format!("netns add pod{number}"));
         ip(&format!(
             "link add name pod{number} master pods up type veth peer name eth0 netns pod{number}"

@@ -18,7 +18,8 @@ pub struct Readers {
 
 impl Readers {
     pub fn start(client: &Client, journal: &Journal) -> Self {
-        let (stop, mut tasks) = (watch::Sender::new(false), JoinSet::new());
+        let stop = watch::Sender::new(false);
+        let mut tasks = JoinSet::new();
         for _ in 0..MEMBERS {
             tasks.spawn(member(client.clone(), journal.clone(), stop.subscribe()));
         }

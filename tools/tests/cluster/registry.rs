@@ -51,7 +51,9 @@ async fn compete(
     progress: Arc<Progress>,
 ) -> Seen {
     let connect = || client.clone().build().unwrap().admin();
-    let (mut admin, mut seen, mut ticks) = (connect(), Seen::default(), interval(pace));
+    let mut admin = connect();
+    let mut seen = Seen::default();
+    let mut ticks = interval(pace);
     // The rivals stay in step, so that their registrations meet.
     ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
     while !progress.is_over.load(Ordering::Relaxed) {
@@ -64,7 +66,8 @@ async fn compete(
         match call(&admin, "POST", &format!("/subjects/{PREFIX}{subject}/versions"), body).await {
             Some((200, version)) => {
                 // A new client knows no leader, and so begins at this writer's broker.
-                let (fresh, path) = (connect(), format!("/schemas/ids/{}", version["id"]));
+                let fresh = connect();
+                let path = format!("/schemas/ids/{}", version["id"]);
                 if let Some((_, read)) = call(&fresh, "GET", &path, String::new()).await {
                     assert_eq!(read["schema"], version["schema"], "{path}: {read}");
                     admin = fresh;

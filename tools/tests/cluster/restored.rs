@@ -107,7 +107,8 @@ impl Manifest {
             assert_eq!(restored.len(), named.len(), "{restored:?}: {group}");
             assert!(restored.iter().any(|it| it.offset.get() > 0), "vacuous: {group}");
             for it in restored {
-                let (topic, partition) = (it.topic.as_str(), it.partition.get());
+                let topic = it.topic.as_str();
+                let partition = it.partition.get();
                 let is_same = |it: &&Value| it["topic"] == topic && it["partition"] == partition;
                 assert_eq!(
                     named.iter().find(is_same).unwrap()["offset"],
@@ -146,13 +147,15 @@ impl Log<'_> {
             let consumer = client.consumer().assign([(topic, partition, StartAt::Earliest)]);
             consumer.isolation(isolation).stop_at_end().build().await.unwrap()
         };
-        let (mut copy, mut original) =
-            (open(self.clusters.copy).await, open(self.clusters.original).await);
-        let (mut ours, mut theirs, mut equal) =
-            (next(&mut copy).await, next(&mut original).await, 0);
+        let mut copy = open(self.clusters.copy).await;
+        let mut original = open(self.clusters.original).await;
+        let mut ours = next(&mut copy).await;
+        let mut theirs = next(&mut original).await;
+        let mut equal = 0;
         let at = format!("{topic}:{partition} with {isolation:?}");
         while ours.is_some() || offset(theirs.as_ref()) < complete_end {
-            let (our_offset, their_offset) = (offset(ours.as_ref()), offset(theirs.as_ref()));
+            let our_offset = offset(ours.as_ref());
+            let their_offset = offset(theirs.as_ref());
             assert!(ours.is_none() || our_offset < self.end, "{at}: {ours:?} is beyond the end");
             match our_offset.cmp(&their_offset) {
                 Ordering::Less => assert!(is_compacted, "{at}: only the copy has {ours:?}"),

@@ -179,7 +179,8 @@ async fn named_leader(broker: &Broker) -> BrokerId {
 }
 
 async fn fetch(broker: &Broker, offset: i64) -> FetchedPartition {
-    let (fetch_offset, partition_max_bytes) = (Offset::new(offset), 1 << 20);
+    let fetch_offset = Offset::new(offset);
+    let partition_max_bytes = 1 << 20;
     let partitions =
         vec![FetchPartition { fetch_offset, partition_max_bytes, ..Default::default() }];
     let topics = vec![FetchTopic { topic: TOPIC.to_owned(), partitions, ..Default::default() }];

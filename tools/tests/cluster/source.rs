@@ -45,7 +45,8 @@ impl Source {
         let ledger = NewTopic::new(LEDGER).partitions(1).config("cleanup.policy", "compact");
         client.admin().create_topic(ledger.config("segment.ms", "1000")).await.unwrap();
         client.admin().create_topic(NewTopic::new(COUNTED).partitions(1)).await.unwrap();
-        let (mut writers, books) = (JoinSet::new(), client.clone());
+        let mut writers = JoinSet::new();
+        let books = client.clone();
         writers.spawn(count(client.clone(), pause));
         writers.spawn(async move {
             while transact(&books, pause).await.is_none() {
@@ -167,7 +168,8 @@ async fn transact(client: &Client, pause: Duration) -> Option<()> {
     let mut producer = client.producer().transactional(TRANSACTIONAL_ID).await.ok()?;
     for number in 0_i64.. {
         let mut transaction = producer.begin().await.ok()?;
-        let (key, value) = ((number % 7).to_string(), number.to_string());
+        let key = (number % 7).to_string();
+        let value = number.to_string();
         transaction.send(Record::to(LEDGER).key(&key).value(&value)).await.ok()?;
         transaction.flush().await.ok()?;
         sleep(pause).await;
@@ -188,7 +190,8 @@ pub async fn check_takeover(target: &Cluster) -> (i64, i64) {
         let read = target.run(&["consume", topic, "--timeout", "1m"]).good().stdout;
         read.lines().map(|line| line.parse().unwrap()).collect()
     };
-    let (client, values) = (target.client(), numbers(COUNTED));
+    let client = target.client();
+    let values = numbers(COUNTED);
     assert!(values.iter().copied().eq((0..).take(values.len())), "{values:?}");
     let end = values[values.len() - 1] + 1;
     let committed = committed(&client).await;

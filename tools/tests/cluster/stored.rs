@@ -60,7 +60,8 @@ fn judge(history: &[Operation]) {
 /// The last record of each key. A tombstone may have been removed, but only together with all
 /// records of its key.
 fn required_after_compaction(history: &[Operation]) -> HashSet<RecordId> {
-    let (mut last, mut stored) = (HashMap::new(), HashSet::new());
+    let mut last = HashMap::new();
+    let mut stored = HashSet::new();
     for operation in history.iter().filter(|it| it.partition.topic == COMPACTED) {
         match &operation.action {
             Action::Send { record, .. } => _ = last.insert(key(*record), *record),

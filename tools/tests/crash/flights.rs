@@ -50,7 +50,8 @@ fn produce_continues_through_a_kill() {
         .spawn()
         .unwrap();
     let mut stdin = produce.stdin.take().unwrap();
-    let (first, second) = (lines[..half].join("\n") + "\n", lines[half..].join("\n") + "\n");
+    let first = lines[..half].join("\n") + "\n";
+    let second = lines[half..].join("\n") + "\n";
     let (killed, go_on) = mpsc::channel();
     let writing = std::thread::spawn(move || {
         stdin.write_all(first.as_bytes()).unwrap();

@@ -54,7 +54,8 @@ fn damaged_files_heal_or_are_named() {
     let table = Mutex::new(Table::default());
     std::thread::scope(|scope| {
         for (size, count) in sites.into_iter().filter(|(size, _)| selection.may_include(*size)) {
-            let (selection, table) = (&selection, &table);
+            let selection = &selection;
+            let table = &table;
             let run = move || async move { Site::build(size).await.run(selection, table).await };
             for _ in 0..count {
                 scope.spawn(move || runtime().block_on(run()));

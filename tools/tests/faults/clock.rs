@@ -27,7 +27,9 @@ const MONTH: i64 = 30 * 24 * HOUR;
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
 fn clock_jumps_change_no_order_and_delete_nothing() {
-    let (temp, shim, runtime) = (tempfile::tempdir().unwrap(), Shim::build(), runtime());
+    let temp = tempfile::tempdir().unwrap();
+    let shim = Shim::build();
+    let runtime = runtime();
     let variables = shim.variables();
     let variables: Vec<_> = variables.iter().map(|(name, value)| (*name, value.as_str())).collect();
     let settings = ["storage.retention_check_interval_ms=50ms"];

@@ -30,7 +30,8 @@ fn connections_are_refused_without_descriptors() {
     // The broker must log a warning.
     broker.log_until("ulimit -n");
 
-    let (runtime, mut ledger) = (runtime(), Ledger::new());
+    let runtime = runtime();
+    let mut ledger = Ledger::new();
     let client = client(&broker);
     runtime.block_on(create(
         &client,

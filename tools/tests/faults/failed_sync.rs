@@ -17,12 +17,15 @@ const TRIES_MAX: u32 = 100;
 #[test]
 #[ignore = "slow: runs real processes"]
 fn nothing_is_acknowledged_after_a_failed_sync() {
-    let (temp, shim, runtime) = (tempfile::tempdir().unwrap(), Shim::build(), runtime());
+    let temp = tempfile::tempdir().unwrap();
+    let shim = Shim::build();
+    let runtime = runtime();
     let data = temp.path().join("data");
     let variables = shim.variables();
     let variables: Vec<_> = variables.iter().map(|(name, value)| (*name, value.as_str())).collect();
     let mut broker = Broker::start_set(&data, &[], &variables);
-    let (mut ledger, mut refused) = (Ledger::new(), 0);
+    let mut ledger = Ledger::new();
+    let mut refused = 0;
     runtime.block_on(async {
         let client = client(&broker);
         create(&client, TOPIC, 1, &[]).await;

@@ -107,7 +107,8 @@ fn flip(folder: &Path, target: FlipTarget, rng: &mut Rng) -> String {
 
 /// The start of a random batch in a segment.
 fn batch_at(bytes: &[u8], rng: &mut Rng) -> u64 {
-    let (mut starts, mut at) = (Vec::new(), 0);
+    let mut starts = Vec::new();
+    let mut at = 0;
     while let Some(head) = bytes.get(at..at + 61) {
         let length = u32::from_be_bytes([head[8], head[9], head[10], head[11]]);
         if length == 0 {

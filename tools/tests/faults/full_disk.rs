@@ -32,7 +32,8 @@ fn serve(data: &Path, log: &Path) -> Broker {
 /// Fills the file until the file system rejects a write, and returns that error.
 fn stuff(path: &Path) -> io::Error {
     let mut file = File::create(path).unwrap();
-    let (mut piece, mut last) = (vec![1; 1 << 20], None);
+    let mut piece = vec![1; 1 << 20];
+    let mut last = None;
     loop {
         match file.write_all(&piece).and_then(|()| file.sync_data()) {
             Ok(()) => {}
@@ -93,7 +94,8 @@ fn full_disk_serves_reads_and_recovers() {
     let image = Image::create().unwrap();
     let log = image.beside("broker");
     let mut broker = serve(&image.mount_point().join("data"), &log);
-    let (runtime, mut ledger) = (runtime(), Ledger::new());
+    let runtime = runtime();
+    let mut ledger = Ledger::new();
     let client = client(&broker);
     runtime.block_on(async {
         create(&client, KEPT, 1, &[]).await;

@@ -61,7 +61,8 @@ fn broker_works_with_little_memory() {
     let data = temp.path().join("data");
     let mut broker = Broker::start(&data);
     group.admit(broker.pid()).unwrap();
-    let (runtime, mut ledger) = (runtime(), Ledger::new());
+    let runtime = runtime();
+    let mut ledger = Ledger::new();
     let client = client(&broker);
     runtime.block_on(create(&client, TOPIC, 1, &[]));
     for _ in 0..4 {

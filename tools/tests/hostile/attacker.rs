@@ -41,7 +41,8 @@ pub struct Schedule {
 impl Schedule {
     /// Sends frames of every kind as fast as possible.
     pub const fn new(frames: u64, until: Option<Instant>) -> Self {
-        let (frames_left, sent) = (AtomicU64::new(frames), AtomicU64::new(0));
+        let frames_left = AtomicU64::new(frames);
+        let sent = AtomicU64::new(0);
         Self { frames_left, until, rate: None, sent, only: None }
     }
 

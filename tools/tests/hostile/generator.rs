@@ -200,7 +200,9 @@ fn batch(codec: Compression, records: i64, bytes: usize) -> Vec<u8> {
         let time = TimestampMs::new(1_700_000_000_000 + number);
         builder.try_append(time, Some(b"key"), Some(&value), &[]).unwrap();
     }
-    let (id, epoch, sequence) = (ProducerId::NONE, ProducerEpoch::NONE, Sequence::NONE);
+    let id = ProducerId::NONE;
+    let epoch = ProducerEpoch::NONE;
+    let sequence = Sequence::NONE;
     builder.build(id, epoch, sequence).to_vec()
 }
 

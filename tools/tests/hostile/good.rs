@@ -120,7 +120,8 @@ pub async fn at_rate(client: &Client, rate: u32, time: Duration) -> Figures {
         }
         latency_us
     });
-    let (began, mut number) = (Instant::now(), 0);
+    let began = Instant::now();
+    let mut number = 0;
     while began.elapsed() < time {
         let due = began + Duration::from_secs(1) * number / rate;
         tokio::time::sleep_until(due.into()).await;

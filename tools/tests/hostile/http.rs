@@ -63,7 +63,8 @@ fn connect(address: &str) -> io::Result<TcpStream> {
 /// Requests metrics and health like Prometheus and an orchestrator, until stopped. Returns the
 /// number of requests and the longest latency.
 fn ask(broker: &Broker, stop: &AtomicBool) -> (u64, Duration) {
-    let (mut asked, mut slowest) = (0, Duration::ZERO);
+    let mut asked = 0;
+    let mut slowest = Duration::ZERO;
     while !stop.load(Ordering::Relaxed) {
         for (path, expected) in [("/healthz", "alive"), ("/metrics", "thalweg_")] {
             let began = Instant::now();
@@ -80,7 +81,8 @@ fn ask(broker: &Broker, stop: &AtomicBool) -> (u64, Duration) {
 /// how many that were.
 fn dribble(address: &str, stop: &AtomicBool) -> u64 {
     let line = b"GET /healthz HTTP/1.1\r\nX: ".iter().chain(std::iter::repeat(&b'y'));
-    let (mut held, mut closed): (Vec<(TcpStream, usize)>, u64) = (Vec::new(), 0);
+    let mut held: Vec<(TcpStream, usize)> = Vec::new();
+    let mut closed: u64 = 0;
     while !stop.load(Ordering::Relaxed) {
         while held.len() < HELD {
             let Ok(stream) = connect(address) else { break };
@@ -130,14 +132,17 @@ fn http_port_survives_hostile_requests() {
     let temp = tempfile::tempdir().unwrap();
     let settings = ["log.level=error"];
     let mut broker = Broker::start_set(&temp.path().join("data"), &settings, &[]);
-    let (connections, seed) = (CONNECTIONS * number("N").unwrap_or(1), number("SEED").unwrap_or(1));
+    let connections = CONNECTIONS * number("N").unwrap_or(1);
+    let seed = number("SEED").unwrap_or(1);
     let sent: [AtomicU64; KINDS.len()] = Default::default();
     let stop = AtomicBool::new(false);
     let before_kib = broker.anonymous_kib().unwrap();
     let watch = Watch::start(&broker);
     let began = Instant::now();
     let (asked, slowest, closed) = std::thread::scope(|scope| {
-        let (stop, sent, broker) = (&stop, &sent, &broker);
+        let stop = &stop;
+        let sent = &sent;
+        let broker = &broker;
         let dribbler = scope.spawn(move || dribble(&broker.http, stop));
         let asker = scope.spawn(move || ask(broker, stop));
         let attackers: Vec<_> = (0..2)

@@ -156,10 +156,12 @@ fn altered_kafka_requests_do_no_harm() {
         good::create(&client, TARGET, &[("retention.bytes", "10000000")]).await;
     });
     let publisher = Publisher::start(&runtime, client.clone());
-    let (requests, counts) = (requests(), Counts::default());
+    let requests = requests();
+    let counts = Counts::default();
     let seed = number("SEED").unwrap_or(1);
     let before_kib = broker.anonymous_kib().unwrap();
-    let (watch, began) = (Watch::start(&broker), Instant::now());
+    let watch = Watch::start(&broker);
+    let began = Instant::now();
     let goal = match number("FUZZ_SECONDS") {
         Some(seconds) => {
             Goal { frames: u64::MAX, until: Some(began + Duration::from_secs(seconds)) }
@@ -172,7 +174,8 @@ fn altered_kafka_requests_do_no_harm() {
             scope.spawn(|| attack(&broker.address, &requests, &counts, goal, rng));
         }
     });
-    let (took, largest_kib) = (began.elapsed(), watch.largest_kib());
+    let took = began.elapsed();
+    let largest_kib = watch.largest_kib();
     say(&format!(
         "HOSTILE to Kafka's protocol: {counts:?} in {took:.1?}; anonymous memory {before_kib} KiB before, {largest_kib} KiB at most"
     ));

@@ -9,7 +9,8 @@ use crate::raw::{Raw, request};
 
 /// Sends the same request repeatedly without reading. Returns true once the socket is full.
 pub fn stuff(raw: &mut Raw, asked: &[u8], bytes_max: usize) -> io::Result<bool> {
-    let (mut sent, mut at) = (0, 0);
+    let mut sent = 0;
+    let mut at = 0;
     while sent < bytes_max {
         match raw.send_some(&asked[at..]) {
             Ok(count) => {

@@ -41,7 +41,8 @@ fn hostile_frames_do_no_harm() {
         None => Schedule::new(FRAMES * number("N").unwrap_or(1), None),
     };
     let tally = run_attackers(&broker, &generator, &schedule, seed);
-    let (seconds, largest_kib) = (began.elapsed().as_secs_f64(), watch.largest_kib());
+    let seconds = began.elapsed().as_secs_f64();
+    let largest_kib = watch.largest_kib();
 
     let acknowledged = publisher.stop(&runtime);
     runtime.block_on(good::check(&client, acknowledged));

@@ -32,12 +32,13 @@ pub async fn create(client: &Client, topic: &str) {
 impl Load {
     /// Writes to `topic` until `finish`, and reads each record once.
     pub async fn start(client: &Client, topic: &'static str) -> Self {
-        let (stop, acknowledged) = (Arc::default(), Arc::default());
+        let stop = Arc::default();
+        let acknowledged = Arc::default();
         let producer = client.producer().build().await.unwrap();
         let consumer = client.consumer().topic(topic, StartAt::Earliest).build();
         let mut consumer = consumer.await.unwrap();
-        let (stopped, count) =
-            (Arc::<AtomicBool>::clone(&stop), Arc::<AtomicU64>::clone(&acknowledged));
+        let stopped = Arc::<AtomicBool>::clone(&stop);
+        let count = Arc::<AtomicU64>::clone(&acknowledged);
         let writing = tokio::spawn(async move {
             let value = "v".repeat(VALUE_BYTES);
             while !stopped.load(Ordering::Acquire) {
@@ -54,8 +55,8 @@ impl Load {
             producer.close().await.unwrap();
             count.load(Ordering::Acquire)
         });
-        let (stopped, count) =
-            (Arc::<AtomicBool>::clone(&stop), Arc::<AtomicU64>::clone(&acknowledged));
+        let stopped = Arc::<AtomicBool>::clone(&stop);
+        let count = Arc::<AtomicU64>::clone(&acknowledged);
         let reading = tokio::spawn(async move {
             let mut read = 0;
             let all =

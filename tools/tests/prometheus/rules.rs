@@ -34,7 +34,8 @@ fn test_alert(alerts: &str, alert: &str) -> (i32, String) {
     let rule = rule.split("\n  - name: ").next().unwrap();
     let rules = format!("groups:\n  - name: thalweg\n    rules:\n{rule_start}{rule}\n");
 
-    let (all_tests, test_start) = (read("alerts.test.yml"), "\n  - name: ");
+    let all_tests = read("alerts.test.yml");
+    let test_start = "\n  - name: ";
     let mut parts = all_tests.split(test_start);
     let mut tests = vec![parts.next().unwrap()];
     tests.extend(parts.filter(|test| test.split(' ').next() == Some(alert)));

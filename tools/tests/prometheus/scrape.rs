@@ -127,7 +127,8 @@ async fn increases_match(prometheus: &Prometheus, done: &Done) {
     prometheus.wait_for("thalweg_acknowledged_batches_total{topic=\"load\"}", batches).await;
     prometheus.wait_for("sum(thalweg_partition_log_bytes{topic=\"load\"})", bytes_in).await;
     // A batch header has 61 bytes, and each record adds 7 to 12 bytes to its value of 200 bytes.
-    let (values, records) = (done.value_bytes as f64, done.records as f64);
+    let values = done.value_bytes as f64;
+    let records = done.records as f64;
     let least = values + 7.0 * records + 61.0 * batches;
     let most = values + 12.0 * records + 61.0 * batches;
     assert!((least..=most).contains(&bytes_in), "{bytes_in} bytes, not {least} to {most}");

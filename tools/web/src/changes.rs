@@ -54,7 +54,9 @@ pub(crate) async fn guard_changes(
         parts.extensions.get::<Connection>().map(|it| tracing::field::display(it.address));
     // Before the change, which goes on if the caller disconnects. Without the query, which may hold
     // a record's key.
-    let (user, method, path) = (caller.user(), parts.method.as_str(), parts.uri.path());
+    let user = caller.user();
+    let method = parts.method.as_str();
+    let path = parts.uri.path();
     if effect == Effect::Publishes {
         tracing::debug!(user, address, path, "records are published or worked on over HTTP");
     } else {

@@ -27,7 +27,8 @@ impl Credentials {
         }
         let pair = BASE64_STANDARD.decode(value.trim()).ok()?;
         let (user, password) = str::from_utf8(&pair).ok()?.split_once(':')?;
-        let (user, password) = (user.to_owned(), password.to_owned());
+        let user = user.to_owned();
+        let password = password.to_owned();
         scheme.eq_ignore_ascii_case("basic").then_some(Self::Password { user, password })
     }
 

@@ -122,7 +122,8 @@ impl Entry {
 
     /// The entry without the fields that a client can vary at will.
     pub(super) fn of_principal(&self) -> Self {
-        let (principal, request) = (&self.principal, &self.request);
+        let principal = &self.principal;
+        let request = &self.request;
         Self::of(&AuditEvent { principal, request, ..AuditEvent::new(self.outcome) })
     }
 

@@ -61,7 +61,9 @@ impl Audit {
         clock: Arc<dyn Clock>,
         metrics: Arc<SecurityMetrics>,
     ) -> Self {
-        let (repeats, queue, is_failing) = (Mutex::default(), Mutex::default(), Mutex::default());
+        let repeats = Mutex::default();
+        let queue = Mutex::default();
+        let is_failing = Mutex::default();
         let queued = Notify::new();
         Self(Arc::new(Shared { file, repeats, queue, queued, is_failing, status, clock, metrics }))
     }

@@ -97,7 +97,8 @@ fn repeats_are_counted_but_changes_are_not() {
     fixture.record(AuditOutcome::Denied, "a");
     let short =
         |line: &Value| (line["outcome"].as_str().unwrap().to_owned(), line["repeats"].as_u64());
-    let (denied, changed) = (("denied", None), ("changed", None));
+    let denied = ("denied", None);
+    let changed = ("changed", None);
     let expected = [denied, changed, changed, changed, ("denied", Some(2)), denied];
     let found: Vec<_> = fixture.lines().iter().map(short).collect();
     assert_eq!(found, expected.map(|(outcome, repeats)| (outcome.to_owned(), repeats)));

@@ -101,7 +101,8 @@ impl Applicant {
 
     /// An event about this client for the audit log.
     pub(super) fn event(&self, outcome: AuditOutcome) -> AuditEvent<'_> {
-        let (address, client_id) = (Some(self.address), &*self.client_id);
+        let address = Some(self.address);
+        let client_id = &*self.client_id;
         AuditEvent { address, client_id, ..AuditEvent::new(outcome) }
     }
 }

@@ -67,8 +67,8 @@ impl Attempt {
             _ => Ok(mechanism),
         });
         let mechanism = chosen.inspect_err(|error| {
-            let (login, principal) =
-                (Mechanism::from_name(mechanism), current.map(Session::principal));
+            let login = Mechanism::from_name(mechanism);
+            let principal = current.map(Session::principal);
             authenticator.failed(applicant, login.map(login_of), principal, &error.to_string());
         })?;
         Ok(Self {

@@ -116,7 +116,8 @@ impl Authenticator {
 
     pub(super) fn succeeded(&self, applicant: &Applicant, login: Login, session: &Session) {
         self.metrics.login(login, LoginOutcome::Succeeded);
-        let (principal, detail) = (&session.principal.to_string(), &session.groups().join(", "));
+        let principal = &session.principal.to_string();
+        let detail = &session.groups().join(", ");
         let event = applicant.event(AuditOutcome::LoggedIn);
         self.audit.record(&AuditEvent { principal, request: login.name(), detail, ..event });
     }

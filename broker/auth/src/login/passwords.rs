@@ -76,7 +76,8 @@ impl Passwords {
     }
 
     fn remember(&self, user: &str, password: &str, credential: ScramCredential) {
-        let (now, password) = (self.clock.now(), hmac::sign(&self.key, password.as_bytes()));
+        let now = self.clock.now();
+        let password = hmac::sign(&self.key, password.as_bytes());
         let mut all = self.remembered.locked();
         all.retain(|_, remembered| now < remembered.until);
         all.insert(

@@ -67,14 +67,16 @@ impl Broker {
     }
 
     fn begin(&self, mechanism: Mechanism) -> Attempt {
-        let (applicant, images) = (applicant(Login::ALL), self.images.subscribe());
+        let applicant = applicant(Login::ALL);
+        let images = self.images.subscribe();
         Attempt::begin(&self.authenticator, &applicant, images, mechanism.name(), None).unwrap()
     }
 
     /// The number of tokens that the broker has accepted, and the result.
     async fn log_in(&self, client: (ClientLogin, Vec<u8>)) -> (u32, Result<Session, LoginError>) {
         let (mut client, mut token) = client;
-        let (mut attempt, mut accepted) = (self.begin(client.mechanism()), 0);
+        let mut attempt = self.begin(client.mechanism());
+        let mut accepted = 0;
         loop {
             match attempt.step(&token).await {
                 Ok(Step { session: Some(session), .. }) => return (accepted + 1, Ok(session)),
@@ -168,7 +170,8 @@ async fn changed_password_ends_session_and_is_not_remembered() {
 async fn only_failures_slow_down_and_only_their_address() {
     let metrics = Metrics::new(&BrokerConfig::default());
     let backoff = Backoff::new(Handle::current(), Arc::clone(&metrics.security));
-    let (address, start) = (|text: &str| text.parse::<IpAddr>().unwrap(), Instant::now());
+    let address = |text: &str| text.parse::<IpAddr>().unwrap();
+    let start = Instant::now();
     for _ in 0..100 {
         backoff.turn(address("2001:db8::1")).await.succeeded();
     }

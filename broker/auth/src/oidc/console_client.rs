@@ -121,7 +121,9 @@ impl ConsoleClient {
     /// Trades a code or a refresh token for the issuer's JSON with new tokens.
     pub async fn tokens(&self, grant: &[(&str, &str)]) -> Result<Bytes, ProviderError> {
         let Endpoints { token: url, takes_basic, .. } = self.endpoints().await?;
-        let (id, mut form, mut authorization) = (self.id.as_str(), grant.to_vec(), None);
+        let id = self.id.as_str();
+        let mut form = grant.to_vec();
+        let mut authorization = None;
         let secret = self.secret.as_ref().map(|secret| Arc::clone(&secret.borrow()));
         match secret.as_deref() {
             None => form.push(("client_id", id)),

@@ -59,7 +59,8 @@ impl Download {
     }
 
     async fn get(&self, url: &str) -> Result<Bytes, String> {
-        let (url, trust) = (https_url(url)?, Arc::clone(&self.trust.borrow()));
+        let url = https_url(url)?;
+        let trust = Arc::clone(&self.trust.borrow());
         let accept = "application/json, application/jwk-set+json";
         let request = Request { url: &url, accept, authorization: None, trust: Some(&trust) };
         request.get().await.map_err(|error| explain(&error))

@@ -64,7 +64,8 @@ impl Issuer {
             ConsoleClient::new(id, download, options, reloader)
         });
         let console_client = console_client.transpose()?;
-        let (rules, clock) = (TokenRules::new(issuer, config), Arc::clone(&options.clock));
+        let rules = TokenRules::new(issuer, config);
+        let clock = Arc::clone(&options.clock);
         Ok(Some(Self { rules, keys, console_client, clock }))
     }
 
@@ -142,7 +143,8 @@ impl DownloadedKeys {
         check: impl Fn(&KeySet) -> Result<T, TokenError>,
     ) -> Result<T, TokenError> {
         let mut known = self.known.borrow().clone();
-        let (mut checked, may_download) = (check(&known.keys), !known.is_recent);
+        let mut checked = check(&known.keys);
+        let may_download = !known.is_recent;
         // A new key that has no id, or the id of its predecessor, shows as a wrong signature.
         if matches!(checked, Err(TokenError::UnknownKey | TokenError::Signature)) && may_download {
             self.wanted.notify_waiters();

@@ -87,11 +87,13 @@ impl Key {
             _ => return None,
         };
         let public = if members.kty == "RSA" {
-            let (modulus, exponent) = (number(&members.n?)?, number(&members.e?)?);
+            let modulus = number(&members.n?)?;
+            let exponent = number(&members.e?)?;
             let is_usable = MODULUS_BYTES.contains(&modulus.len());
             is_usable.then(|| DecodingKey::from_rsa_raw_components(&modulus, &exponent))?
         } else {
-            let (x, y) = (members.x?, members.y?);
+            let x = members.x?;
+            let y = members.y?;
             DecodingKey::from_ec_components(x.trim_end_matches('='), y.trim_end_matches('='))
                 .ok()?
         };

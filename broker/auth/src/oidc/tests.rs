@@ -40,7 +40,8 @@ fn alice() -> Bearer {
 
 /// The lifetime in milliseconds of a token in which one claim is replaced, or removed by `null`.
 fn with_claim(name: &str, value: Value) -> Result<u128, TokenError> {
-    let (signer, mut claims) = (TokenSigner::new("a"), claims());
+    let signer = TokenSigner::new("a");
+    let mut claims = claims();
     claims[name] = value;
     claims.as_object_mut().unwrap().retain(|_, value| !value.is_null());
     check(&signer.sign(&claims), &[signer.public_key()]).map(|bearer| bearer.lifetime.as_millis())
@@ -83,7 +84,8 @@ fn unsigned_token_is_refused() {
 
 #[test]
 fn key_inside_of_a_token_is_ignored() {
-    let (own, foreign) = (TokenSigner::new("a"), TokenSigner::new("a"));
+    let own = TokenSigner::new("a");
+    let foreign = TokenSigner::new("a");
     let header = json!({"alg": "ES256", "kid": "a", "jwk": foreign.public_key()});
     let token = foreign.sign_with_header(&header, &claims());
     assert_eq!(check(&token, &[own.public_key()]), Err(TokenError::Signature));
@@ -102,7 +104,9 @@ fn foreign_token_is_refused() {
 
 /// Checks a token without an audience that has these further claims.
 fn check_with(config: &OidcConfig, mut claims: Value) -> Result<Bearer, TokenError> {
-    (claims["iss"], claims["sub"], claims["exp"]) = (json!(ISSUER), json!("alice"), json!(1060));
+    claims["iss"] = json!(ISSUER);
+    claims["sub"] = json!("alice");
+    claims["exp"] = json!(1060);
     let signer = TokenSigner::new("a");
     TokenRules::new(ISSUER, config).check(
         &signer.sign(&claims),
@@ -212,15 +216,18 @@ fn key_is_used_only_as_declared() {
 
 #[test]
 fn token_without_key_id_is_tried_with_each_key() {
-    let (first, second) = (TokenSigner::new("a"), TokenSigner::new("b"));
+    let first = TokenSigner::new("a");
+    let second = TokenSigner::new("b");
     let token = second.sign_with_header(&json!({"alg": "ES256"}), &claims());
     assert_eq!(check(&token, &[first.public_key(), second.public_key()]), Ok(alice()));
 }
 
 #[test]
 fn mutated_tokens_and_keys_give_no_other_user() {
-    let (rules, mut random) = (rules(), fastrand::Rng::with_seed(1));
-    let (token, keys) = (rsa("RS256"), key_set(&[rsa_key()]));
+    let rules = rules();
+    let mut random = fastrand::Rng::with_seed(1);
+    let token = rsa("RS256");
+    let keys = key_set(&[rsa_key()]);
     let (signed, signature) = token.rsplit_once('.').unwrap();
     let parts = signed.split('.').map(|part| BASE64_URL_SAFE_NO_PAD.decode(part).unwrap());
     let mut inputs: Vec<Vec<u8>> = parts.collect();

@@ -41,7 +41,8 @@ impl Denied {
         resource: Resource<'_>,
         remedy: Remedy,
     ) -> Self {
-        let (kind, resource) = (resource.kind(), resource.to_string());
+        let kind = resource.kind();
+        let resource = resource.to_string();
         Self { principal: principal.clone(), operation, kind, resource, remedy }
     }
 

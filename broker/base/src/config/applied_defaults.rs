@@ -65,7 +65,8 @@ impl AppliedDefaults {
             BTreeMap::clone(&sources.broker).into_iter().partition(is_of_cluster);
         let overridden = self.broker.topics.iter().filter(|(key, _)| cluster.contains_key(*key));
         broker.extend(overridden.map(|(key, value)| (key.clone(), value.clone())));
-        let (broker, cluster) = (TopicOverrides::stored(broker), TopicOverrides::stored(cluster));
+        let broker = TopicOverrides::stored(broker);
+        let cluster = TopicOverrides::stored(cluster);
         TopicSources { broker, cluster, ..sources }
     }
 }

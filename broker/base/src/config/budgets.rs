@@ -22,7 +22,8 @@ pub(super) fn fit(config: &mut BrokerConfig, limit: ByteSize, is_set: impl Fn(&s
     let BrokerConfig { limits, storage, tiering, memory_limit, .. } = config;
     let mut lower = |budget: &mut ByteSize, to: ByteSize| {
         if to < *budget {
-            (*budget, *memory_limit) = (to, Some(limit));
+            *budget = to;
+            *memory_limit = Some(limit);
         }
     };
     // A budget must hold the largest message that it is for.

@@ -32,7 +32,8 @@ impl Defaults {
 
     /// Reads checked values, and skips the entries that are no defaults.
     pub fn from_entries<'a>(entries: impl IntoIterator<Item = (&'a str, &'a str)>) -> Self {
-        let (mut auto_create_topics, mut topics) = (None, BTreeMap::new());
+        let mut auto_create_topics = None;
+        let mut topics = BTreeMap::new();
         for (name, value) in entries {
             if let Some(key) = Self::topic_key(name) {
                 topics.insert(key.to_owned(), value.to_owned());
@@ -76,7 +77,8 @@ impl Defaults {
         let read = |key, allowed: &str, normal: fn(&Raw) -> Option<String>| {
             let Some(text) = value else { return Ok(None) };
             let refusal = || {
-                let (found, allowed) = (format!("{text:?}"), allowed.to_owned());
+                let found = format!("{text:?}");
+                let allowed = allowed.to_owned();
                 TopicConfigError::Value { key, found, allowed }
             };
             normal(&Raw::Loose(text.to_owned())).ok_or_else(refusal).map(Some)

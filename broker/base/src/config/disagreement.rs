@@ -20,7 +20,8 @@ pub struct Disagreement {
 
 impl Disagreement {
     pub fn find(cluster: &Defaults, brokers: &BTreeMap<BrokerId, Defaults>) -> Vec<Self> {
-        let (decided, all) = (cluster.entries(), brokers.values().collect::<Vec<_>>());
+        let decided = cluster.entries();
+        let all = brokers.values().collect::<Vec<_>>();
         let disagreement = |name: String| {
             let mut values: BTreeMap<_, Vec<_>> = BTreeMap::new();
             for (broker, defaults) in brokers {

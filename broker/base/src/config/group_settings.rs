@@ -191,7 +191,8 @@ impl GroupSettings {
     /// the source [`SettingSource::Topic`], which stands for the resource itself.
     pub fn describe(stored: &BTreeMap<String, String>) -> Vec<DescribedSetting> {
         let described = |key: &Key| {
-            let (own, default) = (stored.get(key.name), key.default.to_owned());
+            let own = stored.get(key.name);
+            let default = key.default.to_owned();
             DescribedSetting {
                 key: key.name,
                 value: own.unwrap_or(&default).clone(),
@@ -261,7 +262,8 @@ fn iso_duration(text: &str) -> Option<Duration> {
         for (unit, seconds) in units {
             let Some((amount, after)) = rest.split_once(*unit) else { continue };
             let amount = Duration::try_from_secs_f64(amount.parse().ok()?).ok()?;
-            (sum, rest) = (sum.checked_add(amount.checked_mul(*seconds)?)?, after);
+            sum = sum.checked_add(amount.checked_mul(*seconds)?)?;
+            rest = after;
         }
         rest.is_empty().then_some(sum)
     };

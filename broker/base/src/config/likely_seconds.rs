@@ -38,7 +38,8 @@ impl fmt::Display for LikelySeconds {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { key, number } = self;
         let meant = Millis::new(number.saturating_mul(1_000));
-        let (ms, applied) = (meant.ms(), rounded(*number));
+        let ms = meant.ms();
+        let applied = rounded(*number);
         write!(
             f,
             "{key}={number} is in milliseconds, about {applied}; if you mean {meant}, set {key}={ms}"

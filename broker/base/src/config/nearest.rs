@@ -19,7 +19,8 @@ fn closeness(typed: &str, name: &str) -> (usize, usize) {
     const SHORT: usize = 4;
     let whole = distance(typed, name);
     let within = |text: &'_ str| text.split_once('.').map_or(0, |(section, _)| section.len() + 1);
-    let (typed_in, name_in) = (&typed[within(typed)..], &name[within(name)..]);
+    let typed_in = &typed[within(typed)..];
+    let name_in = &name[within(name)..];
     if typed_in.len() < SHORT {
         return (whole, whole);
     }

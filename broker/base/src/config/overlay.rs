@@ -104,7 +104,8 @@ impl Sources {
     /// Adds the text of a file that the caller has read from `path`.
     #[must_use]
     pub fn text(mut self, path: impl Into<PathBuf>, text: impl Into<String>) -> Self {
-        (self.file, self.text) = (Some(path.into()), Some(text.into()));
+        self.file = Some(path.into());
+        self.text = Some(text.into());
         self
     }
 

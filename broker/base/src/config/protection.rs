@@ -183,8 +183,8 @@ impl BrokerConfig {
         let oidc = &self.oidc;
         let is_https = |url: &str| url.starts_with("https://");
         let has_keys = oidc.jwks_url.is_some() || oidc.jwks_file.is_some();
-        let (has_console, has_groups) =
-            (oidc.console_client_id.is_some(), oidc.groups_claim.is_some());
+        let has_console = oidc.console_client_id.is_some();
+        let has_groups = oidc.groups_claim.is_some();
         let has_recipient = !oidc.audience.is_empty() || !oidc.client_ids.is_empty() || has_console;
         let has_super_group =
             self.access.super_users.iter().any(|user| user.0.starts_with(TOKEN_GROUP_PREFIX));

@@ -146,7 +146,8 @@ impl TopicSources {
     /// The defaults of the cluster and of the broker, in the order in which they apply. There are
     /// none if the topic keeps another default.
     fn defaults(&self, name: &str) -> impl Iterator<Item = (SettingSource, &String)> {
-        let (cluster, broker) = (self.cluster.get(name), self.broker.get(name));
+        let cluster = self.cluster.get(name);
+        let broker = self.broker.get(name);
         let applies = self.kept.get(name).is_none_or(|kept| Some(kept) == cluster.or(broker));
         let values = [(SettingSource::Cluster, cluster), (SettingSource::Broker, broker)];
         values.into_iter().filter_map(move |(source, it)| Some((source, it.filter(|_| applies)?)))

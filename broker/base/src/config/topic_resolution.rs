@@ -60,7 +60,8 @@ impl TopicConfig {
     /// Checks that the settings are compatible with each other. Called before a topic is created or
     /// changed.
     pub fn check(&self) -> Result<(), TopicConfigError> {
-        let (min, max) = (self.min_compaction_lag_ms, self.max_compaction_lag_ms);
+        let min = self.min_compaction_lag_ms;
+        let max = self.max_compaction_lag_ms;
         if min > max {
             return Err(TopicConfigError::Together(format!(
                 "min.compaction.lag.ms is {min}, more than max.compaction.lag.ms, {max}: records would have to \

@@ -118,7 +118,8 @@ impl KafkaRequests {
     /// The client has named its software.
     pub fn named(&mut self, software: &str) {
         if *self.software != *software {
-            (self.software, self.counters) = (self.clients.label(software), Vec::new());
+            self.software = self.clients.label(software);
+            self.counters = Vec::new();
         }
     }
 

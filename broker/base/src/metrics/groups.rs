@@ -308,7 +308,9 @@ mod tests {
     }
 
     const fn stable(members: usize) -> GroupShown<'static> {
-        let (rebalances, stall, commits) = (2, Duration::from_secs(1), 30);
+        let rebalances = 2;
+        let stall = Duration::from_secs(1);
+        let commits = 30;
         GroupShown {
             members,
             state: "stable",

@@ -57,7 +57,8 @@ mod tests {
         let listener = bind("127.0.0.1:0".parse().unwrap()).unwrap();
         let mut client = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
         let (mut socket, _) = listener.accept().await.unwrap();
-        let (mut watermark, mut buffer) = (LowWatermark::default(), vec![0; BYTES_MAX]);
+        let mut watermark = LowWatermark::default();
+        let mut buffer = vec![0; BYTES_MAX];
         // Tokio takes an accepted socket for readable until a read has failed.
         socket.try_read(&mut buffer).unwrap_err();
         watermark.raise(&socket, BYTES_MIN);

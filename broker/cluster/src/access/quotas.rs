@@ -55,7 +55,8 @@ impl Quotas {
                 let parts = (Part::of(entity.user.as_ref()), Part::of(entity.client_id.as_ref()));
                 (parts, *stored).cmp(&((user, client), key))
             })?;
-            let (per_user, per_client) = (user != Part::Absent, client != Part::Absent);
+            let per_user = user != Part::Absent;
+            let per_client = client != Part::Absent;
             Some(QuotaInForce { value, per_user, per_client })
         };
         let clients = Part::applying_to(client_id);

@@ -74,7 +74,8 @@ impl<K, V> SharedMap<K, V> {
 
     /// The last entry of those that are at the start of the map and fulfil `is_within`.
     pub(crate) fn last_within(&self, is_within: impl Fn(&K) -> bool) -> Option<(&K, &V)> {
-        let (mut tree, mut last) = (self, None);
+        let mut tree = self;
+        let mut last = None;
         while let Some(node) = &tree.0 {
             let is_within = is_within(&node.key);
             if is_within {
@@ -104,7 +105,8 @@ impl<K, V> SharedMap<K, V> {
 
     /// All entries, in the order of their keys.
     pub(crate) fn iter(&self) -> impl Iterator<Item = (&K, &V)> {
-        let (mut tree, mut ancestors) = (self, Vec::new());
+        let mut tree = self;
+        let mut ancestors = Vec::new();
         iter::from_fn(move || {
             while let Some(node) = &tree.0 {
                 ancestors.push(node);
@@ -194,7 +196,8 @@ impl<K: Ord + Clone, V: Clone> SharedMap<K, V> {
     fn rebalance(&mut self) {
         let Some(root) = self.root_mut() else { return };
         root.update_height();
-        let (smaller, larger) = (root.child(SMALLER).height(), root.child(LARGER).height());
+        let smaller = root.child(SMALLER).height();
+        let larger = root.child(LARGER).height();
         if smaller.abs_diff(larger) <= 1 {
             return;
         }
@@ -273,10 +276,12 @@ mod tests {
     fn every_version_equals_a_btree_map() {
         for seed in 0..20 {
             let mut rng = fastrand::Rng::with_seed(seed);
-            let (mut map, mut model) = (SharedMap::default(), BTreeMap::new());
+            let mut map = SharedMap::default();
+            let mut model = BTreeMap::new();
             let mut versions = Vec::new();
             for step in 0..500 {
-                let (key, value) = (rng.u8(..100), (rng.u8(..3) > 0).then_some(step));
+                let key = rng.u8(..100);
+                let value = (rng.u8(..3) > 0).then_some(step);
                 let before = model.remove(&key);
                 model.extend(value.map(|value| (key, value)));
                 map.update(key, |found| {

@@ -66,7 +66,8 @@ impl Elections {
         if !self.is_due {
             return Vec::new();
         }
-        let (image, sole_controller) = (layout.image, layout.image.sole_controller());
+        let image = layout.image;
+        let sole_controller = layout.image.sole_controller();
         let misled = layout.entries().filter(|it| {
             is_misled(image, it.partition, sole_controller) && !layout.is_touched(*it)
         });

@@ -114,7 +114,8 @@ impl<'a> Layout<'a> {
 
     /// Accounts for the partition's move, and for the space that its replicas need to catch up.
     fn count_copies(&mut self, entry: Entry<'a>) {
-        let (at, partition) = (entry.at(), entry.partition);
+        let at = entry.at();
+        let partition = entry.partition;
         let reason = partition.moving.as_ref().map(|moving| moving.reason);
         if reason.is_some() {
             self.moving.push(entry);
@@ -194,7 +195,8 @@ impl<'a> Layout<'a> {
         reason: MoveReason,
         is_better: impl Fn(&Self, BrokerId) -> bool,
     ) -> Result<(), Setback> {
-        let (at, partition) = (entry.at(), entry.partition);
+        let at = entry.at();
+        let partition = entry.partition;
         let bytes = self.size_of_copy(entry)?;
         let target = self.best_target(entry, source, bytes, reason, is_better)?;
         if !self.capacity.can_receive(target, reason)

@@ -87,7 +87,8 @@ impl<'l, 'a> Leaders<'l, 'a> {
             in_topic[entry.position].add(leader);
             total.add(leader);
         }
-        let (brokers, links) = (leading_brokers(layout), BTreeMap::new());
+        let brokers = leading_brokers(layout);
+        let links = BTreeMap::new();
         Self { layout, brokers, sole_controller, in_topic, total, links, handovers: 0, searches: 0 }
     }
 
@@ -188,7 +189,8 @@ impl<'l, 'a> Leaders<'l, 'a> {
     /// chain.
     fn chains_from(&mut self, position: usize, source: BrokerId) -> Vec<(BrokerId, Chain<'a>)> {
         self.searches += 1;
-        let (layout, brokers) = (&*self.layout, &self.brokers);
+        let layout = &*self.layout;
+        let brokers = &self.brokers;
         let links = self
             .links
             .entry(position)

@@ -28,10 +28,12 @@ impl Oversight {
         now: Monotonic,
         patience: Duration,
     ) -> Vec<TopicPartition> {
-        let (image, stalled_before) = (layout.image, std::mem::take(&mut self.stalled_since));
+        let image = layout.image;
+        let stalled_before = std::mem::take(&mut self.stalled_since);
         let mut finished = Vec::new();
         for entry in layout.moving.clone() {
-            let (at, partition) = (entry.at(), entry.partition);
+            let at = entry.at();
+            let partition = entry.partition;
             if check_finish(image, entry.topic, partition).is_ok() {
                 finished.push(at);
                 layout.touch(entry);

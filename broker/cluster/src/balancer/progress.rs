@@ -49,7 +49,8 @@ impl Progress {
         measurements: &Measurements,
         report: &mut BalanceReport,
     ) {
-        let (mut moves, mut counts) = (Vec::new(), BTreeMap::<_, u32>::new());
+        let mut moves = Vec::new();
+        let mut counts = BTreeMap::<_, u32>::new();
         for (at, sample) in &mut self.samples {
             let found = image.topic(at.topic).zip(image.partition(*at));
             let Some((topic, partition)) = found else { continue };

@@ -27,7 +27,8 @@ struct Need<'a> {
 pub(super) fn repair(layout: &mut Layout<'_>, rules: &Rules) -> Rebuilds {
     let mut needs = needs(layout, rules);
     needs.sort_by_key(|need| need.entry.partition.isr.len());
-    let (mut rebuilds, has_outage) = (Rebuilds::new(), layout.roster.has_outage(&layout.replicas));
+    let mut rebuilds = Rebuilds::new();
+    let has_outage = layout.roster.has_outage(&layout.replicas);
     for Need { entry, reason, source } in needs {
         let started = if !is_allowed(layout.image, reason) {
             Err(Setback::Blocked(Hindrance::SwitchedOff))
@@ -52,7 +53,8 @@ pub(super) fn repair(layout: &mut Layout<'_>, rules: &Rules) -> Rebuilds {
 }
 
 fn needs<'a>(layout: &Layout<'a>, rules: &Rules) -> Vec<Need<'a>> {
-    let (image, roster) = (layout.image, layout.roster);
+    let image = layout.image;
+    let roster = layout.roster;
     let may_grow = is_allowed(image, MoveReason::Grow);
     let mut needs = Vec::new();
     for (position, planned) in layout.topics.iter().enumerate() {
@@ -99,7 +101,8 @@ fn is_stuck(image: &Image, entry: Entry<'_>) -> bool {
 /// Reserves space for copying a replica again onto another disk of its broker. Returns `false` if
 /// that is impossible, or if too few other replicas are in sync to give up the old one.
 fn reserve_rebuild(layout: &mut Layout<'_>, entry: Entry<'_>, broker: BrokerId) -> bool {
-    let (image, partition) = (layout.image, entry.partition);
+    let image = layout.image;
+    let partition = entry.partition;
     let is_copy = |it: &&Replica| partition.isr.contains(&it.broker) && is_healthy(image, it);
     let copies = partition.replicas.iter().filter(is_copy).count();
     let bytes = layout.measurements.size(entry.at(), partition).unwrap_or(0);

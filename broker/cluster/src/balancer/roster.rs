@@ -118,7 +118,8 @@ impl Roster {
         standing: Standing,
         disks: Option<&[DiskUsage]>,
     ) {
-        let (is_measured, disks) = (disks.is_some(), disks.unwrap_or_default());
+        let is_measured = disks.is_some();
+        let disks = disks.unwrap_or_default();
         let is_draining = image.is_draining(broker.id);
         if standing == Standing::Lost {
             self.lost_brokers.push(broker.id);

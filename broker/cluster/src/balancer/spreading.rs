@@ -43,7 +43,8 @@ pub(super) fn spread_over_racks(layout: &mut Layout<'_>) {
 /// Rule 5: moves the largest replicas that fit elsewhere off each overfull disk. After a move has
 /// ended, its source needs `settle` to delete the files.
 pub(super) fn relieve_disks(layout: &mut Layout<'_>, settle: Duration) {
-    let (roster, measurements) = (layout.roster, layout.measurements);
+    let roster = layout.roster;
+    let measurements = layout.measurements;
     for broker in roster.sharers.iter().copied() {
         let disks = measurements.of(broker).into_iter().flat_map(|report| &report.disks);
         for disk in disks.filter(|disk| disk.is_overfull()) {
@@ -183,7 +184,8 @@ fn is_emptiest_busy(layout: &Layout<'_>, scope: Scope) -> bool {
 
 /// The replicas of each broker that some other broker should take, the smallest last.
 fn candidates<'a>(layout: &Layout<'a>, scope: Scope) -> BTreeMap<BrokerId, Vec<Entry<'a>>> {
-    let (roster, tally) = (layout.roster, scope.tally(layout));
+    let roster = layout.roster;
+    let tally = scope.tally(layout);
     let mut targets: BTreeMap<BrokerId, Vec<BrokerId>> = BTreeMap::new();
     for source in roster.sharers.iter().copied() {
         let emptier = roster.receivers.iter().copied().filter(|it| tally.is_uneven(source, *it));

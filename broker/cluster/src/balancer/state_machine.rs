@@ -142,7 +142,8 @@ impl Balancer {
         self.timers.observe(image, now);
         let roster = Roster::new(image, &self.measurements, &self.timers, now, self.options.settle);
         if roster != self.roster {
-            (self.roster, self.planned) = (roster, None);
+            self.roster = roster;
+            self.planned = None;
             self.elections.make_due();
         }
         let may_elect = image.settings().balance() != Balance::Off;

@@ -118,7 +118,8 @@ impl World {
             request.plan(&self.image, &Rules::default(), &mut random).unwrap();
         Plan::on(&self.image).add_request(records.clone()).unwrap();
         if !records.is_empty() {
-            let (index, term) = (self.image.index().next(), self.image.term());
+            let index = self.image.index().next();
+            let term = self.image.term();
             self.image = self.image.with_entry(index, term, &records).unwrap();
         }
         let text = format!("{response:?}");
@@ -128,7 +129,8 @@ impl World {
 
     /// Creates a topic; without a factor, it is automatic.
     fn create(&mut self, name: &str, partitions: i32, replication_factor: Option<i16>) {
-        let (name, partitions) = (name.to_owned(), Some(partitions));
+        let name = name.to_owned();
+        let partitions = Some(partitions);
         let topics = vec![NewTopic { name, partitions, replication_factor, ..NewTopic::default() }];
         self.submit(&ControllerRequest::CreateTopics { topics, validate_only: false });
         self.replicate();
@@ -144,7 +146,8 @@ impl World {
             self.submit(&ControllerRequest::FinishMoves { partitions: vec![at] });
             self.order(at, MoveAction::Unpin);
         }
-        let (partitions, leader) = (Vec::new(), BrokerId::NONE);
+        let partitions = Vec::new();
+        let leader = BrokerId::NONE;
         self.submit(&ControllerRequest::Elect { partitions, leader, unclean: false });
     }
 
@@ -159,7 +162,9 @@ impl World {
     }
 
     fn set(&mut self, name: &str, value: &str) {
-        let (broker, name, value) = (BrokerId::NONE, name.to_owned(), Some(value.to_owned()));
+        let broker = BrokerId::NONE;
+        let name = name.to_owned();
+        let value = Some(value.to_owned());
         let edits = vec![SettingEdit { broker, name, value }];
         self.submit(&ControllerRequest::ChangeSettings { edits, validate_only: false });
     }
@@ -296,7 +301,8 @@ impl World {
     }
 
     fn usage(&self, broker: &Broker) -> Usage {
-        let (mut sizes, mut logs) = (Vec::new(), BTreeMap::<DirectoryId, u64>::new());
+        let mut sizes = Vec::new();
+        let mut logs = BTreeMap::<DirectoryId, u64>::new();
         for (at, size) in &self.sizes {
             let partition = self.image.partition(*at).unwrap();
             let Some(replica) = partition.replica(broker.id) else { continue };

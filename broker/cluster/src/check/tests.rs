@@ -34,7 +34,8 @@ impl Cluster {
     /// Healthy brokers 1, 2, …, of which the first three vote, and a partition on `replicas`.
     fn new(brokers: u8, replicas: &[u8], minimum: usize) -> Self {
         let mut image = Image::default();
-        let (cluster, controller) = (ClusterId::from_bytes([7; 16]), id(1));
+        let cluster = ClusterId::from_bytes([7; 16]);
+        let controller = id(1);
         let created = ClusterCreated { cluster, metadata_version: QUORUM_SINCE, controller };
         image.replay(&created.into()).unwrap();
         for broker in 1..=brokers {
@@ -146,7 +147,8 @@ fn missing_replicas_are_a_warning_until_they_are_copied() {
     };
     assert_eq!(warnings(Cluster::new(1, &[1], 1)), ["missing-replicas"]);
     let mut copying = Cluster::of_three();
-    let (from, to) = (ids(&[1, 2]), ids(&[1, 2, 3]));
+    let from = ids(&[1, 2]);
+    let to = ids(&[1, 2, 3]);
     copying.change(|partition| partition.isr.clone_from(&from));
     copying
         .change(|partition| partition.moving = Some(Move { from, to, reason: MoveReason::Grow }));

@@ -87,7 +87,8 @@ pub(crate) fn alter_access(
 ) -> Result<(Vec<Record>, Each<Vec<Acl>>), Refusal> {
     check_edit_count(lists)?;
     check_searches(image.access(), lists)?;
-    let (mut plan, mut removable) = (Plan::on(image), ACLS_REMOVED_MAX);
+    let mut plan = Plan::on(image);
+    let mut removable = ACLS_REMOVED_MAX;
     let results = plan.each(lists, |image, edits| {
         let AccessDraft { records, removed, .. } =
             AccessDraft::of(image, edits, removable, random)?;

@@ -312,7 +312,8 @@ fn empty_topic(image: &Image, stored: &Topic) -> Result<Record, Refusal> {
         return Err(Refusal::Attach { reason });
     }
     let factor = Some(Factor::new(stored.replication_factor(), stored.is_automatic()));
-    let (configs, partitions) = (stored.configs.as_ref().clone(), Vec::new());
+    let configs = stored.configs.as_ref().clone();
+    let partitions = Vec::new();
     Ok(TopicCreated { topic: stored.id, name, internal: false, configs, partitions, factor }.into())
 }
 
@@ -356,7 +357,8 @@ fn adopt_topic(
 fn replaced_ranges(image: &Image, catalog: &Image) -> Vec<ReplacedRange> {
     let ranges = image.partitions().filter_map(|(topic, partition)| {
         let at = TopicPartition::new(topic.id, partition.index);
-        let (own, stored) = (image.tiering().head(at), catalog.tiering().head(at));
+        let own = image.tiering().head(at);
+        let stored = catalog.tiering().head(at);
         let own_end = own.map_or(Offset::ZERO, |head| head.remote_end);
         let stored_end = stored.map_or(Offset::ZERO, |head| head.remote_end);
         let takes_writes = !image.tiering().is_awaiting(topic.id)
@@ -374,7 +376,8 @@ fn replaced_ranges(image: &Image, catalog: &Image) -> Vec<ReplacedRange> {
         } else {
             own.map(|head| (stored_end.max(head.log_start), head.saved_end))?
         };
-        let (topic, partition) = (topic.name.clone(), at.partition);
+        let topic = topic.name.clone();
+        let partition = at.partition;
         (start < end).then_some(ReplacedRange { topic, partition, start, end })
     });
     ranges.collect()

@@ -86,7 +86,8 @@ pub(crate) fn fence_together(
     image: &Image,
     starts: &[(BrokerId, BrokerEpoch)],
 ) -> Result<Vec<Record>, Refusal> {
-    let (mut plan, mut brokers) = (Plan::on(image), Vec::new());
+    let mut plan = Plan::on(image);
+    let mut brokers = Vec::new();
     for &(broker, epoch) in starts {
         if !check_epoch(image, broker, epoch)?.fenced {
             plan.add(vec![BrokerFenceChanged { broker, epoch, fenced: true }.into()])?;
@@ -127,7 +128,8 @@ fn take_report(
         && entry.isr.len() + entry.eligible.len() > 1;
     draft.raise_above(report.last_epoch);
     if has_damaged_epoch {
-        (report.last_epoch, report.lacks_records) = (LeaderEpoch::UNCHECKED, true);
+        report.last_epoch = LeaderEpoch::UNCHECKED;
+        report.lacks_records = true;
     }
     let entry = draft.entry();
     let is_only = entry.is_only_copy(broker) && entry.isr.contains(&broker);
@@ -286,7 +288,8 @@ fn check_assignment(
     let replica = entry.replica(broker).ok_or(Refusal::NotReplica { broker, partition })?;
     match replica.directory {
         DirectoryId::NONE if entry.leader_epoch != created.leader_epoch => {
-            let (found, current) = (created.leader_epoch, entry.leader_epoch);
+            let found = created.leader_epoch;
+            let current = entry.leader_epoch;
             Err(Refusal::StaleReplica { partition, broker, found, current })
         }
         DirectoryId::NONE => Ok(true),

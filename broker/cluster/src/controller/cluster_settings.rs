@@ -26,7 +26,8 @@ pub(crate) fn change_settings(
     asked: &[SettingEdit],
     rules: &Rules,
 ) -> Result<Vec<Record>, Refusal> {
-    let (mut edits, mut seen) = (Vec::new(), BTreeSet::new());
+    let mut edits = Vec::new();
+    let mut seen = BTreeSet::new();
     for edit in asked {
         let SettingEdit { broker, name, .. } = edit;
         let refuse = |reason| Refusal::ClusterSetting { name: shortened(name), reason };

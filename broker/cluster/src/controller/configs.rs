@@ -62,7 +62,8 @@ pub(super) fn of_new_topic(
     asked: &NewTopic,
     rules: &Rules,
 ) -> Result<Configs, Refusal> {
-    let (internal, metadata_version) = (asked.internal, image.metadata_version());
+    let internal = asked.internal;
+    let metadata_version = image.metadata_version();
     let values = asked.configs.iter().map(|(key, value)| (key.as_str(), Some(value.clone())));
     let settings = TopicSettings::new(&rules.topic_defaults, internal);
     let owner = Owner {
@@ -102,7 +103,8 @@ pub(super) fn altered(
     asked: &TopicChange,
     rules: &Rules,
 ) -> Result<Configs, Refusal> {
-    let (internal, metadata_version) = (topic.internal, image.metadata_version());
+    let internal = topic.internal;
+    let metadata_version = image.metadata_version();
     // Writes must go on while partitions lack replicas. `raise_minimum` does the rest.
     let replicas = after.replication_factor();
     let mut minimum_max = replicas.min(after.replicas_min().max(topic.insync_replicas_min()));
@@ -188,7 +190,8 @@ impl Owner<'_> {
         self.check_switch(&config, rules)?;
         config.check().map_err(|reason| self.refuse(reason))?;
         if !is_upgraded && let Some(setting) = self.needs_upgrade(&settings, rules) {
-            let (found, needed) = (self.metadata_version, OPERATIONS_SINCE);
+            let found = self.metadata_version;
+            let needed = OPERATIONS_SINCE;
             let name = self.name.clone();
             return Err(Refusal::ConfigNotUpgraded { name, setting, found, needed });
         }
@@ -196,8 +199,10 @@ impl Owner<'_> {
         if self.metadata_version < QUEUES_SINCE
             && let Some((key, Some(value))) = takes_letters
         {
-            let (found, needed) = (self.metadata_version, QUEUES_SINCE);
-            let (name, setting) = (self.name.clone(), format!("{key}={value}"));
+            let found = self.metadata_version;
+            let needed = QUEUES_SINCE;
+            let name = self.name.clone();
+            let setting = format!("{key}={value}");
             return Err(Refusal::ConfigNotUpgraded { name, setting, found, needed });
         }
         Ok(settings.to_stored(self.minimum_max, self.metadata_version))
@@ -208,8 +213,10 @@ impl Owner<'_> {
         let reason = match (self.tiering, config.remote_storage_enable) {
             (TieringBefore::Off, true) if self.internal => "an internal topic cannot be tiered",
             (TieringBefore::Off, true) if self.metadata_version < TIERING_SINCE => {
-                let (found, needed) = (self.metadata_version, TIERING_SINCE);
-                let (name, setting) = (self.name.clone(), format!("{REMOTE_STORAGE_ENABLE}=true"));
+                let found = self.metadata_version;
+                let needed = TIERING_SINCE;
+                let name = self.name.clone();
+                let setting = format!("{REMOTE_STORAGE_ENABLE}=true");
                 return Err(Refusal::ConfigNotUpgraded { name, setting, found, needed });
             }
             (TieringBefore::Off, true) if !rules.has_store => {
@@ -234,7 +241,8 @@ impl Owner<'_> {
     /// A setting, as text, that the releases before [`OPERATIONS_SINCE`] refuse, and would ignore
     /// or misread if it were stored.
     fn needs_upgrade(self, settings: &TopicSettings, rules: &Rules) -> Option<String> {
-        let (minimum, replicas) = (settings.minimum(), self.replicas);
+        let minimum = settings.minimum();
+        let replicas = self.replicas;
         // Groups need their topic whatever the default is.
         if minimum > replicas && !self.internal {
             return Some(format!(

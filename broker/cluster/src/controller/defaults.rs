@@ -41,11 +41,13 @@ pub(crate) fn report_defaults(
 /// effects on topics. `rules` has the defaults of the controller's configuration.
 pub(super) fn follow(plan: &mut Plan, before: &Image, rules: &Rules) -> Result<(), Refusal> {
     let of_cluster = |image: &Image| image.settings().defaults(BrokerId::NONE).topics;
-    let (former, current) = (of_cluster(before), of_cluster(plan.image()));
+    let former = of_cluster(before);
+    let current = of_cluster(plan.image());
     if former == current {
         return Ok(());
     }
-    let (old, new) = (rules.with_defaults_of(before), rules.with_defaults_of(plan.image()));
+    let old = rules.with_defaults_of(before);
+    let new = rules.with_defaults_of(plan.image());
     check_combinations(before, &old, &new)?;
     let changed = [MIN_INSYNC_REPLICAS, DURABILITY].into_iter();
     let changed: Vec<&str> = changed.filter(|key| former.get(*key) != current.get(*key)).collect();

@@ -27,7 +27,8 @@ pub(crate) fn change_group_configs(
         return Err(refuse(reason));
     }
     let stored = image.group_configs().of(group);
-    let (mut changes, mut seen) = (BTreeMap::new(), BTreeSet::new());
+    let mut changes = BTreeMap::new();
+    let mut seen = BTreeSet::new();
     for (name, text) in asked {
         let value = GroupSettings::check(name, text.as_deref()).map_err(refuse)?;
         // A leader of an earlier release would go on delivering.

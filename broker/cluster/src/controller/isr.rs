@@ -64,7 +64,8 @@ pub(crate) fn change_isr(
     rules: &Rules,
 ) -> Result<(Vec<Record>, Each<()>), Refusal> {
     brokers::check_epoch(image, leader, broker_epoch)?;
-    let (mut records, mut seen) = (Vec::new(), BTreeSet::<TopicPartition>::new());
+    let mut records = Vec::new();
+    let mut seen = BTreeSet::<TopicPartition>::new();
     let mut results = Vec::with_capacity(changes.len());
     for asked in changes {
         let current = check_current(image, leader, asked);

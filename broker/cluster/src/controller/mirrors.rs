@@ -25,9 +25,11 @@ pub(super) fn check_new(image: &Image, name: &TopicName, configs: &Configs) -> R
     if !MIRROR_SETTINGS.into_iter().any(has) {
         return Ok(());
     }
-    let (found, needed) = (image.metadata_version(), MIRRORS_SINCE);
+    let found = image.metadata_version();
+    let needed = MIRRORS_SINCE;
     if found < needed {
-        let (name, setting) = (name.clone(), "a mirror".to_owned());
+        let name = name.clone();
+        let setting = "a mirror".to_owned();
         return Err(Refusal::ConfigNotUpgraded { name, setting, found, needed });
     }
     if has(MIRROR_SOURCE) && has(MIRROR_FIRST_EPOCH) && !has(MIRROR_END_EPOCH) {

@@ -133,9 +133,11 @@ fn carry_out(
     };
     let (to, reason, undone) = match (&order.action, &partition.moving) {
         (MoveAction::Start { to, reason, keeps_factor }, _) => {
-            let (has, asked) = (partition.target().count(), to.len());
+            let has = partition.target().count();
+            let asked = to.len();
             if *keeps_factor && asked != has {
-                let (name, partition) = (topic.name.clone(), partition.index);
+                let name = topic.name.clone();
+                let partition = partition.index;
                 return Err(Refusal::OtherFactor { name, partition, has, asked });
             }
             (to.clone(), *reason, None)
@@ -178,7 +180,8 @@ fn check_target(
     if !reason.is_manual() && partition.moving.as_ref().is_some_and(|it| it.reason.is_manual()) {
         return Err("an operator is moving it".to_owned());
     }
-    let (asked, minimum) = (to.len(), topic.insync_replicas_min());
+    let asked = to.len();
+    let minimum = topic.insync_replicas_min();
     if asked >= minimum.min(partition.target().count()) {
         return Ok(());
     }

@@ -53,7 +53,8 @@ impl<'a> PartitionDraft<'a> {
         let new = &mut self.new;
         let left = std::mem::replace(&mut new.isr, isr);
         new.eligible.extend(left);
-        let (isr, eligible) = (&new.isr, &mut new.eligible);
+        let isr = &new.isr;
+        let eligible = &mut new.eligible;
         let mut commits =
             new.leader != BrokerId::NONE && isr.len() >= self.topic.insync_replicas_min();
         if planted(Defect::KeepEligible) {

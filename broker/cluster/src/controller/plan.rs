@@ -38,7 +38,8 @@ impl Plan {
             }
         }
         if !records.is_empty() {
-            let (index, term) = (self.image.index(), self.image.term());
+            let index = self.image.index();
+            let term = self.image.term();
             self.image.apply_entry(index, term, &records)?;
             self.records.extend(records);
         }

@@ -102,7 +102,8 @@ pub(crate) fn grant(
     user: &str,
 ) -> Result<(Vec<Record>, ProducerIdBlock), Refusal> {
     let (mut records, block) = reserve(image, broker)?;
-    let (first, end) = (ProducerId::new(block.next), ProducerId::new(block.end));
+    let first = ProducerId::new(block.next);
+    let end = ProducerId::new(block.end);
     records.push(ProducerIdsGranted { user: user.to_owned(), first, end }.into());
     Ok((records, block))
 }

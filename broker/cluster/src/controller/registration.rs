@@ -136,7 +136,8 @@ fn broker_id(image: &Image, asked: &Registration) -> Result<BrokerId, Refusal> {
         if asked_for == BrokerId::NONE {
             asked_for = owner;
         } else if owner != asked_for {
-            let (directory, broker) = (directory.id, asked_for);
+            let directory = directory.id;
+            let broker = asked_for;
             return Err(Refusal::OthersDirectory { broker, directory, owner });
         }
     }
@@ -182,7 +183,8 @@ fn check(image: &Image, broker: BrokerId, asked: &Registration) -> Result<(), Re
         return Err(Refusal::BrokerId { broker });
     }
     if !image.is_empty() && image.cluster() != asked.cluster {
-        let (expected, found) = (image.cluster(), asked.cluster);
+        let expected = image.cluster();
+        let found = asked.cluster;
         return Err(Refusal::ForeignCluster { broker, expected, found });
     }
     let is_registered = |id: &DirectoryId| asked.directories.iter().any(|one| one.id == *id);
@@ -190,7 +192,8 @@ fn check(image: &Image, broker: BrokerId, asked: &Registration) -> Result<(), Re
     if let Some(removed) = removed.find(|one| one.directories.iter().any(is_registered)) {
         return Err(Refusal::RemovedBroker { broker: removed.id });
     }
-    let (found, needed) = (asked.metadata_version_max, image.metadata_version());
+    let found = asked.metadata_version_max;
+    let needed = image.metadata_version();
     if found < needed {
         return Err(Refusal::OldRelease { broker, release: asked.release.clone(), found, needed });
     }

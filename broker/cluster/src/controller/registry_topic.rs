@@ -20,9 +20,11 @@ pub(super) fn check(
     partitions: usize,
     configs: &Configs,
 ) -> Result<(), Refusal> {
-    let (found, needed) = (image.metadata_version(), REGISTRY_SINCE);
+    let found = image.metadata_version();
+    let needed = REGISTRY_SINCE;
     if let Some(value) = configs.get(SCHEMA_REGISTRY).filter(|_| found < needed) {
-        let (name, setting) = (name.clone(), format!("{SCHEMA_REGISTRY}={value}"));
+        let name = name.clone();
+        let setting = format!("{SCHEMA_REGISTRY}={value}");
         return Err(Refusal::ConfigNotUpgraded { name, setting, found, needed });
     }
     // Without the defaults, which could change later.

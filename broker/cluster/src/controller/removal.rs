@@ -65,7 +65,8 @@ pub(crate) fn remove_broker(
     if image.chosen_voters().contains(&broker) {
         plan.add(vec![VotersChosen { brokers: Vec::new() }.into()])?;
     }
-    let (epoch, directories) = (known.epoch, known.directories.clone());
+    let epoch = known.epoch;
+    let directories = known.directories.clone();
     let was_drained = image.is_draining(broker) && image.replica_count(broker) == 0;
     let removed = RemovedBroker { id: broker, epoch, directories, was_drained };
     plan.add(vec![BrokerRemoved { removed }.into()])?;
@@ -87,8 +88,11 @@ fn is_last_copy(partition: &Partition, broker: BrokerId) -> bool {
 /// Returns the numbers of replicas with and without a new broker.
 fn replace_replicas(plan: &mut Plan, removed: BrokerId) -> Result<(u32, u32), Refusal> {
     let image = plan.image().clone();
-    let (mut placement, mut placed_topic) = (Placement::new(&image), None);
-    let (mut records, mut replaced, mut not_replaced) = (Vec::new(), 0, 0);
+    let mut placement = Placement::new(&image);
+    let mut placed_topic = None;
+    let mut records = Vec::new();
+    let mut replaced = 0;
+    let mut not_replaced = 0;
     for (topic, partition) in image.partitions().filter(|(_, it)| it.replica(removed).is_some()) {
         if placed_topic.replace(topic.id) != Some(topic.id) {
             placement.turn_to(topic);

@@ -100,7 +100,8 @@ pub(super) fn grow_internal_topics(plan: &mut Plan, rules: &Rules) -> Result<(),
 pub(super) fn raise_minimum(plan: &mut Plan, id: TopicId, rules: &Rules) -> Result<(), Refusal> {
     let may_rise = |it: &&Arc<Topic>| it.internal || it.factor.is_some();
     let Some(topic) = plan.image().topic(id).filter(may_rise) else { return Ok(()) };
-    let (in_force, factor) = (topic.insync_replicas_min(), topic.replication_factor());
+    let in_force = topic.insync_replicas_min();
+    let factor = topic.replication_factor();
     if in_force >= factor {
         return Ok(());
     }
@@ -242,8 +243,8 @@ pub(crate) fn rebuild_in_place(
         let is_copy = |it: &&Replica| {
             it.broker != broker && entry.isr.contains(&it.broker) && election::is_healthy(now, it)
         };
-        let (has, needed) =
-            (entry.replicas.iter().filter(is_copy).count(), topic.insync_replicas_min());
+        let has = entry.replicas.iter().filter(is_copy).count();
+        let needed = topic.insync_replicas_min();
         if has < needed || entry.leader == BrokerId::NONE {
             return Err(Refusal::TooFewCopies { partition, broker, needed });
         }

@@ -80,7 +80,8 @@ impl RestoredTopic {
         own.extend(self.settings.clone());
         own.remove(MIRROR_SOURCE);
         let mut settings = TopicSettings::new(&TopicOverrides::new(), self.is_internal());
-        (settings.sources.own, settings.sources.kept) = (TopicOverrides::stored(own), kept);
+        settings.sources.own = TopicOverrides::stored(own);
+        settings.sources.kept = kept;
         settings.keep_defaults(usize::from(self.factor.replicas));
         settings.to_stored(1, METADATA_VERSION)
     }

@@ -126,7 +126,8 @@ impl Cluster {
         let (records, response) = request.plan(&self.image, &self.rules, &mut random)?;
         super::Plan::on(&self.image).add_request(records.clone())?;
         if !records.is_empty() {
-            let (index, term) = (self.image.index().next(), self.image.term());
+            let index = self.image.index().next();
+            let term = self.image.term();
             self.image = self.image.with_entry(index, term, &records).unwrap();
         }
         Ok(response)

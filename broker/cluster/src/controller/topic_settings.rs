@@ -67,7 +67,8 @@ impl TopicSettings {
 
     fn read(mut self, stored: &Configs, replicas: usize) -> Self {
         self.keep_defaults(replicas);
-        let (mut own, kept) = (stored.clone(), &mut self.sources.kept);
+        let mut own = stored.clone();
+        let kept = &mut self.sources.kept;
         for name in [MIN_INSYNC_REPLICAS, DURABILITY] {
             if let Some(default) = own.remove(&format!("{name}{DEFAULT}")) {
                 own.remove(name);

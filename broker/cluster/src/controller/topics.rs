@@ -33,7 +33,8 @@ pub(crate) fn create(
     if asked.needs_metric_name && image.with_same_metric_name(&name).is_some() {
         return Err(Refusal::MetricName { name });
     }
-    let (has, max) = (image.topic_count(), rules.topics_max);
+    let has = image.topic_count();
+    let max = rules.topics_max;
     // Groups must work in a cluster that has reached its limits.
     if has >= max && !asked.internal {
         return Err(Refusal::TooManyTopics { name, has, max });
@@ -63,7 +64,8 @@ pub(crate) fn create(
         replication_factor: i16::try_from(replicas).unwrap_or(i16::MAX),
         configs: configs.clone(),
     };
-    let (internal, factor) = (asked.internal, Some(Factor::new(replicas, is_automatic(asked))));
+    let internal = asked.internal;
+    let factor = Some(Factor::new(replicas, is_automatic(asked)));
     let record = TopicCreated { topic: id, name, internal, configs, partitions, factor };
     Ok((vec![record.into()], created))
 }
@@ -278,7 +280,9 @@ fn check_partitions(
     if count < has {
         return Err(Refusal::Shrink { name: name.clone(), has, asked });
     }
-    let (more, all, max) = (count - has, image.partition_count(), rules.partitions_max);
+    let more = count - has;
+    let all = image.partition_count();
+    let max = rules.partitions_max;
     if more > max.saturating_sub(all) && name.as_str() != OFFSETS_TOPIC {
         return Err(Refusal::TooManyPartitions { name: name.clone(), asked: more, has: all, max });
     }

@@ -55,7 +55,9 @@ fn has_unused_addresses(found: &[(SocketAddr, ListedBroker)], is_only_entry: boo
 
 /// The number of different brokers that answer.
 fn answering<'a>(brokers: impl Iterator<Item = &'a ListedBroker>) -> usize {
-    let (mut blank, mut members, mut others) = (BTreeSet::new(), BTreeSet::new(), 0);
+    let mut blank = BTreeSet::new();
+    let mut members = BTreeSet::new();
+    let mut others = 0;
     for found in brokers {
         match found {
             ListedBroker::Itself => _ = blank.insert(None),

@@ -98,7 +98,8 @@ impl Loss {
         if is_early || !has_reason || image.brokers().len() <= WITNESSES_MIN {
             return Vec::new();
         }
-        (self.is_suspected, self.last_survey) = (false, Some(now));
+        self.is_suspected = false;
+        self.last_survey = Some(now);
         let mut witnesses: Vec<_> = image.live_brokers().map(|broker| broker.id).collect();
         witnesses.sort_by_key(|broker| (self.is_blamed(*broker), *broker));
         witnesses.truncate(WITNESSES_MAX);

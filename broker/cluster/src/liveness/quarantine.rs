@@ -191,8 +191,8 @@ impl Quarantine {
             let serves = |(other, history): &(&BrokerId, &History)| {
                 **other != broker && history.is_serving() && !chosen.contains_key(*other)
             };
-            let (serving, all) =
-                (self.histories.iter().filter(serves).count(), self.histories.len());
+            let serving = self.histories.iter().filter(serves).count();
+            let all = self.histories.len();
             let is_needed = serving + chosen.len() + 1 < all && 2 * serving <= all;
             if chosen.len() < sick_max && !(is_past && is_needed) {
                 chosen.insert(broker, sickness);
@@ -235,7 +235,8 @@ impl History {
         self.running = running;
         if broker.fenced {
             // The same outage must not count again when the trouble ends with this start.
-            (self.failed_probes, self.trouble_began) = (0, None);
+            self.failed_probes = 0;
+            self.trouble_began = None;
             self.complaints.clear();
         }
     }

@@ -36,7 +36,8 @@ fn directory(broker: BrokerId) -> DirectoryId {
 }
 
 fn heartbeat(broker: i32, incarnation: u64) -> Heartbeat {
-    let (offline, troubled) = (Vec::new(), Vec::new());
+    let offline = Vec::new();
+    let troubled = Vec::new();
     let applied = MetadataIndex::ZERO;
     Heartbeat { broker: id(broker), incarnation, applied, offline, troubled }
 }
@@ -104,7 +105,8 @@ impl World {
     }
 
     fn fence(&self, broker: i32) -> ControllerRequest {
-        let (broker, replicas) = (id(broker), Vec::new());
+        let broker = id(broker);
+        let replicas = Vec::new();
         let broker_epoch = self.image.broker(broker).unwrap().epoch;
         ControllerRequest::ChangeFence { broker, broker_epoch, fenced: true, replicas }
     }
@@ -203,7 +205,8 @@ fn directory_trouble_is_reported_once() {
     let mut world = World::of(2);
     let report = |world: &World, offline: &[DirectoryId], troubled: &[DirectoryId]| {
         let broker_epoch = world.image.broker(id(2)).unwrap().epoch;
-        let (offline, troubled) = (offline.to_vec(), troubled.to_vec());
+        let offline = offline.to_vec();
+        let troubled = troubled.to_vec();
         ControllerRequest::ReportDirectories { broker: id(2), broker_epoch, offline, troubled }
     };
     let full = Heartbeat { troubled: vec![directory(id(2))], ..heartbeat(2, 2) };

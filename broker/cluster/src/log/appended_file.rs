@@ -42,7 +42,8 @@ impl AppendedFile {
         bytes: &Bytes,
         last: Range<usize>,
     ) -> Result<Self, MetadataLogError> {
-        let (start, end) = (position(last.start), position(last.end));
+        let start = position(last.start);
+        let end = position(last.end);
         if last.end < bytes.len() {
             let torn = bytes.len() - last.end;
             tracing::warn!(file = %path.display(), at = end, torn, "removed an incomplete entry at the end of the file");

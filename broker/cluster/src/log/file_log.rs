@@ -101,7 +101,8 @@ impl FileMetadataLog {
     /// image. Index and term do not fall, but no copy of the former log can follow this log.
     pub fn start_over(&mut self, records: &[Record]) -> Result<(), MetadataLogError> {
         self.check_alive()?;
-        let (index, term) = (self.image.index().next(), self.image.term());
+        let index = self.image.index().next();
+        let term = self.image.term();
         let image = Image::default().with_entry(index, term, records);
         let image = image.map_err(|source| MetadataLogError::Replay { index, source })?;
         let last = EntryId { index, term, checksum: 0 };
@@ -158,7 +159,8 @@ impl FileMetadataLog {
         base: MetadataIndex,
         snapshot: &Bytes,
     ) -> Result<(), MetadataLogError> {
-        let (files, folder) = (self.files.as_ref(), self.options.folder.clone());
+        let files = self.files.as_ref();
+        let folder = self.options.folder.clone();
         write_temporary(files, &folder, base, Extension::Snapshot, snapshot)?;
         let head = stored::encode_log_head(base);
         let file = write_temporary(files, &folder, base, Extension::Log, &head)?;

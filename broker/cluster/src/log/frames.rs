@@ -108,7 +108,8 @@ pub(crate) fn checked(
     }
     let format = reader.u16("format").map_err(short)?;
     reader.u16("reserved").map_err(short)?;
-    let (expected, found) = (u32::from_be_bytes(*checksum), crc32fast::hash(content));
+    let expected = u32::from_be_bytes(*checksum);
+    let found = crc32fast::hash(content);
     if expected != found {
         let reason = format!("checksum {found:#010x}, expected {expected:#010x}");
         return Err(damaged(0, reason));

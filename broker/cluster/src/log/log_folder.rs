@@ -84,7 +84,8 @@ pub(crate) fn parse(path: &Path) -> Option<(MetadataIndex, Extension)> {
 /// | a log with entries without its snapshot | refused: something else removed its snapshot |
 pub(crate) fn find(files: &dyn FileSystem, folder: &Path) -> Result<Found, MetadataLogError> {
     let list = |source| MetadataLogError::Io { action: "list", path: folder.to_owned(), source };
-    let (mut snapshots, mut logs) = (BTreeSet::new(), BTreeSet::new());
+    let mut snapshots = BTreeSet::new();
+    let mut logs = BTreeSet::new();
     for (base, extension) in files.list(folder).map_err(list)?.iter().filter_map(|path| parse(path))
     {
         match extension {
@@ -220,7 +221,8 @@ pub(crate) fn rename_temporary(
     base: MetadataIndex,
     extension: Extension,
 ) -> Result<(), MetadataLogError> {
-    let (from, to) = (temporary_path(folder, base, extension), path(folder, base, extension));
+    let from = temporary_path(folder, base, extension);
+    let to = path(folder, base, extension);
     io(&from, "rename", files.rename(&from, &to))
 }
 

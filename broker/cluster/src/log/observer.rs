@@ -50,7 +50,8 @@ impl Observer {
     /// The next request to the controller, which delays its response by up to `wait_max` if there
     /// is nothing new; and the timeout for the response.
     pub fn fetch(&self, wait_max: Duration) -> (ClusterCall, Duration) {
-        let (position, bytes_max) = (self.position, BYTES_MAX);
+        let position = self.position;
+        let bytes_max = BYTES_MAX;
         let call = ClusterCall::FetchMetadata { position, wait_max, bytes_max };
         (call, wait_max + ANSWER_TIMEOUT)
     }
@@ -71,7 +72,9 @@ impl Observer {
 
     /// Records the new position of the copy.
     pub fn took_over(&mut self, position: MetadataPosition) {
-        (self.position, self.failures, self.problem) = (position, 0, None);
+        self.position = position;
+        self.failures = 0;
+        self.problem = None;
     }
 
     /// Continues from another position: the copy got entries in another way.

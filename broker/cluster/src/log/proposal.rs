@@ -17,7 +17,8 @@ impl Proposal<'_> {
             return Err(MetadataLogError::Superseded);
         }
         let entry = Entry::planned(image, term, self);
-        let (index, bytes) = (entry.id.index, entry.bytes.len());
+        let index = entry.id.index;
+        let bytes = entry.bytes.len();
         if bytes > ENTRY_BYTES_MAX {
             return Err(MetadataLogError::TooLarge { bytes, bytes_max: ENTRY_BYTES_MAX });
         }

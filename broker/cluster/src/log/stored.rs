@@ -228,7 +228,8 @@ pub(crate) fn decode_log(bytes: &Bytes, base: MetadataIndex) -> Result<LogConten
     let format = decode_log_head(bytes, base)?;
     let last = LOG_HEAD_BYTES..LOG_HEAD_BYTES;
     let mut content = LogContent { format, entries: Vec::new(), last };
-    let (mut last, mut changed) = ((base, Term::default()), base);
+    let mut last = (base, Term::default());
+    let mut changed = base;
     while content.last.end < bytes.len() {
         let start = content.last.end;
         let Some((end, body)) = read_frame(bytes, start) else {

@@ -64,7 +64,8 @@ async fn run_term(service: &ControllerService, mut balancer: Balancer, metrics: 
         for (usage, arrival) in service.balancer.take_usage() {
             balancer.reported(usage, arrival);
         }
-        let (now, changed) = (service.now(), image.changed());
+        let now = service.now();
+        let changed = image.changed();
         let has_work = balancer.has_work(&image, now);
         let round = move || (balancer.round(&image, now), balancer);
         let requests;

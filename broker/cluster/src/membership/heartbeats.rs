@@ -167,7 +167,8 @@ fn report(before: BrokerStatus, now: BrokerStatus) {
 
 impl fmt::Debug for Heartbeats {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (broker, status) = (self.options.broker, *self.status.borrow());
+        let broker = self.options.broker;
+        let status = *self.status.borrow();
         f.debug_struct("Heartbeats")
             .field("broker", &broker)
             .field("status", &status)

@@ -81,7 +81,8 @@ pub async fn join_cluster(
     if registration.cluster == ClusterId::NONE {
         registration.cluster = image.cluster();
     } else if registration.cluster != image.cluster() {
-        let (own, found) = (registration.cluster, image.cluster());
+        let own = registration.cluster;
+        let found = image.cluster();
         return Err(JoinError::OtherCluster { own, found });
     }
     let incarnation = registration.incarnation;
@@ -211,7 +212,8 @@ impl<'a> Attempts<'a> {
     }
 
     fn succeeded(&mut self) {
-        (self.since, self.last_logged) = (self.options.clock.now(), None);
+        self.since = self.options.clock.now();
+        self.last_logged = None;
     }
 
     /// Records a failure, and returns an error once the patience has ended. `None` means the same

@@ -37,8 +37,8 @@ impl Presence {
     }
 
     async fn keep_unfenced(&self) {
-        let (mut newest, mut image_applied) =
-            (self.metadata.subscribe(), self.image_applied.clone());
+        let mut newest = self.metadata.subscribe();
+        let mut image_applied = self.image_applied.clone();
         let mut unfencing = Unfencing::default();
         loop {
             let image = Arc::clone(&newest.borrow_and_update());
@@ -72,7 +72,8 @@ impl Presence {
 
 impl fmt::Debug for Presence {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (broker, epoch) = (self.broker, self.epoch);
+        let broker = self.broker;
+        let epoch = self.epoch;
         f.debug_struct("Presence")
             .field("broker", &broker)
             .field("epoch", &epoch)

@@ -99,7 +99,8 @@ impl ControllerService {
     }
 
     fn describe_controller(&self) -> ControllerView {
-        let (image, status) = (self.image(), self.status.get());
+        let image = self.image();
+        let status = self.status.get();
         let answers = status.is_some_and(|it| *it.borrow() != BrokerStatus::NoResponse);
         ControllerView {
             controller: image.controller(),
@@ -421,7 +422,8 @@ impl ControllerService {
         timeout: Duration,
     ) -> RequestResult {
         let deadline = Instant::now() + timeout;
-        let (what, timeout_ms) = (request.name(), timeout.as_millis());
+        let what = request.name();
+        let timeout_ms = timeout.as_millis();
         let checked = tokio::time::timeout_at(deadline, self.check_removal(broker)).await;
         checked.map_err(|_| MetadataError::TimedOut { what, timeout_ms })??;
         let left = deadline.saturating_duration_since(Instant::now());

@@ -91,7 +91,8 @@ impl Controller {
                     let peer = "broker 1".to_owned();
                     return Err(PeerError::TimedOut { peer, api: "", within: Duration::ZERO });
                 }
-                let (result, index) = (Ok(response.encode(METADATA_VERSION)), core.image().index());
+                let result = Ok(response.encode(METADATA_VERSION));
+                let index = core.image().index();
                 Ok(ClusterReply::Submitted { result, index })
             }
             other => panic!("a broker that joins sends no {other:?}"),
@@ -166,7 +167,8 @@ async fn join_error_names_the_last_problem() {
 #[tokio::test]
 async fn readiness_names_the_awaited_step() {
     let controller = Controller::new(vec![Fault::Answer(ErrorCode::TimedOut)]);
-    let (clock, readiness) = (ManualClock::new(TimestampMs::new(0)), Readiness::new());
+    let clock = ManualClock::new(TimestampMs::new(0));
+    let readiness = Readiness::new();
     let options = JoinOptions {
         controller: &controller,
         clock: &clock,

@@ -27,7 +27,8 @@ const CHOICE_INTERVAL: Duration = Duration::from_secs(30);
 /// Holds elections when they are due, and makes this broker the controller when it wins one, until
 /// `stop`.
 pub async fn take_part_in_elections(service: &ControllerService, stop: &CancellationToken) {
-    let (elections, control) = (service.quorum().hold_elections(), take_control(service));
+    let elections = service.quorum().hold_elections();
+    let control = take_control(service);
     stop.run_until_cancelled(async { tokio::join!(elections, control) }).await;
 }
 
@@ -84,7 +85,8 @@ pub async fn choose_voters(service: &ControllerService, stop: &CancellationToken
 }
 
 async fn tend_voters(service: &ControllerService) {
-    let (mut choice, mut newest) = (VoterSelection::default(), service.metadata().subscribe());
+    let mut choice = VoterSelection::default();
+    let mut newest = service.metadata().subscribe();
     loop {
         let image = Arc::clone(&newest.borrow_and_update());
         let is_controller = service.controls(&image);
@@ -115,7 +117,8 @@ async fn elect_coordinators(service: &ControllerService) {
     let image = service.image();
     let Some(topic) = image.topic_named(OFFSETS_TOPIC) else { return };
     let partitions = topic.partitions.iter().map(|it| TopicPartition::new(topic.id, it.index));
-    let (partitions, leader) = (partitions.collect(), BrokerId::NONE);
+    let partitions = partitions.collect();
+    let leader = BrokerId::NONE;
     let request = ControllerRequest::Elect { partitions, leader, unclean: false };
     if let Err(error) = service.metadata().submit(request, REQUEST_TIMEOUT).await {
         tracing::warn!(%error, "cannot spread the coordinators of groups over the brokers");

@@ -54,7 +54,8 @@ pub async fn watch_brokers(service: &ControllerService, stop: &CancellationToken
 /// Probes and requests run concurrently, so that neither a silent broker nor a slow disk of the
 /// metadata log delays a check.
 async fn check_sessions(service: &ControllerService) {
-    let (mut ticks, mut probes) = (interval(HEARTBEAT_INTERVAL), interval(PROBE_INTERVAL));
+    let mut ticks = interval(HEARTBEAT_INTERVAL);
+    let mut probes = interval(PROBE_INTERVAL);
     let mut running = FuturesUnordered::new();
     running.extend(others(service).into_iter().map(|broker| examine(service, broker).boxed()));
     let mut sick = BTreeMap::new();

@@ -67,7 +67,8 @@ impl Catalog {
     }
 
     pub fn encode(&self) -> Bytes {
-        let (index, term) = (self.image.index(), self.image.term());
+        let index = self.image.index();
+        let term = self.image.term();
         encode_snapshot(&self.image, EntryId { index, term, checksum: 0 })
     }
 

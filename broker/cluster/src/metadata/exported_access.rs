@@ -28,7 +28,8 @@ impl ExportedAccess {
 
     /// Skips records of other kinds, so that the bytes can change nothing but access.
     pub fn decode(bytes: Bytes) -> Result<Self, RecordError> {
-        let (mut reader, mut records) = (Reader::new(bytes), Vec::new());
+        let mut reader = Reader::new(bytes);
+        let mut records = Vec::new();
         while reader.remaining() > 0 {
             records.push(Record::decode(&mut reader)?);
         }

@@ -77,7 +77,8 @@ mod tests {
     use super::*;
 
     fn grant(owners: &mut ProducerOwners, user: &str, first: i64, end: i64) {
-        let (first, end) = (ProducerId::new(first), ProducerId::new(end));
+        let first = ProducerId::new(first);
+        let end = ProducerId::new(end);
         owners.grant(user, first, end);
     }
 

@@ -230,7 +230,8 @@ impl Image {
     }
 
     fn register_broker(&mut self, record: &BrokerRegistered) -> Result<(), ReplayError> {
-        let (broker, epoch) = (record.broker, record.epoch);
+        let broker = record.broker;
+        let epoch = record.epoch;
         let old = self.broker_epoch_last;
         if epoch <= old {
             return Err(ReplayError::BrokerEpoch { broker, old, new: epoch });
@@ -310,7 +311,8 @@ impl Image {
     }
 
     fn create_topic(&mut self, record: &TopicCreated) -> Result<(), ReplayError> {
-        let (id, name) = (record.topic, &record.name);
+        let id = record.topic;
+        let name = &record.name;
         if self.topic(id).is_some() || self.topic_named(name.as_str()).is_some() {
             return Err(ReplayError::TopicExists { topic: id, name: name.clone() });
         }
@@ -456,7 +458,8 @@ impl Image {
 
     fn reserve_producer_ids(&mut self, record: &ProducerIdsReserved) -> Result<(), ReplayError> {
         if record.next <= self.producer_next {
-            let (old, new) = (self.producer_next, record.next);
+            let old = self.producer_next;
+            let new = record.next;
             return Err(ReplayError::ProducerIds { old, new });
         }
         self.producer_next = record.next;
@@ -464,7 +467,8 @@ impl Image {
     }
 
     fn grant_producer_ids(&mut self, record: &ProducerIdsGranted) -> Result<(), ReplayError> {
-        let (first, end) = (record.first, record.end);
+        let first = record.first;
+        let end = record.end;
         if first < self.producer_owners.end() || end <= first || end > self.producer_next {
             return Err(ReplayError::ProducerGrant { first, end });
         }
@@ -531,7 +535,8 @@ fn check_added(topic: TopicId, first: usize, added: &[Arc<Partition>]) -> Result
 /// Checks the invariants of [`Partition`] that hold at every index.
 fn check_replicas(topic: TopicId, partition: &Partition) -> Result<(), ReplayError> {
     let replicas: Vec<BrokerId> = partition.brokers().collect();
-    let (leader, isr) = (partition.leader, &partition.isr);
+    let leader = partition.leader;
+    let isr = &partition.isr;
     let listed: Vec<BrokerId> =
         [isr, &partition.eligible, &partition.unclean].into_iter().flatten().copied().collect();
     let is_part = |list: &[BrokerId]| is_once(list) && list.iter().all(|it| replicas.contains(it));

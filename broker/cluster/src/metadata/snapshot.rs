@@ -34,7 +34,8 @@ impl Image {
         let removed = self.removed.iter().cloned();
         records.extend(removed.map(|removed| Record::from(BrokerRemoved { removed })));
         if self.recovery > 0 {
-            let (controller, recovery) = (self.controller, self.recovery);
+            let controller = self.controller;
+            let recovery = self.recovery;
             let broker_epoch = self.broker_epoch_last;
             records.push(ClusterRecovered { controller, recovery, broker_epoch }.into());
         }
@@ -60,7 +61,8 @@ impl Image {
             records.push(RequestsAnswered { answers }.into());
         }
         if self.producer_next > ProducerId::new(0) {
-            let (broker, next) = (BrokerId::NONE, self.producer_next);
+            let broker = BrokerId::NONE;
+            let next = self.producer_next;
             records.push(ProducerIdsReserved { broker, next }.into());
         }
         records.extend(self.producer_owners.ranges().map(|(user, first, end)| {

@@ -151,7 +151,8 @@ impl Elections {
             // Two voters may have given way to each other. Their turns then keep them further apart
             // than a round trip.
             let delay = PROMISE + DELAY_MAX.mul_f64(f64::from(turn) + random);
-            (self.attempt, self.not_before) = (Attempt::Waiting, now.plus(delay));
+            self.attempt = Attempt::Waiting;
+            self.not_before = now.plus(delay);
         }
         true
     }
@@ -170,13 +171,15 @@ impl Elections {
 
     /// Notes that this voter asks the others for their support.
     pub(super) const fn asked(&mut self, now: Monotonic) {
-        (self.attempt, self.has_given_way) = (Attempt::Asking { since: now }, false);
+        self.attempt = Attempt::Asking { since: now };
+        self.has_given_way = false;
     }
 
     /// Notes that no majority has supported an election of this voter.
     pub(super) fn unsupported(&mut self, now: Monotonic, random: f64) {
         if now.since(self.last_message) < ASK_AGAIN_WITHIN {
-            (self.attempt, self.not_before) = (Attempt::Waiting, now.plus(ASK_AGAIN));
+            self.attempt = Attempt::Waiting;
+            self.not_before = now.plus(ASK_AGAIN);
         } else {
             self.attempt_ended(now, random);
         }
@@ -201,7 +204,8 @@ impl Elections {
     }
 
     fn attempt_ended(&mut self, now: Monotonic, random: f64) {
-        (self.attempt, self.random) = (Attempt::Waiting, random);
+        self.attempt = Attempt::Waiting;
+        self.random = random;
         self.not_before = now.plus(RETRY_MIN + DELAY_MAX.mul_f64(random));
     }
 }

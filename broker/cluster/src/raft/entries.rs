@@ -37,6 +37,7 @@ pub(super) fn metadata_entry(entry: &Entry) -> Result<stored::Entry, RecordError
 
 /// The content of an entry that Raft proposed itself, so that it was planned on no image.
 fn unplanned(records: &[Record]) -> Bytes {
-    let (planned_on, time) = (MetadataIndex::ZERO, TimestampMs::NONE);
+    let planned_on = MetadataIndex::ZERO;
+    let time = TimestampMs::NONE;
     encode_change(QUORUM_SINCE, &Proposal { planned_on, time, records })
 }

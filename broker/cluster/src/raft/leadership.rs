@@ -194,7 +194,8 @@ mod tests {
             (5, &[5, 5, 800, 3_000], 4_000),
         ];
         for (count, times, longest) in rows {
-            let (mut leadership, voters) = (Leadership::default(), voters(count));
+            let mut leadership = Leadership::default();
+            let voters = voters(count);
             for (voter, time) in (2_u64..).zip(times) {
                 leadership.followed(voter.into(), at(0), Some(ms(*time)));
             }
@@ -219,7 +220,8 @@ mod tests {
 
     #[test]
     fn majority_must_have_answered_recently() {
-        let (mut leadership, own) = (Leadership::default(), VoterId::from(1));
+        let mut leadership = Leadership::default();
+        let own = VoterId::from(1);
         assert!(leadership.is_followed(own, &voters(1), at(0)));
         assert!(!leadership.is_followed(own, &voters(3), at(0)));
         leadership.followed(2.into(), at(100), None);

@@ -69,7 +69,8 @@ pub fn take_over_entries(
     // Raft counts from 0.
     let later = content.read(last.index.get()..).filter(|entry| Some(entry.log_id) > log_id(last));
     let read = |entry: &Entry| {
-        let (path, index) = (log.path().to_owned(), metadata_index(entry.log_id.index));
+        let path = log.path().to_owned();
+        let index = metadata_index(entry.log_id.index);
         metadata_entry(entry).map_err(|source| MetadataLogError::Record { path, index, source })
     };
     let entries = later.map(read).collect::<Result<Vec<_>, _>>()?;
@@ -137,7 +138,8 @@ impl LogFile {
         voter: VoterId,
         content: &LogContent,
     ) -> Result<Self, MetadataLogError> {
-        let (files, folder) = (Arc::clone(files), metadata.join(FOLDER));
+        let files = Arc::clone(files);
+        let folder = metadata.join(FOLDER);
         log_folder::make(files.as_ref(), &folder)?;
         let (file, writes) = write_whole(files.as_ref(), &folder, voter, content)?;
         Ok(Self { files, folder, voter, file, writes, renew_at: 0 })
@@ -170,7 +172,9 @@ impl LogFile {
     pub(super) fn renew(&mut self, content: &LogContent) -> Result<(), MetadataLogError> {
         match write_whole(self.files.as_ref(), &self.folder, self.voter, content) {
             Ok((file, writes)) => {
-                (self.file, self.writes, self.renew_at) = (file, writes, 0);
+                self.file = file;
+                self.writes = writes;
+                self.renew_at = 0;
                 Ok(())
             }
             Err(error) => {
@@ -190,8 +194,10 @@ fn write_whole(
     voter: VoterId,
     content: &LogContent,
 ) -> Result<(AppendedFile, u64), MetadataLogError> {
-    let (temporary, path) = (folder.join(TEMPORARY_FILE), folder.join(FILE));
-    let (mut bytes, items) = (encode_head(voter).to_vec(), content.to_items());
+    let temporary = folder.join(TEMPORARY_FILE);
+    let path = folder.join(FILE);
+    let mut bytes = encode_head(voter).to_vec();
+    let items = content.to_items();
     if !items.is_empty() {
         bytes.extend_from_slice(&encode_write(1, &items));
     }
@@ -203,7 +209,8 @@ fn write_whole(
 }
 
 fn refuse(folder: &Path, path: &Path, error: StoredError) -> MetadataLogError {
-    let (path, folder) = (path.to_owned(), folder.to_owned());
+    let path = path.to_owned();
+    let folder = folder.to_owned();
     match error {
         StoredError::Format { found } => MetadataLogError::Format { path, found, known: FORMAT },
         StoredError::Damaged { position: at, reason } => {

@@ -129,7 +129,8 @@ pub(super) fn decode(bytes: &Bytes) -> Result<Decoded, StoredError> {
     let mut file =
         Decoded { voter, content: LogContent::default(), writes: 0, last: HEAD_BYTES..HEAD_BYTES };
     while file.last.end < bytes.len() {
-        let (start, number) = (file.last.end, file.writes + 1);
+        let start = file.last.end;
+        let number = file.writes + 1;
         let Some((end, body)) = read_frame(bytes, start) else {
             refuse_damage(bytes, start, number, "write")?;
             break;
@@ -144,7 +145,8 @@ pub(super) fn decode(bytes: &Bytes) -> Result<Decoded, StoredError> {
             let item = decode_item(&mut reader).map_err(invalid)?;
             file.content.apply(item).map_err(|reason| damaged(start, reason))?;
         }
-        (file.writes, file.last) = (number, start..end);
+        file.writes = number;
+        file.last = start..end;
     }
     Ok(file)
 }

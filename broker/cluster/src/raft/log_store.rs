@@ -115,7 +115,8 @@ impl RaftLog {
     }
 
     fn start(file: LogFile, content: LogContent) -> Result<Self, MetadataLogError> {
-        let (voter, path) = (file.voter(), file.path().to_owned());
+        let voter = file.voter();
+        let path = file.path().to_owned();
         let writer = io(&path, "start the thread that writes", LogWriter::start(file, content))?;
         Ok(Self { voter, writer: Arc::new(writer) })
     }

@@ -44,7 +44,8 @@ impl Node {
         clock: Arc<dyn Clock>,
         entries_kept: u64,
     ) -> Result<Self, Fatal<VoterId>> {
-        let (voter, copy_writes) = (log.voter(), committed.writes());
+        let voter = log.voter();
+        let copy_writes = committed.writes();
         let ended = log.end_leadership().await;
         ended.map_err(|error| StorageError::from(StorageIOError::write_vote(error)))?;
         let state = Arc::new(NodeState::new(log.clone(), clock));
@@ -82,7 +83,8 @@ impl Node {
 
     /// Whether this node leads the voters and a majority has answered it recently.
     pub(super) fn leads_majority(&self) -> bool {
-        let (voters, now) = (self.voters(), self.state.now());
+        let voters = self.voters();
+        let now = self.state.now();
         self.leads() && self.state.leadership().is_followed(self.voter, &voters, now)
     }
 
@@ -96,7 +98,8 @@ impl Node {
 
     /// Waits for `work`, unless this node stops leading or loses its majority.
     pub(super) async fn while_leading<T>(&self, work: impl Future<Output = T>) -> Option<T> {
-        let (mut work, mut followed) = (pin!(work), self.state.now());
+        let mut work = pin!(work);
+        let mut followed = self.state.now();
         loop {
             if let Ok(done) = tokio::time::timeout(HEARTBEAT, &mut work).await {
                 return Some(done);
@@ -124,7 +127,9 @@ impl Node {
 
     /// Ends a pause that is over, and steps down if the disk hangs. Call this regularly.
     pub(super) fn review(&self) {
-        let (now, voters, leads) = (self.state.now(), self.voters(), self.leads());
+        let now = self.state.now();
+        let voters = self.voters();
+        let leads = self.leads();
         let last_led = self.state.elections().last_message();
         self.state.leadership().review_pause(now, last_led);
         let writing_for = self.writing_for(now);

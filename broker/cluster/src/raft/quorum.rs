@@ -86,14 +86,17 @@ pub enum QuorumError {
 impl Quorum {
     /// Creates the quorum without a node. [`Self::resume`] starts the one that this broker had.
     pub fn new(options: QuorumOptions) -> Self {
-        let (node, creating) = (watch::Sender::new(None), tokio::sync::Mutex::default());
+        let node = watch::Sender::new(None);
+        let creating = tokio::sync::Mutex::default();
         Self { shared: Arc::new(Shared { options, node, creating }) }
     }
 
     /// Starts this broker's node if it had one.
     pub async fn resume(&self) -> Result<(), QuorumError> {
-        let (options, image) = (&self.shared.options, self.image());
-        let (files, folder) = (Arc::clone(&options.files), options.folder.clone());
+        let options = &self.shared.options;
+        let image = self.image();
+        let files = Arc::clone(&options.files);
+        let folder = options.folder.clone();
         if let Some(log) = run_blocking(move || RaftLog::open(&files, &folder)).await? {
             let raised = log.raise_term(image.term()).await;
             raised.map_err(|error| QuorumError::Raft(error.to_string()))?;
@@ -153,9 +156,11 @@ impl Quorum {
                 // An earlier attempt has failed after this step.
                 return Ok(image.voters().only().filter(|voter| voter.broker == broker));
             }
-            let (named_by, term) = (image.index().next(), Term::FIRST);
+            let named_by = image.index().next();
+            let term = Term::FIRST;
             let voters = Voters { named_by, term, groups: vec![vec![voter]], learners: Vec::new() };
-            let (planned_on, time) = (image.changed(), TimestampMs::NONE);
+            let planned_on = image.changed();
+            let time = TimestampMs::NONE;
             let records = [VotersChanged { voters }.into()];
             copy.propose(Proposal { planned_on, time, records: &records }).map(|_| Some(voter))
         });
@@ -359,7 +364,8 @@ impl Quorum {
             return Ok(());
         }
         let Shared { options, .. } = self.shared.as_ref();
-        let (files, folder) = (Arc::clone(&options.files), options.folder.clone());
+        let files = Arc::clone(&options.files);
+        let folder = options.folder.clone();
         let copy = Arc::clone(&options.copy);
         let log = run_blocking(move || {
             let last = copy.locked().last();

@@ -23,7 +23,8 @@ pub(super) fn pieces(
     snapshot: Snapshot<Types>,
 ) -> impl Iterator<Item = SnapshotPiece> {
     let Snapshot { meta, snapshot: bytes } = snapshot;
-    let (term, leader) = (Term::new(vote.leader_id.term), vote.leader_id.voted_for);
+    let term = Term::new(vote.leader_id.term);
+    let leader = vote.leader_id.voted_for;
     let leader = leader.unwrap_or_default();
     let end = SnapshotEnd::from(meta);
     (0..bytes.len().max(1)).step_by(PIECE_BYTES).map(move |from| {

@@ -91,7 +91,8 @@ impl CommittedEntries {
         &self,
         work: impl FnOnce(&mut FileMetadataLog) -> T + Send + 'static,
     ) -> T {
-        let (copy, _running) = (Arc::clone(&self.copy), self.writes.running.begin());
+        let copy = Arc::clone(&self.copy);
+        let _running = self.writes.running.begin();
         run_blocking(move || work(&mut copy.locked())).await
     }
 

@@ -39,7 +39,8 @@ fn created() -> (SimDisk, FileMetadataLog) {
         metadata_version: METADATA_VERSION,
         controller: BrokerId::new(1),
     };
-    let (planned_on, time) = (MetadataIndex::ZERO, TimestampMs::new(1));
+    let planned_on = MetadataIndex::ZERO;
+    let time = TimestampMs::new(1);
     log.propose(Proposal { planned_on, time, records: &[cluster.into()] }).unwrap();
     (disk, log)
 }
@@ -57,7 +58,8 @@ fn topic(number: u8) -> Record {
 }
 
 fn entry(index: u64, planned_on: u64, record: Record) -> Entry {
-    let (planned_on, time) = (MetadataIndex::new(planned_on), TimestampMs::new(1));
+    let planned_on = MetadataIndex::new(planned_on);
+    let time = TimestampMs::new(1);
     let change =
         encode_change(METADATA_VERSION, &Proposal { planned_on, time, records: &[record] });
     Entry::placed(MetadataIndex::new(index), Term::new(2), &change).unwrap()

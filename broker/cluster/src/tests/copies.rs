@@ -128,7 +128,8 @@ impl Cluster {
     fn change(&mut self) {
         let request = self.requests.next(&self.controller.image());
         self.sequence += 1;
-        let (broker, sequence) = (BrokerId::new(1), self.sequence);
+        let broker = BrokerId::new(1);
+        let sequence = self.sequence;
         let id = RequestId { broker, incarnation: 1, sequence };
         let now = TimestampMs::new(i64::try_from(sequence).unwrap());
         match self.controller.execute(id, &request, now) {
@@ -187,7 +188,8 @@ impl Cluster {
             while log.last() != self.controller.last() {
                 log.take_over(self.controller.read_after(log.position(), 10_000)).unwrap();
             }
-            let (image, last) = (log.image(), log.last());
+            let image = log.image();
+            let last = log.last();
             assert_eq!(image, self.controller.image());
             let bytes = encode_snapshot(&image, last);
             let again = restart(disk, &mut self.rng);
@@ -252,7 +254,8 @@ fn another_history_is_reported() {
         controller
     });
     let [own, other] = &mut logs;
-    let (own, last): (_, EntryId) = (own.last(), other.last());
+    let own = own.last();
+    let last: EntryId = other.last();
     let position = MetadataPosition::After { last: own };
     assert_eq!(other.read_after(position, 1_000), MetadataPart::Unknown { last });
 }

@@ -94,7 +94,8 @@ impl Requests {
 
     /// A request about moves, or one that concerns the moves under way.
     pub(super) fn about_moves(&mut self, image: &Image) -> ControllerRequest {
-        let (broker, validate_only) = (self.broker(), false);
+        let broker = self.broker();
+        let validate_only = false;
         let all = image.partitions().map(|(topic, it)| TopicPartition::new(topic.id, it.index));
         let partitions: Vec<TopicPartition> = all.filter(|_| self.rng.bool()).collect();
         match self.rng.u8(0..20) {

@@ -45,8 +45,10 @@ impl ControllerCore {
         rules: Rules,
         random: impl FnMut() -> u128 + Send + 'static,
     ) -> Self {
-        let (results, order) = (BTreeMap::new(), VecDeque::new());
-        let (log, random) = (Box::new(log), Box::new(random));
+        let results = BTreeMap::new();
+        let order = VecDeque::new();
+        let log = Box::new(log);
+        let random = Box::new(random);
         Self { rules, log, random, results, term: Term::default(), order }
     }
 

@@ -121,8 +121,8 @@ impl Groups {
                 "the subscriptions have {bytes} bytes, the maximum is {MEMBER_BYTES_MAX}"
             )));
         }
-        let (min, max) =
-            (self.options.classic_session_timeout_ms_min, self.options.session_timeout_ms_max);
+        let min = self.options.classic_session_timeout_ms_min;
+        let max = self.options.session_timeout_ms_max;
         if !(min..=max).contains(&join.session_timeout_ms) {
             return Err(GroupError::SessionTimeout {
                 group: join.group.clone(),
@@ -188,7 +188,8 @@ impl Groups {
             return Ok(());
         }
         if classic.protocol_type() != join.protocol_type {
-            let (other, own) = (classic.protocol_type(), &join.protocol_type);
+            let other = classic.protocol_type();
+            let own = &join.protocol_type;
             return Err(refused(format!("its protocol type is {other:?}, not {own:?}")));
         }
         let is_common = |protocol: &MemberProtocol| {

@@ -153,7 +153,8 @@ impl Groups {
         let is_member = classic.members.contains_key(id);
         let protocol_type = classic.protocol_type().to_owned();
         for pending in refused {
-            let (group, member) = (group.to_string(), id.to_string());
+            let group = group.to_string();
+            let member = id.to_string();
             self.pending.complete(pending, Err(GroupError::UnknownMember { group, member }));
         }
         if is_member {

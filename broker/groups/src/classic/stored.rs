@@ -105,7 +105,8 @@ pub(crate) fn take_generation(reader: &mut Reader) -> Result<StoredGeneration, D
             0 => false,
             1 => true,
             found => {
-                let (what, found) = ("generation.is_rebalancing", i64::from(found));
+                let what = "generation.is_rebalancing";
+                let found = i64::from(found);
                 return Err(DecodeError::Value { what, found });
             }
         },

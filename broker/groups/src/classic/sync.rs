@@ -51,7 +51,8 @@ impl Groups {
             let synced = self.groups.get_mut(&name).and_then(|group| group.synced(&id));
             return synced.map(Answer::Synced).ok_or_else(rebalancing);
         }
-        let (group, member) = (Arc::clone(&name), Arc::clone(&id));
+        let group = Arc::clone(&name);
+        let member = Arc::clone(&id);
         let pending = self.pending.begin(Waiter { group, member, is_new: false, bytes: 0 });
         let member =
             self.groups.get_mut(&name).and_then(|group| group.classic.members.get_mut(&id));

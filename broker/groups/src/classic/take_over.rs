@@ -84,7 +84,8 @@ impl Group {
         let subscription = |member: &StoredClassicMember| {
             member.protocol(chosen).map(|protocol| protocol.subscription.clone())
         };
-        let (old, new) = (old.and_then(subscription), subscription(stored));
+        let old = old.and_then(subscription);
+        let new = subscription(stored);
         // The bytes also contain what the old process owned, so they differ even if the topics are
         // the same.
         let topics = |bytes: Option<_>| bytes.and_then(|bytes| subscribed_topics(&bytes));

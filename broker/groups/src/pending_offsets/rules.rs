@@ -40,7 +40,8 @@ impl Groups {
         self.needs_barrier = true;
         self.check_offset_connection(request)?;
         self.check_permit(request)?;
-        let (commit, producer) = (&request.commit, request.pair.id);
+        let commit = &request.commit;
+        let producer = request.pair.id;
         let mut each = self.check_commit(commit, true, context)?;
         for (item, (at, checked)) in commit.items.iter().zip(&mut each) {
             if checked.is_err() {
@@ -84,7 +85,8 @@ impl Groups {
             return Ok(());
         }
         if request.permit <= self.pending_offsets.last_number(request.pair.id) {
-            let (pair, number) = (request.pair, request.permit);
+            let pair = request.pair;
+            let number = request.permit;
             return Err(TransactionError::OutdatedPermit { pair, number });
         }
         Ok(())
@@ -97,7 +99,8 @@ impl Groups {
         outcome: Outcome,
         context: &GroupContext<'_>,
     ) -> TransactionNumber {
-        let (producer, number) = (outcome.pair.id, outcome.number);
+        let producer = outcome.pair.id;
+        let number = outcome.number;
         let last = self.pending_offsets.last_number(producer);
         let mut is_ignored = number <= last;
         if planted(Defect::ApplyOldMarkerToOffsets) {

@@ -19,7 +19,8 @@ impl SaveChain {
     /// Applies a record, both live and when loading.
     pub(crate) fn replay(&mut self, slot: u8, save: Option<Save>) {
         if slot == 0 {
-            (self.saves, self.bytes) = (Vec::new(), 0);
+            self.saves = Vec::new();
+            self.bytes = 0;
         }
         let Some(save) = save else {
             self.slots.remove(&slot);

@@ -192,7 +192,8 @@ impl Groups {
         if has_new_partition {
             self.follow_topic_names(&name, context);
         }
-        let (mut outcomes, mut opened_bytes) = (Vec::with_capacity(call.steps.len()), 0);
+        let mut outcomes = Vec::with_capacity(call.steps.len());
+        let mut opened_bytes = 0;
         for (at, step) in call.steps {
             let outcome = match step {
                 ShareStep::Open { .. } if opened_bytes >= OPENED_BYTES_MAX => {
@@ -264,7 +265,9 @@ impl Groups {
         save: Save,
         context: &GroupContext<'_>,
     ) -> bool {
-        let (start, leader_epoch, basis) = (save.start, save.end_epoch, self.basis(name, at));
+        let start = save.start;
+        let leader_epoch = save.end_epoch;
+        let basis = self.basis(name, at);
         let before = self.groups.get(name).and_then(|group| group.progress(at));
         let has_finished_records =
             before.is_some_and(|it| finished(save.progress) > finished(it.counts));
@@ -287,7 +290,8 @@ impl Groups {
         // A crash may have parted a repeated save from its commit.
         let committed = self.groups.get(name).and_then(|group| group.offsets.get(&at));
         if committed.is_none_or(|committed| committed.offset != start) {
-            let (metadata, commit_time) = (String::new(), context.wall);
+            let metadata = String::new();
+            let commit_time = context.wall;
             let offset = CommittedOffset { offset: start, leader_epoch, metadata, commit_time };
             self.write_offset(name, at, offset, context);
         } else if has_finished_records && let Some(group) = self.groups.get_mut(name) {

@@ -55,7 +55,8 @@ impl Groups {
     /// limits the number of such names.
     pub(crate) fn follow_topic_names(&mut self, name: &Name, context: &GroupContext<'_>) {
         let Some(queue) = self.groups.get(name).filter(|group| group.is_queue()) else { return };
-        let (topics, mut stored) = (context.topics, queue.topic_names.clone());
+        let topics = context.topics;
+        let mut stored = queue.topic_names.clone();
         let with_offsets: BTreeSet<_> = queue.offsets.keys().map(|at| at.topic).collect();
         for (topic, id) in stored.clone() {
             let is_deleted = topics.was_deleted(id);
@@ -94,7 +95,8 @@ impl Groups {
         let partition = |index| TopicPartition::new(newer.id, PartitionIndex::new(index));
         let all = (0..).take(newer.partitions).map(partition);
         for at in all.filter(|at| !queue.offsets.contains_key(at)).collect::<Vec<_>>() {
-            let (offset, commit_time) = (Offset::ZERO, context.wall);
+            let offset = Offset::ZERO;
+            let commit_time = context.wall;
             let first = CommittedOffset { offset, commit_time, ..CommittedOffset::NONE };
             self.write(Record::Offset(Arc::clone(name), at, Some(first)));
         }

@@ -68,7 +68,8 @@ impl Transactions {
 
     /// Deletes the ids that have been idle for the expiration time.
     pub(crate) fn expire_ids(&mut self, context: &GroupContext<'_>) {
-        let (time, wall) = (self.options.id_expiration, context.wall);
+        let time = self.options.id_expiration;
+        let wall = context.wall;
         let expired =
             self.ids.iter().filter(|(_, it)| it.is_idle() && age(it.stored.updated, wall) >= time);
         let mut expired: Vec<Name> = expired.map(|(id, _)| Arc::clone(id)).collect();
@@ -117,7 +118,8 @@ impl Transactions {
     }
 
     fn has_room(&self, user: Option<&Name>, context: &GroupContext<'_>) -> bool {
-        let (user, total) = (user.map(|user| &**user), self.ids_of_broker(context));
+        let user = user.map(|user| &**user);
+        let total = self.ids_of_broker(context);
         self.creators.has_room(user, total, self.options.ids_max, context.other_shards)
     }
 

@@ -41,7 +41,8 @@ impl Transactions {
         let Some(entry) = self.ids.get_mut(id) else { return };
         entry.repeat_at = context.now.plus(MARKER_REPEAT);
         if let Some(ending) = entry.ending() {
-            let (outcome, participants) = (ending.outcome, entry.unconfirmed().collect());
+            let outcome = ending.outcome;
+            let participants = entry.unconfirmed().collect();
             self.round.markers.push(Markers { id: Arc::clone(id), outcome, participants });
         }
     }

@@ -98,7 +98,8 @@ impl Transactions {
             } else {
                 state.raise_epoch();
             }
-            (state.previous, state.timeout_ms) = (pair, timeout_ms);
+            state.previous = pair;
+            state.timeout_ms = timeout_ms;
         }
         if !state.renew(other_pair.is_none(), fresh_id) {
             return Ok(Progress::Answered(Answer::NeedsProducerId));

@@ -212,7 +212,8 @@ impl Worker {
             let Some(plan) = partition.plan_compaction(self.clock.stamp()) else { continue };
             let known =
                 self.shared.state.locked().logs.get(&partition.at()).cloned().unwrap_or_default();
-            let (topic, number) = (partition.topic(), partition.at().partition);
+            let topic = partition.topic();
+            let number = partition.at().partition;
             self.metrics.show(topic, number, plan.dirty_ppm(), known.failure.is_some());
             if plan.is_due && now >= known.retry_at {
                 due.push((plan.dirty_ppm(), partition));
@@ -251,7 +252,8 @@ impl Worker {
     }
 
     fn compact_within(&self, partition: &Arc<Partition>, is_asked: bool, memory_bytes_max: usize) {
-        let (at, begun) = (partition.at(), self.clock.now());
+        let at = partition.at();
+        let begun = self.clock.now();
         let expiry_time = self.clock.expiry_time();
         if expiry_time.is_none() && partition.has_minimum_lag() && !is_asked {
             // Only the clock tells which records are old enough.

@@ -32,7 +32,8 @@ impl Emptying {
         if dir.is_full() && self.due.is_empty() && self.candidates.is_empty() {
             self.due = table.held_by(dir.directory_id());
         }
-        let (began, mut waiting) = (clock.now(), BTreeMap::new());
+        let began = clock.now();
+        let mut waiting = BTreeMap::new();
         while clock.now().since(began) < ROUND_MAX {
             if let Some(partition) = self.due.pop() {
                 self.retain(partition, table, clock);

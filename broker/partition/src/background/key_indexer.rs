@@ -60,7 +60,8 @@ impl KeyIndexer {
         if options.bytes_per_second == 0 {
             return Ok(Self { thread: None });
         }
-        let (index, retry_at) = (KeyIndexOptions::default(), HashMap::new());
+        let index = KeyIndexOptions::default();
+        let retry_at = HashMap::new();
         let run = move |signal| Rounds { options, index, table, clock, signal, retry_at }.run();
         Ok(Self { thread: Some(StoppableThread::start(tasks, "key indexer", run)?) })
     }

@@ -113,7 +113,8 @@ impl Directory {
         self.metrics.log_bytes.set(amount(log_bytes));
         self.metrics.pinned_bytes.set(amount(self.dir.pinned_bytes()));
         self.metrics.shared_syncs.absolute(self.dir.shared_syncs());
-        let (journal, usage) = (&self.metrics.journal, self.dir.journal_usage());
+        let journal = &self.metrics.journal;
+        let usage = self.dir.journal_usage();
         journal.size_bytes.set(amount(usage.size_bytes));
         journal.used_bytes.set(amount(usage.used_bytes));
         journal.waiting_logs.set(amount(usage.waiting_logs));

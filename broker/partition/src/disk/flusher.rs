@@ -130,7 +130,8 @@ impl Flusher {
 impl Shared {
     fn new(clock: Arc<dyn Clock>, metrics: Arc<SyncMetrics>) -> Arc<Self> {
         let limits = FlushLimits::default();
-        let (urgent, background) = (Lane::new(limits), Lane::new(limits));
+        let urgent = Lane::new(limits);
+        let background = Lane::new(limits);
         Arc::new(Self {
             urgent,
             background,

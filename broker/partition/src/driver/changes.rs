@@ -125,7 +125,8 @@ mod tests {
 
     #[test]
     fn listener_that_left_is_forgotten() {
-        let (listeners, changes) = (Listeners::default(), Arc::default());
+        let listeners = Listeners::default();
+        let changes = Arc::default();
         let listener = Listener::new(AT, &changes);
         listeners.join(&listener);
         listeners.leave(&listener);

@@ -158,7 +158,8 @@ impl Partition {
         let leading = self.check_leads(LeaderEpoch::UNCHECKED)?;
         let log = self.open(&mut guard)?;
         for batch in disputed {
-            let (offset, epoch) = (batch.base_offset, batch.leader_epoch);
+            let offset = batch.base_offset;
+            let epoch = batch.leader_epoch;
             let is_right = epoch <= leading;
             tracing::warn!(
                 partition = %self, %offset, %epoch, is_right,

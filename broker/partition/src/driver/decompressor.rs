@@ -71,7 +71,8 @@ impl Decompressor {
         records: &Bytes,
         now: TimestampMs,
     ) -> Result<BatchHeader, PartitionError> {
-        let (at, records) = (Arc::clone(partition), records.clone());
+        let at = Arc::clone(partition);
+        let records = records.clone();
         let check = move |scratch: &mut Scratch| {
             let needed = at.uncompressed_bytes_max();
             if scratch.held_bytes() < needed {

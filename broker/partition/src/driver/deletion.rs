@@ -71,7 +71,8 @@ pub fn delete_as_leaders(deletions: &[Deletion]) -> Vec<Result<ReplicaPosition, 
     for (id, error) in write_log_starts(&deletions.iter().map(|it| &it.partition)) {
         for (deletion, done) in deletions.iter().zip(&mut done) {
             if deletion.partition.dir().directory_id() == id && done.is_ok() {
-                let (name, reason) = (deletion.partition.to_string(), error.to_string());
+                let name = deletion.partition.to_string();
+                let reason = error.to_string();
                 *done = Err(PartitionError::Offline { name, reason });
             }
         }

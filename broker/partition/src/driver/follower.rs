@@ -82,7 +82,8 @@ impl Partition {
         let log_end = log.log_end();
         let appended = append(log);
         let has_grown = log.log_end() > log_end;
-        let (wants_preparation, made) = (log.wants_preparation(), log.take_unprepared_appends());
+        let wants_preparation = log.wants_preparation();
+        let made = log.take_unprepared_appends();
         guard.check()?;
         // Run this step even after an error: the batches before the failed one are in the log.
         self.step(&Input::Fetched { log: self.log_state(), leaders }, |replica| {

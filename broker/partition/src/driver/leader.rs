@@ -96,7 +96,8 @@ impl Partition {
         growth: Growth<'_>,
     ) -> Result<(), PartitionError> {
         let open = self.open(&mut log)?;
-        let (wants_preparation, made) = (open.wants_preparation(), open.take_unprepared_appends());
+        let wants_preparation = open.wants_preparation();
+        let made = open.take_unprepared_appends();
         log.check()?;
         let mut committed = 0;
         self.step(&Input::Appended { epoch, log_end: self.reader.log_end() }, |_| {

@@ -112,7 +112,8 @@ impl Partition {
     /// The offsets for the response to an append in `epoch`, after its commit. May block on the
     /// disk if the topic is tiered.
     pub fn mirror_ends(&self, epoch: LeaderEpoch) -> Result<MirrorEnds, PartitionError> {
-        let (log_start, high_watermark) = (self.log_start(), self.high_watermark());
+        let log_start = self.log_start();
+        let high_watermark = self.high_watermark();
         let last_stable = self.reader.last_stable_offset(high_watermark);
         // Check afterwards. The aborts of a promotion raise the last stable offset, although the
         // source's output is lost.

@@ -284,7 +284,8 @@ impl Partition {
     }
 
     pub fn describe(&self) -> Description {
-        let (log_start, high_watermark) = (self.log_start(), self.high_watermark());
+        let log_start = self.log_start();
+        let high_watermark = self.high_watermark();
         Description {
             log_start,
             last_stable_offset: self.reader.last_stable_offset(high_watermark),
@@ -345,7 +346,8 @@ impl Partition {
             // No replica repairs deleted batches, so their producers would stay unknown.
             return Ok(0);
         }
-        let (bounds, local_start) = (self.deletion_bounds(), log.local_start());
+        let bounds = self.deletion_bounds();
+        let local_start = log.local_start();
         let failed = |error| self.log_failed(error);
         // The log start of a tiered partition rises first, possibly under an earlier leader.
         let mut removed = log.delete_below(bounds.deleted_end).map_err(failed)?;

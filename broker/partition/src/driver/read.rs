@@ -238,7 +238,8 @@ impl Partition {
     }
 
     pub(super) fn out_of_range(&self, offset: Offset) -> PartitionError {
-        let (log_start, high_watermark) = (self.log_start(), self.committed_end());
+        let log_start = self.log_start();
+        let high_watermark = self.committed_end();
         PartitionError::OutOfRange { name: self.to_string(), offset, log_start, high_watermark }
     }
 
@@ -466,7 +467,8 @@ impl Fetched {
     pub fn fill(&mut self, read: Read<LogSlice>) {
         let records = self.records.as_mut().expect("only a remote read is filled");
         self.aborted = read.aborted().to_vec();
-        (records.read, records.remote) = (read, None);
+        records.read = read;
+        records.remote = None;
     }
 
     /// The size of the records.

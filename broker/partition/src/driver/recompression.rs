@@ -57,8 +57,9 @@ impl Recompression {
         let level = level.map(|level| level.min(ZSTD_LEVEL_MAX));
         let permit = Arc::clone(&self.permits).acquire_owned().await;
         let permit = permit.expect("the semaphore is never closed");
-        let (idle, partition, records) =
-            (Arc::clone(&self.idle), Arc::clone(partition), records.clone());
+        let idle = Arc::clone(&self.idle);
+        let partition = Arc::clone(partition);
+        let records = records.clone();
         let recompress = move || {
             // The thread continues when the request is dropped, so it holds the permit itself.
             let _permit = permit;

@@ -39,7 +39,8 @@ impl Partition {
         self.check_replica(follower.broker)?;
         // Read the ends before the epochs. Otherwise an epoch that begins in between would seem to
         // end before its start.
-        let (log_start, log_end) = (self.reader.local_start(), self.reader.log_end());
+        let log_start = self.reader.local_start();
+        let log_end = self.reader.log_end();
         let epochs = self.reader.epochs();
         let log = LeaderLog { log_start, log_end, epochs: &epochs };
         let mut check = log.compare(position);
@@ -47,7 +48,8 @@ impl Partition {
         let mut disputed = self.reader.disputed_batches().into_iter();
         let matches_beyond = |end| check == HistoryCheck::Matches && position.log_end > end;
         if let Some(batch) = disputed.find(|batch| !matches_beyond(batch.next_offset())) {
-            let (name, offset) = (self.to_string(), batch.base_offset);
+            let name = self.to_string();
+            let offset = batch.base_offset;
             return Err(PartitionError::Repairing { name, offset });
         }
         let mut compares_deleted = log.compares_deleted(position);
@@ -60,7 +62,8 @@ impl Partition {
                 check = HistoryCheck::Contradicts;
             } else if needs_copy && self.is_damaged() {
                 // Each log may have records that the other one lacks, so neither is dropped.
-                let (name, broker) = (self.to_string(), follower.broker);
+                let name = self.to_string();
+                let broker = follower.broker;
                 return Err(PartitionError::BothDamaged { name, broker });
             } else if !compares_deleted && !self.is_electable(follower.broker)? {
                 // An electable replica has all committed records, and nothing else was deleted.
@@ -211,7 +214,8 @@ impl Partition {
             lacks_tombstones = false;
         }
         if lacks_tombstones {
-            let (name, offset) = (self.to_string(), position.log_end);
+            let name = self.to_string();
+            let offset = position.log_end;
             return Err(PartitionError::TombstonesGone { name, offset });
         }
         Ok(Some(ReplicaRecords {

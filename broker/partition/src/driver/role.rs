@@ -86,7 +86,8 @@ impl Partition {
         unclean_epoch: LeaderEpoch,
         log: &mut Log,
     ) -> Result<(), PartitionError> {
-        let (reader, remote_end) = (&self.reader, head.remote_end);
+        let reader = &self.reader;
+        let remote_end = head.remote_end;
         let has_last = (log.local_start()..log.log_end()).contains(&remote_end.plus(-1));
         let elected = ElectedLog {
             log_end: log.log_end(),

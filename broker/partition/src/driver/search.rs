@@ -51,7 +51,8 @@ impl Partition {
         request.hits_max = search.hits_max.min(HITS_MAX);
         request.hit_bytes_max = HIT_BYTES_MAX;
         request.read_bytes_max = search.read_bytes_max;
-        (request.remote_start, request.remote) = (self.head().map(|head| head.log_start), remote);
+        request.remote_start = self.head().map(|head| head.log_start);
+        request.remote = remote;
         let result = self.reader.search(&request, goes_on);
         // Only a follower truncates. So if the epoch still holds, all hits are from one history.
         self.check_leads(epoch)?;

@@ -120,11 +120,13 @@ impl Partition {
     /// and aborted records just below it. A group that has committed this offset has read all
     /// records below `readable_end`. May block on the disk, but only in a log with transactions.
     pub fn records_end(&self, readable_end: Offset) -> Offset {
-        let (local_start, high_watermark) = (self.reader.local_start(), self.high_watermark());
+        let local_start = self.reader.local_start();
+        let high_watermark = self.high_watermark();
         if !self.reader.may_have_markers() {
             return readable_end;
         }
-        let (mut end, mut aborted) = (readable_end, Vec::new());
+        let mut end = readable_end;
+        let mut aborted = Vec::new();
         for _ in 0..TRAILING_BATCHES_MAX {
             if end <= local_start {
                 return local_start;

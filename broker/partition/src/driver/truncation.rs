@@ -57,7 +57,8 @@ fn truncate_group(diverged: &[Divergence], now: TimestampMs) -> Vec<Answer> {
     let mut order: Vec<_> = diverged.iter().enumerate().collect();
     // Lock the logs in one order, so that two calls cannot deadlock.
     order.sort_by_key(|(_, divergence)| divergence.partition.at());
-    let (mut answers, mut steps) = (BTreeMap::new(), Vec::new());
+    let mut answers = BTreeMap::new();
+    let mut steps = Vec::new();
     for (place, divergence) in order {
         match Step::begin(divergence) {
             Ok(step) => steps.push((place, step)),
@@ -129,7 +130,8 @@ fn lower_high_watermarks(
         let Err(error) = dir.lower_high_watermarks(rows) else { continue };
         let is_in_dir = |(_, step): &mut (_, Step<'_>)| step.partition.dir().directory_id() == id;
         for (place, step) in steps.extract_if(.., is_in_dir) {
-            let (name, reason) = (step.partition.to_string(), error.to_string());
+            let name = step.partition.to_string();
+            let reason = error.to_string();
             answers.insert(place, step.end(Err(PartitionError::Offline { name, reason })));
         }
     }

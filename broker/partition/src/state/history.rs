@@ -180,7 +180,8 @@ mod tests {
     }
 
     fn diverges(epoch: i32, end: i64) -> HistoryCheck {
-        let (epoch, end) = (LeaderEpoch::new(epoch), Offset::new(end));
+        let epoch = LeaderEpoch::new(epoch);
+        let end = Offset::new(end);
         HistoryCheck::Diverges(EpochEnd { epoch, end })
     }
 
@@ -212,7 +213,8 @@ mod tests {
         let compares = |last_epoch| {
             let mut epochs = EpochTable::new();
             epochs.assign(LeaderEpoch::new(3), Offset::new(10)).unwrap();
-            let (log_start, log_end) = (Offset::new(10), Offset::new(40));
+            let log_start = Offset::new(10);
+            let log_end = Offset::new(40);
             let leader = LeaderLog { log_start, log_end, epochs: &epochs };
             leader.compares_deleted(&position(last_epoch, 10))
         };

@@ -242,7 +242,8 @@ impl Leader {
         if leadership.partition_epoch < self.isr.partition_epoch() {
             return;
         }
-        let (had_enough, members) = (self.isr.has_committed_minimum(), self.isr.committed().len());
+        let had_enough = self.isr.has_committed_minimum();
+        let members = self.isr.committed().len();
         self.isr_changed(leadership, now);
         if self.isr.committed().len() < members {
             effects.push(Effect::LogStartsChanged);
@@ -290,7 +291,8 @@ impl Leader {
     /// Keeps tombstones until all followers have copied them. A follower that missed a tombstone
     /// would keep the deleted record forever.
     fn keep_tombstones(&mut self, now: Monotonic) {
-        let (log_end, silence_max) = (self.ends.log_end, self.lag_max);
+        let log_end = self.ends.log_end;
+        let silence_max = self.lag_max;
         let copying =
             self.followers.iter_mut().filter_map(|it| it.copies_from(log_end, silence_max, now));
         self.tombstones_kept_from = copying.min().unwrap_or(Offset::new(i64::MAX));

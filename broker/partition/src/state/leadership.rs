@@ -34,7 +34,8 @@ pub struct Leadership {
 impl Leadership {
     /// The metadata of a partition whose only replica is on `broker`.
     pub fn sole(broker: BrokerId, epoch: LeaderEpoch) -> Self {
-        let (replicas, isr) = (vec![broker], vec![broker]);
+        let replicas = vec![broker];
+        let isr = vec![broker];
         let (eligible, unfit) = Default::default();
         Self {
             epoch,

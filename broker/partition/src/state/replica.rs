@@ -205,7 +205,8 @@ impl Replica {
         if self.violation.is_some() {
             return;
         }
-        let (before, earlier) = (self.epoch().zip(self.high_watermark()), effects.len());
+        let before = self.epoch().zip(self.high_watermark());
+        let earlier = effects.len();
         self.apply(input, effects);
         let is_commit = |effect: &Effect| matches!(effect, Effect::AdvanceHighWatermark { .. });
         let has_committed = effects.iter().skip(earlier).any(is_commit);

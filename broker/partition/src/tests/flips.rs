@@ -105,7 +105,8 @@ impl Trials {
 
     /// Returns the failures. Prints them at once, too, and the progress.
     fn run_all(&mut self, flips: &[Flip]) -> Vec<String> {
-        let (stop, mut failures) = (self.history.stop, Vec::new());
+        let stop = self.history.stop;
+        let mut failures = Vec::new();
         for (done, flip) in (1..).zip(flips) {
             self.count("flip");
             failures.extend(self.run(flip).inspect_err(|failure| eprintln!("{failure}")).err());
@@ -194,7 +195,8 @@ impl Trials {
 
     /// Does what the scrub, the healer and the fetcher do, until the replica has caught up.
     fn heal(&mut self, node: &Node) -> Result<(), String> {
-        let (leader, epoch) = (start(&self.history.leader, 1), LAST_EPOCH + 1);
+        let leader = start(&self.history.leader, 1);
+        let epoch = LAST_EPOCH + 1;
         leader.lead(epoch, &[1]);
         node.follow(&leader, epoch);
         node.partition.set_joining(true);
@@ -210,7 +212,8 @@ impl Trials {
             let damage = node.partition.damage();
             if let Some(range) = damage.first().filter(|_| !node.partition.wants_copy()) {
                 let mut find = |range: BadRange| {
-                    let (source, epoch) = (&leader.partition, LeaderEpoch::new(epoch));
+                    let source = &leader.partition;
+                    let epoch = LeaderEpoch::new(epoch);
                     source
                         .read_for_replica(epoch, range.from, 1 << 20)
                         .unwrap()
@@ -260,7 +263,8 @@ fn check_flips(mut picks: impl FnMut(Vec<Flip>) -> Vec<Flip>) -> Seen {
         let flips = picks(trials.flips());
         std::thread::spawn(move || (trials.run_all(&flips), trials.seen))
     });
-    let (mut seen, mut failures) = (Seen::new(), Vec::new());
+    let mut seen = Seen::new();
+    let mut failures = Vec::new();
     for thread in threads {
         let (failed, remedies) = thread.join().unwrap();
         failures.extend(failed);

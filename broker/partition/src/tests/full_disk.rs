@@ -38,7 +38,8 @@ fn follower_frees_its_active_segment_with_the_leader() {
     let (leader, follower) = replicated();
     fill_disk(&follower);
     let log_start = leader.partition.delete_below(None).unwrap();
-    let (partition, epoch) = (Arc::clone(&follower.partition), LeaderEpoch::new(1));
+    let partition = Arc::clone(&follower.partition);
+    let epoch = LeaderEpoch::new(1);
     delete_as_leaders(&[Deletion { partition, epoch, log_start, is_copy_refused: false }])
         .pop()
         .unwrap()

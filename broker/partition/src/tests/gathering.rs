@@ -22,7 +22,8 @@ fn sole_leader() -> Node {
 
 #[test]
 fn records_are_synced_and_copied_after_the_release() {
-    let (leader, gathering) = (sole_leader(), Gathering::default());
+    let leader = sole_leader();
+    let gathering = Gathering::default();
     let changes = Arc::new(Changes::default());
     let _watch = Watch::new(&leader.partition, Watched::Appends, &changes);
     let mut commit = append_in(&gathering, &leader, 0);
@@ -37,7 +38,8 @@ fn records_are_synced_and_copied_after_the_release() {
 
 #[test]
 fn append_after_the_release_does_not_wait() {
-    let (leader, gathering) = (sole_leader(), Gathering::default());
+    let leader = sole_leader();
+    let gathering = Gathering::default();
     gathering.release();
     let mut commit = append_in(&gathering, &leader, 0);
     leader.sync();
@@ -46,7 +48,8 @@ fn append_after_the_release_does_not_wait() {
 
 #[test]
 fn other_append_takes_gathered_records_along() {
-    let (leader, gathering) = (sole_leader(), Gathering::default());
+    let leader = sole_leader();
+    let gathering = Gathering::default();
     let mut commit = append_in(&gathering, &leader, 0);
     leader.append(1).unwrap();
     leader.sync();
@@ -56,7 +59,8 @@ fn other_append_takes_gathered_records_along() {
 /// The sync of a deleted log would take its directory offline.
 #[test]
 fn release_spares_a_deleted_partition() {
-    let (leader, gathering) = (sole_leader(), Gathering::default());
+    let leader = sole_leader();
+    let gathering = Gathering::default();
     let mut commit = append_in(&gathering, &leader, 0);
     leader.partition.delete().unwrap();
     gathering.release();

@@ -24,7 +24,8 @@ fn append_while_another_leads(
     other: &Node,
     waits: bool,
 ) -> Result<Accepted, PartitionError> {
-    let (partition, batch) = (&leader.partition, leader.batch(ProducerId::new(9), 0, b"a record")?);
+    let partition = &leader.partition;
+    let batch = leader.batch(ProducerId::new(9), 0, b"a record")?;
     let append = move || partition.append(&batch, LeaderEpoch::UNCHECKED, waits, NOW);
     let (begun, has_begun) = channel();
     let (release, released) = channel::<()>();

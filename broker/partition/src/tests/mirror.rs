@@ -56,7 +56,8 @@ fn append(
     batches: Bytes,
     fill_to: Option<i64>,
 ) -> Result<AcceptedMirrored, PartitionError> {
-    let (expected_end, fill_to) = (at.map(Offset::new), fill_to.map(Offset::new));
+    let expected_end = at.map(Offset::new);
+    let fill_to = fill_to.map(Offset::new);
     let append =
         MirroredAppend { leader_epoch: LeaderEpoch::UNCHECKED, expected_end, batches, fill_to };
     node.partition.append_mirrored(&append, NOW)
@@ -65,7 +66,8 @@ fn append(
 /// The log end, the last stable offset, and the number of aborted transactions.
 fn ends(node: &Node) -> (i64, i64, usize) {
     let reader = node.partition.reader();
-    let (start, end) = (node.partition.log_start(), reader.log_end());
+    let start = node.partition.log_start();
+    let end = reader.log_end();
     let aborted = reader.read_committed(start, 1 << 20, end, true).unwrap().aborted().len();
     (end.get(), reader.last_stable_offset(end).get(), aborted)
 }
@@ -93,7 +95,8 @@ fn only_an_empty_append_may_leave_the_end_open() {
 
 #[test]
 fn empty_append_waits_for_the_commit_of_the_end() {
-    let (leader, follower) = (mirror(&[1, 2]), replica(2));
+    let leader = mirror(&[1, 2]);
+    let follower = replica(2);
     let mut commit = append(&leader, None, Bytes::new(), None).unwrap().commit.unwrap();
     follower.follow(&leader, FIRST);
     follower.fetch(&leader);
@@ -148,7 +151,8 @@ fn promoted_topic_refuses_copiers() {
 #[test]
 fn next_leader_finishes_the_promotion() {
     for copied in 1..=3 {
-        let (leader, follower) = (mirror(&[1, 2]), replica(2));
+        let leader = mirror(&[1, 2]);
+        let follower = replica(2);
         lead(&leader, END, &[1, 2]);
         follower.follow(&leader, END);
         while follower.log_end() < copied {

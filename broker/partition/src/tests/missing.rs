@@ -131,7 +131,8 @@ fn older_folder_is_replaced_by_the_leaders_records() {
         former.follow(&leader, 3);
         former.catch_up(&leader);
         let records = |node: &Node| {
-            let (reader, mut bytes) = (node.partition.reader(), Vec::new());
+            let reader = node.partition.reader();
+            let mut bytes = Vec::new();
             for offset in log_start..5 {
                 bytes.push(reader.read_replica(Offset::new(offset), 1, true).unwrap().into_bytes());
             }

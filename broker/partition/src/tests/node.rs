@@ -85,12 +85,14 @@ impl Node {
         // Registering the metrics would take longer than all the rest of a start.
         static SHARED: LazyLock<Arc<Metrics>> = LazyLock::new(|| {
             let mut config = BrokerConfig::default();
-            (config.metrics.topic_series_max, config.metrics.partition_series_max) = (0, 0);
+            config.metrics.topic_series_max = 0;
+            config.metrics.partition_series_max = 0;
             Metrics::new(&config)
         });
         static OF_DIRECTORY: LazyLock<Arc<DirectoryMetrics>> = LazyLock::new(directory_metrics);
         Self::on(disk, broker, Arc::clone(&OF_DIRECTORY), |me, directory, told| {
-            let (dir, at) = (directory.dir(), partition(0));
+            let dir = directory.dir();
+            let at = partition(0);
             let opened = Log::open(dir, at, settings.log.clone(), NOW);
             let (log, _) = opened.map_err(|error| error.to_string())?;
             let high_watermark = dir.high_watermark(at).unwrap_or(Offset::ZERO);
@@ -129,7 +131,8 @@ impl Node {
 
     /// Starts with an empty log in a new folder, to copy everything again.
     pub(super) fn rebuild(&mut self) {
-        let (old, durability) = (Arc::clone(&self.partition), self.partition.durability());
+        let old = Arc::clone(&self.partition);
+        let durability = self.partition.durability();
         old.delete().unwrap();
         old.dir().delete_folder(old.at()).unwrap();
         self.partition = replica(self.me, 0, durability, &old.directory, &self.told);
@@ -169,7 +172,8 @@ impl Node {
     }
 
     pub(super) fn follow(&self, leader: &Self, epoch: i32) {
-        let (leader, epoch) = (leader.me.broker, LeaderEpoch::new(epoch));
+        let leader = leader.me.broker;
+        let epoch = LeaderEpoch::new(epoch);
         let unclean_epoch = LeaderEpoch::UNCHECKED;
         self.partition.follow(&Following { leader, epoch, unclean_epoch }, self.now()).unwrap();
     }
@@ -226,14 +230,17 @@ impl Node {
     /// Sends one fetch to `leader`, and applies the result: truncates the log, or appends records.
     pub(super) fn fetch(&self, leader: &Self) -> HistoryCheck {
         let position = self.partition.position();
-        let (epoch, now) = (position.leader_epoch, leader.now());
+        let epoch = position.leader_epoch;
+        let now = leader.now();
         let check = leader.partition.follower_fetched(self.me, &position, now).unwrap();
         match check {
             HistoryCheck::Matches => {
                 let read = leader.partition.read_replica(&position, 1 << 20, true);
-                let (read, partition) = (read.unwrap(), Arc::clone(&self.partition));
+                let read = read.unwrap();
+                let partition = Arc::clone(&self.partition);
                 partition.append_fetched(epoch, &read, NOW).unwrap();
-                let (log_start, is_copy_refused) = (read.log_start, position.is_damaged);
+                let log_start = read.log_start;
+                let is_copy_refused = position.is_damaged;
                 let deletion = Deletion { partition, epoch, log_start, is_copy_refused };
                 delete_as_leaders(&[deletion]).pop().unwrap().unwrap();
             }
@@ -308,7 +315,8 @@ fn serve(
     told: &Arc<Told>,
     metrics: &Metrics,
 ) -> Arc<Partition> {
-    let (at, topic) = (log.reader().partition(), TopicName::new(TOPIC).unwrap());
+    let at = log.reader().partition();
+    let topic = TopicName::new(TOPIC).unwrap();
     let me = Member { broker: me.broker, broker_epoch: me.epoch };
     Arc::new(Partition::new(Parts {
         at,

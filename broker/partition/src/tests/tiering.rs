@@ -43,7 +43,8 @@ fn only_committed_and_decided_records_are_uploaded() {
 #[test]
 fn disk_keeps_records_until_the_metadata_lets_them_go() {
     let node = sole_leader(6);
-    let (partition, saved) = (&node.partition, Head { saved_end: Offset::new(2), ..head(4) });
+    let partition = &node.partition;
+    let saved = Head { saved_end: Offset::new(2), ..head(4) };
     partition.set_head(Some(saved));
     assert_eq!(partition.deletion_bounds().retention_end.get(), 2, "no catalog has them");
     let before = Offset::new(3);
@@ -55,9 +56,11 @@ fn disk_keeps_records_until_the_metadata_lets_them_go() {
 #[test]
 fn lookup_by_time_skips_deleted_records_on_the_disk() {
     let node = sole_leader(6);
-    let (partition, log_start) = (&node.partition, Offset::new(3));
+    let partition = &node.partition;
+    let log_start = Offset::new(3);
     partition.set_head(Some(head(4).raised(log_start)));
-    let (isolation, epoch) = (Isolation::ReadCommitted, LeaderEpoch::UNCHECKED);
+    let isolation = Isolation::ReadCommitted;
+    let epoch = LeaderEpoch::UNCHECKED;
     for query in
         [OffsetQuery::AtOrAfter(NOW), OffsetQuery::RecordAtOrAfter(NOW), OffsetQuery::MaxTimestamp]
     {

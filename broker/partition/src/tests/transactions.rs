@@ -176,7 +176,8 @@ fn readers_stop_at_the_oldest_open_transaction() {
     write(&node, TWO, 1, 0).unwrap();
     end(&node, TWO, 1, Marker::Commit);
     let latest = |isolation| {
-        let (from, epoch) = (ReadFrom::Leader, LeaderEpoch::UNCHECKED);
+        let from = ReadFrom::Leader;
+        let epoch = LeaderEpoch::UNCHECKED;
         node.partition
             .find_offset(OffsetQuery::Latest, from, isolation, epoch)
             .unwrap()
@@ -267,7 +268,8 @@ fn uncommitted_abort_holds_readers_after_a_restart() {
 /// A move adds such a replica.
 #[test]
 fn new_replica_learns_the_transactions_below_the_log_start() {
-    let (leader, added) = (sole_leader(), Node::new(2, Durability::Replicated));
+    let leader = sole_leader();
+    let added = Node::new(2, Durability::Replicated);
     end(&leader, TWO, 4, Marker::Abort);
     write(&leader, ONE, 1, 0).unwrap();
     leader.partition.delete_below(None).unwrap();

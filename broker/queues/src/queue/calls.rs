@@ -60,13 +60,16 @@ impl Queue {
         // Share partitions that did not fit into the last call come first.
         let mut by_turn: Vec<_> = self.tracked.values_mut().collect();
         by_turn.sort_by_key(|tracked| tracked.called);
-        let (mut steps, mut shares, mut bytes) = (Vec::new(), Vec::new(), 0);
+        let mut steps = Vec::new();
+        let mut shares = Vec::new();
+        let mut bytes = 0;
         for tracked in by_turn {
             let is_wanted = tracked.is_wanted();
             let step = if matches!(tracked.stage, Stage::Closed(_)) && needs_call(tracked) {
-                (tracked.stage, tracked.expects_fetch) = (Stage::Opening, false);
-                let (leader_epoch, may_add_topic) =
-                    (tracked.id.leader_epoch, tracked.may_add_topic);
+                tracked.stage = Stage::Opening;
+                tracked.expects_fetch = false;
+                let leader_epoch = tracked.id.leader_epoch;
+                let may_add_topic = tracked.may_add_topic;
                 Some(ShareStep::Open { leader_epoch, may_add_topic })
             } else {
                 tracked.share().and_then(|share| share.begin_step(is_wanted, context))
@@ -282,7 +285,8 @@ impl Location {
         result: Result<Chunk, ApiError>,
     ) -> Result<(), ApiError> {
         let Self::Comparing { end, step } = *self else { return Ok(()) };
-        let (offset, nearer) = (end.plus(-step), Self::Lowered { end, step: step / 2 });
+        let offset = end.plus(-step);
+        let nearer = Self::Lowered { end, step: step / 2 };
         *self = match result.map(|chunk| chunk.first) {
             Ok(Some((base, epoch))) if !Scanned::of(opened, end).has(offset, epoch) => {
                 Self::Lowered { end: base.min(offset), step: step.saturating_mul(2) }

@@ -36,8 +36,11 @@ impl Queue {
     pub(super) fn begin_fetch(&mut self, id: RequestId, context: &QueueContext<'_>) {
         let Some(pending) = self.requests.get(id) else { return };
         let Some(fetch) = &pending.fetch else { return };
-        let (acquires, member) = (usize::from(fetch.acquires), pending.member.clone());
-        let (may_add_topics, mut has_locks, mut failed) = (fetch.may_add_topics, false, Vec::new());
+        let acquires = usize::from(fetch.acquires);
+        let member = pending.member.clone();
+        let may_add_topics = fetch.may_add_topics;
+        let mut has_locks = false;
+        let mut failed = Vec::new();
         let alone = usize::from(fetch.acquires && !fetch.shares_process);
         for at in fetch.partitions.clone() {
             if let Err(error) = self.track(at, context) {

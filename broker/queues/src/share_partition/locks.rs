@@ -175,7 +175,8 @@ impl SharePartition {
             let holder = member.cloned().map_or(Holder::Receipt, Holder::Member);
             let lock = Lock { holder, expires: context.now, is_pending: true };
             self.backlog.entries.change(offset, |entry| {
-                (entry.attempts, entry.state) = (attempts, State::Locked(lock));
+                entry.attempts = attempts;
+                entry.state = State::Locked(lock);
             });
             self.promised = self.promised.saturating_sub(1);
         }
@@ -526,8 +527,9 @@ impl SharePartition {
             if let State::Locked(lock) = &mut entry.state
                 && entry.attempts == attempt
             {
-                (lock.expires, lock.is_pending, is_started) =
-                    (lock.expires.max(expires), false, true);
+                lock.expires = lock.expires.max(expires);
+                lock.is_pending = false;
+                is_started = true;
             }
         });
         self.locks_end = self.locks_end.max(expires);

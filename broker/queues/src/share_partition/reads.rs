@@ -179,7 +179,8 @@ impl SharePartition {
                 (Purpose::Scan, from)
             }
             (.., Some((cursor, from))) => {
-                (self.rescanned_cursor, self.last_turn) = (cursor, Purpose::Rescan);
+                self.rescanned_cursor = cursor;
+                self.last_turn = Purpose::Rescan;
                 (Purpose::Rescan, from)
             }
             _ => return,
@@ -317,7 +318,9 @@ impl SharePartition {
             self.finish_dead(dead, context);
             return None;
         };
-        let (mut letters, mut bytes, mut unread) = (Vec::new(), 0, None);
+        let mut letters = Vec::new();
+        let mut bytes = 0;
+        let mut unread = None;
         for offset in dead {
             let Some(entry) = self.backlog.entries.get(offset) else { continue };
             let State::Dead(death) = &entry.state else { continue };

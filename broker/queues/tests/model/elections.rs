@@ -15,8 +15,11 @@ use crate::shard::GROUP;
 fn unclean_elections_deliver_exactly_the_replaced_records() {
     let mut revivals = 0;
     for seed in 0..200 {
-        let (mut random, mut script) = (fastrand::Rng::with_seed(seed), Script::new());
-        let (mut logs, mut finished, mut name) = (vec![Log::new()], Vec::new(), 0);
+        let mut random = fastrand::Rng::with_seed(seed);
+        let mut script = Script::new();
+        let mut logs = vec![Log::new()];
+        let mut finished = Vec::new();
+        let mut name = 0;
         for epoch in 1..10 {
             let mut log = logs[random.usize(..logs.len())].clone();
             log.lose_tail(random.usize(..2));
@@ -34,7 +37,8 @@ fn unclean_elections_deliver_exactly_the_replaced_records() {
             let records: Vec<_> = log.records().collect();
             let common = records.iter().zip(&finished).take_while(|(a, b)| a == b).count();
             revivals += usize::from(common < kept.min(finished.len()));
-            (script.log, script.queue) = (log, Queue::new(GROUP.to_owned(), random.u64(..)));
+            script.log = log;
+            script.queue = Queue::new(GROUP.to_owned(), random.u64(..));
             let receipts = script.take(100, 1 << 20);
             let delivered: Vec<_> = receipts.iter().map(|it| it.offset.get()).collect();
             let expected: Vec<_> = records[common..].iter().map(|it| it.0).collect();
@@ -53,13 +57,15 @@ fn first_open_waits_for_settings_that_are_newer_than_the_queue() {
         script.log.append(vec![Record { name: 1, key: Some(0), due: None }; 2]);
         script.settings_lag = lag;
         assert_eq!(script.take(2, 1 << 20), []);
-        (script.settings.orders_by_key, script.settings_lag) = (true, Some(Duration::ZERO));
+        script.settings.orders_by_key = true;
+        script.settings_lag = Some(Duration::ZERO);
         let first = script.take(2, 1 << 20);
         assert_eq!(first.len(), 1);
         script.accept(&first);
 
         // With a save, the queue works without the controller.
-        (script.queue, script.settings_lag) = (Queue::new(GROUP.to_owned(), 1), lag);
+        script.queue = Queue::new(GROUP.to_owned(), 1);
+        script.settings_lag = lag;
         assert_eq!(script.take(2, 1 << 20).len(), 1);
     }
 }

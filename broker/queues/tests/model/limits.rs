@@ -38,7 +38,8 @@ fn batches_beyond_the_limit_are_read_again() {
             script.answer();
             script.run(false);
         }
-        (script.limits.cache_bytes_max, script.limits.read_bytes_max) = (bytes_max, bytes_max);
+        script.limits.cache_bytes_max = bytes_max;
+        script.limits.read_bytes_max = bytes_max;
         script.run(true);
         script.now = script.now.plus(Duration::from_secs(idle_seconds));
         script.run(true);

@@ -75,7 +75,8 @@ impl Log {
                 .try_append(TimestampMs::new(1), key, Some(&name.to_be_bytes()), &headers)
                 .unwrap();
         }
-        let (base, mut bytes) = (self.end(), builder.build_unsequenced().to_vec());
+        let base = self.end();
+        let mut bytes = builder.build_unsequenced().to_vec();
         bytes[..8].copy_from_slice(&base.to_be_bytes());
         bytes[12..16].copy_from_slice(&self.epoch.get().to_be_bytes());
         self.batches.push(Batch { base, epoch: self.epoch, records, bytes: Some(bytes.into()) });
@@ -118,8 +119,8 @@ impl Log {
         if let Some(code) = self.store_error.filter(|_| from.get() < self.local_start) {
             return Err(ApiError::new(code, "the store fails"));
         }
-        let (mut bytes, later) =
-            (Vec::new(), self.batches.iter().filter(|it| it.end() > from.get()));
+        let mut bytes = Vec::new();
+        let later = self.batches.iter().filter(|it| it.end() > from.get());
         for batch in later.filter_map(|batch| batch.bytes.as_ref()) {
             if !bytes.is_empty() && bytes.len() + batch.len() > bytes_max {
                 break;

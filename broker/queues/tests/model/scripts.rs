@@ -23,7 +23,8 @@ fn assert_one_first_attempt(mut script: Script) {
 
 #[test]
 fn lost_sessions_spend_no_attempt_before_the_save() {
-    let (mut script, member) = (with_one_record(), Member::from("m"));
+    let mut script = with_one_record();
+    let member = Member::from("m");
     for _ in 0..5 {
         script.fetch(Some(Member::clone(&member)), 1, BYTES);
         script.run(false);

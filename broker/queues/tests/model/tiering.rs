@@ -26,12 +26,16 @@ fn take_all(script: &mut Script) -> Vec<Receipt> {
 fn replaced_records_are_found_in_the_store() {
     let mut remote_replacements = 0;
     for seed in 0..300 {
-        let (mut random, mut script) = (fastrand::Rng::with_seed(seed), Script::new());
-        let (mut logs, mut finished, mut name) = (vec![Log::new()], Vec::new(), 0);
+        let mut random = fastrand::Rng::with_seed(seed);
+        let mut script = Script::new();
+        let mut logs = vec![Log::new()];
+        let mut finished = Vec::new();
+        let mut name = 0;
         for epoch in 1..10 {
             let mut log = logs[random.usize(..logs.len())].clone();
             log.lose_tail(random.usize(..3));
-            (log.epoch, log.unclean_epoch) = (LeaderEpoch::new(epoch), LeaderEpoch::new(epoch));
+            log.epoch = LeaderEpoch::new(epoch);
+            log.unclean_epoch = LeaderEpoch::new(epoch);
             for _ in 0..random.u8(1..4) {
                 name += 1;
                 log.append(vec![Record { name, key: None, due: None }]);
@@ -50,7 +54,8 @@ fn replaced_records_are_found_in_the_store() {
             let expected: Vec<_> = records[common..].iter().map(|it| it.0).collect();
             remote_replacements +=
                 usize::from(common < finished.len() && expected[0] < log.local_start);
-            (script.log, script.queue) = (log, Queue::new(GROUP.to_owned(), random.u64(..)));
+            script.log = log;
+            script.queue = Queue::new(GROUP.to_owned(), random.u64(..));
             let receipts = take_all(&mut script);
             assert_eq!(offsets(&receipts), expected, "seed {seed}, epoch {epoch}");
             script.accept(&receipts);
@@ -70,10 +75,13 @@ fn many_replaced_batches_need_few_reads() {
             script.accept(&receipts);
         }
         script.log.lose_tail(700);
-        (script.log.epoch, script.log.unclean_epoch) = (LeaderEpoch::new(1), LeaderEpoch::new(1));
+        script.log.epoch = LeaderEpoch::new(1);
+        script.log.unclean_epoch = LeaderEpoch::new(1);
         (0..700).for_each(|_| script.append(1));
-        (script.log.local_start, script.log.damaged_end) = (1_000, damaged_end);
-        (script.queue, script.reads) = (Queue::new(GROUP.to_owned(), 1), Vec::new());
+        script.log.local_start = 1_000;
+        script.log.damaged_end = damaged_end;
+        script.queue = Queue::new(GROUP.to_owned(), 1);
+        script.reads = Vec::new();
         assert_eq!(offsets(&take_all(&mut script)), (300..400).collect::<Vec<_>>());
         assert!(script.reads.len() < 50, "{:?}", script.reads);
         assert!(script.reads.iter().any(|from| from.get() < 299), "no read has gone too far");
@@ -88,7 +96,8 @@ fn open_without_an_unclean_election_needs_no_store() {
     script.accept(&receipts);
     script.log.epoch = LeaderEpoch::new(1);
     script.append(1);
-    (script.log.local_start, script.log.store_error) = (2, Some(ErrorCode::StorageOffline));
+    script.log.local_start = 2;
+    script.log.store_error = Some(ErrorCode::StorageOffline);
     script.queue = Queue::new(GROUP.to_owned(), 1);
     assert_eq!(offsets(&take_all(&mut script)), [2]);
 }
@@ -105,7 +114,8 @@ fn local_records_are_served_while_the_store_is_late() {
         script.accept(&receipts);
         script.log.epoch = LeaderEpoch::new(1);
         script.log.append(vec![record(0), record(2)]);
-        (script.log.local_start, script.log.store_error) = (3, Some(code));
+        script.log.local_start = 3;
+        script.log.store_error = Some(code);
         script.queue = Queue::new(GROUP.to_owned(), 1);
         assert_eq!(offsets(&take_all(&mut script)), [4]);
         script.log.store_error = None;

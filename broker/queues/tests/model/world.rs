@@ -117,7 +117,8 @@ pub fn run(seed: u64, totals: &mut Totals) -> Result<(), String> {
     world.pause_or_resume();
     world.leaders.drain(..world.leaders.len() - 1);
     let calm: Vec<_> = calm.into_iter().flat_map(expand).collect();
-    let (mut progress, mut idle_steps) = (0, 0);
+    let mut progress = 0;
+    let mut idle_steps = 0;
     for _ in 0..CALM_STEPS_MAX {
         let unfinished = world.judge.unfinished(world.log()).count();
         // Busy workers fetch nothing until they have ended the jobs whose locks they have lost.
@@ -204,7 +205,9 @@ impl World {
         epoch: LeaderEpoch,
         act: impl FnOnce(&mut Queue, &QueueContext<'_>) -> T,
     ) -> Option<T> {
-        let (now, wall, limits) = (self.now, self.wall(), self.limits);
+        let now = self.now;
+        let wall = self.wall();
+        let limits = self.limits;
         let Leader { log, queue, due } =
             self.leaders.iter_mut().find(|it| it.log.epoch == epoch)?;
         *due = Some(now);
@@ -261,8 +264,10 @@ impl World {
 
     fn deliver(&mut self) {
         let Some(index) = self.random.choice(0..self.network.len()) else { return };
-        let ((epoch, message), is_lost) = (self.network.swap_remove(index), self.fault(10));
-        let (wall, lost) = (self.wall(), || ApiError::new(ErrorCode::OutcomeUnknown, "lost"));
+        let (epoch, message) = self.network.swap_remove(index);
+        let is_lost = self.fault(10);
+        let wall = self.wall();
+        let lost = || ApiError::new(ErrorCode::OutcomeUnknown, "lost");
         match message {
             Message::Call(call) if is_lost => {
                 self.network.extend([(epoch, Message::Stray(call)), (epoch, Message::Reply(None))]);
@@ -399,8 +404,8 @@ impl World {
         if self.has_busy_workers() {
             return;
         }
-        let (records_max, wait) =
-            (self.random.usize(1..4), Duration::from_millis(self.random.u64(..300)));
+        let records_max = self.random.usize(1..4);
+        let wait = Duration::from_millis(self.random.u64(..300));
         let shares_process = self.random.bool();
         self.ask(
             None,
@@ -448,7 +453,8 @@ impl World {
             command.confirm(*outcome, &mut self.judge, self.now);
             self.changes.extend((*outcome == JobOutcome::Changed).then_some(command.change.action));
         }
-        let (locked_until, mut granted) = (self.now.plus(response.lock), Vec::new());
+        let locked_until = self.now.plus(response.lock);
+        let mut granted = Vec::new();
         match (acknowledges, response.acknowledged.first()) {
             (Some((job, verdict)), Some(Ok(()))) if self.is_final(job, verdict) => {
                 self.judge.confirm(job.record.name, job.receipt.attempt, self.now);

@@ -71,11 +71,13 @@ fn mutated_records_leave_a_working_registry() {
         .chain(FOREIGN.into_iter().flat_map(|(_, records)| records))
         .map(|(key, value)| (key.replace('%', "3").into_bytes(), value.as_bytes().to_vec()))
         .unzip();
-    let (mut skipped, mut versions) = (0, 0);
+    let mut skipped = 0;
+    let mut versions = 0;
     for mut rng in seeds() {
         let mut site = Site::new();
         for _ in 0..200 {
-            let (key, value) = (sample(&mut rng, &keys, 4), sample(&mut rng, &values, 3));
+            let key = sample(&mut rng, &keys, 4);
+            let value = sample(&mut rng, &values, 3);
             let value = (!value.is_empty()).then(|| value.into());
             skipped += site.append(&[Record { key: key.into(), value }]).len();
             versions += site.registry.version_count();

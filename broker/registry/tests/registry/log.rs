@@ -39,7 +39,8 @@ impl Log {
     pub fn replay(&self, registry: &mut Registry, below: i64) -> Vec<String> {
         let mut skipped = Vec::new();
         for Stored { offset, epoch, record } in self.between(registry.end().get(), below) {
-            let (offset, epoch) = (Offset::new(*offset), LeaderEpoch::new(*epoch));
+            let offset = Offset::new(*offset);
+            let epoch = LeaderEpoch::new(*epoch);
             skipped.extend(
                 registry.replay(offset, epoch, Some(&record.key), record.value.as_deref()).err(),
             );

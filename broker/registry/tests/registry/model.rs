@@ -175,7 +175,8 @@ fn run(seed: u64, totals: &mut Totals) -> Verdict {
 
 impl World<'_> {
     fn step(&self, method: &str, path: &str, body: &Value) -> Step {
-        let (call, body) = (Call::parse(method, path).unwrap(), body.to_string());
+        let call = Call::parse(method, path).unwrap();
+        let body = body.to_string();
         let facts = Facts { unclean_epoch: self.unclean_epoch, ..self.log.facts() };
         handle(&self.registry, &call, body.as_bytes(), &facts, &Rights::default())
     }

@@ -240,7 +240,8 @@ fn losses_in_a_row_skip_to_different_ids() {
     let next_id = |epoch: i32, cause: fn(&mut Facts)| {
         let mut site = Site::new();
         site.register("s", avro(&["a"]));
-        (site.log.epoch, site.adjust) = (epoch, cause);
+        site.log.epoch = epoch;
+        site.adjust = cause;
         site.register("t", avro(&["b"])).1
     };
     let unclean = |epoch| next_id(epoch, |facts| facts.unclean_epoch = facts.leader_epoch);

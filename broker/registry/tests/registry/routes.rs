@@ -29,7 +29,8 @@ fn empty_registry_answers_consoles() {
 fn registered_schema_is_found_in_every_way() {
     let mut site = Site::new();
     let whole = site.ok("POST /subjects/orders-value/versions", avro(&["a"]));
-    let (text, guid) = (&whole["schema"], whole["guid"].as_str().unwrap());
+    let text = &whole["schema"];
+    let guid = whole["guid"].as_str().unwrap();
     let schema = json!({ "schema": text, "guid": guid });
     assert_eq!(
         whole,

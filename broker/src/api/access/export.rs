@@ -23,7 +23,8 @@ impl Call for ExportAccessRequest {
                 connect with TLS, or set access.allow_cleartext on the broker";
             return Started::Ready(Err(Failure::new(ErrorCode::TlsRequired, message)));
         }
-        let (image, pool) = (services.metadata.image(), services.reads.clone());
+        let image = services.metadata.image();
+        let pool = services.reads.clone();
         let export = move || ExportedAccess::of(&image).encode();
         Started::pending(
             async move { Ok(ExportAccessResponse { records: pool.run(export).await }) },

@@ -74,7 +74,8 @@ impl Call for Request {
 fn answer(services: &Services, context: &Context) -> Response {
     let is_current = services.lease.is_current();
     let image = services.metadata.image();
-    let (me, now) = (services.table.me(), services.clock.now());
+    let me = services.table.me();
+    let now = services.clock.now();
     let connections =
         |broker: &Broker, open: &OpenConnections| if broker.id == me { open.count() } else { 0 };
     let brokers = image

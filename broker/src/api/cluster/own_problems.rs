@@ -117,7 +117,8 @@ fn first_damage(partition: &Partition) -> Option<String> {
     let Some(range) = partition.damage().into_iter().next() else {
         return Some(format!("{partition} differs at offset {}", partition.disputed_offset()?));
     };
-    let (from, next_good) = (range.from, range.next_good);
+    let from = range.from;
+    let next_good = range.next_good;
     Some(format!("{partition} is unreadable from offset {from} until {next_good}"))
 }
 

@@ -28,7 +28,8 @@ impl Call for Request {
     fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<Upgrade> {
         Started::pending(async move {
             let image = services.metadata.image();
-            let (former_version, version) = (image.metadata_version(), self.version);
+            let former_version = image.metadata_version();
+            let version = self.version;
             if former_version < version {
                 check_upgrade(&image, version).map_err(MetadataError::from)?;
                 if !self.validate_only {

@@ -61,7 +61,8 @@ impl Call for Request {
     fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<Results> {
         let deadline = Instant::now() + context.timeout;
         let Self { changes, validate_only } = self;
-        let (mut topics, mut others) = (Vec::new(), Vec::new());
+        let mut topics = Vec::new();
+        let mut others = Vec::new();
         for (place, change) in changes.into_iter().enumerate() {
             match change {
                 Change::Topic(change) => topics.push(change),
@@ -130,7 +131,8 @@ fn new_value(
     let edited = |edit: ListEdit<'_>| {
         let invalid = |message| Failure::new(ErrorCode::InvalidConfig, message);
         let no_list = || invalid(format!("{name} is no list; set it"));
-        let (key, defaults) = (Defaults::topic_key(name).ok_or_else(no_list)?, services.defaults());
+        let key = Defaults::topic_key(name).ok_or_else(no_list)?;
+        let defaults = services.defaults();
         let list = defaults.cluster.topics.edited_list(key, &defaults.broker.topics, &edit);
         list.map(Some).map_err(|error| invalid(error.to_string()))
     };

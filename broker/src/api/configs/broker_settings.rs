@@ -16,7 +16,8 @@ impl Call for BrokerSettingsRequest {
     }
 
     fn begin(self, Checked { services, .. }: Checked<Self>) -> Started<Self::Response> {
-        let (broker, settings) = (services.table.me(), settings(&services));
+        let broker = services.table.me();
+        let settings = settings(&services);
         Started::Ready(Ok(BrokerSettingsResponse { broker, settings }))
     }
 }

@@ -95,8 +95,10 @@ impl Call for Request {
 }
 
 fn answer(services: &Services, request: &Request) -> Result<Response, Failure> {
-    let (image, defaults) = (services.metadata.image(), services.defaults());
-    let (mut settings, mut bytes) = (Vec::new(), 0);
+    let image = services.metadata.image();
+    let defaults = services.defaults();
+    let mut settings = Vec::new();
+    let mut bytes = 0;
     for resource in &request.resources {
         let described = describe(services, &image, &defaults, resource);
         bytes += size(resource, &described, request.lists_sources);

@@ -49,8 +49,9 @@ pub(super) async fn change_group(
     timeout: Duration,
 ) -> Result<(), Failure> {
     check_dead_letters(services, context, &change, timeout).await?;
-    let (before, group, changes) =
-        (services.metadata.image(), change.group.clone(), change.changes.clone());
+    let before = services.metadata.image();
+    let group = change.group.clone();
+    let changes = change.changes.clone();
     let intents = changes.iter().map(|(name, value)| {
         let detail = format!("set {name} to {}", shown(value.as_ref()));
         Intent::new(Operation::AlterConfigs, Resource::Group(&group), detail)

@@ -16,13 +16,15 @@ pub(in crate::api) async fn change_settings(
     change: ChangeSettings,
     timeout: Duration,
 ) -> Result<(), Failure> {
-    let (before, edits) = (services.metadata.image(), change.edits.clone());
+    let before = services.metadata.image();
+    let edits = change.edits.clone();
     let mut audited =
         AuditedChanges::begin(context, change.validate_only, edits.iter().map(intent));
     audited.check(services.metadata.execute(change, timeout).await)?;
     let after = services.metadata.image();
     audited.conclude(edits.iter().map(|edit| {
-        let (old, new) = (stored(&before, edit), stored(&after, edit));
+        let old = stored(&before, edit);
+        let new = stored(&after, edit);
         let changed = (old != new)
             .then(|| format!("set {} to {} (was {})", subject(edit), shown(new), shown(old)));
         Effect::StoredAs(Vec::from_iter(changed))

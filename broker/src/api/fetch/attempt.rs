@@ -58,7 +58,8 @@ impl Attempt {
     /// An attempt that has read nothing yet.
     pub(super) fn new(request: &Request, mut watched: Box<WatchedPartitions>) -> Self {
         let count = request.items.len();
-        let (mut items, mut links) = (Vec::with_capacity(count), Vec::with_capacity(count));
+        let mut items = Vec::with_capacity(count);
+        let mut links = Vec::with_capacity(count);
         let mut active = Vec::new();
         // A notification comes a moment after its change, so a fetch that does not wait reads
         // everything.
@@ -71,7 +72,8 @@ impl Attempt {
             let unread = || Failure::new(ErrorCode::Internal, String::new());
             items.push((item.partition, idle.ok_or_else(unread)));
         }
-        let (cache, remote) = (None, Remote::Unused);
+        let cache = None;
+        let remote = Remote::Unused;
         Self { watched, items, links, active, bytes: 0, failed: false, cache, remote }
     }
 
@@ -111,7 +113,9 @@ impl Attempt {
 
     /// Returns false if `reading` returns `None` for a partition.
     fn update(&mut self, table: &Table, request: &Request, reading: Reading) -> bool {
-        (self.bytes, self.failed, self.remote) = (0, false, Remote::Unused);
+        self.bytes = 0;
+        self.failed = false;
+        self.remote = Remote::Unused;
         for index in 0..self.active.len() {
             let place = self.active[index];
             let Some(outcome) = self.read(table, request, place, reading).transpose() else {
@@ -146,7 +150,8 @@ impl Attempt {
             let read = |wanted: &ReadRequest| -> Result<Option<Fetched>, PartitionError> {
                 let mut fetched = reading(partition, wanted)?;
                 if let Some(fetched) = fetched.as_mut().filter(|it| it.remote().is_some()) {
-                    let (cache, waker) = (self.cache.as_ref(), slot.waker());
+                    let cache = self.cache.as_ref();
+                    let waker = slot.waker();
                     remote_reads::fill(cache, partition, fetched, Purpose::Consumer, &waker)?;
                     if fetched.remote().is_some() {
                         remote.set(remote.get().max(Remote::Loading));

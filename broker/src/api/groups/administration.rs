@@ -73,8 +73,8 @@ impl Call for Describe {
             return Started::Ready(Err(failure));
         }
         let all = for_each(self.0, move |name| {
-            let (question, groups) =
-                (coordinator::Request::Describe(name.clone()), services.groups.clone());
+            let question = coordinator::Request::Describe(name.clone());
+            let groups = services.groups.clone();
             let answer = groups.ask(question, context.timeout);
             async move {
                 let described = match answer.await {

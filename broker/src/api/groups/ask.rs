@@ -53,7 +53,8 @@ pub(in crate::api) fn refused(answer: Result<Answer, CoordinatorError>) -> Failu
 /// The shards that this broker leads. Requests that only read their state depend on their newest
 /// records.
 pub(in crate::api) fn led_shards<C>(_: &C, services: &Services) -> Vec<TopicPartition> {
-    let (image, me) = (services.metadata.image(), services.config.broker_id());
+    let image = services.metadata.image();
+    let me = services.config.broker_id();
     let Some(topic) = image.topic_named(OFFSETS_TOPIC) else { return Vec::new() };
     let led = topic.partitions.iter().filter(|partition| partition.leader == me);
     led.map(|partition| TopicPartition::new(topic.id, partition.index)).collect()

@@ -34,7 +34,8 @@ pub(in crate::api) fn audit_offsets(
     let mut audited =
         AuditedChanges::frequent(context, Intent::new(operation, Resource::Group(&group), detail));
     let partitions = Some(offsets.iter().map(|(at, _)| *at).collect());
-    let (member, epoch) = (String::new(), MemberEpoch::NONE);
+    let member = String::new();
+    let epoch = MemberEpoch::NONE;
     let fetch = FetchOffsets { group, member, epoch, partitions, requires_stable: false };
     // The shard handles both requests in this order.
     let old = ask(services, Request::FetchOffsets(fetch), context, |answer| {
@@ -44,7 +45,8 @@ pub(in crate::api) fn audit_offsets(
     let started = start();
     Started::pending(async move {
         let (old, results) = tokio::join!(old.response(), started.response());
-        let (old, results): (HashMap<_, _>, _) = (old.unwrap_or_default(), audited.check(results)?);
+        let old: HashMap<_, _> = old.unwrap_or_default();
+        let results = audited.check(results)?;
         let stored = offsets.into_iter().zip(&results).filter(|(_, (_, result))| result.is_ok());
         let changed: Vec<_> =
             stored.map(|(new, _)| new).filter(|(at, new)| old.get(at) != Some(new)).collect();

@@ -67,10 +67,10 @@ impl Call for QueueHeartbeat {
         let Self { heartbeat, role } = self;
         let settings =
             GroupSettings::of(services.metadata.image().group_configs().of(&heartbeat.group));
-        let (config, whole) = (&services.config.groups, |time: Duration| {
-            u32::try_from(time.as_millis()).unwrap_or(u32::MAX)
-        });
-        let (min, max) = (ms(config.session_timeout_ms_min), ms(config.session_timeout_ms_max));
+        let config = &services.config.groups;
+        let whole = |time: Duration| u32::try_from(time.as_millis()).unwrap_or(u32::MAX);
+        let min = ms(config.session_timeout_ms_min);
+        let max = ms(config.session_timeout_ms_max);
         let session_timeout_ms = whole(settings.session_timeout).min(max).max(min);
         let heartbeat_interval_ms = whole(settings.heartbeat_interval).min(session_timeout_ms / 3);
         let heartbeat = with_sender(Heartbeat { session_timeout_ms, ..heartbeat }, &context);
@@ -150,7 +150,8 @@ fn viewer(rights: &Rights) -> Viewer {
         return Viewer::Unrestricted;
     }
     let identity = rights.identity();
-    let (name, token_groups) = (identity.principal.name().into(), identity.groups.clone());
+    let name = identity.principal.name().into();
+    let token_groups = identity.groups.clone();
     Viewer::User { name, token_groups, address: identity.address }
 }
 
@@ -173,7 +174,8 @@ fn with_interval(config: &GroupsConfig, answer: HeartbeatAnswer) -> HeartbeatAns
 }
 
 fn session_timeout_ms(config: &GroupsConfig) -> u32 {
-    let (min, max) = (config.session_timeout_ms_min, config.session_timeout_ms_max);
+    let min = config.session_timeout_ms_min;
+    let max = config.session_timeout_ms_max;
     ms(config.consumer_session_timeout_ms.min(max).max(min))
 }
 

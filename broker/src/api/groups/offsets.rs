@@ -93,8 +93,8 @@ impl Call for FetchAllOffsets {
         let size = Arc::new(OffsetsSize::new(services.config.limits.answer_bytes_max));
         let all = for_each(self.0, move |fetch| {
             let question = coordinator::Request::FetchOffsets(fetch);
-            let (answer, size) =
-                (services.groups.ask(question, context.timeout), Arc::clone(&size));
+            let answer = services.groups.ask(question, context.timeout);
+            let size = Arc::clone(&size);
             async move {
                 match answer.await {
                     Ok(Answer::Offsets(items)) => size.add(&items).map(|()| each(items)),

@@ -33,7 +33,9 @@ impl<R: Send + 'static> Permit<R> {
         refused: impl Fn(&I, Failure) -> E,
         entries: fn(&mut R) -> &mut Vec<E>,
     ) -> Self {
-        let (mut refusal, mut withheld, mut places) = (None, Vec::new(), 0..);
+        let mut refusal = None;
+        let mut withheld = Vec::new();
+        let mut places = 0..;
         items.retain(|item| {
             let place = places.next().unwrap_or(usize::MAX);
             let Err(failure) = check(item) else { return true };

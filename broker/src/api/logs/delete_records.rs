@@ -164,7 +164,9 @@ async fn commit(
 }
 
 fn delete(services: &Services, items: &[Item]) -> Vec<Attempt> {
-    let (mut attempts, mut indexes, mut wanted) = (Vec::new(), Vec::new(), Vec::new());
+    let mut attempts = Vec::new();
+    let mut indexes = Vec::new();
+    let mut wanted = Vec::new();
     for (index, item) in items.iter().enumerate() {
         let result = check(services, item).map(|partition| {
             indexes.push(index);

@@ -65,7 +65,8 @@ impl Call for Request {
         // A client with a short timeout must make progress, too.
         let time_max = TIME_MAX.min(context.timeout / 2);
         Started::pending(async move {
-            let (shared, request) = (Arc::clone(&services), self.clone());
+            let shared = Arc::clone(&services);
+            let request = self.clone();
             let search = move || request.run(&shared, &[], time_max);
             let identity = context.rights.identity();
             let mut result = services.searches.run(identity, context.timeout, search).await??;
@@ -91,7 +92,8 @@ impl Request {
         timeout: Duration,
         time_max: Duration,
     ) -> Result<SearchResult, Failure> {
-        let (partition, wanted) = (services.table.get(self.partition)?, self.search.clone());
+        let partition = services.table.get(self.partition)?;
+        let wanted = self.search.clone();
         let load = remote_reads::pieces_below(services.cache.as_ref(), &partition, &wanted);
         let shared = Arc::clone(services);
         let search = move |pieces: Result<Vec<RemotePiece>, PartitionError>| {
@@ -119,7 +121,8 @@ impl Request {
 }
 
 fn check(search: &Search) -> Result<(), String> {
-    let (start, end) = (search.offsets.start, search.offsets.end);
+    let start = search.offsets.start;
+    let end = search.offsets.end;
     if start.min(end) < Offset::ZERO {
         return Err(format!(
             "cannot search the offsets from {start} to {end}; use 0 for the log start, and {} for the end",

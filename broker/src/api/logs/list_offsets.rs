@@ -74,7 +74,8 @@ impl Call for Request {
                 items.iter().map(|item| (*item, find(&services.table, cache, item))).collect()
             };
             let local = answer_in_turns(Arc::clone(&services), self.items, answer).await;
-            let (services, began) = (&*services, Instant::now());
+            let services = &*services;
+            let began = Instant::now();
             let items = stream::iter(local)
                 .map(|(item, local)| complete(services, item, local, began))
                 .buffered(REMOTE_LOOKUPS_AT_ONCE);
@@ -87,7 +88,8 @@ impl Call for Request {
         let Session::Replicas(session) = session else {
             return Started::not_authorized(NO_CLIENTS.to_owned());
         };
-        let (table, find) = (session.table(), finder(self.for_lag.unwrap_or(true)));
+        let table = session.table();
+        let find = finder(self.for_lag.unwrap_or(true));
         let cache = session.cache();
         let find_all = move || {
             let found = |item: &Item| (item.partition, find(&table, cache.as_ref(), item));
@@ -114,7 +116,8 @@ async fn complete(
 ) -> (TopicPartition, Result<Found, Failure>) {
     let found = match (local, services.table.get(item.partition)) {
         (Ok(local), Ok(partition)) => {
-            let (cache, query) = (services.cache.as_ref(), (item.query, item.isolation));
+            let cache = services.cache.as_ref();
+            let query = (item.query, item.isolation);
             let found = remote_reads::find_offset(cache, &partition, query, local, began);
             found.await.map_err(Failure::from)
         }

@@ -17,7 +17,8 @@ impl Call for PromoteTopicsRequest {
 
     fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<Self::Response> {
         Started::pending(async move {
-            let (Self { names }, before) = (self, services.metadata.image());
+            let Self { names } = self;
+            let before = services.metadata.image();
             let intent = |name: &String| {
                 Intent::new(
                     Operation::Alter,

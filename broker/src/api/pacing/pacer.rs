@@ -59,7 +59,8 @@ impl Pacer {
     /// A gathering that is released after `wait` at the latest.
     pub(in crate::api) fn gather_for(&self, wait: Duration) -> Arc<Gathering> {
         let gathering = Arc::new(Gathering::default());
-        let (due, released) = (tokio::time::sleep(wait), Arc::clone(&gathering));
+        let due = tokio::time::sleep(wait);
+        let released = Arc::clone(&gathering);
         self.tasks.spawn("round", &Handle::current(), async move {
             due.await;
             released.release();

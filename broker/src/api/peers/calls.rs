@@ -78,9 +78,11 @@ impl CallerSession {
 
 impl Drop for CallerSession {
     fn drop(&mut self) {
-        let (server, incarnation) = (Arc::clone(&self.server), self.incarnation);
+        let server = Arc::clone(&self.server);
+        let incarnation = self.incarnation;
         if server.disconnected(incarnation) && !server.stop.is_cancelled() {
-            let (tasks, runtime) = (server.tasks.clone(), server.runtime.clone());
+            let tasks = server.tasks.clone();
+            let runtime = server.runtime.clone();
             let report = async move { server.handler.disconnected(incarnation).await };
             tasks.spawn("disconnected", &runtime, report);
         }

@@ -7,8 +7,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::FutureExt;
 use thalweg_protocol::{BrokerId, ErrorCode};
-use thalweg_tiering::Cache;
 use thalweg_storage::Read;
+use thalweg_tiering::Cache;
 use tokio_util::sync::CancellationToken;
 
 use crate::api::{Failure, Started};

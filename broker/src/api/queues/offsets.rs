@@ -62,7 +62,8 @@ impl StartQueue {
             Resource::Group(&group),
             "make the group a queue".to_owned(),
         );
-        let (mut audited, started) = (AuditedChanges::frequent(context, intent), begin(commit));
+        let mut audited = AuditedChanges::frequent(context, intent);
+        let started = begin(commit);
         Started::pending(async move {
             let results = audited.check(started.response().await)?;
             let is_made = results.is_empty() || results.iter().any(|(_, result)| result.is_ok());

@@ -167,7 +167,8 @@ fn limit(request: &mut Request, services: &Services, context: &Context) {
     let mut wait = Duration::ZERO;
     if let Some(fetch) = &mut request.fetch {
         wait = fetch.wait.min(within);
-        (fetch.bytes_max, fetch.wait) = (fetch.bytes_max.min(bytes_max), wait);
+        fetch.bytes_max = fetch.bytes_max.min(bytes_max);
+        fetch.wait = wait;
     }
     request.timeout = within.min(wait + SAVE_MAX);
 }

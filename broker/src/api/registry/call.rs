@@ -149,8 +149,9 @@ pub(crate) async fn leadership(
     let missing = || Failure::new(ErrorCode::LeaderNotAvailable, "_schemas does not exist");
     let topic = image.topic_named(SCHEMAS_TOPIC).ok_or_else(missing)?;
     let entry = topic.partition(PARTITION).expect("every topic has a partition");
-    let (at, epoch, table) =
-        (TopicPartition::new(topic.id, PARTITION), entry.leader_epoch, &services.table);
+    let at = TopicPartition::new(topic.id, PARTITION);
+    let epoch = entry.leader_epoch;
+    let table = &services.table;
     if entry.leader == BrokerId::NONE {
         let message = "_schemas has no leader; `thalweg cluster check` says why";
         return Err(Failure::new(ErrorCode::LeaderNotAvailable, message));

@@ -8,8 +8,8 @@ use futures_util::{FutureExt, StreamExt, stream};
 use thalweg_protocol::native::{
     AttachRemoteRequest, AttachRemoteResponse, HiddenRecords, ReplacedRecords,
 };
-use thalweg_tiering::{Cause, Chain, Objects, Part, Store};
 use thalweg_storage::object::PendingMarker;
+use thalweg_tiering::{Cause, Chain, Objects, Part, Store};
 use tokio::time::{Instant, timeout_at};
 
 use super::schemas::{Restoration, restore_schemas};

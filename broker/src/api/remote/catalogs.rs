@@ -1,8 +1,8 @@
 //! Reads the catalogs in the store, for a short time. The client continues with further requests.
 
 use thalweg_protocol::native::{ListCatalogsRequest, ListCatalogsResponse, ListedCatalog};
-use thalweg_tiering::{Store, StoreError};
 use thalweg_storage::object::CATALOG_FOLDER;
+use thalweg_tiering::{Store, StoreError};
 use tokio::time::Instant;
 
 use super::store::{catalog_name, in_time, objects, step_end, store_failed};

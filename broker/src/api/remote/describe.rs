@@ -27,7 +27,8 @@ impl Call for DescribeRemoteRequest {
     }
 
     fn begin(self, Checked { services, .. }: Checked<Self>) -> Started<Self::Response> {
-        let (image, report) = (services.metadata.image(), services.tiering.locked());
+        let image = services.metadata.image();
+        let report = services.tiering.locked();
         let url = services.config.tiering.url.as_ref().map(|url| url.0.clone());
         let state = if url.is_some() {
             report.state
@@ -107,7 +108,9 @@ fn tiers(
     leader_epoch: LeaderEpoch,
     report: &TieringReport,
 ) -> TieredPartition {
-    let (at, head, reader) = (partition.at(), partition.head(), partition.reader());
+    let at = partition.at();
+    let head = partition.head();
+    let reader = partition.reader();
     let backlog = report.backlogs.get(&at).cloned().unwrap_or_default();
     let open = reader.open_transactions().into_iter().next().filter(|_| head.is_some());
     TieredPartition {

@@ -47,7 +47,8 @@ impl Call for Request {
             let deadline = Instant::now() + context.timeout;
             let mut items = Vec::with_capacity(self.elections.len());
             for election in self.elections {
-                let (at, image) = (election.partition, services.metadata.image());
+                let at = election.partition;
+                let image = services.metadata.image();
                 if skips_comparison(&image, &election) {
                     items.push((at, Err(no_leader(&image, at))));
                     continue;

@@ -54,13 +54,15 @@ impl Call for Request {
     fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<Elections> {
         Started::pending(async move {
             let deadline = Instant::now() + context.timeout;
-            let (Self { kind, topics }, image) = (self, services.metadata.image());
+            let Self { kind, topics } = self;
+            let image = services.metadata.image();
             let topics = topics.unwrap_or_else(|| kind.needed_in(&image));
             let mut decisions = Decisions::new();
             for part in kind.candidates(&image, &topics).chunks(ELECTIONS_MAX) {
                 // The controller chooses the broker: this image may be too old to know which
                 // replicas are complete.
-                let (leader, unclean) = (BrokerId::NONE, kind == Kind::Unclean);
+                let leader = BrokerId::NONE;
+                let unclean = kind == Kind::Unclean;
                 let elect = Elect { partitions: part.to_vec(), leader, unclean };
                 let left = deadline.saturating_duration_since(Instant::now());
                 let intents = part.iter().map(|at| audit::election(&image, *at, unclean));

@@ -21,7 +21,8 @@ impl Call for RebuildReplicasRequest {
 
     fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<Self::Response> {
         Started::pending(async move {
-            let (broker, image) = (self.broker, services.metadata.image());
+            let broker = self.broker;
+            let image = services.metadata.image();
             if image.broker(broker).is_none() {
                 return Err(Refusal::UnknownBroker { broker }.into());
             }

@@ -30,7 +30,8 @@ impl Call for StrayReplicasRequest {
                 let found = dir.folders().unwrap_or_default();
                 for (at, path) in found.strays {
                     let TopicPartition { topic, partition } = at;
-                    let (name, bytes) = (topic_name(dir, &path), size(dir, &path));
+                    let name = topic_name(dir, &path);
+                    let bytes = size(dir, &path);
                     let is_named = self
                         .remove
                         .iter()

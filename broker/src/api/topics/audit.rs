@@ -77,7 +77,8 @@ pub(super) fn altered(
     };
     let keys: BTreeSet<&str> = old.keys().chain(new.keys()).copied().filter(is_named).collect();
     let settings = keys.into_iter().filter_map(|key| {
-        let (old, new) = (shown(old.get(key)), shown(new.get(key)));
+        let old = shown(old.get(key));
+        let new = shown(new.get(key));
         (old != new).then(|| format!("set {key} to {new} (was {old})"))
     });
     Effect::StoredAs(counts.chain(settings).collect())

@@ -21,13 +21,14 @@ impl AuditedStart {
     pub(in crate::api) fn begin(services: &Services, context: &Context, id: &str) -> Self {
         let open = context.rights.audits_changes().then(|| {
             let describe = Request::Transaction(id.to_owned(), TransactionRequest::Describe);
-            let (answer, image) =
-                (services.groups.ask(describe, context.timeout), services.metadata.image());
+            let answer = services.groups.ask(describe, context.timeout);
+            let image = services.metadata.image();
             let open = async move {
                 let Ok(Answer::Transaction(found)) = answer.await else { return None };
                 let partitions = found.participants.iter().map(|at| partition_name(&image, *at));
                 (found.state == TransactionState::Ongoing).then(|| {
-                    let (producer, epoch) = (found.pair.id, found.pair.epoch);
+                    let producer = found.pair.id;
+                    let epoch = found.pair.epoch;
                     format!(
                         "abort the transaction of producer {producer} with epoch {epoch} in {}",
                         listed(partitions)

@@ -34,7 +34,8 @@ impl Call for End {
     fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<ProducerPair> {
         let Self { transactional_id, pair, commit, raises_epoch } = self;
         let marker = if commit { Marker::Commit } else { Marker::Abort };
-        let (connection, began) = (context.connection, services.clock.now());
+        let connection = context.connection;
+        let began = services.clock.now();
         let end = move |fresh_id| {
             let mode = if raises_epoch {
                 EndMode::RaiseEpoch { fresh_id }
@@ -66,7 +67,8 @@ pub(in crate::api) fn ask_for_pair<R>(
 where
     R: Fn(Option<ProducerId>) -> TransactionRequest + Send + 'static,
 {
-    let (user, timeout) = (context.user().map(str::to_owned), context.timeout);
+    let user = context.user().map(str::to_owned);
+    let timeout = context.timeout;
     let first = Request::Transaction(id.clone(), request(None));
     let first = services.groups.ask(with_user(first, context.user(), &services), timeout);
     async move {

@@ -34,7 +34,9 @@ impl Call for CommitOffsets {
                 Ok(permit) => permit,
                 Err(error) => return Started::Ready(Err(error.into())),
             };
-            let (commit, pair, connection) = (self.commit, self.pair, context.connection);
+            let commit = self.commit;
+            let pair = self.pair;
+            let connection = context.connection;
             let commit = TransactionalCommit { commit, pair, permit, connection };
             ask(&services, Request::CommitInTransaction(Box::new(commit)), &context, done)
         }))
@@ -47,7 +49,8 @@ impl CommitOffsets {
         services: &Services,
         context: &Context,
     ) -> Result<TransactionNumber, CoordinatorError> {
-        let (id, timeout) = (&self.transactional_id, context.timeout);
+        let id = &self.transactional_id;
+        let timeout = context.timeout;
         let shard = services.groups.participant_of(&self.commit.group, timeout).await?;
         services.groups.permit(id, self.pair, self.enlists, vec![shard], timeout).await
     }

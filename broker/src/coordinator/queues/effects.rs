@@ -70,7 +70,8 @@ impl Executor {
     }
 
     pub(super) async fn read(&self, id: ShareId, read: Read) -> Result<Chunk, ApiError> {
-        let (table, from) = (Arc::clone(&self.options().table), read.from);
+        let table = Arc::clone(&self.options().table);
+        let from = read.from;
         let decode_small = move |(batches, aborted): Undecoded| {
             let small = Chunk::decode(from, batches.clone(), &aborted, SMALL_BYTES_MAX);
             small.map_err(|_| (batches, aborted))
@@ -104,7 +105,8 @@ impl Executor {
 
     /// Fails with `TimedOut` while the load from the store is under way.
     async fn load(&self, at: TopicPartition, mut fetched: Fetched) -> Result<Undecoded, ApiError> {
-        let (cache, failed) = (self.options().cache.as_ref(), |error| api_error(&error));
+        let cache = self.options().cache.as_ref();
+        let failed = |error| api_error(&error);
         let partition = self.options().table.get(at).map_err(failed)?;
         let fill = remote_reads::fill_waiting(cache, &partition, &mut fetched, Purpose::Queue);
         let loading = |_| ApiError::new(ErrorCode::TimedOut, "the records are being loaded");
@@ -118,8 +120,10 @@ impl Executor {
         id: ShareId,
         time: TimestampMs,
     ) -> Result<Option<Offset>, ApiError> {
-        let (table, failed) = (Arc::clone(&self.options().table), |error| api_error(&error));
-        let (query, isolation) = (OffsetQuery::AtOrAfter(time), Isolation::ReadUncommitted);
+        let table = Arc::clone(&self.options().table);
+        let failed = |error| api_error(&error);
+        let query = OffsetQuery::AtOrAfter(time);
+        let isolation = Isolation::ReadUncommitted;
         let find = move || {
             table.ask(id.at, |it| {
                 let local = it.find_offset(query, ReadFrom::Leader, isolation, id.leader_epoch)?;
@@ -127,7 +131,8 @@ impl Executor {
             })
         };
         let (partition, local) = self.reads.run(find).await.map_err(failed)?;
-        let (cache, now) = (self.options().cache.as_ref(), Instant::now());
+        let cache = self.options().cache.as_ref();
+        let now = Instant::now();
         let found = remote_reads::find_offset(cache, &partition, (query, isolation), local, now);
         let found = found.await.map_err(failed)?;
         Ok(Some(found.offset).filter(|offset| *offset != Offset::NONE))

@@ -32,7 +32,8 @@ impl Logs for LedLogs<'_> {
             let local_start = partition.reader().local_start();
             let log_end = partition.reader().log_end();
             let empty = partition.fetch(&read_request(leader_epoch, self.isolation, log_end, 0))?;
-            let (log_start, readable_end) = (empty.log_start, empty.readable_end());
+            let log_start = empty.log_start;
+            let readable_end = empty.readable_end();
             Ok(LogFacts {
                 leader_epoch,
                 unclean_epoch,
@@ -110,7 +111,8 @@ const fn read_request(
     offset: Offset,
     bytes_max: usize,
 ) -> ReadRequest {
-    let (from, last_epoch) = (ReadFrom::Leader, LeaderEpoch::UNCHECKED);
+    let from = ReadFrom::Leader;
+    let last_epoch = LeaderEpoch::UNCHECKED;
     ReadRequest {
         from,
         isolation,

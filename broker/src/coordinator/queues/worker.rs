@@ -119,7 +119,9 @@ impl Worker {
     /// After a violation, the waiting requests fail, and the next request starts a task that opens
     /// the saved state.
     async fn run(mut self, mut inbox: mpsc::Receiver<Message>) {
-        let (mut messages, mut done, mut pause) = (Vec::new(), Vec::new(), Duration::ZERO);
+        let mut messages = Vec::new();
+        let mut done = Vec::new();
+        let mut pause = Duration::ZERO;
         loop {
             tokio::select! {
                 biased;
@@ -261,7 +263,8 @@ impl Worker {
                 Box::pin(async move { Done::Find(id, workers.executor.find(id, time).await) })
             }
             Effect::AppendLetters(id, topic, letters) => {
-                let (workers, group) = (workers(), self.group.clone());
+                let workers = workers();
+                let group = self.group.clone();
                 Box::pin(async move {
                     Done::Letters(
                         id,

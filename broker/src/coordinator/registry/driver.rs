@@ -70,7 +70,8 @@ impl SchemaRegistry {
         call: &Arc<RegistryCall>,
         facts: Facts,
     ) -> Result<Handled, RegistryError> {
-        let (led, mut turn) = (self.led(leadership), None);
+        let led = self.led(leadership);
+        let mut turn = None;
         loop {
             let snapshot = async {
                 let registry = led.until(Some).await?;
@@ -103,7 +104,8 @@ impl SchemaRegistry {
         call: &Arc<RegistryCall>,
         snapshot: impl Future<Output = Result<(Arc<Registry>, Facts), RegistryError>>,
     ) -> Result<Step, RegistryError> {
-        let (cost, call) = (call.call.cost(), Arc::clone(call));
+        let cost = call.call.cost();
+        let call = Arc::clone(call);
         let alone = if cost == Cost::Parsing {
             Some(Arc::clone(&self.compiler).lock_owned().await)
         } else {
@@ -176,7 +178,8 @@ impl SchemaRegistry {
         }
         let led = Arc::new(Led::new(leadership, self.reads.clone(), Arc::clone(&self.metrics)));
         *known = Arc::downgrade(&led);
-        let (owned, stop) = (Arc::clone(&led), self.stop.clone());
+        let owned = Arc::clone(&led);
+        let stop = self.stop.clone();
         let following = async move { stop.run_until_cancelled(owned.follow()).await };
         self.tasks.spawn("schema registry", &Handle::current(), following);
         led
@@ -184,8 +187,8 @@ impl SchemaRegistry {
 
     /// Returns false if the log has grown since the decision.
     fn append(&self, leadership: &Leadership, change: &Change) -> Result<bool, RegistryError> {
-        let (now, mut builder) =
-            (self.clock.stamp(), BatchBuilder::new(Compression::None, usize::MAX));
+        let now = self.clock.stamp();
+        let mut builder = BatchBuilder::new(Compression::None, usize::MAX);
         for record in &change.records {
             let added =
                 builder.try_append(now, Some(&record.key), record.value.as_deref(), NO_HEADERS);

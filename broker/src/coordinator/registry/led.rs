@@ -173,9 +173,11 @@ fn replay(
     end: Offset,
     metrics: &SchemaMetrics,
 ) -> Result<(), RegistryError> {
-    let (mut skipped, mut result) = (Skipped::default(), Ok(()));
+    let mut skipped = Skipped::default();
+    let mut result = Ok(());
     while registry.end() < end && result.is_ok() {
-        let (at, log_start) = (registry.end(), partition.reader().local_start());
+        let at = registry.end();
+        let log_start = partition.reader().local_start();
         if at < log_start {
             registry.lose(log_start);
             continue;
@@ -203,7 +205,8 @@ fn replay_read(
     read: Read,
     skipped: &mut Skipped,
 ) -> Result<(), RegistryError> {
-    let (at, next) = (registry.end(), read.next());
+    let at = registry.end();
+    let next = read.next();
     if next <= at {
         return Err(RegistryError::Gap(at));
     }
@@ -233,7 +236,8 @@ fn replay_batch(registry: &mut Registry, batch: &Batch, skipped: &mut Skipped) {
             Ok(record) => record,
             Err(error) => return skipped.add(registry.end(), error.to_string()),
         };
-        let (key, value) = (record.key.as_deref(), record.value.as_deref());
+        let key = record.key.as_deref();
+        let value = record.value.as_deref();
         if let Err(reason) = registry.replay(record.offset, header.leader_epoch, key, value) {
             skipped.add(record.offset, reason);
         }

@@ -51,7 +51,8 @@ pub(in crate::coordinator) async fn send_markers(
             released = queue.recv() => {
                 let Some(released) = released else { return };
                 for delivery in deliveries(released, &calls.router.image()) {
-                    let (broker, outcome) = (delivery.broker, delivery.markers.outcome);
+                    let broker = delivery.broker;
+                    let outcome = delivery.markers.outcome;
                     let transaction = (outcome.pair.id, outcome.number);
                     let to_broker = in_flight.entry(broker).or_default();
                     if to_broker.len() < CALLS_MAX && to_broker.insert(transaction) {

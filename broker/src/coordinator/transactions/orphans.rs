@@ -159,7 +159,8 @@ impl Orphans {
 
     /// Returns whether the transaction was still open, and its abort is committed.
     async fn abort(&self, orphan: Suspect) -> Result<bool, CoordinatorError> {
-        let (router, options) = (&self.calls.router, self.calls.router.options());
+        let router = &self.calls.router;
+        let options = self.calls.router.options();
         match orphan {
             Suspect::Records(at, open) => {
                 let now = options.clock.stamp();

@@ -50,7 +50,8 @@ impl Permits {
         let timeout = timeout.min(WAIT_MAX);
         let deadline = Instant::now() + timeout;
         let call = ShardCall::Permit { id: id.to_owned(), pair, enlists, participants };
-        let (mut last_error, mut failures) = (None, 0);
+        let mut last_error = None;
+        let mut failures = 0;
         let _slot = timeout_at(deadline, self.awaited.acquire()).await;
         // Each attempt ends by its own deadline. Only a call that times out replaces a connection
         // that has gone silent.

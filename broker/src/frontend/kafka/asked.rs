@@ -51,7 +51,8 @@ impl RequestedPartitions {
         context: &RequestContext<'_, R>,
         operation: Operation,
     ) -> Self {
-        let (api, version) = (R::API, context.version);
+        let api = R::API;
+        let version = context.version;
         Self {
             api,
             version,
@@ -110,7 +111,8 @@ impl RequestedPartitions {
         mut partition: impl FnMut(PartitionIndex, Result<T, Refused>) -> P,
         topic: impl Fn(AskedTopic, Vec<P>) -> E,
     ) -> Entries<E> {
-        let (api, version) = (self.api, self.version);
+        let api = self.api;
+        let version = self.version;
         let all_failed = |failure: Failure| {
             let failure = failure.shortened();
             self.partitions.iter().map(|at| (*at, Err(failure.clone()))).collect()

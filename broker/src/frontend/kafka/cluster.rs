@@ -134,7 +134,8 @@ mod tests {
 
     #[test]
     fn fenced_brokers_are_named_only_without_others() {
-        let (live, fenced) = (("a", false), ("a", true));
+        let live = ("a", false);
+        let fenced = ("a", true);
         assert_eq!(named([live, live, fenced]), (vec![1, 2], 2));
         assert_eq!(named([fenced, fenced, live]), (vec![3], 3));
         assert_eq!(named([fenced, fenced, fenced]), (vec![1, 2, 3], 2));

@@ -54,7 +54,8 @@ fn page(
     cursor: &Cursor,
     partitions_max: usize,
 ) -> Reply<DescribeTopicPartitionsResponse> {
-    let (mut page, mut failed) = (DescribeTopicPartitionsResponse::default(), Vec::new());
+    let mut page = DescribeTopicPartitionsResponse::default();
+    let mut failed = Vec::new();
     let mut left = partitions_max;
     for topic in &response.topics {
         let topic = match topic {
@@ -111,7 +112,8 @@ fn describe_topic(response: &Response, topic: &Topic, listed: &[Arc<Partition>])
 }
 
 fn describe_missing(view: &View, missing: &Missing) -> DescribedTopic {
-    let (name, is_shown) = (&missing.name, missing.failure.code != ErrorCode::NotAuthorized);
+    let name = &missing.name;
+    let is_shown = missing.failure.code != ErrorCode::NotAuthorized;
     DescribedTopic {
         error_code: code_of_missing(missing),
         name: Some(name.clone()),

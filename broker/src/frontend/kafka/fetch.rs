@@ -95,12 +95,15 @@ fn translate_begun(
         bytes_max: size(message.max_bytes),
         items,
     };
-    let (view, listener) = (context.view.clone(), Arc::clone(context.listener));
-    let (session, damage_log) = (Arc::clone(context.fetch_session), Arc::clone(context.damage_log));
+    let view = context.view.clone();
+    let listener = Arc::clone(context.listener);
+    let session = Arc::clone(context.fetch_session);
+    let damage_log = Arc::clone(context.damage_log);
     let respond = move |result: Result<Response, Failure>| {
         let results = result.map(|response| response.items);
         log_damage(&results, &damage_log);
-        let (mut leaders, mut slices) = (Leaders::default(), LogSlices::default());
+        let mut leaders = Leaders::default();
+        let mut slices = LogSlices::default();
         let mut entries = entries(asked, results, isolation, &mut leaders, &mut slices);
         session.locked().finish(begun, &mut entries.topics);
         let is_overload = |code| matches!(code, ErrorCode::Overloaded | ErrorCode::TimedOut);

@@ -11,7 +11,8 @@ use crate::frontend::{IncomingRequest, Reply};
 
 impl Translate for InitProducerIdRequest {
     fn translate(self, context: &RequestContext<'_, Self>) -> IncomingRequest {
-        let (api, version) = (ApiKey::InitProducerId, context.version);
+        let api = ApiKey::InitProducerId;
+        let version = context.version;
         let Self { transactional_id, transaction_timeout_ms, .. } = self;
         // A client may name its old id. Without a transactional id it always gets another one.
         let (producer, epoch) = if transactional_id.is_some() {

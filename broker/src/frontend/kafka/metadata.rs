@@ -44,9 +44,10 @@ impl Translate for MetadataRequest {
             names
         });
         let request = Request { names, ids, creates_missing: self.allow_auto_topic_creation };
-        let (of_cluster, of_topics) =
-            (self.include_cluster_authorized_operations, self.include_topic_authorized_operations);
-        let (view, listener) = (context.view.clone(), Arc::clone(context.listener));
+        let of_cluster = self.include_cluster_authorized_operations;
+        let of_topics = self.include_topic_authorized_operations;
+        let view = context.view.clone();
+        let listener = Arc::clone(context.listener);
         let respond = move |result: Result<Response, Failure>| match result {
             Ok(response) => describe(&response, of_cluster, of_topics),
             Err(failure) => refuse(&failure, &view, &listener),

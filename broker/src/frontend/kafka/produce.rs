@@ -52,7 +52,8 @@ impl Translate for ProduceRequest {
                 });
             }
         }
-        let (view, listener) = (context.view.clone(), Arc::clone(context.listener));
+        let view = context.view.clone();
+        let listener = Arc::clone(context.listener);
         let respond = move |result: Result<Response, Failure>| {
             let mut results = result.map(|response| response.items);
             for place in unusable {

@@ -74,7 +74,8 @@ impl<R: Request> RequestContext<'_, R> {
         call: C,
         respond: impl FnOnce(Result<C::Response, Failure>) -> Reply<R::Response> + Send + 'static,
     ) -> IncomingRequest {
-        let (version, correlation_id) = (self.version, self.correlation_id);
+        let version = self.version;
+        let correlation_id = self.correlation_id;
         let encode = move |result: Result<C::Response, Failure>, throttle: ThrottleTime<'_>| {
             let reply = respond(result.map_err(report_internal));
             encode::<R>(version, correlation_id, throttle(reply.record_bytes()), reply)

@@ -112,7 +112,9 @@ impl FetchSession {
             0 => {
                 self.close();
                 if fits(request) && self.requests > self.refused_until {
-                    (self.id, self.epoch, self.has_ids) = (new_id, 1, has_ids);
+                    self.id = new_id;
+                    self.epoch = 1;
+                    self.has_ids = has_ids;
                     self.read(&request.topics);
                 }
             }

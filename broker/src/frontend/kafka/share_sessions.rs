@@ -159,7 +159,8 @@ mod tests {
     #[test]
     fn one_connection_cannot_fill_the_table() {
         let all = Arc::default();
-        let (first, second) = (SessionHolder::new(Arc::clone(&all)), SessionHolder::new(all));
+        let first = SessionHolder::new(Arc::clone(&all));
+        let second = SessionHolder::new(all);
         let at = |index| TopicPartition::new(TopicId::NONE, PartitionIndex::new(index));
         let many: Vec<_> = (0..).take(HOLDER_PARTITIONS_MAX).map(at).collect();
         first.advance(key(0), OPENS, &many, &[]).unwrap();
@@ -171,7 +172,8 @@ mod tests {
     #[test]
     fn replaced_session_outlasts_its_first_connection() {
         let all = Arc::default();
-        let (first, second) = (SessionHolder::new(Arc::clone(&all)), SessionHolder::new(all));
+        let first = SessionHolder::new(Arc::clone(&all));
+        let second = SessionHolder::new(all);
         first.advance(key(0), OPENS, &[], &[]).unwrap();
         first.advance(key(1), OPENS, &[], &[]).unwrap();
         second.advance(key(0), OPENS, &[], &[]).unwrap();

@@ -150,7 +150,8 @@ fn removal(response: remove_broker::Removal) -> Reply<native::RemoveBrokerRespon
 
 impl Translate for native::UpgradeClusterRequest {
     fn translate(self, context: &RequestContext<'_, Self>) -> Decoded {
-        let (version, validate_only) = (METADATA_VERSION, self.validate_only);
+        let version = METADATA_VERSION;
+        let validate_only = self.validate_only;
         context.change(upgrade_cluster::Request { version, validate_only }, |done| {
             let upgrade_cluster::Upgrade { former_version, version } = done;
             Reply::plain(native::UpgradeClusterResponse { former_version, version })
@@ -181,7 +182,8 @@ fn elected(response: elect_leaders::Elected) -> Reply<native::ElectLeadersRespon
     let elected = response.items.into_iter().map(|(at, outcome)| {
         let (elected, failed) = split(outcome);
         let (leader, leader_epoch) = elected.unwrap_or((BrokerId::NONE, LeaderEpoch::UNCHECKED));
-        let (topic, partition) = (at.topic, at.partition);
+        let topic = at.topic;
+        let partition = at.partition;
         native::Elected { topic, partition, error: failed, leader, leader_epoch }
     });
     Reply::new(codes, native::ElectLeadersResponse { elections: elected.collect() })

@@ -83,7 +83,8 @@ impl Translate for native::CommitOffsetsRequest {
 impl Translate for native::FetchOffsetsRequest {
     fn translate(self, context: &RequestContext<'_, Self>) -> Decoded {
         let Self { group, member, epoch, topics } = self;
-        let (wants_all, version) = (topics.is_none(), context.header.version);
+        let wants_all = topics.is_none();
+        let version = context.header.version;
         let fetch = FetchOffsets {
             group,
             member,
@@ -329,7 +330,8 @@ fn described_group(
 
 fn described_queue(group: &DescribedGroup) -> Option<native::DescribedQueue> {
     let partition = |offset: &DescribedOffset| {
-        let (figures, TopicPartition { topic, partition }) = (offset.figures?, offset.partition);
+        let figures = offset.figures?;
+        let TopicPartition { topic, partition } = offset.partition;
         let [ready, locked, delayed, waiting, dead] = figures.counts();
         let end = offset.progress?.counts.end;
         Some(native::DescribedQueuePartition {
@@ -394,7 +396,8 @@ fn member(member: DescribedMember) -> native::DescribedMember {
 fn topics(offsets: Vec<DescribedOffset>) -> Vec<native::DescribedTopicOffsets> {
     let mut topics: Vec<native::DescribedTopicOffsets> = Vec::new();
     for one in offsets {
-        let (topic, name) = (one.partition.topic, one.topic.clone());
+        let topic = one.partition.topic;
+        let name = one.topic.clone();
         let described = described_offset(one);
         match topics.last_mut() {
             Some(last) if last.topic == topic => last.partitions.push(described),

@@ -42,7 +42,8 @@ impl Assignment {
     /// The request to raise the leader epochs of created replicas above those in their logs. Only
     /// metadata that was restored from an older copy can have lower epochs than a log.
     pub(super) fn to_report(&self, image: &Image) -> Option<ControllerRequest> {
-        let (broker, broker_epoch) = (self.options.broker, self.options.epoch);
+        let broker = self.options.broker;
+        let broker_epoch = self.options.epoch;
         // A fenced broker reports all of its logs before it is unfenced.
         if image.broker(broker).is_none_or(|it| it.fenced) {
             return None;
@@ -73,7 +74,8 @@ impl Assignment {
             let replica = AssignedReplica { topic, partition, directory };
             Some(CreatedReplica { replica, leader_epoch })
         };
-        let (broker, broker_epoch) = (self.options.broker, self.options.epoch);
+        let broker = self.options.broker;
+        let broker_epoch = self.options.epoch;
         let replicas: Vec<_> = self.created.iter().filter_map(created).collect();
         (!replicas.is_empty()).then_some(ControllerRequest::AssignDirectories {
             broker,

@@ -26,7 +26,8 @@ impl Assignment {
     /// The request for new replicas instead of those on former disks. It names the leader epochs,
     /// so the controller refuses it for a partition that has lost its leader since.
     pub(super) fn to_copy_again(&self, image: &Image) -> Option<ControllerRequest> {
-        let (broker, table) = (self.options.broker, &self.options.table);
+        let broker = self.options.broker;
+        let table = &self.options.table;
         let dispensable = |at: &TopicPartition| {
             let partition = image.partition(*at)?;
             let is_due = is_on_missing_disk(partition, table) && is_dispensable(partition, broker);

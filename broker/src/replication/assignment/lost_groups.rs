@@ -13,7 +13,8 @@ use crate::cluster::{ControllerRequest, OFFSETS_TOPIC};
 impl Assignment {
     /// Whether a replica that cannot be opened is replaced.
     pub(super) fn gives_up(&self, wanted: &Wanted) -> bool {
-        let (me, entry) = (self.options.broker, &wanted.entry);
+        let me = self.options.broker;
+        let entry = &wanted.entry;
         let mut electable = entry.isr.iter().chain(&entry.eligible);
         // Without another electable replica, even an outdated log has more records than an empty
         // one.

@@ -35,13 +35,15 @@ pub(super) struct Wanted {
 
 impl Wanted {
     pub(super) fn of(image: &Image, at: TopicPartition, me: BrokerId) -> Option<Self> {
-        let (topic, entry) = (image.topic(at.topic)?, image.partition(at)?);
+        let topic = image.topic(at.topic)?;
+        let entry = image.partition(at)?;
         let directory = entry.replica(me)?.directory;
         let unfit =
             entry.replicas.iter().filter(|replica| !may_join_isr(image, topic, entry, replica));
         let unfit = unfit.map(|replica| replica.broker).collect();
         let is_only_copy = image.brokers().len() == 1 && entry.replicas.len() == 1;
-        let (topic, entry) = (Arc::clone(topic), Arc::clone(entry));
+        let topic = Arc::clone(topic);
+        let entry = Arc::clone(entry);
         let head = image.tiering().head(at);
         let pending_markers = image.tiering().pending_markers(at).to_vec();
         Some(Self { topic, entry, at, directory, unfit, is_only_copy, head, pending_markers })

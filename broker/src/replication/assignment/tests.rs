@@ -40,7 +40,8 @@ impl World {
     }
 
     fn with_second_disk(second: Option<Arc<SimDisk>>) -> Self {
-        let (fs, image) = (Arc::new(SimDisk::new(1)), Arc::default());
+        let fs = Arc::new(SimDisk::new(1));
+        let image = Arc::default();
         let mut world = Self { fs, second, image, running: None, ids: 0 };
         world.restart();
         world
@@ -278,7 +279,8 @@ fn placed_on_larger_disk(extra_bytes: u64, are_copies: bool) -> usize {
     for at in partitions.into_iter().filter(|_| are_copies) {
         let mut moving = PartitionEntry::clone(world.image.partition(at).unwrap());
         moving.replicas.insert(0, source.clone());
-        (moving.leader, moving.isr) = (OTHER, vec![OTHER]);
+        moving.leader = OTHER;
+        moving.isr = vec![OTHER];
         moving.moving = Some(Move { from: vec![OTHER], to: vec![ME], reason: MoveReason::Drain });
         world.change(at, moving);
     }
@@ -308,7 +310,8 @@ fn missing_folder_is_never_made_again() {
 #[test]
 fn replica_without_folder_may_not_be_elected() {
     let (mut world, at) = World::with_events();
-    let (folder, other) = (world.folder(at), DirectoryId::from_bytes([9; 16]));
+    let folder = world.folder(at);
+    let other = DirectoryId::from_bytes([9; 16]);
     world.register(OTHER, other);
     let mut entry = PartitionEntry::clone(world.image.partition(at).unwrap());
     entry.replicas.push(ReplicaEntry { broker: OTHER, directory: other });
@@ -324,7 +327,8 @@ fn replica_without_folder_may_not_be_elected() {
     let reports = reported(&world);
     assert!(matches!(&*reports, [it] if it.partition == at && it.lacks_records), "{reports:?}");
     let mut entry = PartitionEntry::clone(world.image.partition(at).unwrap());
-    (entry.isr, entry.eligible) = (vec![ME], Vec::new());
+    entry.isr = vec![ME];
+    entry.eligible = Vec::new();
     world.change(at, entry);
     assert_eq!(reported(&world), [], "no other replica can be elected, and the folder may return");
 }
@@ -372,7 +376,8 @@ fn lost_frame_of_an_unopened_log_is_reported_later() {
         world.apply();
         lacking
     };
-    let (folder, away) = (Path::new("/data").join(world.folder(at)), Path::new("/data/elsewhere"));
+    let folder = Path::new("/data").join(world.folder(at));
+    let away = Path::new("/data/elsewhere");
     world.fs.rename(&folder, away).unwrap();
     assert_eq!(lacking_after_restart(&mut world), [other]);
 
@@ -409,7 +414,9 @@ fn records_are_kept_when_the_metadata_is_recovered() {
     world.append_and_close(at);
     let mut entry = PartitionEntry::clone(world.image.partition(at).unwrap());
     entry.replicas = vec![ReplicaEntry { broker: ME, directory: DirectoryId::NONE }];
-    (entry.leader, entry.isr, entry.unclean) = (BrokerId::NONE, Vec::new(), vec![ME]);
+    entry.leader = BrokerId::NONE;
+    entry.isr = Vec::new();
+    entry.unclean = vec![ME];
     world.change(at, entry);
     world.restart();
     world.apply();
@@ -423,7 +430,8 @@ fn unknown_folder_is_set_aside_and_restored() {
     let before = Arc::clone(&world.image);
     let at = world.create("events");
     world.apply();
-    let (folder, newest) = (world.folder(at), Arc::clone(&world.image));
+    let folder = world.folder(at);
+    let newest = Arc::clone(&world.image);
     // The metadata was restored from an older copy.
     world.image = before;
     world.restart();
@@ -603,7 +611,9 @@ fn elections_are_counted_by_kind() {
 fn unclean_replica_is_reported_late() {
     let (mut world, at) = World::with_events();
     let mut entry = PartitionEntry::clone(world.image.partition(at).unwrap());
-    (entry.leader, entry.isr, entry.unclean) = (BrokerId::NONE, Vec::new(), vec![ME]);
+    entry.leader = BrokerId::NONE;
+    entry.isr = Vec::new();
+    entry.unclean = vec![ME];
     world.change(at, entry);
     world.apply();
     let epoch = world.image.broker(ME).unwrap().epoch;

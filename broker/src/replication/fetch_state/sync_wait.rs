@@ -49,7 +49,8 @@ impl SyncWait {
 
     /// A log has got records whose commit needs only the next fetch.
     pub(super) const fn suspend(&mut self, now: Monotonic) {
-        (self.deadline, self.suspended_until) = (Monotonic::ZERO, now.plus(SUSPENDED_FOR));
+        self.deadline = Monotonic::ZERO;
+        self.suspended_until = now.plus(SUSPENDED_FOR);
     }
 
     pub(super) fn remove(&mut self, at: TopicPartition) {

@@ -50,7 +50,8 @@ fn records(high_watermarks: &[(i32, i64)]) -> ReplicaFetched {
 }
 
 fn refused(index: i32) -> ReplicaFetched {
-    let (code, message) = (ErrorCode::NotLeader, String::new());
+    let code = ErrorCode::NotLeader;
+    let message = String::new();
     let answers = vec![(partition(index), ReplicaAnswer::Refused { code, message })];
     ReplicaFetched { session_lost: false, answers }
 }
@@ -106,7 +107,8 @@ fn lost_session_resends_all_positions() {
 #[test]
 fn pauses_grow_while_a_partition_is_refused() {
     let mut state = following(2);
-    let (mut now, mut pauses) = (0, Vec::new());
+    let mut now = 0;
+    let mut pauses = Vec::new();
     for _ in 0..8 {
         let fetch = state.next(at(now)).unwrap();
         assert!(named(&fetch).contains(&partition(0)));

@@ -67,7 +67,8 @@ impl Repairer {
 
     /// The other replicas, those that can lead first. `None` if the partition was deleted.
     fn sources(&self, partition: &Partition) -> Option<Sources> {
-        let (image, at) = (self.metadata.image(), partition.at());
+        let image = self.metadata.image();
+        let at = partition.at();
         let entry = image.partition(at)?;
         let others = entry.brokers().filter(|broker| *broker != self.options.me.broker);
         let is_live = |broker: &BrokerId| image.broker(*broker).is_some_and(|it| !it.fenced);
@@ -92,7 +93,8 @@ impl Repairer {
 
     /// The healthy in-sync replicas on other brokers if this broker leads, otherwise none.
     pub(super) fn successors(&self, partition: &Partition) -> Vec<BrokerId> {
-        let (image, me) = (self.metadata.image(), self.options.me.broker);
+        let image = self.metadata.image();
+        let me = self.options.me.broker;
         let led = image.partition(partition.at()).filter(|entry| entry.leader == me);
         let Some(entry) = led else { return Vec::new() };
         let can_lead = |it: &&Replica| {
@@ -147,7 +149,8 @@ impl Attempt {
         let failure = self.repair_ranges().await;
         // Attempts are repeated for as long as there is damage, so only one attempt logs.
         if let Some((range, reason)) = failure.filter(|_| self.earlier == PATIENT_ATTEMPTS) {
-            let (partition, BadRange { from, next_good }) = (&self.partition, range);
+            let partition = &self.partition;
+            let BadRange { from, next_good } = range;
             tracing::error!(%partition, %from, %next_good, reason, "damaged records are not repaired; trying again");
         }
         self.attempted
@@ -160,7 +163,8 @@ impl Attempt {
         {
             return Some((gap, reason));
         }
-        let (mut ranges, mut first_failure) = (self.partition.damage().into_iter(), None);
+        let mut ranges = self.partition.damage().into_iter();
+        let mut first_failure = None;
         while let Some(range) = ranges.next() {
             let Some(search) = self.repairer.search(&self.partition, range).await else { break };
             let is_alone = match search {
@@ -244,7 +248,8 @@ impl Attempt {
     /// Has `successor`, or else any in-sync replica, lead instead of this one. Does nothing if that
     /// is not possible.
     async fn hand_over(&mut self, successor: Option<BrokerId>) {
-        let (repairer, partition) = (&self.repairer, &self.partition);
+        let repairer = &self.repairer;
+        let partition = &self.partition;
         let mut successors = repairer.successors(partition).into_iter();
         let Some(broker) = successors.find(|it| successor.is_none_or(|wanted| wanted == *it))
         else {
@@ -261,12 +266,14 @@ impl Attempt {
     /// Followers must not mark them as lost and continue: this leader would acknowledge their
     /// retries as duplicates.
     async fn hand_over_uncommitted(&mut self, range: BadRange) {
-        let (repairer, partition) = (&self.repairer, &self.partition);
+        let repairer = &self.repairer;
+        let partition = &self.partition;
         let stopped = partition.follower_stopped_by(range, repairer.options.clock.now());
         let Some(broker) = stopped.filter(|_| repairer.successors(partition).is_empty()) else {
             return self.hand_over(None).await;
         };
-        let (from, log_end) = (range.from, partition.reader().log_end());
+        let from = range.from;
+        let log_end = partition.reader().log_end();
         tracing::error!(%partition, %broker, %from, %log_end, "no follower can copy past damaged records that were never committed; electing the furthest follower, which drops them and all later records");
         self.attempted.has_handed_over = true;
         // The follower is outside the ISR, so the controller cannot know that it has all committed
@@ -279,7 +286,8 @@ impl Attempt {
         if self.partition.wants_copy() {
             return Ok(());
         }
-        let (repairer, partition) = (Arc::clone(&self.repairer), Arc::clone(&self.partition));
+        let repairer = Arc::clone(&self.repairer);
+        let partition = Arc::clone(&self.partition);
         let rewrite = async move {
             let shared = Arc::clone(&repairer);
             let _permit = shared.rewrites.acquire().await;

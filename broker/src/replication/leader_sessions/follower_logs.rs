@@ -371,7 +371,8 @@ mod tests {
             assert!(logs.check_position(at, &position, true, leader.now()).is_none());
             logs.take_ready().remove(0)
         };
-        let (old, new) = (check_position(2), check_position(3));
+        let old = check_position(2);
+        let new = check_position(3);
         logs.failed(&old);
         assert!(logs.logs.contains_key(&at), "the follower would wait for ever");
         logs.failed(&new);
@@ -383,7 +384,8 @@ mod tests {
     #[test]
     fn late_response_spares_repeated_position() {
         let (leader, follower, at) = leader_and_follower();
-        let (position, now) = (follower.replica(at).position(), leader.now());
+        let position = follower.replica(at).position();
+        let now = leader.now();
         let mut records = leader.replica(at).read_replica(&position, 0, false).unwrap();
         records.records = bytes::Bytes::from_static(b"records").into();
         for (is_forgotten, has_failed) in
@@ -410,7 +412,8 @@ mod tests {
     #[test]
     fn high_watermark_is_sent_again_after_repeated_position() {
         let (leader, follower, at) = leader_and_follower();
-        let (position, now) = (follower.replica(at).position(), leader.now());
+        let position = follower.replica(at).position();
+        let now = leader.now();
         let mut logs = FollowerLogs::new(follower.me, Arc::clone(&leader.table), Arc::default());
         assert!(logs.check_position(at, &position, true, now).is_none());
         let offsets = leader.replica(at).read_replica(&position, 0, false).unwrap();

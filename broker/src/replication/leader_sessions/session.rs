@@ -66,7 +66,8 @@ impl Session {
             sent_after: None,
             logs,
         };
-        let (follower, number) = (fetch.follower, fetch.session);
+        let follower = fetch.follower;
+        let number = fetch.session;
         Self { follower, number, changes, state: Mutex::new(state) }
     }
 
@@ -105,7 +106,8 @@ impl Session {
         for at in &fetch.forgotten {
             state.logs.forget(*at);
         }
-        let (mut answers, mut state_bytes) = (Vec::new(), 0);
+        let mut answers = Vec::new();
+        let mut state_bytes = 0;
         for (at, position) in &fetch.positions {
             let may_start = state_bytes < STATE_BYTES_MAX;
             let Some(answer) = state.logs.check_position(*at, position, may_start, now) else {

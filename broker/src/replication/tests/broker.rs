@@ -102,7 +102,8 @@ impl Broker {
         settings: &Settings,
         clock: &Arc<ManualClock>,
     ) -> Self {
-        let (config, broker) = (BrokerConfig::default(), BrokerId::new(id));
+        let config = BrokerConfig::default();
+        let broker = BrokerId::new(id);
         let metrics = Metrics::new(&config);
         let owner = Owner { node: broker, cluster: None };
         let options =
@@ -142,7 +143,8 @@ impl Broker {
             table.insert(Arc::new(replica));
         }
         let fetches = FetchState::new(me, 1, FetchOptions::default());
-        let (sessions, clock) = (LeaderSessions::new(Arc::clone(&table)), Arc::clone(clock));
+        let sessions = LeaderSessions::new(Arc::clone(&table));
+        let clock = Arc::clone(clock);
         Self { me, table, sessions, fetches, disk, clock, background, reports, proposals }
     }
 
@@ -227,7 +229,8 @@ impl Broker {
 
     /// All bytes of a log.
     pub(crate) fn log(&self, at: TopicPartition) -> Vec<u8> {
-        let (replica, mut bytes) = (self.replica(at), Vec::new());
+        let replica = self.replica(at);
+        let mut bytes = Vec::new();
         let reader = replica.reader();
         let mut from = reader.local_start();
         while from < reader.log_end() {

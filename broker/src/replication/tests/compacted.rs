@@ -117,7 +117,8 @@ impl<'a> History<'a> {
         };
         follows.replica(at).follow(&following, now).unwrap();
         follows.fetches.follow(at, follows.replica(at).position());
-        let (replica, end) = (led.replica(at), led.replica(at).reader().log_end());
+        let replica = led.replica(at);
+        let end = led.replica(at).reader().log_end();
         let holds = |it: &&Written| {
             it.offset < end && replica.reader().epoch_at(it.offset) == Some(it.epoch)
         };
@@ -126,7 +127,8 @@ impl<'a> History<'a> {
 
     /// Lets the controller accept the leader's proposal.
     fn decide(&mut self) {
-        let (at, leader) = (partition(0), &self.brokers[self.leader]);
+        let at = partition(0);
+        let leader = &self.brokers[self.leader];
         leader.replica(at).tick(self.clock.now());
         let Some(proposal) = leader.take_proposal(at) else { return };
         let of_now = (self.leadership.epoch, self.leadership.partition_epoch);
@@ -146,8 +148,10 @@ impl<'a> History<'a> {
             last => {
                 let sequence = last.map_or(0, |it| it.sequence + 1);
                 let value = self.rng.bool().then(|| self.rng.u8(..));
-                let (key, time) = (self.rng.u8(..12), self.clock.wall());
-                let (epoch, offset) = (self.leadership.epoch, Offset::ZERO);
+                let key = self.rng.u8(..12);
+                let time = self.clock.wall();
+                let epoch = self.leadership.epoch;
+                let offset = Offset::ZERO;
                 (false, Written { producer, sequence, key, value, time, epoch, offset })
             }
         };
@@ -170,7 +174,8 @@ impl<'a> History<'a> {
         let place = self.follower();
         let [first, second] = &mut self.brokers;
         let (follower, leader) = if place == 0 { (first, second) } else { (second, first) };
-        let (network, rng) = (&mut self.networks[place], &mut self.rng);
+        let network = &mut self.networks[place];
+        let rng = &mut self.rng;
         if self.is_away {
             return;
         }
@@ -275,12 +280,14 @@ impl<'a> History<'a> {
 
 /// Appends a batch on the leader, unless it is a duplicate.
 fn append(leader: &Broker, written: &Written) -> Offset {
-    let (replica, now) = (leader.replica(partition(0)), leader.wall());
+    let replica = leader.replica(partition(0));
+    let now = leader.wall();
     let mut builder = BatchBuilder::new(Compression::None, 1024);
     let value = written.value.map(|value| [value; 40]);
     let value = value.as_ref().map(<[u8; 40]>::as_slice);
     builder.try_append(written.time, Some(&[written.key]), value, &[]).unwrap();
-    let (id, epoch) = (ProducerId::new(written.producer), ProducerEpoch::new(0));
+    let id = ProducerId::new(written.producer);
+    let epoch = ProducerEpoch::new(0);
     let bytes = builder.build(id, epoch, Sequence::new(written.sequence));
     let header = replica.check(&bytes, now, &mut Scratch::new()).unwrap();
     let batch = CheckedBatch::new(header, bytes);
@@ -290,7 +297,8 @@ fn append(leader: &Broker, written: &Written) -> Offset {
 
 /// A request to compact all committed records of the broker.
 fn compaction(broker: &Broker) -> (Arc<Partition>, CompactionRequest) {
-    let (replica, now) = (broker.replica(partition(0)), broker.wall());
+    let replica = broker.replica(partition(0));
+    let now = broker.wall();
     replica.close_segment(now, true).unwrap();
     broker.sync();
     let high_watermark = replica.high_watermark();
@@ -300,7 +308,8 @@ fn compaction(broker: &Broker) -> (Arc<Partition>, CompactionRequest) {
 }
 
 fn values(broker: &Broker) -> Values {
-    let (mut values, log) = (Values::new(), broker.log(partition(0)));
+    let mut values = Values::new();
+    let log = broker.log(partition(0));
     for batch in BatchReader::new(log.into()) {
         for record in &batch.unwrap().records().unwrap() {
             let record = record.unwrap();

@@ -26,13 +26,15 @@ impl Pair {
     fn new() -> Self {
         let clock = Arc::new(ManualClock::new(TimestampMs::new(1_000_000)));
         let broker = |id| Broker::new(id, 1, Durability::Replicated, &clock);
-        let (mut leader, mut follower) = (broker(1), broker(2));
+        let mut leader = broker(1);
+        let mut follower = broker(2);
         leader.lead(partition(0), 1);
         follower.follow(partition(0), leader.me.broker, 1);
         for number in 0..RECORDS {
             leader.append(partition(0), format!("record {number}").as_bytes());
         }
-        let (network, rng) = (Network::default(), Rng::with_seed(1));
+        let network = Network::default();
+        let rng = Rng::with_seed(1);
         let mut pair = Self { clock, leader, follower, network, rng };
         pair.fetch(5);
         assert_eq!(pair.follower.log(partition(0)), pair.leader.log(partition(0)));
@@ -77,7 +79,8 @@ fn repair(broker: &Broker, source: &Broker) -> u64 {
 }
 
 fn repair_in(epoch: i32, broker: &Broker, source: &Broker) -> u64 {
-    let (replica, source) = (broker.replica(partition(0)), source.replica(partition(0)));
+    let replica = broker.replica(partition(0));
+    let source = source.replica(partition(0));
     let mut find = |range: BadRange| {
         let read = source.read_for_replica(LeaderEpoch::new(epoch), range.from, 1 << 20);
         read.unwrap().map(Read::into_bytes)
@@ -108,7 +111,8 @@ fn readers_wait_until_records_are_known_to_be_lost() {
     let pair = Pair::new();
     damage(&pair.leader, 2);
     let replica = pair.leader.replica(partition(0));
-    let (leader_epoch, last_epoch) = (LeaderEpoch::UNCHECKED, LeaderEpoch::UNCHECKED);
+    let leader_epoch = LeaderEpoch::UNCHECKED;
+    let last_epoch = LeaderEpoch::UNCHECKED;
     let offset = Offset::new(2);
     let request = ReadRequest {
         from: ReadFrom::Leader,
@@ -202,8 +206,8 @@ fn two_damaged_logs_are_both_kept() {
 #[test]
 fn follower_deletes_without_a_copy_if_its_leader_stays_damaged() {
     let mut pair = Pair::new();
-    let (leader, follower) =
-        (pair.leader.replica(partition(0)), pair.follower.replica(partition(0)));
+    let leader = pair.leader.replica(partition(0));
+    let follower = pair.follower.replica(partition(0));
     damage(&pair.follower, 1);
     follower.request_copy();
     damage(&pair.leader, 3);

@@ -50,7 +50,8 @@ impl History {
     /// after the other.
     fn elect(&mut self, index: i32) {
         let place = usize::try_from(index).unwrap();
-        let (leader, epoch) = (self.rng.usize(..2), self.leaders[place].1 + 1);
+        let leader = self.rng.usize(..2);
+        let epoch = self.leaders[place].1 + 1;
         self.leaders[place] = (leader, epoch);
         self.elections += 1;
         let id = self.brokers[leader].me.broker;
@@ -70,7 +71,8 @@ impl History {
         let place = self.rng.usize(..2);
         let [first, second] = &mut self.brokers;
         let (follower, leader) = if place == 0 { (first, second) } else { (second, first) };
-        let (network, rng) = (&mut self.networks[place], &mut self.rng);
+        let network = &mut self.networks[place];
+        let rng = &mut self.rng;
         match rng.u32(..100) {
             0..30 => network.send(follower),
             30..50 => network.deliver(leader, rng),
@@ -118,7 +120,8 @@ impl History {
     fn describe(&self) -> String {
         let replica = |index: i32, broker: &Broker| {
             let replica = broker.replica(partition(index));
-            let (position, high_watermark) = (replica.position(), replica.high_watermark());
+            let position = replica.position();
+            let high_watermark = replica.high_watermark();
             format!("{index} on {}: {high_watermark} {position:?}\n", broker.me.broker)
         };
         let all = (0..PARTITIONS)
@@ -139,7 +142,8 @@ impl History {
 
 #[test]
 fn logs_are_equal_after_any_history() {
-    let (mut elections, mut faults) = (0, 0);
+    let mut elections = 0;
+    let mut faults = 0;
     for seed in 0..150 {
         let mut history = History::new(seed);
         (0..600).for_each(|_| history.step());

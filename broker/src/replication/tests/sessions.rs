@@ -66,7 +66,8 @@ fn idle_partitions_are_not_sent() {
 fn commit_is_sent_at_once_after_a_redirect() {
     let (leader, mut follower, _) = pair(1);
     settle(&leader, &mut follower);
-    let (at, candidates) = (partition(0), std::iter::once(follower.me.broker));
+    let at = partition(0);
+    let candidates = std::iter::once(follower.me.broker);
     let replica = leader.replica(at);
     assert!(replica.choose_read_replica(candidates, replica.high_watermark()).is_some());
     leader.append(at, b"a record");
@@ -250,7 +251,8 @@ fn new_replica_of_an_idle_partition_joins() {
     let clock = Arc::new(ManualClock::new(TimestampMs::new(1_000_000)));
     let leader = Broker::new(1, 1, Durability::Replicated, &clock);
     let mut follower = Broker::new(2, 1, Durability::Replicated, &clock);
-    let (at, epoch) = (partition(0), LeaderEpoch::new(1));
+    let at = partition(0);
+    let epoch = LeaderEpoch::new(1);
     let alone = Leadership::sole(leader.me.broker, epoch);
     leader.replica(at).lead(&alone, leader.now()).unwrap();
     leader.append(at, b"a record");
@@ -306,12 +308,14 @@ fn replaced_fetch_leaves_new_replica_to_its_successor() {
         leader.append(at, b"a record");
     }
     let sessions = Arc::new(LeaderSessions::new(Arc::clone(&leader.table)));
-    let (added, now) = (partition(1), leader.now());
+    let added = partition(1);
+    let now = leader.now();
     follower.fetches.forget(added);
     let first = follower.fetches.next(follower.now()).unwrap();
     follower.follow(added, leader.me.broker, 1);
     let second = follower.fetches.due(1, follower.now()).unwrap();
-    let (second_id, (sender, begun)) = (second.id(), mpsc::channel());
+    let second_id = second.id();
+    let (sender, begun) = mpsc::channel();
     let arriving = Mutex::new(Some((Arc::clone(&sessions), second)));
     leader.disk.during_cold_read(move || {
         let Some((sessions, second)) = arriving.lock().unwrap().take() else { return };

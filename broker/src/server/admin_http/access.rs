@@ -131,7 +131,8 @@ pub(super) struct Caller {
 
 impl Caller {
     pub(super) async fn log_in(&self, services: &Services) -> Result<Session, HttpRefusal> {
-        let (authenticator, images) = (&services.auth.authenticator, services.metadata.subscribe());
+        let authenticator = &services.auth.authenticator;
+        let images = services.metadata.subscribe();
         let login =
             log_in_over_http(authenticator, &self.applicant, images, self.authorization.as_ref());
         let late = "too many logins are waiting; try again";

@@ -58,8 +58,8 @@ impl Api {
         }
         // A stream must neither be evicted nor keep health checks out, so it leaves the slots of
         // connections.
-        let (vacated, counted) =
-            (peer.vacate_slot(), UnderWay::new(&self.metrics.requests_in_flight));
+        let vacated = peer.vacate_slot();
+        let counted = UnderWay::new(&self.metrics.requests_in_flight);
         let caller = HttpCaller::new(Arc::clone(&self.access), peer, Arc::clone(&ticket));
         request.extensions_mut().insert(caller);
         let handled = peer.while_busy(async {

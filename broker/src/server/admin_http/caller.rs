@@ -74,7 +74,8 @@ impl HttpCaller {
         let session =
             Caller { applicant: applicant.clone(), authorization }.log_in(services).await?;
         let _listed = services.auth.status.connected(applicant.key(&session));
-        let (principal, image) = (session.principal(), services.metadata.image());
+        let principal = session.principal();
+        let image = services.metadata.image();
         let name = principal.name();
         let rights = services.auth.authorizer.rights(applicant.identity(&session));
         if rights.is_restricted() {

@@ -50,13 +50,16 @@ pub(super) struct Guarded {
 impl Guarded {
     /// Closes connections on which no byte moves for `idle_max`.
     pub(super) fn new(listener: TcpListener, tls: TlsAcceptor, idle_max: Duration) -> Self {
-        let (slots, clock) = (ConnectionSlots::new(CONNECTIONS_MAX), SystemClock::new());
+        let slots = ConnectionSlots::new(CONNECTIONS_MAX);
+        let clock = SystemClock::new();
         Self { listener, tls, slots, idle_max, clock, log_limiter: Arc::default() }
     }
 
     fn watch(&self, socket: TcpStream, address: SocketAddr) -> Watched {
         let slot = Arc::new(self.slots.occupy(address.ip()));
-        let (tls, clock, limiter) = (self.tls.clone(), self.clock, Arc::clone(&self.log_limiter));
+        let tls = self.tls.clone();
+        let clock = self.clock;
+        let limiter = Arc::clone(&self.log_limiter);
         let opening = async move {
             let accepted = tls.accept(socket).await;
             if let Err(Closed::Tls(reason)) = &accepted

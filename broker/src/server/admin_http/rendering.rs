@@ -76,7 +76,8 @@ mod tests {
         let made = Arc::new(AtomicUsize::new(0));
         let (go_on, wait) = channel();
         let first = {
-            let (rendering, made) = (Arc::clone(&rendering), Arc::clone(&made));
+            let rendering = Arc::clone(&rendering);
+            let made = Arc::clone(&made);
             tokio::spawn(async move {
                 let render = move || {
                     wait.recv().unwrap();

@@ -110,7 +110,8 @@ mod tests {
     #[tokio::test]
     async fn large_share_is_not_overtaken() {
         let budget = ByteBudget::new(10);
-        let (first, second) = (budget.take(4).await, budget.take(4).await);
+        let first = budget.take(4).await;
+        let second = budget.take(4).await;
         let mut large = Box::pin(budget.take(100));
         assert!((&mut large).now_or_never().is_none());
         let mut small = Box::pin(budget.take(1));

@@ -74,7 +74,8 @@ impl ConnectionSlots {
     /// Occupies a slot for a connection from `address` until it is dropped. Evicts another
     /// connection when all slots are occupied.
     pub(crate) fn occupy(self: &Arc<Self>, address: IpAddr) -> Slot {
-        let (address, evicted) = (host_of(address), Arc::new(Notify::new()));
+        let address = host_of(address);
+        let evicted = Arc::new(Notify::new());
         let number = Mutex::new(self.insert(address, &evicted));
         Slot { address, number, slots: Arc::clone(self), evicted }
     }
@@ -195,7 +196,8 @@ mod tests {
     #[tokio::test]
     async fn newest_connection_evicts_oldest() {
         let slots = ConnectionSlots::new(2);
-        let (first, second) = (slots.occupy(host(1)), slots.occupy(host(1)));
+        let first = slots.occupy(host(1));
+        let second = slots.occupy(host(1));
         assert!(first.evicted().now_or_never().is_none());
         let third = slots.occupy(host(1));
         assert!(first.evicted().now_or_never().is_some());
@@ -207,7 +209,8 @@ mod tests {
     #[tokio::test]
     async fn protected_slot_is_newest_afterwards() {
         let slots = ConnectionSlots::new(2);
-        let (first, second) = (slots.occupy(host(1)), slots.occupy(host(1)));
+        let first = slots.occupy(host(1));
+        let second = slots.occupy(host(1));
         let guard = first.protect();
         let third = slots.occupy(host(1));
         assert!(second.evicted().now_or_never().is_none(), "a protected slot takes no room");

@@ -43,7 +43,8 @@ impl LogRateLimiter {
     pub(in crate::server) fn permit(&self, now: Monotonic) -> Option<u64> {
         let mut state = self.state.locked();
         if now.since(state.period_began) >= PERIOD {
-            (state.period_began, state.logged) = (now, 0);
+            state.period_began = now;
+            state.logged = 0;
         }
         if state.logged == LINES_MAX {
             state.suppressed += 1;

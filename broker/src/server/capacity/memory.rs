@@ -100,11 +100,15 @@ impl FrameMemory {
             }
             take.await
         };
-        (self.share, self.granted, self.is_waiting) = (Some(share), bytes, false);
+        self.share = Some(share);
+        self.granted = bytes;
+        self.is_waiting = false;
     }
 
     pub(crate) fn release(&mut self) {
-        (self.share, self.granted, self.is_waiting) = (None, 0, false);
+        self.share = None;
+        self.granted = 0;
+        self.is_waiting = false;
     }
 }
 
@@ -133,7 +137,8 @@ mod tests {
     #[tokio::test]
     async fn waiting_frame_is_counted_once() {
         let (memory, waits) = memory();
-        let (mut one, mut two) = (memory.frame(), memory.frame());
+        let mut one = memory.frame();
+        let mut two = memory.frame();
         one.take(200 * KIB).await;
         assert_eq!(memory.frames.taken(), 200 * KIB);
         for _ in 0..3 {

@@ -92,7 +92,8 @@ impl Login {
     ) -> Self {
         let within = limits.handshake_max;
         let end = if applicant.must_log_in() {
-            let (slot, deadline) = (limits.handshakes.occupy(applicant.address), sleep(within));
+            let slot = limits.handshakes.occupy(applicant.address);
+            let deadline = sleep(within);
             let evicted_or_late = async move {
                 tokio::select! {
                     () = slot.evicted() => Closed::MadeRoom,
@@ -281,8 +282,8 @@ impl Login {
     }
 
     fn begin(&self, mechanism: &str) -> Result<Attempt, LoginError> {
-        let (authenticator, images) =
-            (&self.services.auth.authenticator, self.services.metadata.subscribe());
+        let authenticator = &self.services.auth.authenticator;
+        let images = self.services.metadata.subscribe();
         Attempt::begin(authenticator, &self.applicant, images, mechanism, self.session())
     }
 

@@ -56,12 +56,14 @@ impl RequestTimer {
                 self.waiting = Some(metrics.wait());
             }
         }
-        (self.phase, self.phase_began) = (phase, now);
+        self.phase = phase;
+        self.phase_began = now;
     }
 
     /// The request has its response, in which these parts failed.
     pub(super) fn responded(&mut self, error_codes: &[ErrorCode]) {
-        (self.in_flight, self.waiting) = (None, None);
+        self.in_flight = None;
+        self.waiting = None;
         if let Some(metrics) = &self.metrics {
             metrics.answered();
             for code in error_codes {

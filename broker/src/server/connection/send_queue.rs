@@ -190,14 +190,16 @@ impl SendQueue {
 
     /// Copies as many of the next bytes as fit into `buffer`, and returns their number.
     fn copy_next(&self, buffer: &mut [u8]) -> io::Result<usize> {
-        let (mut responses, mut filled) = (self.responses.iter().peekable(), 0);
+        let mut responses = self.responses.iter().peekable();
+        let mut filled = 0;
         for chunk in &self.chunks {
             if filled == buffer.len() {
                 break;
             }
             while responses.next_if(|next| next.end <= self.written + filled as u64).is_some() {}
             let count = chunk.len().min(buffer.len() - filled);
-            let (source, target) = (&chunk[..count], &mut buffer[filled..filled + count]);
+            let source = &chunk[..count];
+            let target = &mut buffer[filled..filled + count];
             match responses.peek() {
                 Some(response) => response.copy(source, target).inspect_err(|error| {
                     tracing::warn!(%error, "cannot read the records of a response; closing its connection");

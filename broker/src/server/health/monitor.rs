@@ -98,9 +98,11 @@ impl Monitor {
     async fn check_regularly(&self, other_controller: watch::Receiver<Option<OtherController>>) {
         let now = self.clock.now();
         let mut memory = Memory { confirmed: now, behind: None, troubled: now };
-        let (mut diagnosis, mut ailment) = (Diagnosis::new(self.session_max), None);
+        let mut diagnosis = Diagnosis::new(self.session_max);
+        let mut ailment = None;
         loop {
-            let (image, now) = (self.metadata.image(), self.clock.now());
+            let image = self.metadata.image();
+            let now = self.clock.now();
             let other_controller = *other_controller.borrow();
             let symptoms = self.symptoms(&image, other_controller, &mut memory, now);
             self.vitals.is_stuck.store(symptoms.is_stuck(), Ordering::Relaxed);
@@ -190,7 +192,8 @@ impl Monitor {
 
     /// Asks the other brokers for their controller while the heartbeats get no response.
     async fn inquire(&self, found: watch::Sender<Option<OtherController>>) {
-        let (mut status, mut newest) = (self.heartbeats.status(), self.metadata.subscribe());
+        let mut status = self.heartbeats.status();
+        let mut newest = self.metadata.subscribe();
         let is_unanswered = |status: &BrokerStatus| *status == BrokerStatus::NoResponse;
         // The channels close only when the broker shuts down.
         while newest.wait_for(|image| image.brokers().len() > 1).await.is_ok()

@@ -251,7 +251,8 @@ impl StoppedBroker {
         }
         let folder = self.dir.path().join(METADATA_FOLDER);
         take_over_entries(self.dir.fs(), &folder, &mut self.log)?;
-        let (image, cluster) = (self.log.image(), ClusterId::random());
+        let image = self.log.image();
+        let cluster = ClusterId::random();
         let records = plan_new_cluster(&image, self.broker, cluster)?;
         for dir in &dirs {
             dir.move_to_cluster(cluster)?;
@@ -373,7 +374,8 @@ mod tests {
     }
 
     fn view(is_reachable: bool, last: u64, recovery: u32) -> ControllerView {
-        let (controller, last) = (BrokerId::new(1), MetadataIndex::new(last));
+        let controller = BrokerId::new(1);
+        let last = MetadataIndex::new(last);
         ControllerView { controller, is_reachable, last, recovery }
     }
 
@@ -414,7 +416,8 @@ mod tests {
         let peer = "broker 3".to_owned();
         let away = PeerError::Unreachable { peer, reason: "refused".to_owned() };
         assert_eq!(check(Err(away)), "go on");
-        let (address, reason) = ("10.0.0.3:9092".to_owned(), "the secrets differ".to_owned());
+        let address = "10.0.0.3:9092".to_owned();
+        let reason = "the secrets differ".to_owned();
         let refused = check(Err(PeerError::NotAccepted { address, reason }));
         assert!(
             refused.contains("the secrets differ") && refused.contains("--cluster-secret-file")

@@ -114,8 +114,10 @@ impl Restoration {
             // Another process was faster, and its files must stay.
             return Err(not_empty());
         }
-        let (config, now) = (BrokerConfig::default(), SystemClock::new().wall());
-        let (queues, group_settings) = (Vec::new(), Vec::new());
+        let config = BrokerConfig::default();
+        let now = SystemClock::new().wall();
+        let queues = Vec::new();
+        let group_settings = Vec::new();
         Ok(Self { dir, cluster, config, now, queues, group_settings, is_finished: false })
     }
 
@@ -234,7 +236,8 @@ impl RestoringLog {
     /// Appends whole batches unchanged. Skips those that end below the log start.
     pub fn append(&mut self, batches: &Bytes) -> Result<(), RestoreError> {
         // The batches from `from` to `to` are still to be written.
-        let (mut from, mut to) = (0, 0);
+        let mut from = 0;
+        let mut to = 0;
         for batch in BatchReader::new(batches.clone()) {
             let header = batch.map_err(AppendError::from)?.header;
             let is_deleted = header.next_offset() <= self.log.local_start();
@@ -262,7 +265,9 @@ impl RestoringLog {
         for open in log.reader().open_transactions() {
             log.abort_orphan(open, epoch, now)?;
         }
-        let (at, start, end) = (log.partition(), log.local_start(), log.log_end());
+        let at = log.partition();
+        let start = log.local_start();
+        let end = log.log_end();
         log.close()?;
         Ok(RestoredLog { at, start, end, producer_max })
     }

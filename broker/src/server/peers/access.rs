@@ -68,8 +68,11 @@ impl BrokerAccess {
         let limits = || Arc::new(Limits::for_brokers(metrics));
         let lane = || Lane { accepted: SetOnce::new(), limits: limits() };
         let other_cluster = watch::Sender::new(None);
-        let (images, recovered) = (SetOnce::new(), watch::Sender::new(None));
-        let (calls, replicas, blank) = (lane(), lane(), SetOnce::new());
+        let images = SetOnce::new();
+        let recovered = watch::Sender::new(None);
+        let calls = lane();
+        let replicas = lane();
+        let blank = SetOnce::new();
         Self { security, incarnation, calls, replicas, blank, other_cluster, images, recovered }
     }
 

@@ -53,7 +53,8 @@ impl Announcer {
         let mut ticks = tokio::time::interval_at(Instant::now() + INTERVAL, INTERVAL);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         // Each address has one call at a time, so that a silent address delays no other.
-        let (mut calls, mut called) = (FuturesUnordered::new(), HashSet::new());
+        let mut calls = FuturesUnordered::new();
+        let mut called = HashSet::new();
         let mut named = HashSet::new();
         loop {
             tokio::select! {
@@ -98,9 +99,11 @@ impl Announcer {
     /// addresses that it knows.
     async fn announce_at(&self, address: &Address) -> Vec<(BrokerId, Addresses)> {
         let resolved = resolve(&address.host, address.port, Instant::now() + ANSWER_MAX).await;
-        let (credentials, deadline) = (&self.links.credentials(), Instant::now() + ANSWER_MAX);
+        let credentials = &self.links.credentials();
+        let deadline = Instant::now() + ANSWER_MAX;
         let calls = resolved.unwrap_or_default().into_iter().map(|socket| async move {
-            let (broker, endpoints) = (self.broker, self.endpoints.clone());
+            let broker = self.broker;
+            let endpoints = self.endpoints.clone();
             let call = ClusterCall::Announce { broker, endpoints };
             let candidates = [Candidate::resolved(&address.host, socket)];
             let peer = socket.to_string();

@@ -154,7 +154,8 @@ impl<'a> Acceptor<'a> {
         let secret = self.secrets_of(request).find(is_proved).ok_or(Distrust::Secret)?;
         // The ids are only reliable after the proof.
         hellos.check_clusters()?;
-        let (expected, found) = (hellos.caller.expected, hellos.broker.identity.broker);
+        let expected = hellos.caller.expected;
+        let found = hellos.broker.identity.broker;
         if expected != BrokerId::NONE && expected != found {
             return Err(Distrust::OtherBroker { caller: hellos.caller.identity, expected, found });
         }
@@ -167,7 +168,8 @@ impl<'a> Acceptor<'a> {
 impl Hellos {
     /// Requires the same cluster, or a caller without a cluster, which joins this one.
     pub(super) fn check_clusters(&self) -> Result<(), Distrust> {
-        let (caller, broker) = (self.caller.identity.cluster, self.broker.identity.cluster);
+        let caller = self.caller.identity.cluster;
+        let broker = self.broker.identity.cluster;
         if caller == broker || caller == ClusterId::NONE {
             Ok(())
         } else {

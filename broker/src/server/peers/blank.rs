@@ -49,7 +49,9 @@ impl PeerLinks {
         entries: &[ResolvedEntry],
     ) -> Vec<(String, ListedBroker)> {
         let Credentials { security, identity } = self.credentials();
-        let (cluster, broker, recovery) = (ClusterId::NONE, BrokerId::NONE, 0);
+        let cluster = ClusterId::NONE;
+        let broker = BrokerId::NONE;
+        let recovery = 0;
         let identity = PeerIdentity { cluster, broker, recovery, ..identity };
         let credentials = &Credentials { security, identity };
         let entries =
@@ -96,7 +98,8 @@ async fn ask(
     within: Duration,
 ) -> ListedBroker {
     let deadline = Instant::now() + within;
-    let (peer, at) = (socket.to_string(), [Candidate::resolved(host, socket)]);
+    let peer = socket.to_string();
+    let at = [Candidate::resolved(host, socket)];
     let call = ClusterCall::DescribeController;
     let asked = call_once(&peer, &at, Purpose::Joining, call, credentials, deadline).await;
     match asked {

@@ -26,7 +26,8 @@ impl PeerLinks {
         broker: BrokerId,
         may_show_certificate: bool,
     ) -> io::Result<Stream> {
-        let (link, deadline) = (self.broker(broker), Instant::now() + REACH_MAX);
+        let link = self.broker(broker);
+        let deadline = Instant::now() + REACH_MAX;
         let peer = link.connection(self.credentials(), || self.known(broker), deadline).await;
         let peer = peer.map_err(io::Error::other)?;
         let socket = TcpStream::connect(peer.address()).await?;

@@ -212,7 +212,8 @@ impl PeerConnection {
         let Ok(Ok(permit)) = permit else {
             return Err(self.unsent("too many requests to it are in flight".to_owned()));
         };
-        let ((sender, answer), reads) = (oneshot::channel(), self.calls.reads());
+        let (sender, answer) = oneshot::channel();
+        let reads = self.calls.reads();
         let call = Call { answer: sender, _in_flight: permit };
         self.calls.send(request, Some(call), deadline).map_err(|reason| self.unsent(reason))?;
         Ok(Sent { answer, began, reads })
@@ -223,7 +224,8 @@ impl PeerConnection {
         &self,
         answer: Option<(ResponseHeader, Reader)>,
     ) -> Result<R::Response, PeerError> {
-        let (peer, api) = (self.name.clone(), R::API.name());
+        let peer = self.name.clone();
+        let api = R::API.name();
         let Some((header, body)) = answer else {
             let reason = self.calls.state.locked().closed.clone().unwrap_or_default();
             return Err(PeerError::Broken { peer, api, reason });
@@ -309,11 +311,15 @@ impl Calls {
     /// either. Counts checks and not time, so that a pause of this process is no silence of the
     /// other one.
     async fn until_silent(&self) {
-        let (mut reads, mut quiet, mut pinged) = (0, Duration::ZERO, None);
+        let mut reads = 0;
+        let mut quiet = Duration::ZERO;
+        let mut pinged = None;
         while pinged.is_none_or(|pinged: Duration| quiet < pinged + self.ping_timeout()) {
             tokio::time::sleep(CHECK_INTERVAL).await;
             if self.reads() != reads {
-                (reads, quiet, pinged) = (self.reads(), Duration::ZERO, None);
+                reads = self.reads();
+                quiet = Duration::ZERO;
+                pinged = None;
                 continue;
             }
             quiet += CHECK_INTERVAL;

@@ -105,7 +105,8 @@ impl Dialing<'_> {
             None => Stream::plain(socket),
         };
         let frames = FrameReader::new(HANDSHAKE_BYTES_MAX);
-        let (mut calls, began) = (FirstCalls { stream, frames, correlation: 0 }, Instant::now());
+        let mut calls = FirstCalls { stream, frames, correlation: 0 };
+        let began = Instant::now();
         let response = self.step(calls.handshake(self.purpose, self.caller)).await?;
         Ok(Dialed { calls, response, round_trip: began.elapsed() })
     }

@@ -27,8 +27,10 @@ impl PeerLinks {
     /// Opens a connection to `broker`, if it responds. Both sides then exchange how often the
     /// cluster was recovered.
     pub(in crate::server) async fn greet(&self, broker: BrokerId) {
-        let (peer, candidates) = (format!("broker {broker}"), self.known(broker));
-        let (credentials, deadline) = (self.credentials(), Instant::now() + GREETING_MAX);
+        let peer = format!("broker {broker}");
+        let candidates = self.known(broker);
+        let credentials = self.credentials();
+        let deadline = Instant::now() + GREETING_MAX;
         let greeted = open(&peer, &candidates, Purpose::Broker, &credentials, deadline).await;
         tracing::debug!(%broker, is_there = greeted.is_ok(), "greeted a broker");
     }
@@ -103,7 +105,8 @@ async fn ask(
 /// The time in which the broker answers a probe, which it does even while it starts. Zero if it
 /// does not.
 async fn probe_time(broker: &Broker, caller: &Credentials) -> Duration {
-    let (began, mut probes) = (Instant::now(), FuturesUnordered::new());
+    let began = Instant::now();
+    let mut probes = FuturesUnordered::new();
     probes.extend(broker.endpoints.iter().map(|at| probe(at, caller, began + REACH_MAX)));
     while let Some(probed) = probes.next().await {
         if matches!(probed, Probed::Incarnation(_)) {
@@ -128,7 +131,8 @@ pub(super) async fn call_once(
     let answer = tokio::select! {
         answer = connection.call(&request, deadline) => answer?,
         () = driver.run() => {
-            let (peer, reason) = (peer.to_owned(), "it has hung up".to_owned());
+            let peer = peer.to_owned();
+            let reason = "it has hung up".to_owned();
             return Err(PeerError::Unreachable { peer, reason });
         }
     };

@@ -49,7 +49,8 @@ impl PeerLinks {
     /// The link to a leading broker.
     fn leader(&self, leader: BrokerId, lane: FetchLane) -> Arc<Link> {
         let link = || {
-            let (data, tasks) = (self.options.data.clone(), self.options.tasks.clone());
+            let data = self.options.data.clone();
+            let tasks = self.options.tasks.clone();
             Arc::new(Link::new(format!("broker {leader}"), Purpose::Replica, data, tasks))
         };
         let mut leaders = self.leaders.locked();

@@ -74,7 +74,8 @@ pub(in crate::server) struct PeerLinks {
 impl PeerLinks {
     /// Creates links for a broker that belongs to no cluster yet.
     pub(in crate::server) fn new(options: PeerOptions) -> Self {
-        let (control, tasks) = (options.control.clone(), options.tasks.clone());
+        let control = options.control.clone();
+        let tasks = options.tasks.clone();
         let identity = PeerIdentity {
             cluster: ClusterId::NONE,
             broker: BrokerId::NONE,
@@ -287,7 +288,8 @@ impl ControllerLink for PeerLinks {
 
 impl Probe for PeerLinks {
     fn probe(&self, endpoint: Endpoint, timeout: Duration) -> BoxFuture<'_, Probed> {
-        let (credentials, deadline) = (self.credentials(), Instant::now() + timeout);
+        let credentials = self.credentials();
+        let deadline = Instant::now() + timeout;
         Box::pin(async move { probe(&endpoint, &credentials, deadline).await })
     }
 

@@ -47,7 +47,9 @@ pub(super) async fn measure_loss(endpoint: &Endpoint, deadline: Instant) -> Opti
 
 /// Needs its own thread: on a busy machine, a task of the runtime would often wake up too late.
 fn count_lost(address: SocketAddr) -> io::Result<u32> {
-    let (mut unsent, mut lost, mut waiting) = (ATTEMPTS, 0, Vec::new());
+    let mut unsent = ATTEMPTS;
+    let mut lost = 0;
+    let mut waiting = Vec::new();
     while unsent > 0 || !waiting.is_empty() {
         for _ in 0..unsent.min(ATTEMPTS_PER_STEP) {
             waiting.push((connect(address)?, Instant::now()));
@@ -127,7 +129,8 @@ mod tests {
     #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
     async fn closed_port_has_no_measurement() {
         let (_socket, address) = port(None);
-        let (host, port) = (address.ip().to_string(), address.port());
+        let host = address.ip().to_string();
+        let port = address.port();
         let endpoint = Endpoint { listener: String::new(), host, port };
         assert_eq!(measure_loss(&endpoint, Instant::now()).await, None);
     }

@@ -127,7 +127,8 @@ impl Opening<'_> {
         address: SocketAddr,
     ) -> Result<(PeerConnection, Driver), Failed> {
         let Self { purpose, credentials, deadline, .. } = self;
-        let (tls, caller) = (credentials.security.tls.as_ref(), credentials.identity.broker);
+        let tls = credentials.security.tls.as_ref();
+        let caller = credentials.identity.broker;
         let dialing = Dialing { host: &candidate.host, address, tls, purpose, caller, deadline };
         let (dialed, identity) = self.authenticate(dialing, candidate.broker).await?;
         let Dialed { calls: FirstCalls { stream, mut frames, .. }, response, round_trip } = dialed;
@@ -141,7 +142,8 @@ impl Opening<'_> {
         frames.set_bytes_max(ANSWER_BYTES_MAX);
         // Records are read into a buffer that is reused; calls are small.
         let frames = if purpose == Purpose::Replica { frames.trusting() } else { frames };
-        let (host, versions) = (candidate.host.clone(), Versions::common(&response.apis)?);
+        let host = candidate.host.clone();
+        let versions = Versions::common(&response.apis)?;
         let peer = Peer { identity, host, address, versions, round_trip };
         Ok(PeerConnection::new(peer, stream, frames))
     }
@@ -179,7 +181,8 @@ impl Opening<'_> {
 /// Returns the first success. The next attempt begins when an earlier one has failed, or when the
 /// last one has not ended for a while: its address may be behind a firewall.
 async fn first_opened<F: Future<Output = Opened>>(attempts: Vec<F>) -> Opened {
-    let (mut left, mut running) = (attempts.into_iter(), FuturesUnordered::new());
+    let mut left = attempts.into_iter();
+    let mut running = FuturesUnordered::new();
     let mut refusals = Vec::new();
     loop {
         running.extend(left.next());

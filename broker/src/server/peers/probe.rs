@@ -29,7 +29,8 @@ pub(super) async fn probe_address(
     caller: &Credentials,
     deadline: Instant,
 ) -> Probed {
-    let (tls, caller) = (caller.security.tls.as_ref(), caller.identity.broker);
+    let tls = caller.security.tls.as_ref();
+    let caller = caller.identity.broker;
     let dialing = Dialing { host, address, tls, purpose: Purpose::Broker, caller, deadline };
     let ask = async { dialing.dial().await?.calls.send(&ProbeRequest {}).await };
     match timeout_at(deadline, ask).await {

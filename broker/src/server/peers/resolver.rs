@@ -97,7 +97,8 @@ impl Resolver {
             began.map_or(deadline, |began| deadline.min(began + FRESH_WITHIN))
         };
         drop(timeout_at(fresh_until, name.wait_for(|name| name.ended > ended)).await);
-        let (name, host) = (name.borrow(), host.to_owned());
+        let name = name.borrow();
+        let host = host.to_owned();
         let outdated = match name.failure.clone() {
             Some(reason) => Some(LookupError::Failed { host, reason }),
             None => (name.ended == ended).then_some(LookupError::Slow { host }),
@@ -127,14 +128,17 @@ impl Resolver {
             names.retain(|_, name| name.borrow().running_since.is_some());
         }
         let name = names.entry(host.to_owned()).or_default();
-        let (mut is_idle, mut ended) = (false, 0);
+        let mut is_idle = false;
+        let mut ended = 0;
         name.send_modify(|name| {
-            (is_idle, ended) = (name.running_since.is_none(), name.ended);
+            is_idle = name.running_since.is_none();
+            ended = name.ended;
             name.running_since.get_or_insert_with(Instant::now);
         });
         if is_idle {
-            let (lookup, wanted, result) =
-                (Arc::clone(&self.lookup), host.to_owned(), name.clone());
+            let lookup = Arc::clone(&self.lookup);
+            let wanted = host.to_owned();
+            let result = name.clone();
             let look_up = move || {
                 let found = lookup(&wanted);
                 result.send_modify(|name| name.end(&wanted, found));

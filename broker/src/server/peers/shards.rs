@@ -20,7 +20,8 @@ use crate::transport::PeerError;
 impl PeerLinks {
     fn shard_link(&self, broker: BrokerId) -> Link {
         let link = || {
-            let (data, tasks) = (self.options.data.clone(), self.options.tasks.clone());
+            let data = self.options.data.clone();
+            let tasks = self.options.tasks.clone();
             Link::new(format!("broker {broker}"), Purpose::Replica, data, tasks)
                 .with_in_flight_max(BROKER_REQUESTS_MAX)
         };
@@ -36,7 +37,8 @@ impl CallShards for PeerLinks {
         timeout: Duration,
     ) -> BoxFuture<'_, Result<ShardReply, PeerError>> {
         Box::pin(async move {
-            let (link, deadline) = (self.shard_link(broker), Instant::now() + timeout);
+            let link = self.shard_link(broker);
+            let deadline = Instant::now() + timeout;
             let connection =
                 link.connection(self.credentials(), || self.known(broker), deadline).await?;
             let reply =

@@ -49,8 +49,10 @@ async fn supported_at(
     deadline: Instant,
 ) -> Option<u16> {
     let addresses = resolve(&address.host, address.port, deadline).await.ok()?;
-    let (host, tls) = (address.host.as_str(), security.tls.as_ref());
-    let (purpose, caller) = (Purpose::Joining, BrokerId::NONE);
+    let host = address.host.as_str();
+    let tls = security.tls.as_ref();
+    let purpose = Purpose::Joining;
+    let caller = BrokerId::NONE;
     let ask = |address| ask(Dialing { host, address, tls, purpose, caller, deadline });
     join_all(addresses.into_iter().map(ask)).await.into_iter().flatten().min()
 }

@@ -94,7 +94,9 @@ impl Called {
     fn listen(id: i32, secret: &ClusterSecret, port: u16) -> Self {
         let (sender, gone) = mpsc::unbounded_channel();
         let replies = Arc::new(Replies { next: Mutex::default(), gone: sender });
-        let (tasks, stop, runtime) = (tasks(), CancellationToken::new(), Handle::current());
+        let tasks = tasks();
+        let stop = CancellationToken::new();
+        let runtime = Handle::current();
         let config = BrokerConfig::default();
         let metrics = Metrics::new(&config);
         let incarnation = 1_000 + u64::try_from(id).unwrap();
@@ -181,7 +183,8 @@ fn refusal(message: &str) -> ClusterReply {
 
 #[tokio::test]
 async fn call_reaches_handler_and_reply_comes_back() {
-    let (cluster, secret) = (ClusterId::random(), secret("0123456789abcdef"));
+    let cluster = ClusterId::random();
+    let secret = secret("0123456789abcdef");
     let mut called = Called::start(2, cluster, &secret, 0);
     let links = caller(cluster, &secret, &[called.address]);
     for text in ["one", "two"] {
@@ -202,9 +205,10 @@ async fn broker_without_cluster_may_call() {
 
 #[tokio::test]
 async fn call_follows_brokers_to_the_controller() {
-    let (cluster, secret) = (ClusterId::random(), secret("0123456789abcdef"));
-    let (other, controller) =
-        (Called::start(2, cluster, &secret, 0), Called::start(3, cluster, &secret, 0));
+    let cluster = ClusterId::random();
+    let secret = secret("0123456789abcdef");
+    let other = Called::start(2, cluster, &secret, 0);
+    let controller = Called::start(3, cluster, &secret, 0);
     other.will_answer(ClusterReply::NotController {
         controller: Some(BrokerId::new(3)),
         endpoints: vec![endpoint(controller.address)],
@@ -218,7 +222,8 @@ async fn call_follows_brokers_to_the_controller() {
 
 #[tokio::test]
 async fn silent_address_does_not_hold_up_the_next() {
-    let (cluster, none) = (ClusterId::random(), ClusterSecret::default());
+    let cluster = ClusterId::random();
+    let none = ClusterSecret::default();
     let silent = bind("127.0.0.1:0".parse().unwrap()).unwrap();
     let called = Called::start(2, cluster, &none, 0);
     let links = caller(cluster, &none, &[silent.local_addr().unwrap(), called.address]);
@@ -228,7 +233,8 @@ async fn silent_address_does_not_hold_up_the_next() {
 
 #[tokio::test]
 async fn controller_that_is_gone_is_named() {
-    let (cluster, none) = (ClusterId::random(), ClusterSecret::default());
+    let cluster = ClusterId::random();
+    let none = ClusterSecret::default();
     let other = Called::start(2, cluster, &none, 0);
     let gone = ClusterReply::NotController {
         controller: Some(BrokerId::new(3)),
@@ -243,7 +249,8 @@ async fn controller_that_is_gone_is_named() {
 
 #[tokio::test]
 async fn call_finds_restarted_broker() {
-    let (cluster, secret) = (ClusterId::random(), secret("0123456789abcdef"));
+    let cluster = ClusterId::random();
+    let secret = secret("0123456789abcdef");
     let called = Called::start(2, cluster, &secret, 0);
     let links = caller(cluster, &secret, &[called.address]);
     assert_eq!(links.call(a_call(), PATIENCE).await, Ok(done()));
@@ -265,7 +272,8 @@ async fn call_finds_restarted_broker() {
 
 #[tokio::test]
 async fn probe_tells_start_from_closed_port() {
-    let (cluster, none) = (ClusterId::random(), ClusterSecret::default());
+    let cluster = ClusterId::random();
+    let none = ClusterSecret::default();
     let called = Called::start(2, cluster, &none, 0);
     let links = caller(cluster, &none, &[]);
     let at = endpoint(called.address);
@@ -274,7 +282,8 @@ async fn probe_tells_start_from_closed_port() {
 }
 
 fn endpoint(address: SocketAddr) -> Endpoint {
-    let (host, port) = (address.ip().to_string(), address.port());
+    let host = address.ip().to_string();
+    let port = address.port();
     Endpoint { listener: "listener-0".to_owned(), host, port }
 }
 

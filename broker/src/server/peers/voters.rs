@@ -39,8 +39,8 @@ impl PeerLinks {
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             ticks.tick().await;
-            let (image, own) =
-                (self.image().unwrap_or_default(), self.credentials().identity.broker);
+            let image = self.image().unwrap_or_default();
+            let own = self.credentials().identity.broker;
             self.drop_unused_links(&image);
             let mut connecting = Vec::new();
             for other in image.brokers().filter(|broker| broker.id != own) {
@@ -99,7 +99,8 @@ impl PeerLinks {
     /// The link to a broker. A broker that the image lacks gets a new link for each call.
     pub(super) fn broker(&self, broker: BrokerId) -> Arc<Link> {
         let link = || {
-            let (control, tasks) = (self.options.control.clone(), self.options.tasks.clone());
+            let control = self.options.control.clone();
+            let tasks = self.options.tasks.clone();
             Arc::new(Link::new(format!("broker {broker}"), Purpose::Broker, control, tasks))
         };
         let is_known = self.image().is_some_and(|image| image.broker(broker).is_some());
@@ -131,7 +132,8 @@ impl VoterLink for PeerLinks {
     ) -> BoxFuture<'_, Result<Bytes, PeerError>> {
         Box::pin(async move {
             let call = ClusterCall::Raft { to, message };
-            let (peer, api) = (to.to_string(), Api::ClusterCall.name());
+            let peer = to.to_string();
+            let api = Api::ClusterCall.name();
             match self.call_one(to.broker, call, timeout).await? {
                 ClusterReply::Raft(response) => Ok(response),
                 ClusterReply::Failed(Failure { code, message }) => {

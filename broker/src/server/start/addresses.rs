@@ -26,7 +26,8 @@ impl Listening {
         links.set_identity(cluster, broker);
         let server = self.call_server(links, broker, None);
         self.brokers.serve_while_starting(cluster, broker, server);
-        let (announcer, stop) = (self.announcer(links, broker), self.stop.clone());
+        let announcer = self.announcer(links, broker);
+        let stop = self.stop.clone();
         let announce = async move { stop.run_until_cancelled(announcer.run()).await };
         supervised(&self.metrics).spawn("announcements", self.control.handle(), announce);
     }
@@ -39,7 +40,8 @@ impl Listening {
         others: Option<Arc<dyn CallHandler>>,
     ) -> Arc<CallServer> {
         let service = AnnouncementService { announcer: self.announcer(links, broker), others };
-        let (control, tasks) = (self.control.handle().clone(), supervised(&self.metrics));
+        let control = self.control.handle().clone();
+        let tasks = supervised(&self.metrics);
         Arc::new(CallServer::new(Arc::new(service), control, tasks, self.stop.clone()))
     }
 
@@ -55,7 +57,8 @@ pub(super) async fn report_problems(
     broker: BrokerId,
     readiness: Readiness,
 ) {
-    let (mut newest, mut reported) = (metadata.subscribe(), Vec::new());
+    let mut newest = metadata.subscribe();
+    let mut reported = Vec::new();
     loop {
         let problems = address_problems(&newest.borrow_and_update(), broker);
         for problem in problems.iter().filter(|problem| !reported.contains(*problem)) {
@@ -119,7 +122,8 @@ mod tests {
 
     #[test]
     fn loopback_address_joins_only_on_its_own_machine() {
-        let (own, other) = ("10.0.0.2:9092", "10.0.0.1:9092");
+        let own = "10.0.0.2:9092";
+        let other = "10.0.0.1:9092";
         let refusal = check("127.0.0.1:9092", None, other).unwrap_err();
         let texts = ["127.0.0.1:9092", other, "--listen HOST:9092", "--cluster-secret-file"];
         assert!(texts.iter().all(|text| refusal.contains(text)), "{refusal}");

@@ -48,14 +48,16 @@ impl Parts {
     /// cluster.
     pub(super) fn join_cluster(&self, vitals: Arc<Vitals>) -> Arc<Heartbeats> {
         let service = Arc::clone(&self.membership.service);
-        let (watching, stop) = (Arc::clone(&service), self.listening.stop.clone());
+        let watching = Arc::clone(&service);
+        let stop = self.listening.stop.clone();
         let watch = async move { watch_brokers(&watching, &stop).await };
         supervised(&self.listening.metrics).spawn(
             "sessions",
             self.listening.control.handle(),
             watch,
         );
-        let (choosing, stop) = (Arc::clone(&service), self.listening.stop.clone());
+        let choosing = Arc::clone(&service);
+        let stop = self.listening.stop.clone();
         let choose = async move { choose_voters(&choosing, &stop).await };
         supervised(&self.listening.metrics).spawn(
             "voters",
@@ -74,8 +76,10 @@ impl Parts {
     /// Runs the balancer whenever this broker is the controller.
     fn run_balancer(&self) {
         let Listening { config, control, metrics, stop, .. } = &self.listening;
-        let (service, stop) = (Arc::clone(&self.membership.service), stop.clone());
-        let (rules, figures) = (Rules::of(config), Arc::clone(&metrics.balance));
+        let service = Arc::clone(&self.membership.service);
+        let stop = stop.clone();
+        let rules = Rules::of(config);
+        let figures = Arc::clone(&metrics.balance);
         let balance = async move { balance_cluster(&service, &rules, &figures, &stop).await };
         supervised(metrics).spawn("balancer", control.handle(), balance);
     }
@@ -83,7 +87,8 @@ impl Parts {
     /// Reserves producer ids while the controller answers, so that new producers do not depend on
     /// it later.
     fn reserve_producer_ids(&self) {
-        let (metadata, stop) = (self.membership.metadata.clone(), self.listening.stop.clone());
+        let metadata = self.membership.metadata.clone();
+        let stop = self.listening.stop.clone();
         let reserve = async move {
             while let Err(error) = metadata.reserve_producer_ids(RESERVE_TIMEOUT).await {
                 tracing::debug!(%error, "cannot reserve producer ids yet");
@@ -99,9 +104,12 @@ impl Parts {
     /// go on. Its log directories remember that, so that it does not serve clients again for a
     /// moment after each restart.
     fn watch_other_clusters(&self, mut others: watch::Receiver<Option<ClusterId>>) {
-        let (metadata, retire) = (self.membership.metadata.clone(), self.retire());
-        let (stop, control) = (self.listening.stop.clone(), self.listening.control.handle());
-        let (table, config) = (Arc::clone(&self.table), Arc::clone(&self.listening.config));
+        let metadata = self.membership.metadata.clone();
+        let retire = self.retire();
+        let stop = self.listening.stop.clone();
+        let control = self.listening.control.handle();
+        let table = Arc::clone(&self.table);
+        let config = Arc::clone(&self.listening.config);
         let watch = async move {
             loop {
                 let former = *others.borrow_and_update();
@@ -137,7 +145,8 @@ impl Parts {
         let follows = self.listening.stop.child_token();
         let controller = Arc::clone(&self.membership.controller);
         self.copy_metadata(Arc::clone(&controller), follows.clone());
-        let (metadata, broker) = (self.membership.metadata.clone(), self.membership.broker);
+        let metadata = self.membership.metadata.clone();
+        let broker = self.membership.broker;
         let directories = move || {
             let image = metadata.image();
             image.broker(broker).map(|known| vitals.directory_trouble(known)).unwrap_or_default()
@@ -162,10 +171,11 @@ impl Parts {
     /// Copies the metadata while this broker neither keeps it nor votes. Cancels `follows` if that
     /// is no longer possible.
     fn copy_metadata(&self, controller: Arc<dyn ControllerLink>, follows: CancellationToken) {
-        let (metadata, stop) = (self.membership.metadata.clone(), self.listening.stop.clone());
+        let metadata = self.membership.metadata.clone();
+        let stop = self.listening.stop.clone();
         let readiness = self.listening.readiness.clone();
-        let (mut recovered, retire_after_recovery) =
-            (self.listening.brokers.recovered(), self.retire_after_recovery());
+        let mut recovered = self.listening.brokers.recovered();
+        let retire_after_recovery = self.retire_after_recovery();
         let service = Arc::clone(&self.membership.service);
         let copy = async move {
             let is_observer = |image: &Image| service.is_observer(image);

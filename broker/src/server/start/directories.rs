@@ -182,7 +182,8 @@ pub(super) fn run_directories(
 pub(super) fn watch_directories(directories: &[Arc<Directory>], readiness: &Readiness) {
     for directory in directories {
         let dir = directory.dir();
-        let (path, readiness) = (dir.path().display().to_string(), readiness.clone());
+        let path = dir.path().display().to_string();
+        let readiness = readiness.clone();
         let was_full = AtomicBool::new(false);
         let tell = move |state: &DirState| {
             let (name, reason) = state_in_words(state);

@@ -15,8 +15,10 @@ use crate::server::capacity::limits::Limits;
 pub(super) fn show_figures(table: &Arc<Table>, metadata: &MetadataHandle, metrics: &Arc<Metrics>) {
     // Weak references, because the metrics must keep neither the broker nor the thread of its
     // metadata alive.
-    let (table, counts) = (Arc::downgrade(table), Arc::downgrade(metrics));
-    let (image, queue) = (metadata.subscribe(), metadata.queue());
+    let table = Arc::downgrade(table);
+    let counts = Arc::downgrade(metrics);
+    let image = metadata.subscribe();
+    let queue = metadata.queue();
     metrics.before_render(move || {
         let (Some(table), Some(metrics)) = (table.upgrade(), counts.upgrade()) else { return };
         let figures = &metrics.broker;
@@ -38,7 +40,8 @@ pub(super) fn show_figures(table: &Arc<Table>, metadata: &MetadataHandle, metric
 }
 
 fn show_access(image: &Image, metrics: &Metrics) {
-    let (access, figures) = (image.access(), &metrics.security);
+    let access = image.access();
+    let figures = &metrics.security;
     figures.users.set(amount(access.user_count() as u64));
     figures.acls.set(amount(access.acls().len() as u64));
     figures.quotas.set(amount(access.quotas().len() as u64));
@@ -46,7 +49,8 @@ fn show_access(image: &Image, metrics: &Metrics) {
 
 /// Shows whether the controller responds to this broker.
 pub(super) fn show_controller(heartbeats: &Arc<Heartbeats>, metrics: &Arc<Metrics>) {
-    let (heartbeats, counts) = (Arc::downgrade(heartbeats), Arc::downgrade(metrics));
+    let heartbeats = Arc::downgrade(heartbeats);
+    let counts = Arc::downgrade(metrics);
     metrics.before_render(move || {
         let (Some(heartbeats), Some(metrics)) = (heartbeats.upgrade(), counts.upgrade()) else {
             return;
@@ -61,7 +65,8 @@ pub(super) fn show_limits(limits: &Arc<Limits>, metrics: &Arc<Metrics>) {
     figures.open_max.set(amount(limits.admission.connections_max() as u64));
     figures.request_memory_max_bytes.set(amount(limits.memory.pending.bytes_max() as u64));
     figures.answer_memory_max_bytes.set(amount(limits.memory.responses.bytes_max() as u64));
-    let (limits, counts) = (Arc::clone(limits), Arc::downgrade(metrics));
+    let limits = Arc::clone(limits);
+    let counts = Arc::downgrade(metrics);
     metrics.before_render(move || {
         let Some(metrics) = counts.upgrade() else { return };
         let figures = &metrics.connections;
@@ -73,7 +78,9 @@ pub(super) fn show_limits(limits: &Arc<Limits>, metrics: &Arc<Metrics>) {
 
 /// Shows the offsets of each partition, and the number of partitions in each state.
 fn show_partitions(table: &Table, metrics: &Metrics) {
-    let (mut leading, mut following, mut read_only) = (0_u64, 0, 0);
+    let mut leading = 0_u64;
+    let mut following = 0;
+    let mut read_only = 0;
     let mut offline = table.offline().len() as u64;
     let mut log_bytes = vec![0; table.directories().len()];
     for partition in table.online() {

@@ -85,7 +85,8 @@ impl Joining<'_> {
         let mut forming = self.forming();
         let plan = self.tell(forming.plan().clone());
         let began = clock.now();
-        let (mut log, mut patient_since) = (WaitingLog::new(began), began);
+        let mut log = WaitingLog::new(began);
+        let mut patient_since = began;
         loop {
             let entries = self.links.resolve_join().await;
             let addresses = entries.iter().flat_map(|(_, found)| found.iter().flatten().copied());
@@ -179,12 +180,15 @@ impl WaitingLog {
     /// Whether to log `reason` now. If so, it counts as logged.
     fn is_due(&mut self, reason: &str, now: Monotonic) -> bool {
         if self.reason != reason {
-            (self.reason, self.since, self.is_logged) = (reason.to_owned(), now, false);
+            self.reason = reason.to_owned();
+            self.since = now;
+            self.is_logged = false;
         }
         let is_new = !self.is_logged && now.since(self.since) >= NEW_REASON_MIN;
         let is_due = is_new || now.since(self.logged_at) >= LOG_INTERVAL;
         if is_due {
-            (self.is_logged, self.logged_at) = (true, now);
+            self.is_logged = true;
+            self.logged_at = now;
         }
         is_due
     }

@@ -11,8 +11,8 @@ use crate::server::health::{Monitor, UsageReporter, Vitals};
 
 impl Parts {
     pub(super) fn vitals(&self) -> Arc<Vitals> {
-        let (data, clock) =
-            (self.listening.data.handle().clone(), Arc::clone(&self.listening.clock));
+        let data = self.listening.data.handle().clone();
+        let clock = Arc::clone(&self.listening.clock);
         Arc::new(Vitals::new(Arc::clone(&self.table), data, clock))
     }
 

@@ -58,9 +58,11 @@ impl Listening {
     ) -> Result<SocketAddr, StartError> {
         let runtime = self.http.as_ref().unwrap_or(&self.control);
         let (socket, at) = bind_one(address, runtime)?;
-        let (tls, reloader) = (self.config.tls.server(), &self.auth.reloader);
+        let tls = self.config.tls.server();
+        let reloader = &self.auth.reloader;
         let tls = self.without_tls().with_optional_certificate(&self.config, tls, &at, reloader)?;
-        let (readiness, metrics) = (self.readiness.clone(), Arc::clone(&self.metrics));
+        let readiness = self.readiness.clone();
+        let metrics = Arc::clone(&self.metrics);
         let mut sources = Sources::new(readiness, metrics, Arc::clone(&self.clients));
         if let Some((routes, api)) = api {
             let _within = runtime.enter();

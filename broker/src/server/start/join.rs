@@ -176,7 +176,8 @@ impl Joining<'_> {
         let register = running.own_metadata.register_broker(registration, REGISTER_TIMEOUT);
         let epoch = self.listening.control.block_on(register)?;
         if is_first_start && !self.listening.config.voters.is_empty() {
-            let (brokers, accept_single) = (vec![broker], true);
+            let brokers = vec![broker];
+            let accept_single = true;
             let choice = ControllerRequest::ChooseVoters { brokers, accept_single };
             let chosen = running.own_metadata.submit(choice, REGISTER_TIMEOUT);
             self.listening.control.block_on(chosen)?;
@@ -303,7 +304,8 @@ impl Joining<'_> {
         let control = self.listening.control.handle();
         let log = QuorumLog::new(quorum.clone(), control.clone());
         let (worker, metadata) = MetadataWorker::new(options, log, publisher);
-        let (metrics, readiness) = (&self.listening.metrics, &self.listening.readiness);
+        let metrics = &self.listening.metrics;
+        let readiness = &self.listening.readiness;
         let threads = supervised_threads(metrics, readiness);
         worker.reporting_to(readiness.clone()).spawn_on(&threads).map_err(StartError::Thread)?;
         control.block_on(quorum.resume())?;
@@ -319,7 +321,8 @@ impl Joining<'_> {
             calls: Arc::<PeerLinks>::clone(self.links),
             quorum,
         }));
-        let (electing, stop) = (Arc::clone(&service), self.listening.stop.clone());
+        let electing = Arc::clone(&service);
+        let stop = self.listening.stop.clone();
         let elect = async move { take_part_in_elections(&electing, &stop).await };
         supervised(metrics).spawn("elections", control, elect);
         let controller: Arc<dyn ControllerLink> = Arc::new(ControllerRoute {

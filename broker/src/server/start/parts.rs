@@ -67,7 +67,8 @@ impl Parts {
             stop: stop.clone(),
         });
         self.keep_connected();
-        let (handle, stop) = (control.handle().clone(), stop.clone());
+        let handle = control.handle().clone();
+        let stop = stop.clone();
         assignment.open_all(&handle);
         let folders = FolderThread::start(&self.threads).map_err(StartError::Thread)?;
         self.threads
@@ -81,15 +82,16 @@ impl Parts {
     }
 
     pub(super) fn report_addresses(&self) {
-        let (metadata, readiness) =
-            (self.membership.metadata.clone(), self.listening.readiness.clone());
+        let metadata = self.membership.metadata.clone();
+        let readiness = self.listening.readiness.clone();
         self.spawn("addresses", report_problems(metadata, self.membership.broker, readiness));
     }
 
     /// Called when the logs are open. Asks the controller for what the replicas need after a
     /// restart. `stored` is the metadata that this start found on the disk.
     pub(super) fn settle_restart(&self, stored: Arc<Image>) {
-        let (table, clock) = (Arc::clone(&self.table), Arc::clone(&self.listening.clock));
+        let table = Arc::clone(&self.table);
+        let clock = Arc::clone(&self.listening.clock);
         let requests = AfterRestart::new(self.membership.epoch, table, stored, clock.now());
         self.spawn("after restart", requests.run(self.membership.metadata.clone(), clock));
     }
@@ -110,7 +112,8 @@ impl Parts {
             bytes_per_second: storage.scrub_bytes_per_second.bytes(),
             interval: storage.scrub_interval_ms.duration(),
         };
-        let (table, clock) = (Arc::clone(&self.table), Arc::clone(&self.listening.clock));
+        let table = Arc::clone(&self.table);
+        let clock = Arc::clone(&self.listening.clock);
         let last_pass = self.listening.metrics.broker.scrub_last_pass.clone();
         let witnesses = Witnesses {
             me: Follower { broker: self.membership.broker, epoch: self.membership.epoch },
@@ -130,7 +133,8 @@ impl Parts {
             bytes_per_second: storage.key_index_bytes_per_second.bytes(),
             interval: storage.key_index_interval_ms.duration(),
         };
-        let (table, clock) = (Arc::clone(&self.table), Arc::clone(&self.listening.clock));
+        let table = Arc::clone(&self.table);
+        let clock = Arc::clone(&self.listening.clock);
         KeyIndexer::start(options, table, clock, &self.threads).map_err(StartError::Thread)
     }
 
@@ -142,7 +146,8 @@ impl Parts {
             memory_bytes_max: usize::try_from(memory).unwrap_or(usize::MAX),
             bytes_per_second_max: storage.compaction_bytes_per_second_max.bytes(),
         };
-        let (table, clock) = (Arc::clone(&self.table), Arc::clone(&self.listening.clock));
+        let table = Arc::clone(&self.table);
+        let clock = Arc::clone(&self.listening.clock);
         let metrics = Arc::clone(&self.listening.metrics.compaction);
         Compactor::start(options, table, clock, metrics, &self.threads).map_err(StartError::Thread)
     }
@@ -175,8 +180,10 @@ impl Parts {
     fn follow_downtimes(&self) -> Arc<Downtimes> {
         let Listening { clock, metrics, control, stop, .. } = &self.listening;
         let downtimes = Arc::new(Downtimes::default());
-        let (noting, images) = (Arc::clone(&downtimes), self.membership.metadata.subscribe());
-        let (clock, stop) = (Arc::clone(clock), stop.clone());
+        let noting = Arc::clone(&downtimes);
+        let images = self.membership.metadata.subscribe();
+        let clock = Arc::clone(clock);
+        let stop = stop.clone();
         let follow = async move { stop.run_until_cancelled(noting.follow(images, &*clock)).await };
         supervised(metrics).spawn("downtimes", control.handle(), follow);
         downtimes

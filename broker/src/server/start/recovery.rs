@@ -19,7 +19,8 @@ impl Parts {
     /// Greets other brokers and reacts to their greetings.
     pub(super) fn follow_recoveries(&self) {
         self.greet_others();
-        let (links, metadata) = (Arc::clone(&self.links), self.membership.metadata.clone());
+        let links = Arc::clone(&self.links);
+        let metadata = self.membership.metadata.clone();
         let service = Arc::clone(&self.membership.service);
         let retire_after_recovery = self.retire_after_recovery();
         let mut met = self.listening.brokers.recovered();
@@ -43,8 +44,8 @@ impl Parts {
     /// learns of a recovery, and one that has formed a new cluster without its disk learns that
     /// this cluster has its address.
     fn greet_others(&self) {
-        let (links, metadata): (Arc<PeerLinks>, _) =
-            (Arc::clone(&self.links), self.membership.metadata.clone());
+        let links: Arc<PeerLinks> = Arc::clone(&self.links);
+        let metadata = self.membership.metadata.clone();
         let me = self.membership.broker;
         let greet = async move {
             let mut newest = metadata.subscribe();
@@ -68,7 +69,8 @@ impl Parts {
     /// Returns a function that retires this broker because the cluster was recovered from another
     /// copy of the metadata. The log directories remember that.
     pub(super) fn retire_after_recovery(&self) -> impl Fn(Recovered) + Send + Sync + 'static {
-        let (table, retire) = (Arc::clone(&self.table), self.retire());
+        let table = Arc::clone(&self.table);
+        let retire = self.retire();
         move |Recovered { broker, recovery }| {
             for directory in table.directories() {
                 if let Err(error) = directory.dir().set_recovery(recovery) {
@@ -88,7 +90,8 @@ impl Parts {
     ///
     /// [`Broker::when_retired`]: super::Broker::when_retired
     pub(super) fn retire(&self) -> impl Fn(Retirement) + Send + Sync + 'static {
-        let (retired, stop) = (Arc::clone(&self.listening.retired), self.listening.stop.clone());
+        let retired = Arc::clone(&self.listening.retired);
+        let stop = self.listening.stop.clone();
         let readiness = self.listening.readiness.clone();
         move |retirement| {
             if let Retirement::Outdated(reason) = &retirement {

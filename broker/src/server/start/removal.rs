@@ -11,7 +11,8 @@ impl Parts {
     /// Watches the metadata, which contains this broker until it is removed. Its records stay on
     /// its disks.
     pub(super) fn retire_if_removed(&self) {
-        let (broker, retire) = (self.membership.broker, self.retire());
+        let broker = self.membership.broker;
+        let retire = self.retire();
         let mut newest = self.membership.metadata.subscribe();
         self.spawn("removal", async move {
             // The channel closes only when the broker shuts down.

@@ -19,8 +19,10 @@ impl Parts {
     /// Reports this broker's state at the controller, and whether its replicas still copy records
     /// that they have missed.
     pub(super) fn report_standing(&self, standing: watch::Receiver<BrokerStatus>) {
-        let (metadata, broker) = (self.membership.metadata.clone(), self.membership.broker);
-        let (readiness, stop) = (self.listening.readiness.clone(), self.listening.stop.clone());
+        let metadata = self.membership.metadata.clone();
+        let broker = self.membership.broker;
+        let readiness = self.listening.readiness.clone();
+        let stop = self.listening.stop.clone();
         // Report once before the start completes, so that the broker is never ready too early.
         show_replicas(&metadata.image(), &self.table, &readiness);
         show_lost_replicas(&metadata.image(), &self.table, &readiness);
@@ -115,7 +117,9 @@ fn show_replicas(image: &Image, table: &Table, readiness: &Readiness) -> bool {
         let lost = lost_replicas(image, table).count();
         return lost == 0 || lost < image.replica_count(me);
     };
-    let (name, index, count) = (&topic.name, partition.index, 1 + behind.count());
+    let name = &topic.name;
+    let index = partition.index;
+    let count = 1 + behind.count();
     let reason = format!(
         "{count} copy what was written while this broker was away, {name}:{index} among them"
     );
@@ -141,7 +145,9 @@ fn show_lost_replicas(image: &Image, table: &Table, readiness: &Readiness) -> bo
         // Until the controller has let this broker in, some logs may not have been opened.
         return !known.fenced;
     };
-    let (name, index, count) = (&topic.name, partition.index, 1 + lost.count());
+    let name = &topic.name;
+    let index = partition.index;
+    let count = 1 + lost.count();
     let reason = format!(
         "{count} offline, {name}:{index} among them: the disk, folder or log is missing or unusable; bring it back and \
          restart this broker, or if it is lost, run `thalweg cluster rebuild {me}`"

@@ -14,7 +14,8 @@ pub(super) fn supervised(metrics: &Arc<Metrics>) -> Tasks {
 /// Supervises threads and counts their panics. The broker needs all of them, so it is not ready
 /// after a panic.
 pub(super) fn supervised_threads(metrics: &Arc<Metrics>, readiness: &Readiness) -> Tasks {
-    let (metrics, readiness) = (Arc::clone(metrics), readiness.clone());
+    let metrics = Arc::clone(metrics);
+    let readiness = readiness.clone();
     Tasks::new(move |failure| {
         metrics.broker.task_panics.increment(1);
         let reason = format!("it has panicked, restart the broker: {}", failure.message);

@@ -27,7 +27,8 @@ impl Parts {
         if topics.is_empty() {
             return;
         }
-        let (metadata, (sender, done)) = (self.membership.metadata.clone(), oneshot::channel());
+        let metadata = self.membership.metadata.clone();
+        let (sender, done) = oneshot::channel();
         self.spawn("create topics", async move {
             create_all(&metadata, topics).await;
             // The start may have stopped waiting.

@@ -17,11 +17,12 @@ impl Parts {
     /// controller acts on the timer.
     pub(super) fn upgrade_after_delay(&self) {
         let Some(delay) = self.listening.config.upgrade_delay_ms else { return };
-        let (metadata, clock) =
-            (self.membership.metadata.clone(), Arc::clone(&self.listening.clock));
+        let metadata = self.membership.metadata.clone();
+        let clock = Arc::clone(&self.listening.clock);
         let service = Arc::clone(&self.membership.service);
         self.spawn("upgrade", async move {
-            let (mut timer, mut newest) = (UpgradeTimer::new(delay.duration()), metadata.subscribe());
+            let mut timer = UpgradeTimer::new(delay.duration());
+            let mut newest = metadata.subscribe();
             loop {
                 let image = Arc::clone(&newest.borrow_and_update());
                 if image.metadata_version() >= METADATA_VERSION {

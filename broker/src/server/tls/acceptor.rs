@@ -69,14 +69,16 @@ impl TlsAcceptor {
         reloader: &Reloader,
     ) -> Result<Self, TlsError> {
         let Some(tls) = tls else { return Ok(self.clone()) };
-        let (mode, principal) = (tls.mode, tls.principal);
+        let mode = tls.mode;
+        let principal = tls.principal;
         assert!(
             mode != TlsMode::Mutual || tls.client_cas.is_some(),
             "the settings were checked for the CAs of clients"
         );
-        let (vetting, cert_file) =
-            (Vetting::of_port(config, &tls.keys), tls.keys.cert_file.clone());
-        let (clock, metrics) = (Arc::clone(&self.clock), Arc::clone(&self.metrics));
+        let vetting = Vetting::of_port(config, &tls.keys);
+        let cert_file = tls.keys.cert_file.clone();
+        let clock = Arc::clone(&self.clock);
+        let metrics = Arc::clone(&self.metrics);
         let load = move |in_use: Option<&Vetted>| {
             let vetted = vetting.load(in_use, wall_time(&*clock))?;
             metrics.certificate_expires(&cert_file, vetted.identity.expires().into());
@@ -84,7 +86,8 @@ impl TlsAcceptor {
         };
         let subject = format!("the key files of {address}");
         let certificate = reloader.watch_comparing(&subject, tls.keys.files(), load)?;
-        let (subject, files) = (format!("the CAs of the clients of {address}"), tls.client_files());
+        let subject = format!("the CAs of the clients of {address}");
+        let files = tls.client_files();
         let verifier = reloaded(Some(reloader), &subject, files, move || read_verifier(&tls))?;
         let keys =
             ServerKeys { certificate, verifier, demands_certificate: mode == TlsMode::Mutual };

@@ -38,7 +38,9 @@ impl TlsConnector {
         reloader: Option<&Reloader>,
     ) -> Result<Option<Self>, TlsError> {
         let Some(tls) = config.tls.server() else { return Ok(None) };
-        let (mode, keys, cas) = (tls.mode, tls.keys, config.tls.broker_cas());
+        let mode = tls.mode;
+        let keys = tls.keys;
+        let cas = config.tls.broker_cas();
         let files = keys.files().into_iter().chain(cas.iter().flat_map(TrustFile::files)).collect();
         let vetting = Vetting::of_calls(config, &keys);
         let load = move |in_use: Option<&Loaded>| load(&vetting, cas.as_ref(), in_use);

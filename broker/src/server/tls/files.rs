@@ -64,7 +64,8 @@ pub(super) fn reloaded_comparing<T: Send + Sync + 'static, E: Display>(
 pub(super) fn read_identity(keys: &KeyFiles) -> Result<Identity, TlsError> {
     let read = || {
         let key = (keys.key_file != keys.cert_file).then(|| KeyFile::read(&keys.key_file));
-        let (certificates, key) = (KeyFile::read(&keys.cert_file)?, key.transpose()?);
+        let certificates = KeyFile::read(&keys.cert_file)?;
+        let key = key.transpose()?;
         let password = read_password(keys.password.as_ref())?;
         Identity::parse(&certificates, key.as_ref(), password.as_deref())
     };

@@ -113,7 +113,8 @@ impl Vetting {
         in_use: Option<&Vetted>,
         now: SystemTime,
     ) -> Result<Vetted, TlsError> {
-        let (identity, authorities) = (read_identity(&self.keys)?, self.read_authorities());
+        let identity = read_identity(&self.keys)?;
+        let authorities = self.read_authorities();
         let identity = self.within_dates(identity, &authorities, now)?;
         identity.check_for_server().map_err(TlsError::of_identity)?;
         let vetted = Vetted { flaws: self.flaws(&identity, &authorities, now), identity };
@@ -233,7 +234,8 @@ impl Vetting {
         if !losses.is_empty() {
             return losses;
         }
-        let (former, issuer) = (in_use.identity.last_issuer(), new.identity.last_issuer());
+        let former = in_use.identity.last_issuer();
+        let issuer = new.identity.last_issuer();
         if has_lost_chain(&in_use.identity, new, &authorities.for_servers) {
             return vec![format!(
                 "it lacks the certificate of the intermediate CA {}: append the chain, as in fullchain.pem",

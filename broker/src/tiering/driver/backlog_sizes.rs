@@ -36,7 +36,8 @@ impl BacklogSizes {
             let known = self.measured.get(&led.partition.at());
             led.head.is_some() && known.is_none_or(|(known, _)| *known != extent(led))
         });
-        let (changed, measure) = (led.into_iter().map(|led| (led.directory(), led)), self.measure);
+        let changed = led.into_iter().map(|led| (led.directory(), led));
+        let measure = self.measure;
         let read = move |led: &Led| Some((extent(led), measure(led)?));
         let found = self.reads.read(changed.collect(), read).await;
         let mut known = std::mem::take(&mut self.measured);

@@ -28,8 +28,8 @@ type Written = Option<Arc<Catalog>>;
 pub(crate) async fn write_catalogs(options: TieringOptions, written: watch::Sender<Written>) {
     let Some(objects) = &options.objects else { return };
     let interval = options.config.tiering.interval_ms.duration();
-    let (mut writer, mut ticks) =
-        (CatalogWriter::new(options.table.me(), interval), options.ticks());
+    let mut writer = CatalogWriter::new(options.table.me(), interval);
+    let mut ticks = options.ticks();
     loop {
         ticks.next().await;
         loop {

@@ -38,7 +38,8 @@ impl<T: Send + 'static> DirectoryReads<T> {
         for (directory, logs) in by_directory {
             self.running.push(run_blocking(move || (directory, logs.iter().map(read).collect())));
         }
-        let (deadline, mut results) = (Instant::now() + WAIT_MAX, Vec::new());
+        let deadline = Instant::now() + WAIT_MAX;
+        let mut results = Vec::new();
         loop {
             let next = if awaited.is_empty() {
                 self.running.next().now_or_never()

@@ -44,7 +44,8 @@ impl TieringOptions {
         let mut timer =
             tokio::time::interval(self.config.tiering.interval_ms.duration().min(TICK_MAX));
         timer.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        let (metadata, mut images) = (self.metadata.clone(), self.metadata.subscribe());
+        let metadata = self.metadata.clone();
+        let mut images = self.metadata.subscribe();
         images.mark_changed();
         Ticks { metadata, images, timer, is_idle: true }
     }

@@ -25,7 +25,8 @@ const READS_MAX: usize = 8;
 pub(crate) async fn retain(options: TieringOptions, mut surveys: watch::Receiver<Vec<Led>>) {
     let interval = options.config.storage.retention_check_interval_ms.duration();
     let mut reading = FutureSet::<(Chain, Option<Oldest>)>::default();
-    let (mut starts, mut next_round) = (LogStarts::default(), Monotonic::ZERO);
+    let mut starts = LogStarts::default();
+    let mut next_round = Monotonic::ZERO;
     // Only the newest chain of each partition.
     let mut unread = BTreeMap::new();
     let mut logs = DirectoryReads::new();

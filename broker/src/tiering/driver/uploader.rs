@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use thalweg_foundation::MutexExt;
-use thalweg_tiering::Objects;
 use thalweg_storage::object::{BuiltObject, ObjectList};
+use thalweg_tiering::Objects;
 use tokio::sync::watch;
 
 use super::backlog_sizes::BacklogSizes;
@@ -64,7 +64,8 @@ async fn observe(
     uploads: &mut Uploads,
 ) {
     let image = options.metadata.image();
-    let (metrics, claim) = (&options.metrics, image.tiering().claim());
+    let metrics = &options.metrics;
+    let claim = image.tiering().claim();
     metrics.awaiting_topics.set(amount(claim.awaiting.len() as u64));
     let age_ms = claim.written.map_or(0, |catalog| options.clock.wall().since(catalog.time));
     metrics.catalog_age.set(amount(u64::try_from(age_ms / 1_000).unwrap_or(0)));
@@ -104,7 +105,8 @@ async fn store(
     objects: &Objects,
     built: &BuiltObject,
 ) -> Result<(), String> {
-    let (metrics, name) = (&options.metrics, built.object.name);
+    let metrics = &options.metrics;
+    let name = built.object.name;
     if let Err(error) = objects.upload(built).await {
         metrics.upload_failures.increment(1);
         tracing::warn!(%error, "an upload has failed; trying again");
@@ -169,7 +171,8 @@ async fn publish(options: &TieringOptions, state: StoreState, error: Option<Stri
     if state.problem().is_some() && former != state {
         return;
     }
-    let (image, broker) = (options.metadata.image(), options.table.me());
+    let image = options.metadata.image();
+    let broker = options.table.me();
     let problem = state.problem().filter(|_| image.tiered_topics().next().is_some());
     options.metrics.store_unusable.set(u8::from(problem.is_some()));
     options.metrics.unknown_catalog.set(u8::from(problem == Some(StoreProblem::UnknownCatalog)));

@@ -1,9 +1,9 @@
 //! Retention over objects and local records, with and without the list of objects.
 
 use thalweg_protocol::{LeaderEpoch, Offset, PartitionIndex, TimestampMs, TopicId, TopicPartition};
-use thalweg_tiering::{Chain, Oldest};
 use thalweg_storage::object::{ObjectName, ObjectRef};
 use thalweg_storage::{Head, RetentionLimits, SegmentAge, Suspicion};
+use thalweg_tiering::{Chain, Oldest};
 
 use super::{LogStarts, RetentionFacts};
 
@@ -12,7 +12,8 @@ const AT: TopicPartition =
 
 /// Ten offsets and 100 bytes. Its time is its end.
 fn object(first: i64) -> ObjectRef {
-    let (time, epoch) = (TimestampMs::new(first + 10), LeaderEpoch::FIRST);
+    let time = TimestampMs::new(first + 10);
+    let epoch = LeaderEpoch::FIRST;
     let (first, end) = (Offset::new(first), Offset::new(first + 10));
     ObjectRef {
         name: ObjectName { first, end, epoch, random: 7 },
@@ -124,9 +125,11 @@ fn later_uploads_count_without_another_read() {
     let mut facts = facts(None, Some(400));
     let mut starts = with_all_objects(&facts);
     assert_eq!(round(&mut starts, &facts, 0), (None, 0));
-    let (last, remote_end) = (Some(object(30)), Offset::new(40));
+    let last = Some(object(30));
+    let remote_end = Offset::new(40);
     let head = Head { remote_end, last, uploaded_bytes: 400, ..facts.head.unwrap() };
-    (facts.head, facts.local) = (Some(head), vec![object(40).age()]);
+    facts.head = Some(head);
+    facts.local = vec![object(40).age()];
     assert_eq!(starts.remote_bytes(AT, facts.epoch, &head), Some(400));
     assert_eq!(round(&mut starts, &facts, 0), (Some(10), 0));
 }

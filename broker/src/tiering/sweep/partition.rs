@@ -7,9 +7,9 @@ use std::collections::BTreeSet;
 
 use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::{LeaderEpoch, Offset, TopicPartition};
-use thalweg_tiering::{Chain, Objects, RemoteError, StoreError, is_loss_mark, object_names};
 use thalweg_storage::Head;
 use thalweg_storage::object::{ObjectName, ObjectRef};
+use thalweg_tiering::{Chain, Objects, RemoteError, StoreError, is_loss_mark, object_names};
 
 use crate::cluster::Catalog;
 

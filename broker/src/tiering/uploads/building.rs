@@ -34,7 +34,8 @@ pub struct UploadFacts {
 impl UploadFacts {
     /// `None` until the partition has a head.
     pub fn of(led: &Led) -> Option<Self> {
-        let (facts, reader) = (Self::without_sizes(led)?, led.partition.reader());
+        let facts = Self::without_sizes(led)?;
+        let reader = led.partition.reader();
         let backlog_bytes = reader.bytes_from(facts.head.remote_end);
         let uploadable_bytes =
             backlog_bytes.saturating_sub(reader.bytes_from(facts.uploadable_end));

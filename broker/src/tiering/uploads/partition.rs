@@ -9,8 +9,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::{DirectoryId, LeaderEpoch, Offset};
-use thalweg_tiering::Chain;
 use thalweg_storage::object::{BuiltObject, ObjectLimits, ObjectList, ObjectRef, PendingMarker};
+use thalweg_tiering::Chain;
 
 use super::arrivals::Arrivals;
 use super::building::{BuildOrder, UploadFacts};
@@ -119,7 +119,9 @@ impl PartitionUploads {
     /// Begins again at the remote end.
     pub(super) fn forget_objects(&mut self) {
         self.uploads.clear();
-        (self.earlier, self.preparing, self.problem) = (None, None, None);
+        self.earlier = None;
+        self.preparing = None;
+        self.problem = None;
     }
 
     /// The offset at which the next object begins.
@@ -158,7 +160,8 @@ impl PartitionUploads {
 
     /// The expected size of the next object, if it is due.
     fn due_bytes(&self, options: &UploadOptions, now: Monotonic) -> Option<usize> {
-        let (facts, next) = (&self.facts, self.next_offset());
+        let facts = &self.facts;
+        let next = self.next_offset();
         if next < facts.local_start {
             // Even without uploads: readers cannot pass the gap until it is a lost range.
             return Some(0);
@@ -197,7 +200,8 @@ impl PartitionUploads {
                 if planted(Defect::ReuseObjectNames) {
                     name = (LeaderEpoch::FIRST, 0);
                 }
-                let (offsets, log_start) = (self.next_offset()..uploadable_end, head.log_start);
+                let offsets = self.next_offset()..uploadable_end;
+                let log_start = head.log_start;
                 let last = self.uploads.back().map(|upload| &upload.pending_markers);
                 let pending_markers = last.unwrap_or(&self.facts.pending_markers).clone();
                 UploadStep::Build(
@@ -242,7 +246,8 @@ impl PartitionUploads {
         upload.job = None;
         if stored.is_ok() {
             upload.content = None;
-            (self.failures, self.problem) = (0, None);
+            self.failures = 0;
+            self.problem = None;
         }
         self.unless_failed(stored, now);
     }
@@ -250,7 +255,8 @@ impl PartitionUploads {
     fn unless_failed<T>(&mut self, result: Result<T, String>, now: Monotonic) -> Option<T> {
         let fail = |problem| {
             self.paused_until = now.plus(PAUSES.after(self.failures));
-            (self.failures, self.problem) = (self.failures.saturating_add(1), Some(problem));
+            self.failures = self.failures.saturating_add(1);
+            self.problem = Some(problem);
         };
         result.map_err(fail).ok()
     }
@@ -264,7 +270,9 @@ impl PartitionUploads {
         let partition = self.facts.partition;
         if planted(Defect::DiscardOnTimeout) {
             for Upload { object, content, .. } in self.uploads.iter_mut().take(count) {
-                let (object, bytes, list) = (*object, Bytes::new(), ObjectList::default());
+                let object = *object;
+                let bytes = Bytes::new();
+                let list = ObjectList::default();
                 *content = Some(BuiltObject {
                     partition,
                     object,

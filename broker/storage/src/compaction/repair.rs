@@ -84,7 +84,8 @@ pub fn repair(
         return Ok(confirmed);
     }
     let (segment, end_offset, options) = closed_segment(reader, with_log, at)?;
-    let (dir, partition_dir) = (reader.dir(), &reader.shared.partition_dir);
+    let dir = reader.dir();
+    let partition_dir = &reader.shared.partition_dir;
     dir.before_write().map_err(CompactionError::from)?;
     dir.check_space();
     // Unlike an append, a repair that does not fit must not make the directory read-only.
@@ -209,9 +210,12 @@ impl SegmentCopy<'_> {
         find: FindRecords<'_>,
         goes_on: &dyn Fn() -> bool,
     ) -> Result<(), RepairError> {
-        let (segment, file, end) = (self.segment, self.file, self.segment.visible());
+        let segment = self.segment;
+        let file = self.file;
+        let end = self.segment.visible();
         let failed = |error| CompactionError::io("repair", &segment.log_path(), error);
-        let (epochs, mut buffer) = (self.reader.epochs(), Vec::new());
+        let epochs = self.reader.epochs();
+        let mut buffer = Vec::new();
         let mut checks = BatchChecks::new(segment, file, &epochs);
         let mut walk = Walk::new(file, 0, end, segment.base_offset());
         while walk.expected() < self.end_offset {
@@ -275,7 +279,8 @@ impl SegmentCopy<'_> {
         let segment = self.segment;
         let failed = |error| CompactionError::io("repair", &segment.log_path(), error);
         // The damaged bytes from the offset `at` on.
-        let (mut at, mut unreplaced) = (range.from, bytes.clone());
+        let mut at = range.from;
+        let mut unreplaced = bytes.clone();
         loop {
             let wanted = BadRange { from: at.max(self.reader.local_start()), ..range };
             let found = (wanted.from < wanted.next_good).then(|| find(wanted)).flatten();
@@ -398,7 +403,8 @@ impl SegmentCopy<'_> {
         self.note_missing(range)?;
         // Fail on an I/O error: it may pass, and then these bytes are the only copy.
         let file = self.segment.file()?;
-        let (mut position, mut buffer) = (bytes.start, Vec::new());
+        let mut position = bytes.start;
+        let mut buffer = Vec::new();
         while position < bytes.end {
             let length = (bytes.end - position).min(PIECE_BYTES);
             buffer.clear();

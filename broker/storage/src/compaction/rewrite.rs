@@ -221,7 +221,8 @@ impl Rewrite {
     ) -> Result<Remainder, CompactionError> {
         self.stays.clear();
         let expired = has_expired(header, segment, rules);
-        let (mut removed, mut tombstones) = (0_u64, 0_u64);
+        let mut removed = 0_u64;
+        let mut tombstones = 0_u64;
         for record in records {
             let record = record.map_err(|it| source.corrupt(&it))?;
             let is_tombstone = record.key.is_some() && record.value.is_none();

@@ -194,7 +194,8 @@ impl Run<'_> {
         if shared.ends.truncation_steps() != self.truncation_steps {
             return Err(CompactionError::Interrupted);
         }
-        let (known, raised) = (shared.compaction_progress(), shared.compaction_progress().max(to));
+        let known = shared.compaction_progress();
+        let raised = shared.compaction_progress().max(to);
         if raised != known {
             let partition_dir = &shared.partition_dir;
             let tag = partition_dir.tag(Offset::ZERO);
@@ -350,7 +351,8 @@ fn interrupted_if_deleted(segments: &Segments, error: CompactionError) -> Compac
 fn group_size(segments: &[&Arc<Segment>], options: &LogOptions) -> usize {
     let Some(first) = segments.first() else { return 0 };
     let bytes_max = u64::from(options.segment_bytes.min(LogOptions::SEGMENT_BYTES_MAX));
-    let (mut bytes, mut index_bytes) = (0, 0);
+    let mut bytes = 0;
+    let mut index_bytes = 0;
     let fits = |segment: &&&Arc<Segment>| {
         bytes += segment.visible();
         index_bytes += segment.offsets().bytes();

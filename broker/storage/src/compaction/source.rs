@@ -35,7 +35,8 @@ impl<'a> Source<'a> {
         let path = segment.log_path();
         let file =
             segment.file_to_read().map_err(|error| CompactionError::io("read", &path, error))?;
-        let (end, expected) = (segment.visible(), segment.base_offset());
+        let end = segment.visible();
+        let expected = segment.base_offset();
         if let Some(range) = segment.bad().all().first() {
             let reason = format!("offsets {} to {} are damaged", range.from, range.next_good);
             return Err(CompactionError::Corrupt { path, position: 0, reason });
@@ -80,7 +81,8 @@ impl<'a> Source<'a> {
             return Err(self.corrupt(&"the segment's checksum list has another batch there"));
         }
         if header.attributes.is_lost() {
-            let (from, next) = (header.base_offset, header.next_offset());
+            let from = header.base_offset;
+            let next = header.next_offset();
             return Err(self.corrupt(&format_args!("offsets {from} to {next} are lost")));
         }
         let _ = self.ahead.split_to(header.total_bytes());
@@ -91,7 +93,8 @@ impl<'a> Source<'a> {
 
     /// An error for the current batch.
     pub(super) fn corrupt(&self, reason: &dyn std::fmt::Display) -> CompactionError {
-        let (path, position) = (self.path.clone(), self.position);
+        let path = self.path.clone();
+        let position = self.position;
         CompactionError::Corrupt { path, position, reason: reason.to_string() }
     }
 

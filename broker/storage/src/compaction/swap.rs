@@ -152,7 +152,8 @@ fn new_segment(
     group: &[&Arc<Segment>],
     output: Output,
 ) -> Result<Segment, CompactionError> {
-    let (path, bytes) = (output.path().to_owned(), output.bytes());
+    let path = output.path().to_owned();
+    let bytes = output.bytes();
     let segment = Segment::existing_at(chain.partition_dir, chain.base, bytes, bytes, path.clone())
         .map_err(|error| CompactionError::io("open", &path, error))?;
     let newest = output.index.newest().map_or(TimestampMs::NONE, |entry| entry.timestamp);

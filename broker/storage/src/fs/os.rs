@@ -309,7 +309,9 @@ mod tests {
         let mut parts: Vec<&[u8]> = vec![&head, &large, &[]];
         parts.extend(many);
         let total: usize = parts.iter().map(|part| part.len()).sum();
-        let (mut rest, mut seen, mut calls) = (Rest::new(&parts), 0, 0);
+        let mut rest = Rest::new(&parts);
+        let mut seen = 0;
+        let mut calls = 0;
         loop {
             let mut slices = [IoSlice::new(&[]); WRITE_PARTS];
             let used = rest.fill(&mut slices);

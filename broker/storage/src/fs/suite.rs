@@ -184,7 +184,8 @@ fn removed_file_stays_readable_while_open(fs: &dyn FileSystem, root: &Path) {
 }
 
 fn rename_replaces_existing_file(fs: &dyn FileSystem, root: &Path) {
-    let (from, to) = (root.join("checkpoint.tmp"), root.join("checkpoint"));
+    let from = root.join("checkpoint.tmp");
+    let to = root.join("checkpoint");
     file_of(fs, &to, b"old");
     let file = file_of(fs, &from, b"new");
     fs.rename(&from, &to).unwrap();
@@ -197,7 +198,8 @@ fn rename_replaces_existing_file(fs: &dyn FileSystem, root: &Path) {
 }
 
 fn rename_folder_with_content(fs: &dyn FileSystem, root: &Path) {
-    let (from, to) = (root.join("t-0"), root.join("t-0.deleted"));
+    let from = root.join("t-0");
+    let to = root.join("t-0.deleted");
     fs.create_folder(&from).unwrap();
     file_of(fs, &from.join("a"), b"0123");
     fs.rename(&from, &to).unwrap();
@@ -229,7 +231,8 @@ fn remove_folder_with_content(fs: &dyn FileSystem, root: &Path) {
 }
 
 fn folders_and_files_are_distinguished(fs: &dyn FileSystem, root: &Path) {
-    let (file, folder) = (root.join("file"), root.join("folder"));
+    let file = root.join("file");
+    let folder = root.join("folder");
     file_of(fs, &file, b"0123");
     fs.create_folder(&folder).unwrap();
     assert!(fs.open(&folder).is_err());

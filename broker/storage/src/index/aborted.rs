@@ -69,7 +69,8 @@ impl AbortedFile {
                 "{found} bytes, expected a positive multiple of 24"
             )));
         };
-        let (mut aborts, mut previous) = (Vec::with_capacity(rows.len()), -1);
+        let mut aborts = Vec::with_capacity(rows.len());
+        let mut previous = -1;
         for [producer, first, marker] in rows {
             if !(0..marker).contains(&first) || marker <= previous || marker >= end {
                 let index = aborts.len();
@@ -84,7 +85,8 @@ impl AbortedFile {
                 marker_offset: Offset::new(marker),
             });
         }
-        let (end, open_from) = (Offset::new(end), Offset::new(open_from));
+        let end = Offset::new(end);
+        let open_from = Offset::new(open_from);
         Ok(Self { end, bytes: bytes.cast_unsigned(), open_from, aborts, tag })
     }
 }

@@ -90,7 +90,8 @@ pub(super) fn count_in_file<E: Entry>(
     if count == 0 {
         return Ok(0);
     }
-    let (mut low, mut high) = (0, count);
+    let mut low = 0;
+    let mut high = count;
     while (high - low) * size::<E>() > BLOCK_BYTES {
         let middle = low + (high - low) / 2;
         if holds(&read_entry(file, middle)?) {

@@ -121,10 +121,12 @@ impl KeyRun {
     pub(crate) fn encode(&self, entries: &[KeyEntry]) -> Vec<u8> {
         assert!(entries.len() == self.entries as usize && entries.is_sorted(), "wrong entries");
         let mut bytes = self.encode_header();
-        let (mut body, mut first) = (Vec::with_capacity(entries.len() * ENTRY_BYTES), 0_u32);
+        let mut body = Vec::with_capacity(entries.len() * ENTRY_BYTES);
+        let mut first = 0_u32;
         let mut rest = entries.iter().peekable();
         for bucket in 0..self.buckets() {
-            let (start, mut count) = (body.len(), 0_u32);
+            let start = body.len();
+            let mut count = 0_u32;
             while let Some(entry) = rest.next_if(|it| self.bucket_of(it.hash) == bucket) {
                 body.extend(entry.hash.to_be_bytes());
                 body.extend(entry.relative.to_be_bytes());
@@ -174,7 +176,8 @@ impl KeyRun {
             entries.extend(self.decode_bucket(&slot, part(slot.position, slot.bytes)?)?);
         }
         if entries.len() != self.entries as usize {
-            let (found, expected) = (entries.len(), self.entries);
+            let found = entries.len();
+            let expected = self.entries;
             return Err(Damage::Content(format!("{found} entries, expected {expected}")));
         }
         Ok(entries)
@@ -197,7 +200,8 @@ impl KeyRun {
         if first.checked_add(count).is_none_or(|end| end > self.entries) {
             return Err(outside());
         }
-        let (position, bytes) = (self.entry_position(first), count as usize * ENTRY_BYTES);
+        let position = self.entry_position(first);
+        let bytes = count as usize * ENTRY_BYTES;
         Ok(BucketSlot { bucket, position, bytes, crc })
     }
 

@@ -224,7 +224,8 @@ impl Journal {
         before_use: impl FnOnce() -> io::Result<()>,
     ) -> io::Result<bool> {
         let ledger = self.ledger.locked();
-        let (wanted, bytes) = (ledger.wanted_file(), ledger.limits().file_bytes);
+        let wanted = ledger.wanted_file();
+        let bytes = ledger.limits().file_bytes;
         drop(ledger);
         let Some(file) = wanted.filter(|_| has_space(bytes as u64)) else { return Ok(false) };
         self.files.create(file, bytes)?;
@@ -247,7 +248,8 @@ impl Journal {
         let (mut writer, mut ledger) = (self.writer.locked(), self.ledger.locked());
         let is_empty = ledger.waiting().len() == 0;
         if is_empty {
-            (*writer, *ledger) = (Writer::default(), Ledger::new(self.id));
+            *writer = Writer::default();
+            *ledger = Ledger::new(self.id);
         }
         is_empty
     }
@@ -272,7 +274,8 @@ const fn entry_bytes(tail: &Tail) -> usize {
 
 /// Returns false if the tail cannot be read.
 fn push(encoder: &mut FrameEncoder, log: &dyn JournaledLog, tail: &Tail) -> bool {
-    let (base_offset, log_end) = (tail.segment.base_offset(), tail.pending.end);
+    let base_offset = tail.segment.base_offset();
+    let log_end = tail.pending.end;
     let entry = Entry { partition: log.partition(), base_offset, position: tail.position, log_end };
     encoder.push(entry, tail.bytes, |target| log.read_tail(tail, target))
 }

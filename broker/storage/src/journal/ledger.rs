@@ -186,7 +186,8 @@ impl<L> Ledger<L> {
             needed_from: None,
             void_below: FrameNumber(0),
         });
-        (member.log, member.last) = (log, frame);
+        member.log = log;
+        member.last = frame;
         if member.needed_from.is_none() {
             self.set_needed_from(partition, Some(frame));
         }
@@ -306,16 +307,21 @@ impl<L> Ledger<L> {
         let files_max = affordable.max(self.files()).min(self.limits.files_max);
         let fill = share(self.used_files(), files_max)
             .max(share(self.waiting.len(), self.limits.logs_max));
-        let (free, all) = (count(URGENT_FILL.saturating_sub(fill)), count(URGENT_FILL));
+        let free = count(URGENT_FILL.saturating_sub(fill));
+        let all = count(URGENT_FILL);
         Some(relaxed * free.pow(3) / all.pow(3))
     }
 
     /// Takes constant time.
     pub(super) fn check_invariants(&self) -> Result<(), Violation> {
-        let (stored, start, end, next) = (self.stored.start, self.start(), self.end, self.next);
+        let stored = self.stored.start;
+        let start = self.start();
+        let end = self.end;
+        let next = self.next;
         invariant!(stored <= start, "the journal keeps the frames that logs need", stored, start);
         invariant!(end == next || end.next() == next, "one frame is in flight", end, next);
-        let (files, files_max) = (self.files(), self.limits.files_max);
+        let files = self.files();
+        let files_max = self.limits.files_max;
         invariant!(files <= files_max, "the journal stays within its limit", files, files_max);
         let position = self.active.map_or(0, |(_, position)| position);
         invariant!(position <= self.limits.file_bytes, "frames fit into their file", position);

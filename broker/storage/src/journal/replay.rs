@@ -34,7 +34,8 @@ pub(crate) fn replay(
     scan: &mut Scan,
     run_jobs: RunJobs<'_>,
 ) -> io::Result<BTreeMap<TopicPartition, Offset>> {
-    let (mut targets, mut ends) = (Vec::new(), BTreeMap::new());
+    let mut targets = Vec::new();
+    let mut ends = BTreeMap::new();
     for ((partition, base_offset), segment) in &scan.segments {
         let name = FileName::new(*base_offset, FileKind::Log);
         let path = name.path(&files.dir.join(FolderName::new(*partition).to_string()));

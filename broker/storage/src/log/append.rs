@@ -159,7 +159,8 @@ impl Log {
         header: &BatchHeader,
         epochs: &mut Cow<'_, EpochTable>,
     ) -> Result<(), AppendError> {
-        let (at, count) = (header.base_offset, header.record_count);
+        let at = header.base_offset;
+        let count = header.record_count;
         // `batch_bytes_max` may have been lowered since the batch was sent, so only the format's
         // limit applies here.
         let bytes_max = u64::from(LogOptions::SEGMENT_BYTES_MAX);
@@ -192,7 +193,8 @@ impl Log {
 
     /// Removes what a failed write may have left in the file, or takes the directory offline.
     fn write_failed(&mut self, error: &io::Error) -> AppendError {
-        let (path, at) = (self.active.segment.log_path(), self.log_end());
+        let path = self.active.segment.log_path();
+        let at = self.log_end();
         // After a crash, half a batch at the end would look like a torn write. And a shorter batch
         // written over it would leave the rest of it behind.
         let cleaned = self.active.segment.truncate_file(self.active.position);
@@ -261,8 +263,9 @@ fn checksum_as(batch: &CheckedBatch, stored: &BatchHeader) -> u32 {
     if stored.attributes.timestamp_type() == TimestampType::CreateTime {
         return batch.header().crc;
     }
-    let (base_offset, epoch, time) =
-        (stored.base_offset, stored.leader_epoch, stored.max_timestamp);
+    let base_offset = stored.base_offset;
+    let epoch = stored.leader_epoch;
+    let time = stored.max_timestamp;
     let stamped = stamped_head(batch.bytes(), base_offset, epoch, time);
     BatchHeader::decode(&stamped).map_or(batch.header().crc, |header| header.crc)
 }

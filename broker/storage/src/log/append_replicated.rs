@@ -187,7 +187,8 @@ fn check_continues(batch: &Batch, expected: Offset) -> Result<(), AppendError> {
         return Err(AppendError::OutOfOrder { expected, found: header.base_offset });
     }
     if !continues(&LocatedBatch { position: 0, header }, expected, true, u64::MAX) {
-        let (record_count, last_offset_delta) = (header.record_count, header.last_offset_delta);
+        let record_count = header.record_count;
+        let last_offset_delta = header.last_offset_delta;
         return Err(BatchError::Count { record_count, last_offset_delta }.into());
     }
     Ok(batch.verify_checksum()?)

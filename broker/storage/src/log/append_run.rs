@@ -32,8 +32,8 @@ impl Log {
         if !run[0].producer().is_none_or(|first| self.is_new(&first, now)) {
             return Ok(Vec::new());
         }
-        let (mut headers, mut heads) =
-            (Vec::with_capacity(run.len()), Vec::with_capacity(run.len()));
+        let mut headers = Vec::with_capacity(run.len());
+        let mut heads = Vec::with_capacity(run.len());
         let mut base_offset = self.log_end();
         for batch in run {
             let (header, head) = self.stamp(batch, base_offset, epoch, now);

@@ -44,7 +44,8 @@ impl Log {
     /// Writes a snapshot at the local start if that lies inside a segment, so that a start need not
     /// replay deleted batches.
     pub(super) fn snapshot_local_start(&self) -> Result<(), LogError> {
-        let (start, segments) = (self.local_start(), self.shared.segments.load());
+        let start = self.local_start();
+        let segments = self.shared.segments.load();
         let is_inside = segments.get(0).is_some_and(|first| first.base_offset() < start);
         if !is_inside || !self.has_producers() || self.shared.dir.is_full() {
             return Ok(());

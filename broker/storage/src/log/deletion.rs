@@ -31,7 +31,8 @@ impl Log {
     /// that `to` is not above the high watermark, and must store the new log start durably before
     /// it responds.
     pub fn delete_below(&mut self, to: Offset) -> Result<DeletedSegments, LogError> {
-        let (log_start, log_end) = (self.local_start(), self.log_end());
+        let log_start = self.local_start();
+        let log_end = self.log_end();
         if to > log_end {
             let action = "delete records";
             return Err(LogError::OutOfRange { action, offset: to, log_start, log_end });
@@ -206,7 +207,8 @@ impl LogReader {
         let age = |(place, segment): (usize, &Arc<Segment>)| {
             let end = Some(segments.end_of(place, log_end)).filter(|end| *end > from)?;
             let bytes = segment.visible().saturating_sub(bytes_below(segment, from, end));
-            let (largest_timestamp, last_append) = (segment.newest_given(), segment.last_append());
+            let largest_timestamp = segment.newest_given();
+            let last_append = segment.last_append();
             (bytes > 0).then_some(SegmentAge { end, bytes, largest_timestamp, last_append })
         };
         segments.as_slice().iter().enumerate().filter_map(age).collect()

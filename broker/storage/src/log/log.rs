@@ -145,7 +145,8 @@ impl Log {
             // A change may have failed half-way. Nothing more is written or acknowledged.
             return Ok(());
         }
-        let (log_start, log_end) = (self.local_start(), self.log_end());
+        let log_start = self.local_start();
+        let log_end = self.log_end();
         let recovery_point = self.shared.ends.recovery_point();
         let synced_end = self.shared.ends.synced_end();
         invariant!(log_start <= log_end, "log start <= log end", log_start, log_end);
@@ -157,14 +158,16 @@ impl Log {
             synced_end
         );
 
-        let (segments, active) = (self.shared.segments.load(), &self.active.segment);
+        let segments = self.shared.segments.load();
+        let active = &self.active.segment;
         let first_base = segments.get(0).map(|first| first.base_offset());
         let active_base = active.base_offset();
         let is_last = segments.active().is_some_and(|last| Arc::ptr_eq(last, active));
         invariant!(is_last, "the active segment is the last segment", active_base);
         let covers = first_base <= Some(log_start) && active_base <= log_end;
         invariant!(covers, "segments cover the log", first_base, active_base, log_start, log_end);
-        let (written, visible) = (self.active.position, active.visible());
+        let written = self.active.position;
+        let visible = active.visible();
         invariant!(written == visible, "all appended bytes are visible", written, visible);
 
         let epochs = self.shared.epochs.load();

@@ -31,8 +31,9 @@ pub struct MirroredBatches {
 impl MirroredBatches {
     /// Checks whole batches with rising offsets. Empty batches will follow them up to `fill_to`.
     pub fn check(bytes: &Bytes, fill_to: Option<Offset>) -> Result<Self, AppendError> {
-        let (mut reader, mut batches, mut end) =
-            (BatchReader::new(bytes.clone()), Vec::new(), Offset::ZERO);
+        let mut reader = BatchReader::new(bytes.clone());
+        let mut batches = Vec::new();
+        let mut end = Offset::ZERO;
         for batch in &mut reader {
             let batch = batch?;
             let header = batch.header;
@@ -110,7 +111,8 @@ impl Log {
         epoch: LeaderEpoch,
         now: TimestampMs,
     ) -> Result<(), AppendError> {
-        let (log_end, first) = (self.log_end(), batches.first_offset());
+        let log_end = self.log_end();
+        let first = batches.first_offset();
         if first < log_end && !batches.batches.is_empty() {
             return Err(AppendError::OutOfOrder { expected: log_end, found: first });
         }

@@ -65,7 +65,8 @@ impl<'a> OngoingTruncation<'a> {
 
     /// Creates the new active segment. If the disk is too full for that, the log stays unchanged.
     pub(super) fn open_new_end(&mut self) -> Result<(), LogError> {
-        let (log, end) = (&mut *self.log, self.plan.end);
+        let log = &mut *self.log;
+        let end = self.plan.end;
         let start_state = self.plan.start_state.as_ref();
         let progress = log.shared.compaction_progress();
         let progress = match start_state {
@@ -181,7 +182,8 @@ impl<'a> OngoingTruncation<'a> {
     }
 
     pub(super) fn sync_exchange(&mut self) -> Result<(), LogError> {
-        let (log, end) = (&mut *self.log, self.plan.end);
+        let log = &mut *self.log;
+        let end = self.plan.end;
         log.sync_folder_now()?;
         let folder = log.shared.partition_dir.path.clone();
         // If this fails, the next start syncs the folder once more.
@@ -215,7 +217,8 @@ impl<'a> OngoingTruncation<'a> {
     /// The dropped batches stay in the sealed file until the next start, hidden by the next
     /// segment. If that segment is lost, they must not take the place of its records.
     fn disown_sealed_tail(&self) -> Result<(), LogError> {
-        let (log, segments) = (&*self.log, self.log.shared.segments.load());
+        let log = &*self.log;
+        let segments = self.log.shared.segments.load();
         let sealed = self.plan.sealed.as_ref().and_then(|_| segments.get(self.plan.kept));
         let Some(sealed) = sealed else { return Ok(()) };
         // The file may also end with the batches of an earlier truncation, at any offsets.
@@ -232,7 +235,8 @@ impl<'a> OngoingTruncation<'a> {
 
     /// Removes the truncated records from epochs and producers, then deletes the retired files.
     pub(super) fn forget(&mut self, now: TimestampMs) -> Result<(), LogError> {
-        let (log, end) = (&mut *self.log, self.plan.end);
+        let log = &mut *self.log;
+        let end = self.plan.end;
         log.append_times.clear();
         if self.plan.is_emptying() {
             log.split = None;

@@ -73,7 +73,8 @@ impl Log {
     /// The approximate part of the oldest segment that is deleted, in thousandths; `None` if no
     /// record of it is. The larger the part, the less has to be copied for each freed byte.
     pub fn deleted_share(&self) -> Option<u64> {
-        let (segments, log_start) = (self.shared.segments.load(), self.local_start());
+        let segments = self.shared.segments.load();
+        let log_start = self.local_start();
         let oldest = segments.get(0).filter(|oldest| oldest.base_offset() < log_start)?;
         if segments.end_of(0, self.log_end()) <= log_start {
             return Some(1000);

@@ -308,7 +308,8 @@ mod tests {
     #[test]
     fn roll_when_many_transactions_are_aborted() {
         let cause = |aborts| {
-            let (first_append, base_offset) = (None, Offset::ZERO);
+            let first_append = None;
+            let base_offset = Offset::ZERO;
             let fill =
                 SegmentFill { bytes: 100, index_bytes: 0, aborts, first_append, base_offset };
             roll_cause(&fill, &batch(20, 100, 1), &LogOptions::default(), TimestampMs::new(0))

@@ -70,7 +70,8 @@ impl Log {
         let Ok(_exclusive) = shared.exchange.try_lock() else { return Ok(Reclaiming::Waits) };
         let segments = shared.segments.load_full();
         let Some(former) = segments.get(0) else { return Ok(Reclaiming::Done) };
-        let (path, end) = (former.log_path(), segments.end_of(0, self.log_end()));
+        let path = former.log_path();
+        let end = segments.end_of(0, self.log_end());
         let first = self.first_of_piece(former, end);
         let Some(first) = first.map_err(|error| self.failed("read", &path, error))? else {
             return Ok(Reclaiming::Done);
@@ -98,7 +99,8 @@ impl Log {
 
     /// The first batch of the next piece of `segment`, which ends at the offset `end`.
     fn first_of_piece(&self, segment: &Segment, end: Offset) -> io::Result<Option<LocatedBatch>> {
-        let (log_start, bytes) = (self.local_start(), segment.visible());
+        let log_start = self.local_start();
+        let bytes = segment.visible();
         let has_both = segment.base_offset() < log_start && log_start < end;
         if !has_both || segment.bad().all().iter().any(|range| range.next_good > log_start) {
             return Ok(None);
@@ -140,11 +142,13 @@ impl Log {
         first: &LocatedBatch,
         end: Offset,
     ) -> io::Result<Option<(Segment, IndexBuilder)>> {
-        let (partition_dir, base_offset) = (&self.shared.partition_dir, first.header.base_offset);
+        let partition_dir = &self.shared.partition_dir;
+        let base_offset = first.header.base_offset;
         let bytes = former.visible() - first.position;
         let piece = Segment::existing(partition_dir, base_offset, bytes, bytes)?;
         let path = self.path_of(base_offset, FileKind::Log);
-        let (fs, aside) = (&partition_dir.fs, checkpoint::aside(&path));
+        let fs = &partition_dir.fs;
+        let aside = checkpoint::aside(&path);
         let mut index = IndexBuilder::new(self.options.index_interval_bytes.into());
         let written = fs.create(&aside).and_then(|target| {
             let add = |batch: &LocatedBatch| {
@@ -181,7 +185,8 @@ impl Log {
         piece.times_mut().keep_in_memory(times);
 
         // With a file and maps of its own, so that the readers of `former` can be counted.
-        let (partition_dir, base_offset) = (&self.shared.partition_dir, former.base_offset());
+        let partition_dir = &self.shared.partition_dir;
+        let base_offset = former.base_offset();
         let shortened = Segment::existing(partition_dir, base_offset, bytes, bytes)
             .map_err(|error| LogError::io("open", &former.log_path(), error))?;
         shortened.record_times(former.newest(), former.last_append());
@@ -192,7 +197,8 @@ impl Log {
         let shortened = SealedAt { segment: Arc::clone(former), bytes }.with_indexes(shortened);
 
         // An aborted index that cannot be inherited stays unknown, and is rebuilt by a read.
-        let (reader, middle) = (self.reader(), piece.base_offset());
+        let reader = self.reader();
+        let middle = piece.base_offset();
         drop(reader.inherit_aborts(&[former], &piece, |it| it.marker_offset >= middle));
         drop(reader.inherit_aborts(&[former], &shortened, |it| it.marker_offset < middle));
         // Any transaction may be open at the new end.
@@ -222,9 +228,12 @@ fn copy_intact(
     target: &dyn File,
     mut add: impl FnMut(&LocatedBatch),
 ) -> io::Result<bool> {
-    let (file, bytes) = (source.file_to_read()?, source.visible());
+    let file = source.file_to_read()?;
+    let bytes = source.visible();
     let mut walk = Walk::new(&*file, first.position, bytes, first.header.base_offset);
-    let (mut batch, mut pending, mut written) = (Vec::new(), Vec::new(), 0);
+    let mut batch = Vec::new();
+    let mut pending = Vec::new();
+    let mut written = 0;
     let mut listed = ChecksumReader::new(source.checksums());
     loop {
         let here = Damage { from: walk.expected(), position: walk.position() };

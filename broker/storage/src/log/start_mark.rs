@@ -25,7 +25,8 @@ impl Log {
         if self.start_mark == Some(mark) {
             return Ok(());
         }
-        let (fs, folder) = (&self.shared.partition_dir.fs, &self.shared.partition_dir.path);
+        let fs = &self.shared.partition_dir.fs;
+        let folder = &self.shared.partition_dir.path;
         let path = mark.path(folder);
         let earlier = self.start_mark.map(|it| it.path(folder)).filter(|it| fs.exists(it));
         let marked = self.shared.dir.with_reserve(is_full, || match &earlier {

@@ -256,7 +256,8 @@ fn sync_publishes_log_end_from_its_start() {
     it.append(3);
     let reader = it.reader();
     let log = Arc::new(Mutex::new(it.log.take().unwrap()));
-    let (disk, writer) = (it.disk.clone(), Arc::clone(&log));
+    let disk = it.disk.clone();
+    let writer = Arc::clone(&log);
     it.disk.during_sync(move || {
         disk.clear_hook();
         writer.lock().unwrap().append(&batch(2, 10), LeaderEpoch::FIRST, NOW).unwrap();
@@ -274,7 +275,8 @@ fn truncation_invalidates_running_sync() {
     it.append(3);
     let reader = it.reader();
     let log = Arc::new(Mutex::new(it.log.take().unwrap()));
-    let (disk, writer) = (it.disk.clone(), Arc::clone(&log));
+    let disk = it.disk.clone();
+    let writer = Arc::clone(&log);
     it.disk.during_sync(move || {
         disk.clear_hook();
         let mut log = writer.lock().unwrap();
@@ -295,7 +297,8 @@ fn segment_deleted_during_sync() {
     it.append(3);
     let reader = it.reader();
     let log = Arc::new(Mutex::new(it.log.take().unwrap()));
-    let (disk, writer) = (it.disk.clone(), Arc::clone(&log));
+    let disk = it.disk.clone();
+    let writer = Arc::clone(&log);
     it.disk.during_sync(move || {
         disk.clear_hook();
         writer.lock().unwrap().delete_below(offset(3)).unwrap();
@@ -529,7 +532,8 @@ fn older_leader_epoch_is_rejected() {
 #[test]
 fn restart_restores_idempotent_producers() {
     let mut it = Fixture::new();
-    let (producer, epoch) = (ProducerId::new(9), ProducerEpoch::new(0));
+    let producer = ProducerId::new(9);
+    let epoch = ProducerEpoch::new(0);
     let first = sequenced(3, 10, producer, epoch, Sequence::FIRST);
     let second = sequenced(2, 10, producer, epoch, Sequence::new(3));
     it.log().append(&first, LeaderEpoch::FIRST, NOW).unwrap();
@@ -549,7 +553,8 @@ fn restart_restores_idempotent_producers() {
 /// again.
 fn truncate_to_deleted_records(batches: usize) {
     let mut it = Fixture::new();
-    let (producer, epoch) = (ProducerId::new(9), ProducerEpoch::new(0));
+    let producer = ProducerId::new(9);
+    let epoch = ProducerEpoch::new(0);
     let batch = |first| sequenced(2, 10, producer, epoch, Sequence::new(first));
     for first in (0..).step_by(2).take(batches) {
         it.log().append(&batch(first), LeaderEpoch::FIRST, NOW).unwrap();
@@ -743,7 +748,9 @@ fn start_reads_only_the_end_of_the_log() {
         let end = it.reader().log_end();
         it.log.take().unwrap().close().unwrap();
         // Damage the middle of the log, which a start must not read.
-        let (file, mut position, mut spoilt) = (it.path(0, FileKind::Log), 0, 0);
+        let file = it.path(0, FileKind::Log);
+        let mut position = 0;
+        let mut spoilt = 0;
         let bytes = it.disk.read_small(&file, usize::MAX).unwrap();
         while position < bytes.len() / 2 {
             spoilt = position;

@@ -183,7 +183,8 @@ impl Log {
     /// Completes and writes the aborted index of a segment that ends at the log end and gets no
     /// more batches.
     pub(super) fn close_aborts(&self, segment: &Segment) {
-        let (end, oldest_open) = (self.log_end(), self.producers.oldest_open());
+        let end = self.log_end();
+        let oldest_open = self.producers.oldest_open();
         segment.aborted().close(oldest_open.unwrap_or(end));
         // Reads consult no segment that ends before the first aborted transaction begins.
         if self.producers.first_aborted().or(oldest_open).is_some() {

@@ -46,9 +46,12 @@ pub fn truncate_logs(
     now: TimestampMs,
     run_jobs: RunJobs<'_>,
 ) -> Vec<Result<Offset, LogError>> {
-    let (mut answers, mut ongoing, mut places) = (Vec::new(), Vec::new(), Vec::new());
+    let mut answers = Vec::new();
+    let mut ongoing = Vec::new();
+    let mut places = Vec::new();
     for (place, Truncation { log, to }) in truncations.into_iter().enumerate() {
-        let (planned, log_end) = (log.plan_truncation(to), log.log_end());
+        let planned = log.plan_truncation(to);
+        let log_end = log.log_end();
         answers.push(planned.map(|plan| {
             let Some(plan) = plan else { return log_end };
             let end = plan.end;

@@ -77,7 +77,8 @@ impl Log {
         &mut self,
         to: Offset,
     ) -> Result<Option<TruncationPlan>, LogError> {
-        let (log_start, log_end) = (self.local_start(), self.log_end());
+        let log_start = self.local_start();
+        let log_end = self.log_end();
         if to >= log_end {
             // The log may have a last epoch without records, because they were deleted. Without
             // this, comparisons with other replicas would name that epoch forever.

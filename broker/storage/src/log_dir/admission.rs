@@ -192,7 +192,8 @@ impl LogDir {
     }
 
     pub(super) fn set_full(&self, free: u64) {
-        let (free_min, resume) = (self.options.free_bytes_min, self.resume_bytes());
+        let free_min = self.options.free_bytes_min;
+        let resume = self.resume_bytes();
         let lacks_inodes = self.lacks_inodes();
         let free = if lacks_inodes { self.free_bytes() } else { free };
         let shortage = SpaceShortage { free, free_min, resume, lacks_inodes };

@@ -86,8 +86,10 @@ mod tests {
 
     #[test]
     fn copy_of_a_directory_has_no_page_cache() {
-        let (original, copy) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
-        let (fs, directory) = (OsFileSystem, DirectoryId::from_bytes([1; 16]));
+        let original = tempfile::tempdir().unwrap();
+        let copy = tempfile::tempdir().unwrap();
+        let fs = OsFileSystem;
+        let directory = DirectoryId::from_bytes([1; 16]);
         drop(fs.lock(&original.path().join(LOCK_FILE)).unwrap());
         trust_page_cache(&fs, original.path(), directory);
         // The fallback for other systems than Linux takes every kill for a power failure.

@@ -400,7 +400,8 @@ fn recovery_point_is_lowered_before_truncation() {
     let dir = open(&disk).unwrap();
     dir.write_recovery_points(|| [mark(0, 7)]).unwrap();
     let lowered = |recovery_point| {
-        let (recovery_point, log_start) = (Offset::new(recovery_point), Offset::ZERO);
+        let recovery_point = Offset::new(recovery_point);
+        let log_start = Offset::ZERO;
         LoweredPoints { partition: partition(0), recovery_point, log_start }
     };
     dir.lower_points(&[lowered(9)]).unwrap();
@@ -686,7 +687,8 @@ fn unknown_files_are_reported_and_kept() {
 fn admission_of_writes_needs_no_disk_access() {
     let disk = SimDisk::new(1);
     let dir = open(&disk).unwrap();
-    let (syncs, writes) = (disk.syncs(), disk.writes());
+    let syncs = disk.syncs();
+    let writes = disk.writes();
     for _ in 0..1000 {
         dir.before_write().unwrap();
     }
@@ -698,9 +700,11 @@ fn admission_of_writes_needs_no_disk_access() {
 fn id_is_known_while_the_properties_are_written() {
     let disk = SimDisk::new(1);
     let dir = open(&disk).unwrap();
-    let (asked, (sender, answers)) = (Arc::clone(&dir), mpsc::channel());
+    let asked = Arc::clone(&dir);
+    let (sender, answers) = mpsc::channel();
     disk.during_write(move || {
-        let (dir, (answer, answered)) = (Arc::clone(&asked), mpsc::channel());
+        let dir = Arc::clone(&asked);
+        let (answer, answered) = mpsc::channel();
         std::thread::spawn(move || answer.send(dir.directory_id()));
         sender.send(answered.recv_timeout(Duration::from_secs(30))).unwrap();
     });

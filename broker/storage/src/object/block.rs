@@ -60,12 +60,14 @@ impl Block {
     pub fn read(&self, read: &BlockRead) -> Result<Read<LogSlice>, ReadError> {
         let is_committed = read.isolation == Isolation::ReadCommitted;
         let mut selected: Option<(BatchHeader, Range<usize>, Offset)> = None;
-        let (mut position, mut rest) = (0, &self.bytes[..]);
+        let mut position = 0;
+        let mut rest = &self.bytes[..];
         while let Ok(header) = BatchHeader::decode(rest)
             && let Some(after) = rest.get(header.total_bytes()..)
         {
             let start = position;
-            (position, rest) = (position + header.total_bytes(), after);
+            position = position + header.total_bytes();
+            rest = after;
             if header.last_offset() < read.from {
                 continue;
             }
@@ -130,9 +132,11 @@ impl Block {
     }
 
     fn times(&self, batch: &Batch, from: Offset) -> Result<Vec<TimedOffset>, ReadError> {
-        let (from, leader_epoch) = (from.max(self.offsets.start), batch.header.leader_epoch);
+        let from = from.max(self.offsets.start);
+        let leader_epoch = batch.header.leader_epoch;
         let damaged = |_| self.corrupt(from.max(batch.header.base_offset), &batch.header);
-        let (records, mut times) = (batch.records().map_err(damaged)?, Vec::new());
+        let records = batch.records().map_err(damaged)?;
+        let mut times = Vec::new();
         for record in &records {
             let record = record.map_err(damaged)?;
             if record.offset >= from {

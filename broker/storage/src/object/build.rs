@@ -122,7 +122,8 @@ impl LogReader {
         let mut found = found.map_err(|error| self.aborts_unreadable(error))?;
         let doubts = std::mem::take(&mut found.doubts);
         let mut trailer = self.empty_trailer(request, offsets.end);
-        (trailer.aborts, trailer.doubts) = (found.by_first_offset(), doubts);
+        trailer.aborts = found.by_first_offset();
+        trailer.doubts = doubts;
         trailer.object.last_epoch = last.leader_epoch;
         let pending_markers = body.unmarked.markers(&trailer);
         let bytes = body.finish(&mut trailer);
@@ -174,7 +175,8 @@ impl LogReader {
     }
 
     fn empty_trailer(&self, request: &ObjectRequest<'_>, end: Offset) -> Trailer {
-        let (segments, last) = (self.segments(), end.plus(-1));
+        let segments = self.segments();
+        let last = end.plus(-1);
         let is_local = last >= self.local_start();
         let segment = segments.place_of(last).and_then(|place| segments.get(place));
         let object = ObjectRef {
@@ -225,7 +227,8 @@ struct Body {
 impl Body {
     /// `range_bytes` is the size of all requested batches.
     fn new(request: &ObjectRequest<'_>, range_bytes: usize) -> Self {
-        let (limits, next) = (request.limits, request.offsets.start);
+        let limits = request.limits;
+        let next = request.offsets.start;
         let keys = limits.indexes_keys.then(Keys::default);
         // Each growth would copy the whole object. The index needs 8 bytes for a key.
         let batch_bytes = range_bytes.min(limits.bytes_max);
@@ -252,7 +255,8 @@ impl Body {
 
     /// Returns false if the object is full without this batch.
     fn add(&mut self, batch: &Batch) -> bool {
-        let (header, position) = (batch.header, self.bytes.len() as u64);
+        let header = batch.header;
+        let position = self.bytes.len() as u64;
         let is_full = self.bytes.len() + batch.bytes().len() > self.limits.bytes_max
             || self.keys.as_ref().is_some_and(|keys| keys.entries.len() >= KEYS_MAX);
         match self.last {
@@ -265,7 +269,8 @@ impl Body {
         self.unmarked.add(&header);
         match self.blocks.last_mut().filter(|block| !block.is_lost()) {
             Some(block) if end - block.range.start <= self.limits.block_bytes as u64 => {
-                (block.offsets.end, block.range.end) = (header.next_offset(), end);
+                block.offsets.end = header.next_offset();
+                block.range.end = end;
                 block.largest_timestamp = block.largest_timestamp.max(header.max_timestamp);
             }
             _ => self.blocks.push(BlockEntry {
@@ -278,7 +283,8 @@ impl Body {
         // An index that lacks a batch would hide its records from searches.
         let relative = u32::try_from(header.base_offset.since(self.base)).ok();
         self.keys.take_if(|keys| relative.is_none_or(|it| keys.add(batch, it).is_err()));
-        (self.next, self.last) = (header.next_offset(), Some((position, header)));
+        self.next = header.next_offset();
+        self.last = Some((position, header));
         true
     }
 
@@ -289,7 +295,8 @@ impl Body {
         for block in &mut blocks {
             let length = usize::try_from(block.bytes()).expect("the block is in memory");
             let (batches, after) = rest.split_at(length);
-            (block.crc, rest) = (crc_fast::crc32_iscsi(batches), after);
+            block.crc = crc_fast::crc32_iscsi(batches);
+            rest = after;
         }
         let times = blocks.iter().map(|block| block.largest_timestamp);
         trailer.object.largest_timestamp = times.max().unwrap_or(TimestampMs::NONE);
@@ -299,7 +306,8 @@ impl Body {
             && let Ok(entries) = u32::try_from(keys.entries.len())
         {
             keys.entries.sort_unstable();
-            let (last_epoch, last_crc) = (last.leader_epoch, last.crc);
+            let last_epoch = last.leader_epoch;
+            let last_crc = last.crc;
             let run = KeyRun {
                 segment: base,
                 from: base,

@@ -67,7 +67,8 @@ impl ListEntry {
     }
 
     fn decode(reader: &mut Reader) -> Result<Self, DecodeError> {
-        let (last, level) = (ObjectRef::decode(reader)?, reader.u8("level")?);
+        let last = ObjectRef::decode(reader)?;
+        let level = reader.u8("level")?;
         if level == 0 {
             return Ok(Self::single(last));
         }
@@ -146,7 +147,8 @@ mod tests {
     use super::*;
 
     fn object(number: i64) -> ObjectRef {
-        let (first, end) = (Offset::new(number), Offset::new(number + 1));
+        let first = Offset::new(number);
+        let end = Offset::new(number + 1);
         ObjectRef {
             name: ObjectName { first, end, epoch: LeaderEpoch::FIRST, random: 7 },
             bytes: 30,

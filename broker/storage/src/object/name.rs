@@ -48,7 +48,9 @@ impl ObjectName {
 
 impl fmt::Display for ObjectName {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (first, end, epoch) = (self.first.get(), self.end.get(), self.epoch.get());
+        let first = self.first.get();
+        let end = self.end.get();
+        let epoch = self.epoch.get();
         write!(f, "{first:020}-{end:020}-{epoch:020}-{:020}", self.random)
     }
 }

@@ -29,7 +29,9 @@ impl ObjectRef {
     /// An object for tests, with these offsets and this leader epoch.
     #[cfg(feature = "testing")]
     pub const fn sample(first: i64, end: i64, epoch: i32) -> Self {
-        let (first, end, epoch) = (Offset::new(first), Offset::new(end), LeaderEpoch::new(epoch));
+        let first = Offset::new(first);
+        let end = Offset::new(end);
+        let epoch = LeaderEpoch::new(epoch);
         Self {
             name: ObjectName { first, end, epoch, random: 7 },
             bytes: 1_000,

@@ -189,7 +189,8 @@ impl Sections {
         let next = |reader: &mut Reader| -> Result<_, DecodeError> {
             Ok((reader.u16("section")?, reader.u32("section")?, reader.bytes("section")?))
         };
-        let (mut reader, mut sections) = (Reader::new(bytes), BTreeMap::new());
+        let mut reader = Reader::new(bytes);
+        let mut sections = BTreeMap::new();
         while reader.remaining() > 0 {
             let (kind, found, content) =
                 next(&mut reader).map_err(|error| Damage::Content(error.to_string()))?;
@@ -236,10 +237,12 @@ fn checksum(kind: u16, content: &[u8]) -> u32 {
 fn decode_blocks(reader: &mut Reader, object: &ObjectRef) -> Result<Vec<BlockEntry>, DecodeError> {
     let mut blocks: Vec<BlockEntry> = Vec::new();
     while reader.remaining() > 0 || (blocks.is_empty() && !object.is_lost()) {
-        let (first, position) = (signed(reader, "first offset")?, reader.u64("position")?);
+        let first = signed(reader, "first offset")?;
+        let position = reader.u64("position")?;
         let is_in_order = match blocks.last_mut() {
             Some(previous) => {
-                (previous.offsets.end, previous.range.end) = (first, position);
+                previous.offsets.end = first;
+                previous.range.end = position;
                 previous.offsets.start < first && previous.range.start < position
             }
             None => (first, position) == (object.name.first, 0),

@@ -33,7 +33,8 @@ fn open(slots: &[Arc<Slot>]) -> Vec<usize> {
 
 #[test]
 fn least_recently_used_file_is_closed_first() {
-    let (table, fs) = (OpenFiles::new(3), disk());
+    let table = OpenFiles::new(3);
+    let fs = disk();
     let slots = slots(&table, &fs, 6);
     for slot in &slots[..3] {
         content(slot);
@@ -50,7 +51,8 @@ fn least_recently_used_file_is_closed_first() {
 
 #[test]
 fn closed_file_is_reopened_on_use() {
-    let (table, fs) = (OpenFiles::new(1), disk());
+    let table = OpenFiles::new(1);
+    let fs = disk();
     let slots = slots(&table, &fs, 3);
     for _ in 0..3 {
         for (number, slot) in (0..).zip(&slots) {
@@ -63,7 +65,8 @@ fn closed_file_is_reopened_on_use() {
 
 #[test]
 fn pinned_file_keeps_its_descriptor() {
-    let (table, fs) = (OpenFiles::new(2), disk());
+    let table = OpenFiles::new(2);
+    let fs = disk();
     let slots = slots(&table, &fs, 8);
     slots[0].pin();
     let written_through = slots[0].file().unwrap();
@@ -80,7 +83,8 @@ fn pinned_file_keeps_its_descriptor() {
 
 #[test]
 fn pinned_files_can_exceed_the_limit() {
-    let (table, fs) = (OpenFiles::new(2), disk());
+    let table = OpenFiles::new(2);
+    let fs = disk();
     let slots = slots(&table, &fs, 4);
     for slot in &slots {
         slot.pin();
@@ -99,7 +103,8 @@ fn pinned_files_can_exceed_the_limit() {
 
 #[test]
 fn created_file_is_open_and_pinned() {
-    let (table, fs) = (OpenFiles::new(2), disk());
+    let table = OpenFiles::new(2);
+    let fs = disk();
     let slot = table.create(&fs, PathBuf::from("/new"), 4096).unwrap();
     assert!(slot.is_open() && slot.is_pinned());
     slot.file().unwrap().write_at(0, &[b"x"]).unwrap();
@@ -109,7 +114,8 @@ fn created_file_is_open_and_pinned() {
 
 #[test]
 fn closed_renamed_and_dropped_slots_leave_the_table() {
-    let (table, fs) = (OpenFiles::new(4), disk());
+    let table = OpenFiles::new(4);
+    let fs = disk();
     let mut slots = slots(&table, &fs, 3);
     for slot in &slots {
         content(slot);
@@ -124,7 +130,8 @@ fn closed_renamed_and_dropped_slots_leave_the_table() {
 
 #[test]
 fn map_has_latest_size() {
-    let (table, fs) = (OpenFiles::new(4), disk());
+    let table = OpenFiles::new(4);
+    let fs = disk();
     let slot = table.create(&fs, PathBuf::from("/new"), 2).unwrap();
     slot.file().unwrap().write_at(0, &[b"abcd"]).unwrap();
     let old = slot.map().unwrap();
@@ -135,7 +142,8 @@ fn map_has_latest_size() {
 
 #[test]
 fn missing_file_is_an_error() {
-    let (table, fs) = (OpenFiles::new(4), disk());
+    let table = OpenFiles::new(4);
+    let fs = disk();
     let slot = table.slot(&fs, PathBuf::from("/missing"), 1);
     assert_eq!(slot.file().unwrap_err().kind(), io::ErrorKind::NotFound);
     assert!(slot.map().is_err());
@@ -152,7 +160,8 @@ fn limit_follows_process_limit() {
 
 #[test]
 fn many_threads_share_few_open_files() {
-    let (table, fs) = (OpenFiles::new(4), disk());
+    let table = OpenFiles::new(4);
+    let fs = disk();
     let slots = slots(&table, &fs, 32);
     thread::scope(|scope| {
         for seed in 0..8 {

@@ -55,7 +55,8 @@ impl Producer {
 
     /// Rejects the batches of earlier instances, and batches that would bypass the coordinator.
     pub(super) fn check_writer(&self, batch: &ProducerBatch) -> Result<(), SequenceError> {
-        let (producer, current) = (batch.producer, self.epoch);
+        let producer = batch.producer;
+        let current = self.epoch;
         let mut is_fenced = batch.epoch < current;
         if planted(Defect::IgnoreProducerEpoch) {
             is_fenced = false;
@@ -174,7 +175,8 @@ impl Producer {
     /// Adds what `other`, the state at the same offset, remembers in addition.
     pub(super) fn merge(&mut self, other: Self) {
         if self.batches.is_empty() || self.batches.len() < other.batches.len() {
-            (self.epoch, self.batches) = (other.epoch, other.batches);
+            self.epoch = other.epoch;
+            self.batches = other.batches;
         }
         self.open = self.open.or(other.open);
         self.marker = self.marker.or(other.marker);

@@ -223,7 +223,8 @@ impl ProducerTable {
         let Row { id, epoch, last, offset_delta, appended, number, .. } = row;
         if row.describes_log() {
             self.raise_discarded_end((id != ProducerId::NONE).then_some(id));
-            (self.newest_marker, self.first_aborted) = (row.last_offset, row.first_offset);
+            self.newest_marker = row.last_offset;
+            self.first_aborted = row.first_offset;
             return;
         }
         if row.last_offset.or(row.first_offset).is_none() {
@@ -331,7 +332,8 @@ impl Cursor<'_> {
             })
         };
         let row = fields().ok_or_else(|| row_error(index, "length", 0))?;
-        let (last, delta) = (i64::from(row.last.get()), i64::from(row.offset_delta));
+        let last = i64::from(row.last.get());
+        let delta = i64::from(row.offset_delta);
         let has_batch = (last, delta) != (-1, 0);
         let minimums = [
             ("producer id", row.id.get(), if row.describes_log() { -1 } else { 0 }),

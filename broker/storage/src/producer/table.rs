@@ -337,7 +337,8 @@ impl ProducerTable {
         record: ControlRecord,
         appended: TimestampMs,
     ) -> Option<TransactionChange> {
-        let (epoch, offset) = (header.producer_epoch, header.base_offset);
+        let epoch = header.producer_epoch;
+        let offset = header.base_offset;
         let known = self.producers.entry(header.producer).or_insert(Producer::new(epoch));
         // The epoch of plain batches does not count, as in `check`.
         if epoch > known.epoch || !known.is_transactional() {
@@ -501,7 +502,8 @@ impl ProducerTable {
 
     /// Adds what `others`, the state at the same offset, remembers in addition.
     pub(crate) fn merge(&mut self, others: Self) {
-        (self.first_aborted, self.newest_marker) = (others.first_aborted, others.newest_marker);
+        self.first_aborted = others.first_aborted;
+        self.newest_marker = others.newest_marker;
         (self.origin, self.last_seal) =
             (self.origin.or(others.origin), self.last_seal.or(others.last_seal));
         for (id, other) in others.producers {

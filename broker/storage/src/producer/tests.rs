@@ -72,7 +72,8 @@ fn sequences_must_have_no_gap() {
 fn last_five_batches_are_recognized() {
     let table = table(&[(0, 0, 0), (0, 1, 2), (0, 3, 3), (0, 4, 6), (0, 7, 7), (0, 8, 9)]);
     for (first, last) in [(1, 2), (3, 3), (4, 6), (7, 7), (8, 9)] {
-        let (base, end) = (i64::from(first) + 100, i64::from(last) + 100);
+        let base = i64::from(first) + 100;
+        let end = i64::from(last) + 100;
         assert_eq!(check(&table, 0, first, last), Ok(duplicate(base, end)));
     }
     assert_eq!(check(&table, 0, 0, 0), Ok(forgotten(101)), "stored, somewhere below the oldest");

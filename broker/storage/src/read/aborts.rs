@@ -149,7 +149,8 @@ impl LogReader {
         segments: &Segments,
         range: Range<Offset>,
     ) -> io::Result<AbortedIndex> {
-        let (mut snapshots, end) = (self.shared.snapshot_offsets()?, range.end);
+        let mut snapshots = self.shared.snapshot_offsets()?;
+        let end = range.end;
         // A replica that has started over inside a batch has its first snapshot there.
         let first = self.batch_at(range.start).ok().flatten();
         let latest = first.map_or(range.start, |first| first.last_offset());

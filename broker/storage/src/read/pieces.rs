@@ -56,7 +56,8 @@ fn verify(
         let after = checks.after_good(&buffer[..filled], next)?;
         let intact = usize::try_from(after.position - next.position).map_err(io::Error::other)?;
         buffer.copy_within(intact..filled, 0);
-        (held, next) = (filled - intact, after);
+        held = filled - intact;
+        next = after;
     }
     Ok(None)
 }

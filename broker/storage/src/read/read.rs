@@ -54,7 +54,8 @@ pub struct Read<B = Bytes> {
 impl Read<LogSlice> {
     /// No batches; the next read begins at `from`.
     pub fn empty(from: Offset) -> Self {
-        let (bytes, aborted) = (LogSlice::default(), Vec::new());
+        let bytes = LogSlice::default();
+        let aborted = Vec::new();
         Self { bytes, base: from, next: from, was_cold: false, begins_with_records: false, aborted }
     }
 
@@ -71,7 +72,8 @@ impl Read<LogSlice> {
         next: Offset,
         aborted: Vec<AbortedTransaction>,
     ) -> Self {
-        let (bytes, begins_with_records) = (bytes.into(), first.record_count > 0);
+        let bytes = bytes.into();
+        let begins_with_records = first.record_count > 0;
         Self { bytes, next, begins_with_records, aborted, ..Self::empty(first.base_offset) }
     }
 
@@ -270,7 +272,8 @@ impl LogReader {
         blocking: Blocking,
     ) -> Result<Option<Read<LogSlice>>, ReadError> {
         // Load the end before the list, so that the list contains every segment below this end.
-        let (log_start, log_end) = (self.local_start(), self.log_end());
+        let log_start = self.local_start();
+        let log_end = self.log_end();
         if from < log_start || from > log_end {
             return Err(ReadError::OutOfRange { offset: from, log_start, log_end });
         }
@@ -288,7 +291,8 @@ impl LogReader {
 
     /// A truncation or deletion removed the data after the range was checked; check it again.
     fn recheck_range(&self, from: Offset) -> Result<Read<LogSlice>, ReadError> {
-        let (log_start, log_end) = (self.local_start(), self.log_end());
+        let log_start = self.local_start();
+        let log_end = self.log_end();
         if from < log_start || from > log_end {
             return Err(ReadError::OutOfRange { offset: from, log_start, log_end });
         }
@@ -316,7 +320,8 @@ impl LogReader {
         let epochs = self.shared.epochs.load();
         // Load this before the file is opened, so that the file contains all visible bytes.
         let visible = segment.visible();
-        let (dir, epochs) = (self.dir(), &**epochs);
+        let dir = self.dir();
+        let epochs = &**epochs;
         let below = bounds.below.min(end_offset);
         let read = match self.shared.recent.read(segment, from, below, bounds.bytes_max) {
             Some(recent) => Ok(InSegment::Read(Read::recent(recent))),
@@ -521,7 +526,8 @@ impl SegmentRead<'_> {
         first: &LocatedBatch,
         last: &LocatedBatch,
     ) -> io::Result<InSegment> {
-        let (position, length) = (first.position, last.end() - first.position);
+        let position = first.position;
+        let length = last.end() - first.position;
         let map = self.segment.map(position, length)?;
         let at = usize::try_from(position).map_err(io::Error::other)?;
         let count = usize::try_from(length).map_err(io::Error::other)?;
@@ -556,7 +562,8 @@ impl SegmentRead<'_> {
         if let Some(damage) = damage {
             return self.read_around(file, damage);
         }
-        let (base, next) = (first.header.base_offset, last.header.next_offset());
+        let base = first.header.base_offset;
+        let next = last.header.next_offset();
         let begins_with_records = first.header.record_count > 0;
         let read = Read { bytes, next, was_cold, begins_with_records, ..Read::empty(base) };
         Ok(InSegment::Read(read))

@@ -148,7 +148,8 @@ impl LogReader {
 
     /// The log's row in the checkpoint of recovery points.
     pub fn recovery_mark(&self) -> RecoveryMark {
-        let (synced_end, log_end) = (self.recovery_point(), self.log_end());
+        let synced_end = self.recovery_point();
+        let log_end = self.log_end();
         RecoveryMark { partition: self.partition(), synced_end, log_end }
     }
 
@@ -259,7 +260,8 @@ impl LogReader {
         if !self.shared.partition_dir.has_had_damage.load(Ordering::Acquire) {
             return found;
         }
-        let (log_start, log_end) = (self.local_start(), self.log_end());
+        let log_start = self.local_start();
+        let log_end = self.log_end();
         let segments = self.segments();
         for (place, segment) in segments.as_slice().iter().enumerate() {
             let end_offset = segments.end_of(place, log_end);

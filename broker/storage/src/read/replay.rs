@@ -124,7 +124,8 @@ impl Pass<'_> {
 
     /// Whether the batch has records, and either has no producer or continues a run.
     fn is_ordinary(&self, header: &BatchHeader) -> bool {
-        let (producers, attributes) = (&self.done.producers, header.attributes);
+        let producers = &self.done.producers;
+        let attributes = header.attributes;
         if attributes.is_control() || attributes.is_lost() || header.record_count == 0 {
             return false;
         }
@@ -288,7 +289,8 @@ impl Shared {
     /// Whether the log has the first batch of a transaction. Compaction keeps the marker for as
     /// long as that batch.
     fn has_first_batch(&self, open: OpenTransaction) -> bool {
-        let (segments, mut has_batch) = (self.segments.load(), false);
+        let segments = self.segments.load();
+        let mut has_batch = false;
         let visited = visit(&segments, open.first_offset, self.ends.log_end(), |_, found| {
             let header = &found.header;
             has_batch = (header.base_offset, header.producer) == (open.first_offset, open.pair.id);

@@ -104,7 +104,8 @@ impl LogReader {
         ask: AskReplicas<'_>,
     ) -> Result<ScrubResult, ReadError> {
         // Load the ends before the list and the epochs, so that both cover everything below them.
-        let (synced_end, log_end) = (self.recovery_point(), self.log_end());
+        let synced_end = self.recovery_point();
+        let log_end = self.log_end();
         let segments = self.shared.segments.load_full();
         let base = from.map_or(Offset::ZERO, |from| from.segment);
         let place = segments.as_slice().partition_point(|segment| segment.base_offset() < base);
@@ -187,7 +188,8 @@ impl Piece<'_> {
         if !was_resident {
             self.file.forget(start.position, self.done.bytes);
         }
-        let (position, expected) = (walk.position(), walk.expected());
+        let position = walk.position();
+        let expected = walk.expected();
         let next = ScrubPosition {
             segment: base,
             position,

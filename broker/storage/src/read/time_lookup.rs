@@ -66,7 +66,8 @@ impl LogReader {
         offsets: Range<Offset>,
         counts: &dyn Fn(&Segments, &BatchHeader) -> Result<bool, ReadError>,
     ) -> Result<Option<TimedOffset>, ReadError> {
-        let (log_start, log_end) = (offsets.start.max(self.local_start()), self.log_end());
+        let log_start = offsets.start.max(self.local_start());
+        let log_end = self.log_end();
         let segments = self.segments();
         let candidates = segments.as_slice().iter().enumerate();
         let mut found = None;
@@ -113,7 +114,8 @@ impl LogReader {
     /// The record with the largest timestamp among `offsets`, or the first of several. May block on
     /// the disk.
     pub fn max_timestamp(&self, offsets: Range<Offset>) -> Result<Option<TimedOffset>, ReadError> {
-        let (log_start, log_end) = (offsets.start.max(self.local_start()), self.log_end());
+        let log_start = offsets.start.max(self.local_start());
+        let log_end = self.log_end();
         let below = offsets.end.min(log_end);
         let segments = self.segments();
         let first = segments.place_of(log_start).unwrap_or(0);
@@ -179,7 +181,8 @@ fn time_floor(segment: &Segment, time: TimestampMs, end_offset: Offset) -> io::R
     let older = segment.last_time_where(|entry| entry.timestamp < time);
     let Some(entry) = older else { return Ok(segment.base_offset()) };
     let offset = segment.absolute(entry.relative);
-    let (file, end) = (segment.file_to_read()?, segment.visible());
+    let file = segment.file_to_read()?;
+    let end = segment.visible();
     if let Lookup::Batch(found, _) = segment.find(&*file, offset, end, end_offset)?
         && found.header.last_offset() == offset
         && found.header.max_timestamp == entry.timestamp

@@ -164,7 +164,8 @@ impl LogReader {
 
     /// Leaves out the epoch of a batch that is out of order. Reads report that batch as damaged.
     fn epochs_from_batches(&self, offsets: Range<Offset>) -> io::Result<EpochTable> {
-        let (mut epochs, mut previous) = (EpochTable::new(), None);
+        let mut epochs = EpochTable::new();
+        let mut previous = None;
         let mut add = |batch: Option<BatchHeader>, next: Option<LeaderEpoch>| {
             let Some(BatchHeader { leader_epoch: epoch, base_offset, .. }) = batch else { return };
             let latest = epochs.latest().unwrap_or(LeaderEpoch::FIRST);
@@ -187,7 +188,8 @@ impl LogReader {
     /// Judges the batches at the boundaries of the epochs, and at the `suspects`. Returns true if
     /// the file is damaged. Otherwise the contradicting batches cannot be read from now on.
     fn judge_epochs(&self, mut suspects: Vec<Offset>) -> Result<bool, ReadError> {
-        let (epochs, log_start) = (self.epochs(), self.local_start());
+        let epochs = self.epochs();
+        let log_start = self.local_start();
         let starts = epochs.entries().iter().map(|entry| entry.start.max(log_start));
         suspects.extend(starts.flat_map(|start| [start.plus(-1), start]));
         suspects.sort_unstable();
@@ -241,12 +243,14 @@ impl LogReader {
 
     /// The batch that contains `offset`, unless it is deleted or known to be damaged.
     fn witness(&self, offset: Offset) -> Result<Option<(BatchHeader, Witness)>, ReadError> {
-        let (epochs, log_start) = (self.epochs(), self.local_start());
+        let epochs = self.epochs();
+        let log_start = self.local_start();
         if !(log_start..self.log_end()).contains(&offset) {
             return Ok(None);
         }
         Ok(self.batch_at(offset)?.map(|batch| {
-            let (epoch, ends) = (batch.leader_epoch, [batch.base_offset, batch.last_offset()]);
+            let epoch = batch.leader_epoch;
+            let ends = [batch.base_offset, batch.last_offset()];
             let agrees = ends.iter().all(|end| epochs.epoch_at(log_start.max(*end)) == Some(epoch));
             (batch, Witness { epoch, agrees })
         }))

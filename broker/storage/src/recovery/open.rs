@@ -152,7 +152,8 @@ impl Opening {
         let WantedLog { ref dir, partition, ref options } = *wanted;
         let folder = dir.existing_folder(partition)?;
         check_identity(dir, &folder, partition)?;
-        let (fs, files) = (Arc::clone(dir.fs()), Arc::clone(dir.open_files()));
+        let fs = Arc::clone(dir.fs());
+        let files = Arc::clone(dir.open_files());
         let partition_dir = Arc::new(PartitionDir {
             fs,
             files,

@@ -54,7 +54,8 @@ impl Log {
         self.note_skipped(&index.doubts)?;
         self.active.aborts = index.aborts.len();
         self.active.segment.aborted().set(Some(index));
-        (self.producers, self.since_snapshot) = (replayed.producers, replayed.bytes);
+        self.producers = replayed.producers;
+        self.since_snapshot = replayed.bytes;
         if planted(Defect::ForgetProducerState) {
             self.producers.clear();
         }
@@ -67,9 +68,11 @@ impl Log {
     /// above the end: if one reappeared after the log has grown past it again, it would contain
     /// truncated batches.
     fn load_snapshot(&self, segments: &Segments) -> io::Result<(Option<Offset>, ProducerTable)> {
-        let (log_end, active) = (self.log_end(), &self.active.segment);
+        let log_end = self.log_end();
+        let active = &self.active.segment;
         let partition_dir = &self.shared.partition_dir;
-        let (mut found, mut removed) = (None, false);
+        let mut found = None;
+        let mut removed = false;
         let mut snapshots = BTreeSet::new();
         for name in self.shared.file_names()?.into_iter().rev() {
             let is_valid = match name.kind {
@@ -110,7 +113,8 @@ impl Log {
         producers: &ProducerTable,
         segments: &Segments,
     ) -> io::Result<AbortedIndex> {
-        let (active, mut index) = (&self.active.segment, AbortedIndex::empty());
+        let active = &self.active.segment;
+        let mut index = AbortedIndex::empty();
         if end <= active.base_offset() || producers.first_aborted().is_none() {
             return Ok(index);
         }
@@ -118,7 +122,8 @@ impl Log {
             index.aborts.extend(file.aborts.into_iter().filter(|it| it.marker_offset < end));
         } else {
             let rebuilt = self.reader().rebuild_aborts(segments, active.base_offset()..end)?;
-            (index.aborts, index.doubts) = (rebuilt.aborts, rebuilt.doubts);
+            index.aborts = rebuilt.aborts;
+            index.doubts = rebuilt.doubts;
         }
         Ok(index)
     }

@@ -249,8 +249,8 @@ impl<'a> Recovery<'a> {
         if listing == Listing::Contradicted {
             return Ok(false);
         }
-        let (epoch, stored) =
-            (header.leader_epoch, self.stored_epochs.epoch_at(header.base_offset));
+        let epoch = header.leader_epoch;
+        let stored = self.stored_epochs.epoch_at(header.base_offset);
         if is_above {
             // No checksum covers the epoch. If only the next batch were truncated for its earlier
             // epoch, this log would seem to go further than complete logs.

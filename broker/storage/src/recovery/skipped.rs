@@ -54,7 +54,8 @@ impl Log {
         let was_skipped = |range: &BadRange| {
             doubts.iter().any(|doubt| doubt.overlaps(&(range.from..range.next_good)))
         };
-        let (partition_dir, mut has_created) = (&self.shared.partition_dir, false);
+        let partition_dir = &self.shared.partition_dir;
+        let mut has_created = false;
         for range in self.reader().bad_ranges().into_iter().filter(was_skipped) {
             if self.shared.skipped.locked().insert(range.from) {
                 match partition_dir.fs.create(&self.path_of(range.from, FileKind::Skipped)) {
@@ -71,7 +72,9 @@ impl Log {
     /// Takes over the marks of an earlier start, and finds their damage at once. A mark without
     /// damage is left from a repair that a crash has interrupted.
     pub(super) fn resume_skipped(&self, marks: BTreeSet<Offset>) -> io::Result<()> {
-        let (reader, mut repaired, mut obsolete) = (self.reader(), Vec::new(), Vec::new());
+        let reader = self.reader();
+        let mut repaired = Vec::new();
+        let mut obsolete = Vec::new();
         for &offset in &marks {
             let from = offset.max(self.local_start());
             if reader.segments().place_of(offset).is_none() || from >= self.log_end() {
@@ -122,7 +125,8 @@ impl Log {
     /// then the marks.
     fn remove_state_after(&self, marks: &[Offset]) -> io::Result<()> {
         let Some(&first) = marks.first() else { return Ok(()) };
-        let (segments, from) = (self.shared.segments.load_full(), first.max(self.local_start()));
+        let segments = self.shared.segments.load_full();
+        let from = first.max(self.local_start());
         self.remove_snapshots(|offset| offset > from)?;
         for segment in segments.as_slice().iter().skip(segments.place_of(from).unwrap_or(0)) {
             segment.remove_aborts()?;

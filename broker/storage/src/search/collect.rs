@@ -106,7 +106,8 @@ impl Collector<'_> {
         progress: &mut KeyProgress,
         run_bytes: u64,
     ) -> io::Result<Option<LocatedBatch>> {
-        let (start, visible) = (progress.position, self.target.segment.visible());
+        let start = progress.position;
+        let visible = self.target.segment.visible();
         let mut walk = Walk::new(self.file, start, visible, progress.next);
         let mut last = None;
         loop {
@@ -115,7 +116,8 @@ impl Collector<'_> {
                 WalkStep::End => return Ok(last),
                 WalkStep::Batch(_) | WalkStep::Bad => break,
             }
-            (progress.position, progress.next) = (walk.position(), walk.expected());
+            progress.position = walk.position();
+            progress.next = walk.expected();
             if progress.next >= self.target.stable_end
                 || progress.position - start >= run_bytes
                 || self.keys.uncompressed_bytes / UNCOMPRESSED_FACTOR_MAX >= run_bytes
@@ -132,7 +134,8 @@ impl Collector<'_> {
 
     /// Returns false if the batch is damaged or lost.
     fn add(&mut self, found: &LocatedBatch) -> io::Result<bool> {
-        let (header, mut bytes) = (&found.header, Vec::new());
+        let header = &found.header;
+        let mut bytes = Vec::new();
         let is_readable = self.checks.is_good(found, &mut bytes)?
             && !header.attributes.is_lost()
             && header.last_offset() < self.target.end_offset;

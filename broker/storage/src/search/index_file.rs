@@ -86,11 +86,13 @@ impl<'a> IndexFile<'a> {
 
     /// The last batch of the run; `None` if the run does not match the segment.
     pub(super) fn last_batch(&self, run: &KeyRun) -> Option<LocatedBatch> {
-        let (position, visible) = (run.last_position, self.segment.visible());
+        let position = run.last_position;
+        let visible = self.segment.visible();
         if position >= visible {
             return None;
         }
-        let (file, mut bytes) = (self.segment.slot().file_uncounted().ok()?, [0; HEADER_BYTES]);
+        let file = self.segment.slot().file_uncounted().ok()?;
+        let mut bytes = [0; HEADER_BYTES];
         if file.read_nonblocking(position, &mut bytes).ok() != Some(HEADER_BYTES) {
             self.segment.end_freshness();
             file.read_at(position, &mut bytes).ok()?;

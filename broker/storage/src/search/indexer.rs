@@ -82,7 +82,8 @@ impl LogReader {
         options: &KeyIndexOptions,
     ) -> Result<KeyIndexStep, ReadError> {
         // Load the ends before the list, so that it covers everything below them.
-        let (stable_end, log_end) = (high_watermark.min(self.synced_end()), self.log_end());
+        let stable_end = high_watermark.min(self.synced_end());
+        let log_end = self.log_end();
         let segments = self.shared.segments.load_full();
         let targets = segments.as_slice().iter().enumerate().rev().map(|(place, segment)| {
             let end_offset = segments.end_of(place, log_end);
@@ -159,13 +160,16 @@ fn examine(target: &Target<'_>) -> io::Result<(KeyProgress, u64)> {
     let merge = Some(MergeProgress::default());
     let mut progress =
         KeyProgress { position: 0, next: segment.base_offset(), file_bytes: 0, runs: 0, merge };
-    let (fs, path) = (segment.fs(), path_of(segment, KEY_INDEX_SUFFIX));
+    let fs = segment.fs();
+    let path = path_of(segment, KEY_INDEX_SUFFIX);
     let file = target.with_names(|| fs.exists(&path).then(|| fs.open(&path)).transpose())?;
     let Some(file) = file else { return Ok((progress, 0)) };
     let index = IndexFile::of(segment, file)?;
     for located in index.runs.iter().take_while(|it| it.end() <= trusted_bytes) {
         let Some(last) = index.last_batch(&located.run) else { break };
-        let (position, next, file_bytes) = (last.end(), located.run.end, located.end());
+        let position = last.end();
+        let next = located.run.end;
+        let file_bytes = located.end();
         progress = KeyProgress { position, next, file_bytes, runs: progress.runs + 1, merge };
     }
     if progress.file_bytes < index.length {

@@ -47,11 +47,13 @@ pub(super) fn merge_runs(
     let count = u32::try_from(entries.len()).map_err(io::Error::other)?;
     let run = KeyRun { from: first.run.from, entries: count, ..last.run };
     target.append(MERGED_SUFFIX, merge.file_bytes, &run.encode(&entries))?;
-    let (runs, file_bytes) = (merge.runs + group.len(), merge.file_bytes + run.bytes());
+    let runs = merge.runs + group.len();
+    let file_bytes = merge.file_bytes + run.bytes();
     if runs < index.runs.len() {
         progress.merge = Some(MergeProgress { runs, file_bytes });
     } else {
-        let (from, to) = (path_of(segment, MERGED_SUFFIX), path_of(segment, KEY_INDEX_SUFFIX));
+        let from = path_of(segment, MERGED_SUFFIX);
+        let to = path_of(segment, KEY_INDEX_SUFFIX);
         target.with_names(|| segment.fs().rename(&from, &to))?;
         progress.file_bytes = file_bytes;
     }

@@ -107,7 +107,8 @@ impl Searcher<'_> {
     }
 
     fn search_remote(&mut self) {
-        let (request, start) = (self.request, self.result.offsets.start);
+        let request = self.request;
+        let start = self.result.offsets.start;
         for piece in request.remote {
             let (RemotePiece::Batches(from, _)
             | RemotePiece::Skipped(from)
@@ -222,7 +223,8 @@ impl Searcher<'_> {
 
     /// Reads at least one batch, and otherwise only batches that remain to be searched.
     fn read(&mut self, from: Offset, bytes_max: u64) -> Result<Piece, ReadError> {
-        let (reader, is_read_committed) = (self.reader, self.request.is_read_committed);
+        let reader = self.reader;
+        let is_read_committed = self.request.is_read_committed;
         let read = if is_read_committed { LogReader::read_committed } else { LogReader::read };
         let bytes_max = usize::try_from(bytes_max).unwrap_or(usize::MAX);
         for _ in 0..READ_ATTEMPTS {
@@ -246,7 +248,8 @@ impl Searcher<'_> {
                 Err(error) => return Err(error),
             }
         }
-        let (log_start, log_end) = (reader.local_start(), reader.readable_end(reader.log_end()));
+        let log_start = reader.local_start();
+        let log_end = reader.readable_end(reader.log_end());
         Err(ReadError::OutOfRange { offset: from, log_start, log_end })
     }
 
@@ -273,7 +276,8 @@ impl Searcher<'_> {
     /// Adds the matches of one batch from the offset `from` on. Returns the offset down to which it
     /// has got.
     fn collect_hits(&mut self, batch: &Batch, from: Offset) -> Result<Offset, BatchError> {
-        let (request, wanted) = (self.request, from..self.result.resume);
+        let request = self.request;
+        let wanted = from..self.result.resume;
         let room = request.hits_max.max(1) - self.result.hits.len();
         let records = batch.records_within(UNCOMPRESSED_BYTES_MAX, &mut self.scratch)?;
         let mut newest = VecDeque::new();

@@ -57,7 +57,8 @@ impl Target<'_> {
     }
 
     fn open(&self, suffix: &str, is_new: bool) -> io::Result<Arc<dyn File>> {
-        let (fs, path) = (self.segment.fs(), path_of(self.segment, suffix));
+        let fs = self.segment.fs();
+        let path = path_of(self.segment, suffix);
         if !is_new {
             return fs.open(&path);
         }

@@ -24,7 +24,8 @@ pub fn verify_key_run(
     entries: &[KeyEntry],
     batches: impl Iterator<Item = (u64, Batch)>,
 ) -> RunVerdict {
-    let (mut keys, mut verdict) = (Keys::default(), RunVerdict::Complete);
+    let mut keys = Keys::default();
+    let mut verdict = RunVerdict::Complete;
     for (position, batch) in batches.filter(|(_, batch)| batch.header.base_offset >= run.from) {
         let header = &batch.header;
         let relative = u32::try_from(header.base_offset.since(run.segment)).unwrap_or(u32::MAX);

@@ -83,7 +83,8 @@ impl AbortedSlot {
     /// Records the oldest transaction that is open at the end of a segment that is being closed.
     pub(crate) fn close(&self, open_from: Offset) {
         if let Some(index) = &mut *self.0.write_locked() {
-            (index.open_from, index.is_saved) = (open_from, false);
+            index.open_from = open_from;
+            index.is_saved = false;
         }
     }
 

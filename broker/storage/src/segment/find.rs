@@ -162,7 +162,8 @@ impl Segment {
             return Err(would_block());
         }
         let mut builder = IndexBuilder::new(REBUILT_INTERVAL_BYTES);
-        let (mut walk, mut buffer) = (Walk::new(file, 0, end, self.base_offset()), Vec::new());
+        let mut walk = Walk::new(file, 0, end, self.base_offset());
+        let mut buffer = Vec::new();
         loop {
             match walk.step()? {
                 WalkStep::Batch(found) => {

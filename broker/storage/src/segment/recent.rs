@@ -201,10 +201,12 @@ impl State {
             if !is_plain || !budget.try_take(bytes.len() + OVERHEAD_BYTES) {
                 return None;
             }
-            let (base, next, budget) =
-                (header.base_offset, header.next_offset(), Arc::clone(budget));
+            let base = header.base_offset;
+            let next = header.next_offset();
+            let budget = Arc::clone(budget);
             let batch = RecentBatch { position, base, next, bytes, is_old: false, budget };
-            (position, self.bytes) = (batch.end(), self.bytes + batch.memory_bytes());
+            position = batch.end();
+            self.bytes = self.bytes + batch.memory_bytes();
             self.batches.push_back(batch);
         }
         Some(())

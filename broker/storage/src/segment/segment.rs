@@ -265,7 +265,8 @@ impl Segment {
     pub(crate) fn sealed(&self, bytes: u64) -> Self {
         let map_bytes = self.map_bytes.load(Ordering::Acquire);
         self.reserved.close();
-        let (slot, extent) = (Arc::clone(&self.slot), self.extent.sealed(bytes));
+        let slot = Arc::clone(&self.slot);
+        let extent = self.extent.sealed(bytes);
         let segment = Self::around(&self.partition_dir, self.base_offset, slot, map_bytes, extent);
         segment.reserved.close();
         segment.record_times(self.newest(), self.last_append());

@@ -38,7 +38,8 @@ impl LocatedBatch {
     /// Whether the largest timestamp may be used without verifying the checksum: the first
     /// timestamp confirms it. A wrong time far ahead would keep the segment from expiring.
     pub(crate) fn has_plausible_time(&self) -> bool {
-        let (first, largest) = (self.header.base_timestamp.get(), self.header.max_timestamp.get());
+        let first = self.header.base_timestamp.get();
+        let largest = self.header.max_timestamp.get();
         (0..=PLAUSIBLE_SPAN_MS).contains(&largest.saturating_sub(first))
     }
 }
@@ -137,7 +138,9 @@ impl<'a> Walk<'a> {
         if position >= self.end {
             return Ok(WalkStep::End);
         }
-        let (expected, gapless, end) = (self.expected, self.gapless, self.end);
+        let expected = self.expected;
+        let gapless = self.gapless;
+        let end = self.end;
         let found = self
             .header_bytes()?
             .and_then(|bytes| BatchHeader::decode(bytes).ok())

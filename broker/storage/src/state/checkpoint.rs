@@ -235,7 +235,8 @@ pub(crate) fn decode(format: &CheckpointFormat, bytes: &[u8]) -> Result<Checkpoi
     // Verify the checksum before the version: a flipped bit in the version is damage, not a later
     // release.
     let covered = head.get(..16).unwrap_or_default();
-    let (expected, found) = (checksum(covered, content), u32::from_be_bytes([c0, c1, c2, c3]));
+    let expected = checksum(covered, content);
+    let found = u32::from_be_bytes([c0, c1, c2, c3]);
     let length = u32::from_be_bytes([l0, l1, l2, l3]);
     if usize::try_from(length) != Ok(content.len()) {
         return Err(Damage::Length { expected: length, found: content.len() });

@@ -244,7 +244,8 @@ fn line_error(line: usize, expected: &'static str, found: &str) -> EpochError {
 /// Parses `epoch start`; both must be non-negative.
 fn entry(line: &str) -> Option<EpochStart> {
     let (epoch, start) = line.split_once(' ')?;
-    let (epoch, start): (i32, i64) = (epoch.parse().ok()?, start.parse().ok()?);
+    let epoch: i32 = epoch.parse().ok()?;
+    let start: i64 = start.parse().ok()?;
     (epoch >= 0 && start >= 0)
         .then(|| EpochStart { epoch: LeaderEpoch::new(epoch), start: Offset::new(start) })
 }

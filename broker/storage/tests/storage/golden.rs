@@ -85,7 +85,8 @@ fn producers() -> ProducerTable {
         table.record(&batch, Offset::new(last_offset), TimestampMs::new(ms), 10);
     };
     for number in 0_i32..7 {
-        let (first, last) = (number * 3, number * 3 + 2);
+        let first = number * 3;
+        let last = number * 3 + 2;
         record(1000, 2, first, last, i64::from(last) + 100, 1_700_000_000_000 + i64::from(number));
     }
     record(7, 0, i32::MAX - 1, 1, 4710, 1_700_000_000_999);
@@ -139,7 +140,8 @@ fn build(codec: Compression, number: i32) -> Bytes {
         let time = TimestampMs::new(timestamp);
         builder.try_append(time, key.as_deref(), value.as_deref(), headers).unwrap();
     }
-    let (id, epoch) = (ProducerId::new(1000), ProducerEpoch::new(2));
+    let id = ProducerId::new(1000);
+    let epoch = ProducerEpoch::new(2);
     builder.build(id, epoch, Sequence::new(number * 3))
 }
 
@@ -178,7 +180,8 @@ fn read_log(dir: &Arc<LogDir>, at: TopicPartition) -> Vec<(i64, i32, Vec<Row>)> 
     let now = TimestampMs::new(1_700_000_200_000);
     let (log, _) = Log::open(dir, at, log_options(), now).unwrap();
     let reader = log.reader();
-    let (mut next, mut found) = (reader.local_start(), Vec::new());
+    let mut next = reader.local_start();
+    let mut found = Vec::new();
     while next < reader.log_end() {
         let read = reader.read(next, 1 << 20, reader.log_end(), true).unwrap();
         next = read.next();
@@ -353,7 +356,8 @@ fn logs_of_all_versions_are_readable() {
 fn damaged_golden_files_cause_no_panic() {
     let files = golden_directory("v3");
     let mut random = fastrand::Rng::with_seed(7);
-    let (mut refused, mut opened) = (0, 0);
+    let mut refused = 0;
+    let mut opened = 0;
     for (name, bytes) in files.iter().filter(|(_, bytes)| !bytes.is_empty()) {
         for round in 0..60 {
             let mut damaged = bytes.clone();

@@ -160,7 +160,8 @@ fn rows(batch: &Batch) -> Vec<Row> {
 
 /// Compares batches with the sent records. Returns the number of records and the markers.
 fn check_batches(topic: &Topic, batches: &[Batch]) -> (i64, Vec<Marker>) {
-    let (mut number, mut markers) = (0, Vec::new());
+    let mut number = 0;
+    let mut markers = Vec::new();
     let mut next = Offset::ZERO;
     for batch in batches {
         let header = &batch.header;
@@ -293,7 +294,8 @@ fn kafka_folder_opens_as_log() {
         assert_eq!(log.epochs().entries(), [start], "{}", topic.name);
 
         let reader = log.reader();
-        let (mut next, mut all) = (reader.local_start(), Vec::new());
+        let mut next = reader.local_start();
+        let mut all = Vec::new();
         while next < reader.log_end() {
             let read = reader.read(next, 600, reader.log_end(), true).unwrap();
             next = read.next();

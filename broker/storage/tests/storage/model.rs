@@ -197,7 +197,8 @@ impl Bench {
             if producer == ProducerId::NONE { ProducerEpoch::NONE } else { ProducerEpoch::new(0) };
         let produced = self.batch(producer, epoch, sequence);
         let header = Batch::decode(&produced).unwrap().header;
-        let (epoch, now) = (self.model.epoch, self.model.now);
+        let epoch = self.model.epoch;
+        let now = self.model.now;
         let batch = CheckedBatch::new(header, produced.clone());
         let appended = self.log().append(&batch, epoch, now).unwrap().appended().unwrap();
         self.oversized += usize::from(produced.len() > self.segment_bytes());
@@ -239,7 +240,8 @@ impl Bench {
         let Some(original) = live.last().cloned() else { return false };
         let header = Batch::decode(&original.produced).unwrap().header;
         let again = CheckedBatch::new(header, original.produced.clone());
-        let (epoch, now) = (self.model.epoch, self.model.now);
+        let epoch = self.model.epoch;
+        let now = self.model.now;
         let appended = self.log().append(&again, epoch, now).unwrap().appended().unwrap();
         assert!(appended.duplicate, "seed {}: {header:?}", self.seed);
         assert_eq!(appended.base_offset, original.base());
@@ -287,7 +289,8 @@ impl Bench {
 
     /// Any offset, including some outside the log.
     fn any_offset(&mut self) -> Offset {
-        let (start, end) = (self.model.log_start.get(), self.model.log_end.get());
+        let start = self.model.log_start.get();
+        let end = self.model.log_end.get();
         Offset::new(self.random.i64(start - 2..=end + 2))
     }
 
@@ -433,12 +436,14 @@ impl Bench {
     /// Drops all records and starts over, like a replica whose log the leader no longer continues.
     fn start_over(&mut self) {
         self.resets += 1;
-        let (now, log_end) = (self.model.now, self.model.log_end);
+        let now = self.model.now;
+        let log_end = self.model.log_end;
         let at = Offset::new(self.random.i64(0..=log_end.get() + 50));
         self.log().reset(at, now).unwrap();
         let model = &mut self.model;
         model.stored.clear();
-        (model.log_start, model.log_end) = (at, at);
+        model.log_start = at;
+        model.log_end = at;
         if at > log_end {
             (model.latest, model.dropped) = (None, model.producers);
             self.reopen_after_kill();
@@ -473,7 +478,8 @@ impl Bench {
         let options = self.options.clone();
         self.log().set_options(options);
         let before = self.reader().bytes_on_disk();
-        let (now, end) = (self.model.now, self.model.log_end);
+        let now = self.model.now;
+        let end = self.model.log_end;
         let removed = self.log().apply_retention(now, end).unwrap();
         let reader = self.reader();
         assert_eq!(reader.bytes_on_disk(), before - removed.bytes);
@@ -542,7 +548,8 @@ impl Bench {
             assert_eq!(report.kept_batches, 0, "seed {seed}: {report:?}");
         }
         self.log = Some(log);
-        let (reader, end) = (self.reader(), self.model.log_end);
+        let reader = self.reader();
+        let end = self.model.log_end;
         assert_eq!((reader.log_end(), reader.synced_end()), (end, end), "seed {seed}");
         self.read_all();
     }
@@ -575,7 +582,8 @@ impl Bench {
     }
 
     fn check_ends(&self) {
-        let (reader, model) = (self.reader(), &self.model);
+        let reader = self.reader();
+        let model = &self.model;
         assert_eq!(reader.local_start(), model.log_start, "seed {}", self.seed);
         assert_eq!(reader.log_end(), model.log_end, "seed {}", self.seed);
         assert!(reader.synced_end() <= reader.log_end(), "seed {}", self.seed);

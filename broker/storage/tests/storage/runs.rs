@@ -13,7 +13,8 @@ fn random_batches(rng: &mut Rng) -> Vec<CheckedBatch> {
     let mut next_sequences = [0, 0];
     let batch = |_| {
         let is_second = rng.u8(0..6) == 0;
-        let (id, next) = (i64::from(is_second), &mut next_sequences[usize::from(is_second)]);
+        let id = i64::from(is_second);
+        let next = &mut next_sequences[usize::from(is_second)];
         match rng.u8(0..20) {
             0 => plain(pair(id, 1), (*next - 1).max(0)),
             1 => plain(pair(id, 1), *next + 1),
@@ -33,7 +34,9 @@ fn append_alone(bench: &mut Bench, batch: &CheckedBatch) -> Option<Appended> {
 }
 
 fn stored_bytes(bench: &Bench) -> Vec<u8> {
-    let (reader, mut offset, mut bytes) = (bench.reader(), Offset::ZERO, Vec::new());
+    let reader = bench.reader();
+    let mut offset = Offset::ZERO;
+    let mut bytes = Vec::new();
     while offset < reader.log_end() {
         let read = reader.read(offset, 10_000, reader.log_end(), true).unwrap();
         bytes.extend_from_slice(read.bytes());
@@ -49,7 +52,8 @@ fn runs_equal_single_appends() {
         let timestamp_type =
             if rng.bool() { TimestampType::CreateTime } else { TimestampType::LogAppendTime };
         let options = LogOptions { segment_bytes: 1000, timestamp_type, ..LogOptions::default() };
-        let (mut alone, mut together) = (Bench::with(options.clone()), Bench::with(options));
+        let mut alone = Bench::with(options.clone());
+        let mut together = Bench::with(options);
         let batches = random_batches(&mut rng);
         let expected: Vec<_> = batches.iter().map(|it| append_alone(&mut alone, it)).collect();
         let mut results = Vec::new();

@@ -89,7 +89,8 @@ async fn folder_survives_metadata_from_before_its_move() {
     let mut scene = Scene::start(3, &[2]).await;
     scene.publish(0..5).await;
     let data = |cluster: &Cluster, broker| cluster.config(broker).data_dirs[0].clone();
-    let (source, copy) = (data(&scene.cluster, 2), data(&scene.cluster, 2).with_extension("copy"));
+    let source = data(&scene.cluster, 2);
+    let copy = data(&scene.cluster, 2).with_extension("copy");
     assert!(scene.cluster.stop_broker(2));
     copy_folder(&source, &copy);
     scene.cluster.start_broker(2);

@@ -60,7 +60,8 @@ async fn queue_keeps_its_locks_when_all_its_partitions_move() {
         let acknowledgement = Acknowledgement::new(&delivery.receipt, verdict);
         within(queue.acknowledge([acknowledgement])).await.remove(0).unwrap();
     };
-    let (a1, b1) = (take("a1").await, take("b1").await);
+    let a1 = take("a1").await;
+    let b1 = take("b1").await;
     decide(take("c1").await, Verdict::Accept).await;
 
     scene.cluster.start_broker(2);

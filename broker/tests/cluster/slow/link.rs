@@ -38,7 +38,8 @@ pub async fn forward(listener: TcpListener, target: SocketAddr, link: SharedLink
             sleep(round_trip).await;
             let Ok(far) = TcpStream::connect(target).await else { return };
             drop((near.set_nodelay(true), far.set_nodelay(true)));
-            let (near, far) = (near.into_split(), far.into_split());
+            let near = near.into_split();
+            let far = far.into_split();
             tokio::join!(carry(near.0, far.1, &link), carry(far.0, near.1, &link));
         });
     }

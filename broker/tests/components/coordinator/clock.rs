@@ -63,7 +63,8 @@ impl FaultyClock {
 
     pub fn release(&self) {
         let mut faults = self.faults.lock().unwrap();
-        (faults.holds_control, faults.holds_writer) = (false, false);
+        faults.holds_control = false;
+        faults.holds_writer = false;
         self.changed.notify_all();
     }
 

@@ -121,7 +121,8 @@ impl OneShard {
     /// The shard of group `g` among `shards` shards. The logs of the others are never opened.
     pub fn among(shards: i32) -> Self {
         let own = runtime("test", 1);
-        let (control, data) = (runtime("control", 1), runtime("data", 2));
+        let control = runtime("control", 1);
+        let data = runtime("data", 2);
         let mut config = BrokerConfig::default();
         config.groups.initial_delay_ms = Millis::new(0);
         config.groups.lag_interval_ms = Millis::new(3_600_000);
@@ -140,7 +141,8 @@ impl OneShard {
 
         let metrics = Metrics::new(&config);
         let clock = Arc::new(FaultyClock::new());
-        let (tasks, readiness) = (Tasks::new(|_| {}), Readiness::new());
+        let tasks = Tasks::new(|_| {});
+        let readiness = Readiness::new();
         let leadership = Leadership::sole(broker, epoch);
         let opened = Opened::new(&config, &metrics, &tasks, "__consumer_offsets", shard);
         let (output, _) = at("output", PartitionIndex::new(0));
@@ -252,8 +254,10 @@ impl OneShard {
             leader_epoch: LeaderEpoch::new(0),
             metadata: String::new(),
         };
-        let (member, epoch) = (String::new(), MemberEpoch::NONE);
-        let (group, items) = ("g".to_owned(), vec![item]);
+        let member = String::new();
+        let epoch = MemberEpoch::NONE;
+        let group = "g".to_owned();
+        let items = vec![item];
         Request::Commit(Commit { group, member, instance: None, epoch, is_strict: true, items })
     }
 
@@ -281,7 +285,8 @@ impl OneShard {
     /// The committed offset according to the log.
     pub fn logged(&self) -> i64 {
         let reader = self.partition.reader();
-        let (mut groups, mut at) = (Groups::new(Arc::new(GroupOptions::default())), Offset::ZERO);
+        let mut groups = Groups::new(Arc::new(GroupOptions::default()));
+        let mut at = Offset::ZERO;
         while at < reader.log_end() {
             let read = reader.read(at, 1 << 20, reader.log_end(), true).unwrap();
             at = read.next();

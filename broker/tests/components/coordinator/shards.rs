@@ -95,7 +95,8 @@ fn panicked_worker_reloads_the_log() {
     shard.commit(1).unwrap();
     // The panic may hit a check of the sessions before this commit arrives, so try several times. A
     // worker is restarted five times in ten minutes.
-    let (mut last, mut panics) = (1, 0);
+    let mut last = 1;
+    let mut panics = 0;
     let refused = (0..4).find_map(|_| {
         shard.clock.panic_times(1);
         let committed = shard.commit(last + 1);

@@ -31,7 +31,8 @@ struct Producer<'a> {
 
 impl<'a> Producer<'a> {
     fn start(shard: &'a OneShard, number: i64) -> Self {
-        let (id, fresh_id) = (number.to_string(), Some(ProducerId::new(number)));
+        let id = number.to_string();
+        let fresh_id = Some(ProducerId::new(number));
         let init = TransactionRequest::Init { pair: None, timeout_ms: 60_000, fresh_id };
         let answer = shard.ask(Request::Transaction(id.clone(), init));
         let Ok(Answer::Producer(pair)) = answer else { panic!("{answer:?}") };
@@ -103,7 +104,8 @@ fn commit_reaches_partition_and_group() {
 #[test]
 pub fn lost_decision_releases_no_marker() {
     let shard = OneShard::start();
-    let (lost, later) = (Producer::start(&shard, 1), Producer::start(&shard, 2));
+    let lost = Producer::start(&shard, 1);
+    let later = Producer::start(&shard, 2);
     lost.enlist(shard.output.at());
     shard.resign();
     assert_eq!(lost.commit().unwrap_err().code(), ErrorCode::CoordinatorLoading);
@@ -119,7 +121,8 @@ pub fn lost_decision_releases_no_marker() {
 #[test]
 fn uncommitted_marker_holds_only_its_own_id() {
     let shard = OneShard::start();
-    let (held, other) = (Producer::start(&shard, 1), Producer::start(&shard, 2));
+    let held = Producer::start(&shard, 1);
+    let other = Producer::start(&shard, 2);
     let first = held.enlist(shard.output.at());
     shard.output_syncs.close();
     held.commit().unwrap();
@@ -167,7 +170,8 @@ impl CallShards for SilentConnection {
 fn permit_replaces_a_silent_connection() {
     let shard = OneShard::start();
     let Producer { id, pair, .. } = Producer::start(&shard, 1);
-    let (called, is_replaced) = (shard.coordinator.clone(), AtomicBool::new(false));
+    let called = shard.coordinator.clone();
+    let is_replaced = AtomicBool::new(false);
     let other = shard.other_broker(Arc::new(SilentConnection { called, is_replaced }));
     let permit =
         |timeout| shard.block_on(other.permit(&id, pair, true, vec![shard.output.at()], timeout));
@@ -221,7 +225,8 @@ pub fn markers_of_an_earlier_epoch_are_refused() {
 #[test]
 fn only_unknown_pending_offsets_are_orphans() {
     let shard = OneShard::start();
-    let (at, known) = (shard.partition.at(), Producer::start(&shard, 1));
+    let at = shard.partition.at();
+    let known = Producer::start(&shard, 1);
     let unknown = ProducerPair { id: ProducerId::new(2), epoch: ProducerEpoch::new(0) };
     commit_offset(&shard, known.pair, known.enlist(at), 7);
     commit_offset(&shard, unknown, TransactionNumber::new(1), 9);

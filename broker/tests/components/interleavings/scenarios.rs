@@ -128,9 +128,11 @@ pub(crate) fn cut_while_syncing() {
 
 pub(crate) fn names_while_syncing() {
     let names = Arc::new(FolderNames::default());
-    let (folder, disk) = (Arc::new(Mutex::new(0)), Arc::new(Mutex::new(0)));
+    let folder = Arc::new(Mutex::new(0));
+    let disk = Arc::new(Mutex::new(0));
     let writer = thread::spawn({
-        let (names, folder) = (Arc::clone(&names), Arc::clone(&folder));
+        let names = Arc::clone(&names);
+        let folder = Arc::clone(&folder);
         move || {
             for _ in 0..2 {
                 *folder.lock().unwrap() += 1;

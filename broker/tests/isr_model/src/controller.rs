@@ -122,7 +122,8 @@ impl Model {
     }
 
     fn answer(&self, state: &State, request: IsrRequest, next: Next<'_>) {
-        let (image, mut after) = (&state.image, *state);
+        let image = &state.image;
+        let mut after = *state;
         let isr = request.isr;
         let added = isr.without(image.isr);
         let is_known = |broker| request.incarnations[broker] == image.incarnations[broker];
@@ -156,7 +157,8 @@ impl Model {
         if image.min_insync > image.minimum_max() {
             return;
         }
-        let (min_insync, is_reached) = (image.min_insync, image.isr.len() >= image.min_insync);
+        let min_insync = image.min_insync;
+        let is_reached = image.isr.len() >= image.min_insync;
         if self.keeps(Rule::LowerMinimumEmptiesEligible) && image.leader.is_some() && is_reached {
             image.eligible = Brokers::NONE;
         }
@@ -235,7 +237,8 @@ impl Model {
     }
 
     fn register_with_losses(&self, state: &mut State, broker: BrokerId) {
-        let (image, alone) = (&mut state.image, Brokers::only(broker));
+        let image = &mut state.image;
+        let alone = Brokers::only(broker);
         image.fenced = image.fenced.with(broker);
         let was_listed = image.isr.or(image.eligible).has(broker);
         if image.isr.has(broker) && (self.keeps(Rule::LossEndsMembership) || image.isr != alone) {

@@ -39,7 +39,8 @@ impl Model {
     fn take_late_report(&self, mut after: State, leader: BrokerId, epoch: Epoch, next: Next<'_>) {
         let is_for = |it: &LateReport| (it.leader, it.epoch) == (leader, epoch);
         let Some(report) = after.late_report.take_if(|it| is_for(it)) else { return };
-        let (follower, reported) = (report.follower, report.progress);
+        let follower = report.follower;
+        let reported = report.progress;
         after.change_leadership(leader, |it| {
             if let Some(known) = &mut it.followers[follower]
                 && (known.is_of_same_log(&reported) || !self.keeps(Rule::LateReportsAreIgnored))
@@ -103,7 +104,8 @@ impl Model {
     pub fn commit(&self, state: &mut State, leader: BrokerId) {
         let me = &state.brokers[leader];
         let Role::Leader(leadership) = &me.role else { return };
-        let (isr, proposed) = (leadership.isr, leadership.proposed_isr.unwrap_or(leadership.isr));
+        let isr = leadership.isr;
+        let proposed = leadership.proposed_isr.unwrap_or(leadership.isr);
         let members = if self.keeps(Rule::ProposedMembersCount) { isr.or(proposed) } else { isr };
         let size = if self.keeps(Rule::BothIsrsHaveMinimum) {
             isr.len().min(proposed.len())

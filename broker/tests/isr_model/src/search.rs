@@ -48,7 +48,8 @@ pub fn search(left_out: Option<Rule>, scenario: Scenario, states_max: usize) -> 
     let start = State::start(&scenario);
     let first = fingerprint(&start);
     let mut seen = Seen::from_iter([(first, first)]);
-    let (mut reached, mut steps) = (vec![start], 0);
+    let mut reached = vec![start];
+    let mut steps = 0;
     while !reached.is_empty() && seen.len() < states_max {
         steps += 1;
         let mut farther = Vec::new();
@@ -80,7 +81,8 @@ fn schedule(model: &Model, start: &State, seen: &Seen, last: Fingerprint) -> Str
     while let Some(from) = path.last().and_then(|at| seen.get(at)).filter(|it| !path.contains(it)) {
         path.push(*from);
     }
-    let (mut state, mut schedule) = (*start, String::new());
+    let mut state = *start;
+    let mut schedule = String::new();
     for wanted in path.iter().rev().skip(1) {
         let mut found = None;
         model.steps(&state, &mut |after, what| {
@@ -99,7 +101,8 @@ fn schedule(model: &Model, start: &State, seen: &Seen, last: Fingerprint) -> Str
 /// order.
 fn fingerprint(state: &State) -> Fingerprint {
     let alone = PerBroker(BrokerId::ALL.map(|id| {
-        let (image, broker) = (&state.image, &state.brokers[id]);
+        let image = &state.image;
+        let broker = &state.brokers[id];
         let listed = (image.leader == Some(id), image.isr.has(id), image.fenced.has(id));
         hash(&(broker.log, broker.disk, broker.is_running, broker.incarnation, listed))
     }));

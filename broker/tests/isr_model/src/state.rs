@@ -167,7 +167,8 @@ impl State {
     /// A leads in epoch 1, the other replicas are in-sync followers, and there are no records.
     pub fn start(scenario: &Scenario) -> Self {
         let [leader, ..] = BrokerId::ALL;
-        let (epoch, replicas) = (1, Brokers::first(scenario.replicas));
+        let epoch = 1;
+        let replicas = Brokers::first(scenario.replicas);
         let image = Image {
             leader: Some(leader),
             epoch,

@@ -125,7 +125,8 @@ impl Model {
     /// that it could not have had in time. A follower receives an image with its first fetch, and a
     /// former leader needs none.
     fn take_image(&self, state: &State, broker: BrokerId, next: Next<'_>) {
-        let (image, mut after) = (&state.image, *state);
+        let image = &state.image;
+        let mut after = *state;
         if image.leader != Some(broker) || !self.may_take_role(state, broker) {
             return;
         }
@@ -133,7 +134,8 @@ impl Model {
         match &mut me.role {
             Role::Leader(leadership) if leadership.epoch == image.epoch => {
                 if !leadership.is_current {
-                    (leadership.isr, leadership.eligible) = (image.isr, image.eligible);
+                    leadership.isr = image.isr;
+                    leadership.eligible = image.eligible;
                     leadership.proposed_isr = None;
                 }
                 leadership.is_current = true;
@@ -142,14 +144,16 @@ impl Model {
             role => *role = Role::Leader(Leadership::new(image, me.log.end())),
         }
         if after != *state {
-            let (epoch, isr) = (image.epoch, image.isr);
+            let epoch = image.epoch;
+            let isr = image.isr;
             next(after, format_args!("{broker} leads epoch {epoch} with the ISR {isr}"));
         }
     }
 
     /// See [`Rule::ImageIsAppliedAtOnce`].
     fn take_settings(&self, mut after: State, broker: BrokerId, next: Next<'_>) {
-        let (before, min_insync) = (after, after.image.min_insync);
+        let before = after;
+        let min_insync = after.image.min_insync;
         after.change_leadership(broker, |it| it.min_insync = min_insync);
         if after != before && !self.keeps(Rule::ImageIsAppliedAtOnce) {
             next(after, format_args!("{broker} applies the minimum of an image before its ISR"));
@@ -178,7 +182,8 @@ fn damage(state: &State, broker: BrokerId, next: Next<'_>) {
     let mut after = *state;
     let me = &mut after.brokers[broker];
     if let Some(copy) = me.copy.take() {
-        (me.log, me.disk) = (copy, copy);
+        me.log = copy;
+        me.disk = copy;
         next(after, format_args!("the disk of {broker} is replaced with its copy"));
     }
     if state.left.lost_tails == 0 {

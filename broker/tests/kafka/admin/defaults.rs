@@ -12,7 +12,8 @@ async fn alter(
     broker: &str,
     (config_operation, name, value): (i8, &str, &str),
 ) -> ErrorCode {
-    let (name, value) = (name.to_owned(), Some(value.to_owned()));
+    let name = name.to_owned();
+    let value = Some(value.to_owned());
     let resource = IncrementalAlterConfigsResource {
         resource_type: BROKER,
         resource_name: broker.to_owned(),
@@ -70,7 +71,8 @@ async fn default_of_the_cluster_overrides_that_of_the_broker() {
 #[tokio::test]
 async fn lists_are_edited_and_the_older_request_replaces_all() {
     let (_fixture, mut client) = start_connected().await;
-    let (client, policy) = (&mut client, "log.cleanup.policy");
+    let client = &mut client;
+    let policy = "log.cleanup.policy";
     assert_eq!(alter(client, "", (APPEND, policy, "compact")).await, ErrorCode::NONE);
     assert_eq!(values(client, (BROKER, ""), policy).await, "3:delete,compact 5:delete");
     assert_eq!(alter(client, "", (SUBTRACT, policy, "delete")).await, ErrorCode::NONE);
@@ -108,7 +110,8 @@ async fn wrong_changes_of_defaults_are_refused() {
 #[tokio::test]
 async fn cluster_decides_whether_clients_create_topics() {
     let (_fixture, mut client) = start_connected().await;
-    let (client, name) = (&mut client, "auto.create.topics.enable");
+    let client = &mut client;
+    let name = "auto.create.topics.enable";
     for (operation, shown, expected) in [
         (SET, "3:false 5:true", ErrorCode::UNKNOWN_TOPIC_OR_PARTITION),
         (DELETE, "5:true", ErrorCode::NONE),
@@ -116,7 +119,8 @@ async fn cluster_decides_whether_clients_create_topics() {
         assert_eq!(alter(client, "", (operation, name, "false")).await, ErrorCode::NONE);
         assert_eq!(values(client, (BROKER, "1"), name).await, shown);
         let topic = MetadataTopic { name: Some("new".to_owned()), ..Default::default() };
-        let (topics, allow_auto_topic_creation) = (Some(vec![topic]), true);
+        let topics = Some(vec![topic]);
+        let allow_auto_topic_creation = true;
         let request = MetadataRequest { topics, allow_auto_topic_creation, ..Default::default() };
         assert_eq!(client.call(4, &request).await.topics[0].error_code, expected);
     }

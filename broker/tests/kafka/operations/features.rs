@@ -20,10 +20,12 @@ async fn start_at_version_3() -> (Fixture, KafkaClient) {
 
 /// The highest supported level, and the level of the cluster.
 async fn levels(client: &mut KafkaClient) -> (i16, i16) {
-    let (client_software_name, client_software_version) = ("test".to_owned(), "1".to_owned());
+    let client_software_name = "test".to_owned();
+    let client_software_version = "1".to_owned();
     let request = ApiVersionsRequest { client_software_name, client_software_version };
     let response = client.call(4, &request).await;
-    let (supported, finalized) = (&response.supported_features[0], &response.finalized_features[0]);
+    let supported = &response.supported_features[0];
+    let finalized = &response.finalized_features[0];
     assert_eq!([&supported.name, &finalized.name], [FEATURE; 2]);
     assert!(response.finalized_features_epoch >= 0, "clients ignore levels without an epoch");
     (supported.max_version, finalized.max_version_level)

@@ -88,8 +88,8 @@ async fn invalid_moves_fail_one_by_one() {
     let mut cluster = Cluster::start(2).await;
     cluster.create("events", &[&[1], &[1], &[1], &[1]]).await;
     let client = &mut cluster.client;
-    let (invalid, unknown) =
-        (ErrorCode::INVALID_REPLICA_ASSIGNMENT, ErrorCode::UNKNOWN_TOPIC_OR_PARTITION);
+    let invalid = ErrorCode::INVALID_REPLICA_ASSIGNMENT;
+    let unknown = ErrorCode::UNKNOWN_TOPIC_OR_PARTITION;
     let to: [&[i32]; 5] = [&[], &[2, 2], &[9], &[1], &[1]];
     let codes = client.reassign("events", &to.map(Some)).await;
     assert_eq!(codes, [invalid, invalid, invalid, ErrorCode::NONE, unknown]);

@@ -57,7 +57,8 @@ async fn pages_have_each_partition_once() {
         (&["a", "b"], "d", 0, "a!42 b!42"),
         (&[], "a", -1, "!42"),
     ] {
-        let (topic_name, partition_index) = (topic.to_owned(), PartitionIndex::new(index));
+        let topic_name = topic.to_owned();
+        let partition_index = PartitionIndex::new(index);
         let cursor = Some(Cursor { topic_name, partition_index });
         let request = DescribeTopicPartitionsRequest { cursor, ..request(names, 10) };
         assert_eq!(pages(&mut client, request).await, [expected]);

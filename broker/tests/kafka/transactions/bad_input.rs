@@ -177,7 +177,8 @@ async fn unknown_producer_is_refused() {
     let unknown = ErrorCode::INVALID_PRODUCER_ID_MAPPING;
     for (id, producer_id) in [("absent", known.id), ("known", other.id)] {
         let mut producer = Producer::connect(&fixture, id, TV2).await;
-        (producer.pair.id, producer.pair.epoch) = (producer_id, known.epoch);
+        producer.pair.id = producer_id;
+        producer.pair.epoch = known.epoch;
         let codes = [
             producer.produce(&producer.batch(0, "v")).await,
             producer.commit_offset(&producer.offset("g", 1)).await,
@@ -225,7 +226,8 @@ async fn batch_has_to_fit_its_request_and_its_producer() {
     assert_eq!(producer.produce(&unsafe_acks).await, ErrorCode::INVALID_REQUEST);
 
     producer.send(0, "committed").await;
-    let (id, epoch) = (producer.pair.id, producer.pair.epoch);
+    let id = producer.pair.id;
+    let epoch = producer.pair.epoch;
     let plain = idempotent_batch(&["not transactional"], id, epoch, Sequence::new(1));
     assert_eq!(producer.client.produce(9, "t", plain).await.error_code, WRONG_STATE);
     assert_eq!(producer.commit().await, OK);

@@ -94,7 +94,8 @@ async fn only_a_current_member_sends_offsets() {
             ("former", -1, 10, ErrorCode::UNKNOWN_MEMBER_ID),
             ("", member.generation, 11, ErrorCode::UNKNOWN_MEMBER_ID),
         ] {
-            let (member_id, request) = (member_id.to_owned(), producer.offset("g", offset));
+            let member_id = member_id.to_owned();
+            let request = producer.offset("g", offset);
             let request = TxnOffsetCommitRequest { generation_id, member_id, ..request };
             assert_eq!(producer.commit_offset(&request).await, expected, "{request:?}");
         }

@@ -41,7 +41,8 @@ impl KafkaClient {
 /// transactions.
 pub fn committed_values(fetched: &FetchedPartition) -> Vec<String> {
     let mut aborted = fetched.aborted_transactions.as_ref().unwrap().iter().peekable();
-    let (mut skipped, mut values) = (HashSet::new(), Vec::new());
+    let mut skipped = HashSet::new();
+    let mut values = Vec::new();
     for batch in BatchReader::new(fetched.records.clone().unwrap()) {
         let batch = batch.unwrap();
         let header = batch.header;

@@ -99,7 +99,8 @@ async fn session_returns_what_an_abort_has_released() {
     let response = client.call(12, &first).await;
     assert!(fetched_values(&response.responses[0].partitions[0]).is_empty());
 
-    let (session_id, waiting) = (response.session_id, fetch_committed(0, 0, 600_000));
+    let session_id = response.session_id;
+    let waiting = fetch_committed(0, 0, 600_000);
     let next = FetchRequest { session_id, session_epoch: 1, topics: Vec::new(), ..waiting };
     client.send(12, &next).await;
     assert_eq!(producer.abort().await, OK);

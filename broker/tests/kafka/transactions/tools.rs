@@ -24,7 +24,8 @@ const FIRST: PartitionIndex = PartitionIndex::new(0);
 
 /// The supported range and the level of `transaction.version`.
 async fn feature(client: &mut KafkaClient) -> Option<(i16, i16, i16)> {
-    let (client_software_name, client_software_version) = ("test".to_owned(), "1".to_owned());
+    let client_software_name = "test".to_owned();
+    let client_software_version = "1".to_owned();
     let request = ApiVersionsRequest { client_software_name, client_software_version };
     let response = client.call(4, &request).await;
     assert!(response.finalized_features_epoch > 0, "Java ignores the levels otherwise");
@@ -87,7 +88,8 @@ async fn tool_lists_and_filters_transactional_ids() {
     let idle = Producer::start(&fixture, "idle", TV2).await;
     Producer::start(&fixture, "open", TV2).await.send(0, "v").await;
 
-    let (client, all) = (&mut done.client, ListTransactionsRequest::default);
+    let client = &mut done.client;
+    let all = ListTransactionsRequest::default;
     until_async("the commit is complete", async || {
         list(client, all()).await == ["done CompleteCommit", "idle Empty", "open Ongoing"]
     })

@@ -54,7 +54,8 @@ async fn static_member_restarts_without_a_rebalance() {
     let other = Member::start(subscribed(&client, &["events"])).await;
     let one = Member::start(subscribed(&client, &["events"]).instance("one")).await;
     shared(&[&other, &one], &[2, 2]).await;
-    let (had, events) = (one.owned(), other.seen.lock().unwrap().events.len());
+    let had = one.owned();
+    let events = other.seen.lock().unwrap().events.len();
     one.close().await;
     let described = client.admin().describe_group(GROUP).await.unwrap();
     assert_eq!(described.members.len(), 2, "it is only absent");

@@ -88,7 +88,8 @@ async fn read(mut consumer: Consumer, seen: Arc<Mutex<Seen>>, close: Cancellatio
                     let value = record.value.unwrap_or_default();
                     let mut seen = seen.lock().unwrap();
                     seen.values.push(String::from_utf8_lossy(&value).into_owned());
-                    let (topic, partition) = (record.topic.to_string(), record.partition.get());
+                    let topic = record.topic.to_string();
+                    let partition = record.partition.get();
                     seen.records.push((topic, partition, record.offset.get()));
                 }
                 Some(Err(error)) => seen.lock().unwrap().errors.push(error.to_string()),

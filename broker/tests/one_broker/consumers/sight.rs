@@ -9,7 +9,8 @@ use crate::support::{Fixture, create, numbered, publish};
 
 /// The group's series in the response of `/metrics`.
 async fn series(broker: &Fixture) -> Vec<String> {
-    let ((_, text), label) = (broker.get("/metrics").await, format!("group=\"{GROUP}\""));
+    let (_, text) = broker.get("/metrics").await;
+    let label = format!("group=\"{GROUP}\"");
     text.lines().filter(|line| line.contains(&label)).map(str::to_owned).collect()
 }
 

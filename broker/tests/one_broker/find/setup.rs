@@ -42,8 +42,8 @@ impl Setup {
         let producer = builder.batch_bytes(8_000).build().await.unwrap();
         let mut receipts = Vec::new();
         for offset in offsets {
-            let (key, value) =
-                (format!("key-{}", offset % KEYS), format!("{offset:.<VALUE_BYTES$}"));
+            let key = format!("key-{}", offset % KEYS);
+            let value = format!("{offset:.<VALUE_BYTES$}");
             let record = Record::to(TOPIC).partition(0).key(&key).value(&value);
             receipts.push(producer.send(record).await.unwrap());
         }

@@ -80,7 +80,8 @@ async fn queue_follows_the_source_until_a_worker_begins() {
     let (_fixture, client) = start().await;
     assert_eq!(copy_to_queue(&client, 1, None).await, Ok(()));
     assert_eq!(copy_to_queue(&client, 2, Some(&committed(&client).await)).await, Ok(()));
-    let (before, queue) = (committed(&client).await, client.queue("g"));
+    let before = committed(&client).await;
+    let queue = client.queue("g");
     let received = within(queue.receive(1, Duration::from_secs(20))).await.unwrap().remove(0);
     assert_eq!(received.record.offset, Offset::new(2));
     assert_eq!(copy_to_queue(&client, 4, Some(&before)).await, CONFLICT);

@@ -28,7 +28,8 @@ async fn work_off(client: &Client, count: usize) -> Vec<i64> {
     let queue = NewQueue::new("q").topic("t").start_at(StartAt::Earliest);
     let queue = queue.setting("share.isolation.level", "read_committed");
     within(client.admin().create_queue(queue)).await.unwrap();
-    let (queue, mut offsets) = (client.queue("q"), Vec::new());
+    let queue = client.queue("q");
+    let mut offsets = Vec::new();
     while offsets.len() < count {
         let received = within(queue.receive(100, Duration::from_secs(20))).await.unwrap();
         offsets.extend(received.iter().map(|it| it.record.offset.get()));
@@ -148,7 +149,8 @@ async fn retention_and_search_for_orphans_spare_a_mirror() {
 async fn epoch_of_the_source_is_no_truncation() {
     let (_fixture, copier) = start().await;
     copier.copy(0, &[record(0, "a"), record(1, "b")]).await;
-    let (topic, partition) = (copier.empty.topic_id, PartitionIndex::new(0));
+    let topic = copier.empty.topic_id;
+    let partition = PartitionIndex::new(0);
     let from = BatchPosition { topic, partition, offset: Offset::new(1), last_epoch: SOURCE_EPOCH };
     let read = copier.client.admin().read_batches("t", from, 1_000).await.unwrap();
     assert!(matches!(read, StoredBatches::Read(_)), "{read:?}");
@@ -157,7 +159,8 @@ async fn epoch_of_the_source_is_no_truncation() {
 #[tokio::test]
 async fn late_deletion_spares_the_next_topic_of_the_name() {
     let (_fixture, former) = start().await;
-    let (admin, empty) = (former.client.admin(), &former.empty);
+    let admin = former.client.admin();
+    let empty = &former.empty;
     within(admin.delete_topic("t")).await.unwrap();
     let next = Copier::create(former.client.clone(), mirror()).await;
     next.copy(0, &[record(0, "a")]).await;
@@ -199,7 +202,8 @@ async fn queue_reads_a_promoted_mirror_from_the_store() {
         mirror().config("remote.storage.enable", "true").config("local.retention.bytes", "1");
     let tiered = tiered.config("segment.bytes", "16384").config("max.message.bytes", "8192");
     let copier = Copier::create(fixture.client(), tiered).await;
-    let (client, value) = (&copier.client, "x".repeat(4_000));
+    let client = &copier.client;
+    let value = "x".repeat(4_000);
     let mut batches =
         vec![in_transaction(5, PRODUCER, "aborted"), marker(6, PRODUCER, Marker::Abort)];
     batches.extend((1..=10).map(|number| record(10 * number, &value)));

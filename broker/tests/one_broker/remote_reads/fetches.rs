@@ -45,7 +45,8 @@ async fn both_starts_can_be_read_while_they_move() {
     let mut remote_reads = 0;
     let reads = async {
         loop {
-            let (log_start, local_start) = (site.list(OLD, -2).await.0, site.list(OLD, -4).await.0);
+            let log_start = site.list(OLD, -2).await.0;
+            let local_start = site.list(OLD, -4).await.0;
             for offset in [log_start, local_start, log_start.max(local_start - 1)] {
                 let fetched = site.fetch_once(offset).await;
                 if fetched.error_code == ErrorCode::OFFSET_OUT_OF_RANGE {
@@ -83,7 +84,8 @@ async fn aborted_records_stay_hidden_at_every_seam() {
     };
     // The second transaction is open at offset 1, so the first object ends inside the aborted
     // transaction.
-    let (mut first, mut second) = (aborts.begin().await.unwrap(), commits.begin().await.unwrap());
+    let mut first = aborts.begin().await.unwrap();
+    let mut second = commits.begin().await.unwrap();
     send(&mut first).await;
     send(&mut second).await;
     send(&mut first).await;
@@ -107,7 +109,8 @@ async fn aborted_records_stay_hidden_at_every_seam() {
     site.restart(|_| {}).await;
 
     for first in 0..10 {
-        let (mut found, mut next) = (Vec::new(), first);
+        let mut found = Vec::new();
+        let mut next = first;
         while next < 10 {
             let (offsets, end) = committed(&site.fetch(next).await, next);
             found.extend(offsets);
@@ -143,11 +146,13 @@ async fn one_fetch_serves_many_partitions_within_its_limit() {
     const LIMIT: usize = 200_000;
     let site = Site::with_folder(PARTITIONS).await;
     create(&site.client, "live", 1, &[]).await;
-    let (producer, large) = (site.producer().await, numbered(&"x".repeat(60_000), 1));
+    let producer = site.producer().await;
+    let large = numbered(&"x".repeat(60_000), 1);
     join_all((0..PARTITIONS).map(|index| publish(&producer, OLD, index, &large))).await;
     publish(&producer, "live", 0, &numbered("v", 1)).await;
     site.evict(1).await;
-    let (mut connection, mut unread) = (site.connect().await, (0..PARTITIONS).collect::<Vec<_>>());
+    let mut connection = site.connect().await;
+    let mut unread = (0..PARTITIONS).collect::<Vec<_>>();
     let mut most_served = 0;
     until_async("all partitions are read", async || {
         let topics = vec![topic("live", [(0, 0)]), topic(OLD, unread.iter().map(|it| (*it, 0)))];
@@ -206,7 +211,8 @@ async fn live_traffic_continues_beside_a_store_that_hangs() {
     site.mock().set_fault(Fault::Hang);
     let mut waiting = site.connect().await;
     let mut long_poll = fetch(vec![topic(OLD, [(0, 0)])], 1 << 20);
-    (long_poll.max_wait_ms, long_poll.min_bytes) = (120_000, 1 << 20);
+    long_poll.max_wait_ms = 120_000;
+    long_poll.min_bytes = 1 << 20;
     let live = async {
         // More fetches than the broker has threads for reads.
         for fetched in join_all((0..20).map(|_| site.fetch_once(1))).await {

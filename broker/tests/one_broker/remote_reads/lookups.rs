@@ -59,8 +59,8 @@ async fn search_continues_below_the_local_start() {
     site.evict(6).await;
     send(&producer, OLD, &[("a", 1)]).await;
     let find = async |filter| {
-        let (mut search, mut hits) =
-            (site.client.search(OLD, filter).start().await.unwrap(), Vec::new());
+        let mut search = site.client.search(OLD, filter).start().await.unwrap();
+        let mut hits = Vec::new();
         while let Some(page) = within(search.next()).await {
             hits.extend(page.unwrap().hits.iter().map(|hit| hit.offset.get()));
         }

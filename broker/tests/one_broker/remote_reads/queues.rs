@@ -10,7 +10,8 @@ use crate::support::{create, read, values, within};
 
 /// Receives exactly these offsets.
 async fn take(site: &Site, expected: &[i64]) -> Vec<Delivery> {
-    let (queue, mut all) = (site.client.queue("mail"), Vec::new());
+    let queue = site.client.queue("mail");
+    let mut all = Vec::new();
     while all.len() < expected.len() {
         all.extend(within(queue.receive(100, Duration::from_secs(20))).await.unwrap());
     }

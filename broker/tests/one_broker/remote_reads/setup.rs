@@ -157,7 +157,8 @@ fn configure(config: &mut BrokerConfig, folder: &TempDir, mock: Option<&S3Mock>)
         tiering.endpoint = Some(Text(mock.endpoint()));
         tiering.credentials_file = Some(credentials);
     }
-    (tiering.interval_ms, tiering.upload_delay_ms) = (Millis::new(50), Millis::new(50));
+    tiering.interval_ms = Millis::new(50);
+    tiering.upload_delay_ms = Millis::new(50);
     tiering.memory_bytes_max = ByteSize::mib((2 * CACHE_MIB).into());
     config.storage.retention_check_interval_ms = Millis::new(50);
     config.groups.offsets_partitions = 1;
@@ -201,7 +202,8 @@ pub fn committed(fetched: &FetchedPartition, from: i64) -> (Vec<i64>, i64) {
             producer: it.producer_id,
             first_offset: it.first_offset,
         }));
-    let (mut offsets, mut next) = (Vec::new(), from);
+    let mut offsets = Vec::new();
+    let mut next = from;
     for batch in BatchReader::new(fetched.records.clone().unwrap_or_default()) {
         let header = batch.unwrap().header;
         next = header.next_offset().get();

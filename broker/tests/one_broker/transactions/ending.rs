@@ -138,7 +138,9 @@ async fn cancel_after<T>(mut times: usize, future: impl Future<Output = T>) -> O
 async fn commit_can_be_cancelled_at_every_step() {
     let (_broker, client) = start().await;
     let mut producer = producer(&client).await;
-    let (mut expected, mut aborted, mut in_doubt) = (Vec::new(), 0, 0);
+    let mut expected = Vec::new();
+    let mut aborted = 0;
+    let mut in_doubt = 0;
     for step in 0.. {
         let values = [format!("{step:02}a"), format!("{step:02}b")];
         let mut transaction = within(producer.begin()).await.unwrap();

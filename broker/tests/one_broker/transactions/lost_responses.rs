@@ -34,7 +34,8 @@ async fn start(api_timeout: Duration) -> (Fixture, Proxy, Client) {
 async fn each_request_is_repeated_without_a_duplicate() {
     let (_broker, proxy, client) = start(Duration::from_mins(1)).await;
     proxy.lose(Api::InitProducer, 1);
-    let (mut producer, mut consumer) = (producer(&client).await, member(&client).await);
+    let mut producer = producer(&client).await;
+    let mut consumer = member(&client).await;
     for api in [Api::Produce, Api::CommitOffsets, Api::EndTransaction] {
         proxy.lose(api, 1);
         let value = next(&mut consumer).await;
@@ -54,7 +55,8 @@ async fn each_request_is_repeated_without_a_duplicate() {
 #[ignore = "slow: waits for the API timeout"]
 async fn unknown_outcome_blocks_until_the_retry() {
     let (_broker, proxy, client) = start(Duration::from_secs(3)).await;
-    let (mut producer, mut consumer) = (producer(&client).await, member(&client).await);
+    let mut producer = producer(&client).await;
+    let mut consumer = member(&client).await;
     let value = next(&mut consumer).await;
     let mut transaction = producer.begin_with(&mut consumer).await.unwrap();
     send(&mut transaction, &[&value]).await;

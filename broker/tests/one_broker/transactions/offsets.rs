@@ -59,7 +59,8 @@ async fn abort_rewinds_and_commit_advances() {
 async fn seek_lasts_only_with_a_commit() {
     let (_broker, client) = start().await;
     fill_input(&client).await;
-    let (mut producer, mut consumer) = (producer(&client).await, member(&client).await);
+    let mut producer = producer(&client).await;
+    let mut consumer = member(&client).await;
     copy_one(&mut producer, &mut consumer).await;
     for (commits, expected) in [(false, "v1"), (true, "v3")] {
         consumer.seek("input", 0, StartAt::Offset(Offset::new(3))).await.unwrap();
@@ -90,7 +91,8 @@ async fn open_transaction_does_not_lower_a_start_offset() {
 async fn commit_after_loss(reads_on: bool) {
     let (_broker, client) = start().await;
     fill_input(&client).await;
-    let (losses, assignments) = (Arc::new(AtomicUsize::new(0)), Arc::new(AtomicUsize::new(0)));
+    let losses = Arc::new(AtomicUsize::new(0));
+    let assignments = Arc::new(AtomicUsize::new(0));
     let counters = (losses.clone(), assignments.clone());
     let builder = client.consumer().group("g").subscribe(["input"]).manual_commit();
     let builder = builder.max_poll_interval(Duration::from_millis(700));

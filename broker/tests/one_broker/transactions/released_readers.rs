@@ -48,7 +48,8 @@ async fn old_fetch_shows_only_committed_records() {
         isolation: Isolation::default(),
     };
     let response = ask(&mut Raw::open(&broker).await, &fetch).await;
-    let (mut values, mut next) = (Vec::new(), Offset::ZERO);
+    let mut values = Vec::new();
+    let mut next = Offset::ZERO;
     for batch in BatchReader::new(response.topics[0].partitions[0].records.clone()) {
         let batch = batch.unwrap();
         batch.verify_checksum().unwrap();
@@ -71,7 +72,9 @@ async fn pending_offsets_make_old_clients_ask_again() {
     let described = client.admin().describe_transaction(ID).await.unwrap();
     let topic = client.admin().describe_topic("input").await.unwrap().id;
     client.admin().describe_group("g").await.unwrap_err();
-    let (group, member, epoch) = ("g".to_owned(), String::new(), MemberEpoch::NONE);
+    let group = "g".to_owned();
+    let member = String::new();
+    let epoch = MemberEpoch::NONE;
     let partitions = vec![CommitPartition {
         partition: FIRST,
         offset: Offset::ZERO,

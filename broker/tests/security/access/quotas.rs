@@ -31,7 +31,8 @@ fn entry(entity: &str, changes: &[(&str, Option<f64>)]) -> AlterEntity {
 }
 
 fn component(entity_type: &str, match_type: i8, name: Option<&str>) -> QuotaComponent {
-    let (entity_type, name) = (entity_type.to_owned(), name.map(str::to_owned));
+    let entity_type = entity_type.to_owned();
+    let name = name.map(str::to_owned);
     QuotaComponent { entity_type, match_type, r#match: name }
 }
 
@@ -89,7 +90,8 @@ async fn filters_select_as_in_kafka() {
     let entries = entities.iter().zip(1..).map(|(it, n)| entry(it, &[(RATE, Some(f64::from(n)))]));
     assert_eq!(alter(&mut setup, entries.collect()).await, [ErrorCode::NONE; 5]);
 
-    let (a, any_user) = (component("user", 0, Some("a")), component("user", 2, None));
+    let a = component("user", 0, Some("a"));
+    let any_user = component("user", 2, None);
     let ip = component("ip", 2, None);
     let invalid = || Err(ErrorCode::INVALID_REQUEST);
     for (components, strict, expected) in [

@@ -40,7 +40,8 @@ async fn renewed_token_keeps_the_connections() {
     // Without idempotence, a closed connection could fail a send.
     let producer = client.producer().acks(Acks::Leader).build().await.unwrap();
     publish(&producer, 0..1).await;
-    let (end, mut sent) = (tokio::time::Instant::now() + lifetime * 11 / 10, 1);
+    let end = tokio::time::Instant::now() + lifetime * 11 / 10;
+    let mut sent = 1;
     while tokio::time::Instant::now() < end {
         publish(&producer, sent..sent + 1).await;
         sent += 1;
@@ -89,7 +90,8 @@ fn client(cluster: &Cluster, keys: &Keys, number: u16, (user, password): (&str, 
 
 #[tokio::test]
 async fn restart_fails_no_send() {
-    let (keys, mut cluster) = (Keys::new(), Cluster::start(0));
+    let keys = Keys::new();
+    let mut cluster = Cluster::start(0);
     start(&mut cluster, &keys, 1);
     let client = client(&cluster, &keys, 1, ("admin", ADMIN_PASSWORD));
     client.admin().create_topic(NewTopic::new("events").partitions(1)).await.unwrap();
@@ -115,7 +117,8 @@ async fn restart_fails_no_send() {
 
 #[tokio::test]
 async fn new_user_is_known_to_all_brokers_at_once() {
-    let (keys, mut cluster) = (Keys::new(), Cluster::start_with_sole_controller(0));
+    let keys = Keys::new();
+    let mut cluster = Cluster::start_with_sole_controller(0);
     for number in 1..=3 {
         start(&mut cluster, &keys, number);
     }

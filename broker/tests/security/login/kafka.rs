@@ -30,7 +30,8 @@ async fn each_mechanism_gives_the_rights_of_its_user() {
     let (broker, signer) = with_issuer(AccessMode::Enforce);
     let bearer = ClientLogin::bearer(&token(&signer, "alice", HOUR));
     for login in password_logins("admin", ADMIN_PASSWORD).into_iter().chain([bearer]) {
-        let (mut wire, mechanism) = (Wire::tls(&broker, None).await, login.0.mechanism().name());
+        let mut wire = Wire::tls(&broker, None).await;
+        let mechanism = login.0.mechanism().name();
         wire.call(0, &ApiVersionsRequest::default()).await.unwrap();
         let response = wire.log_in(login).await.unwrap();
         let is_token = mechanism == "OAUTHBEARER";

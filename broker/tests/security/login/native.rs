@@ -17,7 +17,8 @@ use crate::support::Secured;
 type Answer<T> = Result<(T, Option<LoggedIn>), ErrorCode>;
 
 async fn call<R: Request>(wire: &mut Wire, request: &R) -> Answer<R::Response> {
-    let (api, tags) = (R::API.number(), Tags::default());
+    let api = R::API.number();
+    let tags = Tags::default();
     let header = RequestHeader { api, version: 0, correlation: 7, timeout_ms: 0, tags };
     wire.write(&request_frame(&header, request).concat()).await;
     let (header, body) = decode_response_header(wire.frame().await.unwrap()).unwrap();

@@ -152,7 +152,9 @@ async fn changed_or_removed_user_loses_its_connections() {
     let log = Log::of_process();
     let broker = Secured::started(TlsMode::Optional, AccessMode::Enforce);
     let admin = admin_client(&broker).admin();
-    let (user, first, second) = (|| "alice".to_owned(), "canary-first", "canary-second");
+    let user = || "alice".to_owned();
+    let first = "canary-first";
+    let second = "canary-second";
     for (change, password) in [
         (AccessChange::AddUser { user: user(), password: first.into() }, first),
         (AccessChange::SetPassword { user: user(), password: second.into() }, second),

@@ -41,7 +41,8 @@ pub fn admin_client(broker: &Secured) -> Client {
 
 /// Starts a broker that takes the tokens of the returned key.
 pub fn with_issuer(access: AccessMode) -> (Secured, TokenSigner) {
-    let (mut broker, signer) = (Secured::new(TlsMode::Optional, access), TokenSigner::new("a"));
+    let mut broker = Secured::new(TlsMode::Optional, access);
+    let signer = TokenSigner::new("a");
     broker.config.oidc.jwks_file = Some(broker.write("keys.json", &signer.key_set()));
     broker.config.oidc.issuer = Some(Text(ISSUER.into()));
     broker.config.oidc.audience = vec![Text("thalweg".into())];

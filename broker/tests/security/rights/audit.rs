@@ -27,7 +27,8 @@ async fn changes_of_a_topic_have_old_and_new_values() {
         (Some("no number"), None, false),
         (None, Some(2), false),
     ] {
-        let (name, configs) = ("orders".to_owned(), vec![setting("retention.ms", value)]);
+        let name = "orders".to_owned();
+        let configs = vec![setting("retention.ms", value)];
         let topics =
             vec![native::AlterTopic { name, partitions, configs, replication_factor: None }];
         setup.admin.native(&native::AlterTopicsRequest { topics, validate_only }).await.unwrap();
@@ -80,7 +81,8 @@ async fn dead_letters_need_rights_and_are_audited() {
     let changes_asked = vec![setting("errors.deadletterqueue.topic.name", Some("dead"))];
     let request =
         native::GroupSettingsRequest { group: "workers".to_owned(), changes: changes_asked };
-    let (write, read) = (allow(Write, Topic, "dead"), allow(Read, Topic, "orders"));
+    let write = allow(Write, Topic, "dead");
+    let read = allow(Read, Topic, "orders");
     for rights in [vec![write.clone()], vec![read.clone()], vec![write, read]] {
         let expected = (rights.len() < 2).then_some(ErrorCode::NotAuthorized);
         setup.set_acls(rights.into_iter().chain([allow(AlterConfigs, Group, "workers")])).await;
@@ -109,7 +111,8 @@ impl Adding {
         let group = "workers".to_owned();
         match self {
             Self::Create | Self::Reset => {
-                let (is_reset, topics) = (matches!(self, Self::Reset), commit("", topic, 0).topics);
+                let is_reset = matches!(self, Self::Reset);
+                let topics = commit("", topic, 0).topics;
                 let started = setup
                     .native
                     .native(&native::StartQueueRequest { group, is_reset, topics })

@@ -38,7 +38,8 @@ fn metadata(name: &str) -> MetadataRequest {
 #[tokio::test]
 async fn refused_items_keep_their_places() {
     let mut setup = Setup::start(AccessMode::Enforce).await;
-    let (mine, other) = (setup.topic("mine").await, setup.topic("other").await);
+    let mine = setup.topic("mine").await;
+    let other = setup.topic("other").await;
     setup.set_acls([allow(Write, Topic, "mine")]).await;
     let unknown = TopicId::from_bytes([7; 16]);
     let topics = [other, mine, unknown, other, mine].map(|id| produce(id).topics.remove(0)).into();
@@ -257,7 +258,8 @@ async fn pattern_matches_only_describable_topics() {
 #[tokio::test]
 async fn group_reveals_no_forbidden_topic() {
     let mut setup = Setup::start(AccessMode::Enforce).await;
-    let (mine, secret) = (setup.topic("mine").await, setup.topic("secret").await);
+    let mine = setup.topic("mine").await;
+    let secret = setup.topic("secret").await;
     setup.commit("workers", mine).await;
     setup.commit("workers", secret).await;
     setup.set_acls([allow(Describe, Group, "workers"), allow(Describe, Topic, "mine")]).await;

@@ -181,7 +181,8 @@ fn settings() -> Vec<Row> {
             with!(alter_configs::AlterConfigsRequest { resources: vec![resource] })
         }),
         kafka(&[(AlterConfigs, Topic)], |it| {
-            let (name, value) = ("segment.ms".to_owned(), Some("86400000".to_owned()));
+            let name = "segment.ms".to_owned();
+            let value = Some("86400000".to_owned());
             let configs =
                 vec![with!(incremental_alter_configs::ConfigChange { name: name, value: value })];
             let resource = with!(incremental_alter_configs::IncrementalAlterConfigsResource {
@@ -471,7 +472,8 @@ fn alter_quota(key: &str, remove: bool) -> k::alter_client_quotas::AlterClientQu
         entity_type: "user".to_owned(),
         entity_name: Some("added".to_owned())
     });
-    let (key, value) = (key.to_owned(), QuotaValue::new(1e6));
+    let key = key.to_owned();
+    let value = QuotaValue::new(1e6);
     let change = k::alter_client_quotas::QuotaChange { key, value, remove };
     let entry = with!(alter_client_quotas::AlterEntity { entity: vec![part], ops: vec![change] });
     with!(alter_client_quotas::AlterClientQuotasRequest { entries: vec![entry] })

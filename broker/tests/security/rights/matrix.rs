@@ -74,7 +74,8 @@ async fn check_all(rows: Vec<Row>) {
     let mut setup = Setup::start(AccessMode::Enforce).await;
     let mut failures = Vec::new();
     for (number, row) in rows.iter().enumerate() {
-        let (topic, group) = (format!("topic-{number}-present"), format!("group-{number}-present"));
+        let topic = format!("topic-{number}-present");
+        let group = format!("group-{number}-present");
         let id = setup.topic(&topic).await;
         setup.commit(&group, id).await;
         let names = Names { pair: setup.begin(&group).await, topic, id, group };
@@ -235,7 +236,8 @@ impl Check<'_> {
         };
         let mut can = true;
         for (operation, resource) in needs {
-            let (user, name) = (USER.to_owned(), self.name(resource).to_owned());
+            let user = USER.to_owned();
+            let name = self.name(resource).to_owned();
             let request =
                 native::ExplainAccessRequest { user, host: None, operation, resource, name };
             can &= self.setup.admin.native(&request).await.unwrap().allowed;
@@ -251,7 +253,8 @@ impl Check<'_> {
             return self.expect(!response.contains(&self.names.topic), place);
         }
         let rename = |text: &str| text.replace("-present", "-missing");
-        let (topic, group) = (rename(&self.names.topic), rename(&self.names.group));
+        let topic = rename(&self.names.topic);
+        let group = rename(&self.names.group);
         let missing =
             self.send(&Names { topic, id: TopicId::NONE, group, ..self.names }, version).await;
         self.expect(missing == rename(response), &format!("{place}; for missing names: {missing}"));

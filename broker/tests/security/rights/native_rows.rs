@@ -282,7 +282,8 @@ fn moves() -> Vec<Row> {
     vec![
         native(&[(Describe, Cluster)], |_| n::DescribeMovesRequest {}),
         native(&[(Alter, Cluster)], |it| {
-            let (action, to) = (n::MoveAction::Start, vec![BrokerId::new(1)]);
+            let action = n::MoveAction::Start;
+            let to = vec![BrokerId::new(1)];
             let moves = vec![n::PartitionMove { topic: it.topic, partition: FIRST, action, to }];
             n::MoveReplicasRequest { moves, validate_only: false }
         }),
@@ -343,7 +344,8 @@ fn access() -> Vec<Row> {
 
 /// No ACL grants these requests.
 fn between_brokers() -> Vec<Row> {
-    let (broker, broker_epoch) = (ABSENT_BROKER, BrokerEpoch::new(1));
+    let broker = ABSENT_BROKER;
+    let broker_epoch = BrokerEpoch::new(1);
     let rows = [
         native(&[], |_| n::ProbeRequest {}),
         native(&[], |_| n::ClusterCallRequest { body: Bytes::new() }),

@@ -79,8 +79,8 @@ async fn writer_of_one_topic_cannot_touch_another() {
             "{line}"
         );
     }
-    let (id, guid) =
-        ("/schemas/ids/2", format!("/schemas/guids/{}", payments["guid"].as_str().unwrap()));
+    let id = "/schemas/ids/2";
+    let guid = format!("/schemas/guids/{}", payments["guid"].as_str().unwrap());
     for (path, part) in [
         (id, ""),
         (id, "/schema"),

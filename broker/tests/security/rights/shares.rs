@@ -106,7 +106,8 @@ async fn write(
 #[tokio::test]
 async fn foreign_producer_id_is_refused_also_after_a_restart() {
     let mut users = Neighbours::start().await;
-    let (topic, pair) = (users.topic, new_pair(&mut users.billing, None).await);
+    let topic = users.topic;
+    let pair = new_pair(&mut users.billing, None).await;
     let fencing = ProducerPair { epoch: ProducerEpoch::new(100), ..pair };
     for sequence in 0..2 {
         for (forged, first) in [(fencing, 0), (pair, sequence)] {
@@ -146,7 +147,8 @@ async fn user_takes_over_a_transactional_id_with_its_producer_id() {
 
 /// Uses groups and transactional ids with this prefix. Returns how many of each were accepted.
 async fn take_all(caller: &mut Caller, topic: TopicId, prefix: &str) -> (u32, u32) {
-    let (mut groups, mut ids) = (0, 0);
+    let mut groups = 0;
+    let mut ids = 0;
     for number in 0..2 * MAX {
         let name = format!("{prefix}.{number}");
         match caller.native(&commit(&name, topic, 0)).await {

@@ -59,7 +59,8 @@ impl Balancing {
 
     /// Forgets the balancer's state, because another broker is the controller.
     pub fn resign(&mut self) {
-        (self.balancer, self.last_round) = (None, None);
+        self.balancer = None;
+        self.last_round = None;
     }
 
     /// Runs a round if it is due. Its requests travel like any others, so they may arrive late, or

@@ -60,7 +60,8 @@ impl Caller {
         if let Ending::Reply(_, reply) = ending {
             return Some(Ok(reply.clone()));
         }
-        let (peer, reason) = ("the controller".to_owned(), format!("{ending:?}"));
+        let peer = "the controller".to_owned();
+        let reason = format!("{ending:?}");
         Some(Err(PeerError::Broken { peer, api: "a call", reason }))
     }
 }

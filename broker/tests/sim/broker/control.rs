@@ -23,8 +23,8 @@ impl Process {
         let broker = self.broker;
         let is_named = |core: &ControllerCore| core.image().controller() == broker;
         if self.quorum.leads() && !is_named(&self.core) {
-            let (id, request) =
-                (self.submissions.next_id(), ControllerRequest::TakeControl { broker });
+            let id = self.submissions.next_id();
+            let request = ControllerRequest::TakeControl { broker };
             // Ignore the result: without a majority, the next event tries again.
             drop(self.core.execute(id, &request, self.clock.wall()));
         }
@@ -49,7 +49,8 @@ impl Process {
     pub(super) fn look_for_controller(&mut self, named: Option<BrokerId>, brokers: usize) {
         let asked = index_of(self.controller_id);
         let all = (1..=brokers).map(|distance| broker_of((asked + distance) % brokers));
-        let (others, image) = (all.filter(|other| *other != self.broker), self.core.image());
+        let others = all.filter(|other| *other != self.broker);
+        let image = self.core.image();
         let next = others.min_by_key(|other| image.voters().of(*other).is_none());
         self.controller_id = named.or(next).unwrap_or(self.broker);
         self.end_calls(Ending::Disconnected);
@@ -58,7 +59,8 @@ impl Process {
     /// Reserves producer ids in clusters with a quorum. Unlike others, this request does harm if it
     /// is executed twice.
     pub(super) fn reserve_producer_ids(&mut self, interval: Duration) {
-        let (now, broker) = (self.clock.now(), self.broker);
+        let now = self.clock.now();
+        let broker = self.broker;
         if now >= self.next_reservation && self.quorum.is_formed() {
             self.next_reservation = now.plus(interval);
             let request = ControllerRequest::ReserveProducerIds { broker };

@@ -169,7 +169,8 @@ impl Controller {
     /// Checks the sessions when that is due. As in the product, this begins once the controller's
     /// own start is registered.
     pub fn check_sessions(&mut self, host: &mut Host<'_>, context: &ProcessContext<'_>) {
-        let (now, image) = (host.clock.now(), host.core.image());
+        let now = host.clock.now();
+        let image = host.core.image();
         if now < self.next_session_check || ColdStart::of(&image, host.incarnation).is_some() {
             return;
         }
@@ -184,7 +185,8 @@ impl Controller {
     }
 
     fn submit_due(&mut self, host: &mut Host<'_>, context: &ProcessContext<'_>) {
-        let (now, image) = (host.clock.now(), host.core.image());
+        let now = host.clock.now();
+        let image = host.core.image();
         for request in self.liveness.tick(&image, now) {
             self.check_fencing(&request, &image, now, context);
             // A failed request is due again a second later.

@@ -85,7 +85,8 @@ impl Fetchers {
     pub fn pass_damage(&mut self, peers: &Peers, clock: &GuardedClock, totals: &mut Totals) {
         for Fetcher { state, stopped, .. } in self.leaders.values_mut() {
             for (partition, epoch, range) in stopped.drain(..) {
-                let (at, from) = (partition.at(), partition.reader().log_end());
+                let at = partition.at();
+                let from = partition.reader().log_end();
                 let step = match peers.read(range.followers.iter().copied(), (at, epoch), from) {
                     Search::Found(_, records) => {
                         let records =
@@ -166,7 +167,8 @@ impl Fetchers {
         clock: &GuardedClock,
         context: &mut ProcessContext<'_>,
     ) {
-        let (now, wall) = (clock.now(), clock.stamp());
+        let now = clock.now();
+        let wall = clock.stamp();
         let Some(fetcher) = self.leaders.get_mut(&leader) else { return };
         fetcher.fetches.retain(|(other, _)| *other != id);
         for (at, step) in fetcher.state.answered(id, fetched, now) {

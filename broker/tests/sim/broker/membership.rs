@@ -54,7 +54,8 @@ impl Membership {
     pub fn beat(&mut self, heartbeat: Heartbeat, calls: &mut Calls, now: Monotonic) {
         if self.beater.is_due(now) {
             self.beater.call((ClusterCall::Heartbeat(heartbeat), HEARTBEAT_TIMEOUT), calls, now);
-            (self.heartbeat_sent, self.beater.paused_until) = (now, now.plus(HEARTBEAT_INTERVAL));
+            self.heartbeat_sent = now;
+            self.beater.paused_until = now.plus(HEARTBEAT_INTERVAL);
         }
     }
 

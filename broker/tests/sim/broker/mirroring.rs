@@ -72,7 +72,8 @@ impl Mirroring {
         (at, request): (TopicPartition, TargetRequest),
         now: Monotonic,
     ) {
-        let (stage, until) = (Stage::Arrived(request), now.plus(WAIT_MAX));
+        let stage = Stage::Arrived(request);
+        let until = now.plus(WAIT_MAX);
         self.pending.push(Pending { from, at, stage, until });
     }
 
@@ -168,7 +169,8 @@ impl Mirroring {
         before: Offset,
         has_asked: bool,
     ) -> Result<Option<Stage>, PartitionError> {
-        let (at, old_start) = (partition.at(), partition.reader().local_start());
+        let at = partition.at();
+        let old_start = partition.reader().local_start();
         let deleted = partition.delete_below(Some(before));
         // On a full disk the records are deleted, although the request fails.
         if partition.reader().local_start() > old_start && partition.head().is_none() {

@@ -304,7 +304,8 @@ impl Process {
 
     /// The facts that the coordinator needs; `None` while there are no shards or no replicas.
     fn surroundings(&self) -> Option<Surroundings> {
-        let (image, now) = (self.core.image(), self.clock.now());
+        let image = self.core.image();
+        let now = self.clock.now();
         image.topic_named(OFFSETS_TOPIC)?;
         Some(Surroundings {
             table: Arc::clone(&self.replicas.as_ref()?.table),
@@ -410,7 +411,8 @@ impl Process {
             && let Some((replicas, Purpose::ChangeIsr(batch))) =
                 self.replicas.as_ref().zip(self.submissions.purpose_of(number))
         {
-            let (image, now) = (self.core.image(), self.clock.now());
+            let image = self.core.image();
+            let now = self.clock.now();
             take_stale_for_refused(&replicas.table, batch, reply, &image, now);
         }
         self.end_calls(Ending::Reply(number, reply));
@@ -501,7 +503,8 @@ impl Process {
         image: &Arc<Image>,
         context: &mut ProcessContext<'_>,
     ) {
-        let (now, broker) = (self.clock.now(), self.broker);
+        let now = self.clock.now();
+        let broker = self.broker;
         if self.replicas.is_none() {
             // Ignore the result: a failure changes the state of the directory.
             drop(self.dir.keep_mark(self.mark));
@@ -595,7 +598,9 @@ impl Process {
         let Some(replicas) = self.replicas.as_ref().filter(|_| self.unfencing.has_reported) else {
             return;
         };
-        let (now, table, stored) = (self.clock.now(), &replicas.table, &self.stored);
+        let now = self.clock.now();
+        let table = &replicas.table;
+        let stored = &self.stored;
         let new = || AfterRestart::new(epoch, Arc::clone(table), Arc::clone(stored), now);
         if !self.submissions.is_under_way(|it| *it == Purpose::AfterRestart) {
             for request in self.after_restart.get_or_insert_with(new).due(image, now) {
@@ -629,7 +634,9 @@ impl Process {
 
     fn send_calls(&mut self, context: &mut ProcessContext<'_>) {
         self.end_calls(Ending::Time);
-        let (now, image, calls) = (self.clock.now(), self.core.image(), &mut self.calls);
+        let now = self.clock.now();
+        let image = self.core.image();
+        let calls = &mut self.calls;
         self.membership.register(calls, now);
         self.submissions.call(&image, calls, now);
         if !self.quorum.is_voter() {
@@ -638,7 +645,9 @@ impl Process {
         if let Some((replicas, known)) = self.replicas.as_ref().zip(image.broker(self.broker)) {
             let all_hang = context.blocked_for.is_some_and(|time| time >= HANGS_AFTER);
             let (offline, troubled) = directory_trouble(&replicas.table, known, all_hang);
-            let (broker, incarnation, applied) = (self.broker, self.incarnation, image.index());
+            let broker = self.broker;
+            let incarnation = self.incarnation;
+            let applied = image.index();
             let heartbeat = Heartbeat { broker, incarnation, applied, offline, troubled };
             self.membership.beat(heartbeat, calls, now);
         }

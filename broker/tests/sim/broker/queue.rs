@@ -142,7 +142,8 @@ impl QueueDriver {
 
     /// Does all work that is due.
     pub fn run(&mut self, broker: &Surroundings, context: &mut ProcessContext<'_>) {
-        let (image, now) = (broker.image(), context.now);
+        let image = broker.image();
+        let now = context.now;
         let Some(limits) = context.queue_limits else { return };
         self.confirm_letters(context);
         self.give_up(|call| {
@@ -192,7 +193,8 @@ impl QueueDriver {
         context.totals.note(Occurrence::DeletedJob, tally.lost);
         context.totals.note(Occurrence::PausedScan, tally.paused_scans);
         context.totals.note(Occurrence::Rescan, (tally.rescanned_bytes > 0).into());
-        (self.running, self.settings) = (Some(queue), Some((index, settings)));
+        self.running = Some(queue);
+        self.settings = Some((index, settings));
     }
 
     fn confirm_letters(&mut self, context: &mut ProcessContext<'_>) {
@@ -279,7 +281,8 @@ impl QueueDriver {
             Effect::AppendLetters(id, topic, letters) => {
                 let target = broker.image().topic_named(topic.as_str()).unwrap().id;
                 let at = TopicPartition::new(target, PartitionIndex::new(0));
-                let (group, topic) = (GROUP.to_owned(), TOPIC.to_owned());
+                let group = GROUP.to_owned();
+                let topic = TOPIC.to_owned();
                 let letters =
                     Box::new(Letters { group, topic, partition: id.at.partition, letters });
                 let request = ClientRequest::AppendLetters { at, letters };
@@ -298,7 +301,8 @@ impl QueueDriver {
         context: &mut ProcessContext<'_>,
     ) {
         let leader = broker.image().partition(at).unwrap().leader;
-        let (number, until) = (FIRST_NUMBER + self.calls, context.now + CALL_MAX);
+        let number = FIRST_NUMBER + self.calls;
+        let until = context.now + CALL_MAX;
         self.calls += 1;
         // Without a leader, the call ends when the partition gets one.
         self.awaited.insert(number, Awaited { at, leader, until, purpose });

@@ -112,7 +112,9 @@ impl Led {
         if !partition.knows_high_watermark() {
             return false;
         }
-        let (start, end, mut count) = (registry.end(), partition.last_stable_offset(), 0);
+        let start = registry.end();
+        let end = partition.last_stable_offset();
+        let mut count = 0;
         while registry.end() < end {
             let read = partition.reader().read(registry.end(), 1 << 20, end, true);
             let Some(read) = read.ok().filter(|it| it.next() > registry.end()) else {
@@ -147,7 +149,8 @@ impl Led {
             None => {}
         }
         let (method, path, body) = pending.call.to_http();
-        let (call, facts) = (Call::parse(method, &path).unwrap(), self.facts(broker));
+        let call = Call::parse(method, &path).unwrap();
+        let facts = self.facts(broker);
         let change = match handle(registry, &call, body.as_bytes(), &facts, &Anybody) {
             Step::Respond(response) => return Ok(Some(response)),
             Step::Replay(_) => return Ok(None),
@@ -155,7 +158,8 @@ impl Led {
         };
         let mut builder = BatchBuilder::new(Compression::None, 4_096);
         for record in &change.records {
-            let (key, value) = (Some(&record.key[..]), record.value.as_deref());
+            let key = Some(&record.key[..]);
+            let value = record.value.as_deref();
             builder.try_append(broker.wall, key, value, &[]).unwrap();
         }
         let bytes = builder.build_unsequenced();

@@ -15,7 +15,8 @@ pub fn complete(
     context: &mut ProcessContext<'_>,
 ) -> Result<Fetched, PartitionError> {
     let Some(&remote) = fetched.remote() else { return Ok(fetched) };
-    let (chain, from) = (Chain::of(remote.partition, &remote.head).unwrap(), remote.read.from);
+    let chain = Chain::of(remote.partition, &remote.head).unwrap();
+    let from = remote.read.from;
     let read = if let Some(objects) = context.tiering.and_then(|it| it.objects.as_ref()) {
         at_once(objects.read(&chain, &remote.read))
     } else {

@@ -125,8 +125,10 @@ impl Replicas {
         let (directory, background) =
             Directory::stepped(Arc::clone(dir), Arc::clone(&clock), figures);
         let table = Arc::new(Table::new(me.broker, vec![Arc::new(directory)]));
-        let (proposals, ends) = (Arc::<Proposals>::default(), Arc::<SyncedEnds>::default());
-        let (compacted, ticks) = (Arc::clone(&table), Arc::clone(&clock));
+        let proposals = Arc::<Proposals>::default();
+        let ends = Arc::<SyncedEnds>::default();
+        let compacted = Arc::clone(&table);
+        let ticks = Arc::clone(&clock);
         let compactor =
             Compactor::stepped(COMPACTION, compacted, ticks, Arc::clone(&metrics.compaction));
         let options = AssignmentOptions {

@@ -183,7 +183,8 @@ impl Serving {
         clock: &GuardedClock,
         context: &mut ProcessContext<'_>,
     ) {
-        let (queue, wall) = (AppendQueue::default(), clock.stamp());
+        let queue = AppendQueue::default();
+        let wall = clock.stamp();
         let gathering = (first_number % 4 == 3).then(|| {
             let new = || (Arc::default(), clock.now().plus(ROUND_INTERVAL));
             Arc::clone(&self.round.get_or_insert_with(new).0)
@@ -201,7 +202,8 @@ impl Serving {
         };
         let queued: Vec<Result<_, PartitionError>> = batches.iter().map(push).collect();
         let log_end = self.table.get(at).ok().map(|partition| partition.reader().log_end());
-        let (writes_before, mut new_batches) = (context.disk.writes(), 0);
+        let writes_before = context.disk.writes();
+        let mut new_batches = 0;
         queue.flush();
         for ((batch, queued), number) in batches.into_iter().zip(queued).zip(first_number..) {
             let to = (client, number);

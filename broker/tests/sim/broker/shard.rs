@@ -60,7 +60,8 @@ impl Shard {
         context: &GroupContext<'_>,
     ) -> Option<Self> {
         let reader = partition.reader();
-        let (mut from, end) = (reader.local_start(), reader.log_end());
+        let mut from = reader.local_start();
+        let end = reader.log_end();
         if !partition.leads_in(epoch) || partition.high_watermark() < end {
             return None;
         }
@@ -166,7 +167,8 @@ impl Shard {
         let mut commit = None;
         for record in records {
             let mut builder = BatchBuilder::new(Compression::None, 4_096);
-            let (key, value) = (record.key(), record.value());
+            let key = record.key();
+            let value = record.value();
             builder.try_append(wall, Some(&key[..]), value.as_deref(), &[]).unwrap();
             let bytes = builder.build_unsequenced();
             let batch = CheckedBatch::new(BatchHeader::decode(&bytes).unwrap(), bytes);

@@ -82,7 +82,8 @@ impl Submissions {
         now: Monotonic,
     ) {
         let submission = Submission::new(self.next_id(), request, image, None);
-        let (caller, deadline) = (Caller::default(), now.plus(purpose.timeout()));
+        let caller = Caller::default();
+        let deadline = now.plus(purpose.timeout());
         self.open.push(Open { purpose, submission, caller, deadline, submitted: None });
     }
 

@@ -40,7 +40,8 @@ pub fn transactional_producer(link: Rc<Link>) -> Tasks {
 
 /// Uses the old protocol, in which the coordinator meets the mirror before the leader does.
 async fn transact(link: &Link, key: u32) -> Result<(), ErrorCode> {
-    let (at, shard) = (link.layout.mirrors[0], link.layout.coordinator);
+    let at = link.layout.mirrors[0];
+    let shard = link.layout.coordinator;
     let layout = Layout { input: at, outputs: [at; 2], shards: [shard; 2] };
     let mut session = Session::new(NAMES, layout, false, TIMEOUT_MS);
     perform(link, &mut session, Step::Init).await?;

@@ -168,7 +168,8 @@ impl MirrorChecks {
     /// A commit marker in the leader's `records` need not be committed itself, because the source's
     /// decision is final.
     pub fn check_leader(&self, leader: &Partition, records: &[Option<Record>]) -> CheckResult {
-        let (mut open, tail) = (self.open.clone(), records.iter().skip(self.end).flatten());
+        let mut open = self.open.clone();
+        let tail = records.iter().skip(self.end).flatten();
         let commits = tail.filter(|it| matches!(it.marker(), Some((_, Marker::Commit))));
         commits.for_each(|marker| open.apply(marker));
         let first = open.first_offset().filter(|first| *first < self.copied_end());
@@ -202,8 +203,10 @@ pub fn check_replica(
     is_compacted: bool,
 ) -> CheckResult {
     let reader = partition.reader();
-    let (start, below) = (reader.local_start(), partition.last_stable_offset());
-    let (mut from, mut found) = (start, Vec::new());
+    let start = reader.local_start();
+    let below = partition.last_stable_offset();
+    let mut from = start;
+    let mut found = Vec::new();
     while from < below {
         let read = reader.read_committed(from, 500, below, true);
         let read = read.map_err(|error| format!("cannot read at offset {from}: {error}"))?;

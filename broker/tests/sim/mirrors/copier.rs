@@ -201,7 +201,8 @@ impl Copier {
     /// Runs one round. Returns whether the group has exactly the source's offsets now, or has
     /// moved.
     async fn copy_group(&self, is_exact: bool) -> bool {
-        let (link, mut round) = (&self.link, GroupRound::new(is_exact));
+        let link = &self.link;
+        let mut round = GroupRound::new(is_exact);
         let mirrors = || link.layout.mirrors.iter().copied().enumerate();
         let mut facts = CopiedCommit { read_at: link.now(), output: Vec::new() };
         while !self.has_ended.get() {
@@ -255,7 +256,8 @@ impl Copier {
     }
 
     async fn prepare_promotion(&self) {
-        let (link, mut promotion) = (&self.link, Promotion::default());
+        let link = &self.link;
+        let mut promotion = Promotion::default();
         while !self.has_ended.get() {
             let readiness = |index| Readiness {
                 source_end: self.source_end(index),
@@ -297,7 +299,8 @@ pub async fn read_offsets(link: &Link) -> Option<BTreeMap<GroupKey, OurOffset>> 
     let mut offsets = BTreeMap::new();
     for (at, committed) in each {
         let committed = committed.ok()?;
-        let (offset, commit_time) = (committed.offset, committed.commit_time);
+        let offset = committed.offset;
+        let commit_time = committed.commit_time;
         if offset >= Offset::ZERO {
             let is_copied = !committed.metadata.is_empty();
             offsets.insert(key_of(at), OurOffset { offset, commit_time, is_copied });

@@ -188,11 +188,13 @@ impl World {
         let link = self.link();
         self.start_tasks(transactional_producer(link));
         if plan.moves_consumer {
-            let (link, start) = (self.link(), self.now + span.mul_f64(self.planner.f64()));
+            let link = self.link();
+            let start = self.now + span.mul_f64(self.planner.f64());
             self.start_tasks(moved_consumer(link, Offset::ZERO, start));
         }
         let migration = self.migration();
-        (migration.has_transaction, migration.is_acting) = (true, true);
+        migration.has_transaction = true;
+        migration.is_acting = true;
         self.add(self.now, Event::Migrate);
         self.now + span
     }
@@ -203,7 +205,8 @@ impl World {
         if !migration.is_acting {
             return Ok(());
         }
-        let (chances, copiers) = (migration.plan.chances, migration.copiers.clone());
+        let chances = migration.plan.chances;
+        let copiers = migration.copiers.clone();
         migration.shared.borrow_mut().source.act(
             chances,
             self.now,
@@ -228,7 +231,8 @@ impl World {
     }
 
     fn operate_mirror(&mut self) -> CheckResult {
-        let (now, migration) = (self.now, self.migration.as_ref().unwrap());
+        let now = self.now;
+        let migration = self.migration.as_ref().unwrap();
         let Migration { stage, has_ended, .. } = *migration;
         let mut shared = migration.shared.borrow_mut();
         // A mirror that mixes two histories may have a transaction that never ends.
@@ -493,7 +497,8 @@ impl Migration {
     }
 
     fn follow_shard(&mut self, invariants: &Invariants, totals: &mut Totals) -> CheckResult {
-        let (shared, committed) = (self.shared.borrow(), invariants.committed(self.layout.shard));
+        let shared = self.shared.borrow();
+        let committed = invariants.committed(self.layout.shard);
         for record in &committed[std::mem::replace(&mut self.shard_end, committed.len())..] {
             let Kind::Offset { partition, offset, copy } = record.kind else { continue };
             let Some(commit) = copy.map(|index| &shared.commits[index]) else {

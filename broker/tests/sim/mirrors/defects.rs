@@ -482,7 +482,9 @@ fn copied_commit_names_that_of_a_moved_consumer() {
         let ours = Rc::clone(&link);
         let task = async move {
             let ((group, partition), own) = read_offsets(&ours).await.unwrap().pop_first().unwrap();
-            let (offset, metadata, replaces) = (Offset::new(2), String::new(), Some(own));
+            let offset = Offset::new(2);
+            let metadata = String::new();
+            let replaces = Some(own);
             let commits = vec![GroupCommit { group, partition, offset, metadata, replaces }];
             commit(&ours, commits, CopiedCommit { read_at: ours.now(), output: Vec::new() }).await;
         };

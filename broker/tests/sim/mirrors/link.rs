@@ -166,7 +166,8 @@ impl Link {
         at: TopicPartition,
         request: ClientRequest,
     ) -> Result<ClientResponse, ErrorCode> {
-        let (ticket, end) = (self.post(at, request), self.now() + ANSWER_TIMEOUT);
+        let ticket = self.post(at, request);
+        let end = self.now() + ANSWER_TIMEOUT;
         let timeout = || (self.now() >= end).then_some(ClientResponse::Failed(ErrorCode::TimedOut));
         let arrived = || self.mailbox.borrow_mut().calls.get_mut(&ticket)?.take();
         let response = until(|| arrived().or_else(timeout)).await;
@@ -186,7 +187,8 @@ impl Link {
 
     fn post(&self, at: TopicPartition, request: ClientRequest) -> u64 {
         let ticket = self.next_ticket();
-        let (mut mailbox, mut rng) = (self.mailbox.borrow_mut(), self.rng());
+        let mut mailbox = self.mailbox.borrow_mut();
+        let mut rng = self.rng();
         let [is_late, is_lost] = [(); 2].map(|()| rng.u32(..1_000) < mailbox.mishaps_per_mille);
         let delay = Duration::from_millis(if is_late { rng.u64(..LATE_MS_MAX) } else { 0 });
         let is_broken = is_lost || is_late && rng.bool();

@@ -43,7 +43,8 @@ impl OpenTransactions {
 
 /// The records that are outside of transactions, or in committed ones.
 pub fn visible(log: &[Record]) -> Vec<Record> {
-    let (mut markers, mut records) = (BTreeMap::new(), Vec::new());
+    let mut markers = BTreeMap::new();
+    let mut records = Vec::new();
     for record in log.iter().rev() {
         if let Some((producer, marker)) = record.marker() {
             markers.insert(producer, marker);

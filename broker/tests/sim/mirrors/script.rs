@@ -161,7 +161,8 @@ impl MirrorScript {
     /// Starts the transactional producer, which tries to enlist the mirror. Returns its producer
     /// id.
     pub fn begin_transaction(&mut self) -> ProducerId {
-        let (link, writers) = (self.world.link(), self.shared().source.writers.len());
+        let link = self.world.link();
+        let writers = self.shared().source.writers.len();
         self.world.start_tasks(transactional_producer(link));
         self.world.migration().has_transaction = true;
         let shared = Rc::clone(&self.world.migration().shared);
@@ -175,7 +176,8 @@ impl MirrorScript {
 
     /// Runs `promote` without `--force`. Returns false if it gives up.
     pub fn try_to_promote(&mut self) -> bool {
-        let (link, end) = (self.world.link(), self.world.now + PROMOTION_MAX);
+        let link = self.world.link();
+        let end = self.world.now + PROMOTION_MAX;
         let client = self.world.start_tasks(promoter(link));
         while !self.shared().is_ready && self.world.now < end {
             self.run_for(WHILE / 8);

@@ -122,7 +122,8 @@ impl SourceLog {
     }
 
     pub fn write(&mut self, writer: Writer, changes: &[Change], now: Duration) {
-        let (time, epoch) = (source_time(self.present_history(), now), ProducerEpoch::new(0));
+        let time = source_time(self.present_history(), now);
+        let epoch = ProducerEpoch::new(0);
         let mut builder = BatchBuilder::new(Compression::None, 4_096);
         for (key, has_value) in changes {
             let value = has_value.then_some(&b"value"[..]);
@@ -151,7 +152,8 @@ impl SourceLog {
     fn append(&mut self, batch: &[u8]) {
         let head = patched_head(batch, Offset::new(self.end()), SOURCE_EPOCH);
         let bytes = Bytes::from([&head[..], &batch[head.len()..]].concat());
-        let (mut open, history) = (self.open(), self.histories.last_mut().unwrap());
+        let mut open = self.open();
+        let history = self.histories.last_mut().unwrap();
         for record in records_of(&bytes) {
             open.apply(&record);
             history.records.push(record);
@@ -223,7 +225,9 @@ impl SourceLog {
     pub fn recreate(&mut self) -> bool {
         let is_recreated = self.begin_history(0);
         if is_recreated {
-            (self.start, self.cleaned_end, self.position) = (0, 0, None);
+            self.start = 0;
+            self.cleaned_end = 0;
+            self.position = None;
         }
         is_recreated
     }
@@ -237,7 +241,8 @@ impl SourceLog {
         history.open.truncate(history.records.len());
         self.histories.push(history);
         self.batches.retain(|batch| batch.header.base_offset.get() < end);
-        (self.elections, self.low_watermark) = (self.elections + 1, None);
+        self.elections = self.elections + 1;
+        self.low_watermark = None;
         true
     }
 
@@ -328,7 +333,8 @@ impl Source {
     pub fn delete_any(&mut self, rng: &mut Rng) {
         let index = rng.usize(..self.logs.len());
         let log = &mut self.logs[index];
-        let (start, end) = (log.start, log.end());
+        let start = log.start;
+        let end = log.end();
         log.delete_below(rng.choice([start + 1, start + 2, start + 6, end - 1, end]).unwrap());
     }
 
@@ -365,7 +371,8 @@ impl Source {
     }
 
     fn produce(&mut self, index: usize, now: Duration, rng: &mut Rng) {
-        let (log, writer) = (&mut self.logs[index], *rng.choice(&self.writers).unwrap());
+        let log = &mut self.logs[index];
+        let writer = *rng.choice(&self.writers).unwrap();
         let marker = rng.choice([Marker::Commit, Marker::Commit, Marker::Abort]).unwrap();
         if self.is_stopped {
             if let Some(producer) = log.open().any_producer() {
@@ -381,7 +388,8 @@ impl Source {
                 log.end_transaction(id, marker, now);
             }
             _ => {
-                let (count, is_compacted) = (rng.usize(1..4), self.is_compacted);
+                let count = rng.usize(1..4);
+                let is_compacted = self.is_compacted;
                 let change = |_| (FIRST_KEY + rng.u8(..4), !is_compacted || rng.u8(..4) > 0);
                 log.write(writer, &(0..count).map(change).collect::<Vec<_>>(), now);
             }

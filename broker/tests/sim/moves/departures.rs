@@ -47,8 +47,10 @@ impl World {
         self.lose_power(index, Crash::seeded(0), Duration::ZERO);
         self.quorum.lock().unwrap().lose_disk(index);
         let machine = &mut self.machines[index];
-        (machine.presence, machine.may_lack_replicas) = (Presence::Gone, true);
-        (machine.copy, machine.is_damaged) = (None, false);
+        machine.presence = Presence::Gone;
+        machine.may_lack_replicas = true;
+        machine.copy = None;
+        machine.is_damaged = false;
     }
 
     /// Ends the brokers that the cluster has removed.
@@ -65,7 +67,8 @@ impl World {
     /// The operator's regular check for brokers to remove.
     pub fn remove_leavers(&mut self) -> CheckResult {
         for index in self.moves.as_ref().map(|it| it.leavers.clone()).unwrap_or_default() {
-            let (image, broker) = (self.invariants.image().clone(), broker_of(index));
+            let image = self.invariants.image().clone();
+            let broker = broker_of(index);
             let is_empty = !has_replicas(&image, broker);
             let is_due = if self.machines[index].presence == Presence::Gone {
                 self.note_replacement(index);

@@ -53,7 +53,8 @@ impl World {
         if self.moves.is_none() {
             return Ok(());
         }
-        let (mut last, mut changed_at) = (self.invariants.image().clone(), self.now);
+        let mut last = self.invariants.image().clone();
+        let mut changed_at = self.now;
         self.run_until(RECOVERY_MAX, "the balancer changes nothing more", |world| {
             let image = world.invariants.image();
             if image.index() != last.index() {
@@ -74,7 +75,8 @@ impl World {
     /// Whether all moves have ended, all partitions have their replicas, and only the controller is
     /// still draining.
     fn is_in_order(&self) -> bool {
-        let (image, rules) = (self.invariants.image(), Rules::default());
+        let image = self.invariants.image();
+        let rules = Rules::default();
         let report = self.controller().and_then(Process::balance_report);
         report.is_some_and(BalanceReport::is_settled)
             && image.brokers().len() == self.members().count()
@@ -110,7 +112,8 @@ impl World {
 /// Checks that replicas and leaders differ by at most one between brokers, unless the balancer says
 /// why not.
 fn check_spread(image: &Image, report: &BalanceReport) -> CheckResult {
-    let (mut replicas, mut leaders) = (Vec::new(), Vec::new());
+    let mut replicas = Vec::new();
+    let mut leaders = Vec::new();
     for broker in image.staying_brokers() {
         let entries = || image.partitions().map(|(_, entry)| entry);
         replicas.push(entries().filter(|it| it.replica(broker.id).is_some()).count());

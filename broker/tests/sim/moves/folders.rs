@@ -45,13 +45,15 @@ impl FoundFolders {
         let Some(process) = machine.process.as_ref().filter(|it| it.replicas.is_some()) else {
             return Ok(0);
         };
-        let (image, me) = (process.core.image(), broker_of(machine.index));
+        let image = process.core.image();
+        let me = broker_of(machine.index);
         self.partitions
             .retain(|at, _| image.partition(*at).is_some_and(|it| it.replica(me).is_none()));
         if self.partitions.is_empty() {
             return Ok(0);
         }
-        let (folders, mut count) = (list_folders(machine), 0);
+        let folders = list_folders(machine);
+        let mut count = 0;
         let is_deleted = |at: &_, _: &mut _| folders.iter().all(|it| it.partition != *at);
         for (at, last_epoch) in self.partitions.extract_if(.., is_deleted) {
             let entry = image.partition(at).unwrap();

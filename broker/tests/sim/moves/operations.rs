@@ -121,7 +121,8 @@ impl World {
         let second = image.topic_named(SECOND_TOPIC);
         Some(match operation {
             Operation::Move => {
-                let (brokers, factor) = (image.brokers().map(|it| it.id), self.choose_factor());
+                let brokers = image.brokers().map(|it| it.id);
+                let factor = self.choose_factor();
                 let mut to = self.rng.choose_multiple(brokers, factor);
                 self.rng.shuffle(&mut to);
                 order(at, MoveAction::Start { to, reason: MoveReason::Manual, keeps_factor: false })
@@ -151,7 +152,8 @@ impl World {
                 change_setting(THROTTLE, rate.map(|it| it.to_string()))
             }
             Operation::CreateTopic => {
-                let (name, partitions) = (SECOND_TOPIC.to_owned(), Some(self.rng.i32(1..=3)));
+                let name = SECOND_TOPIC.to_owned();
+                let partitions = Some(self.rng.i32(1..=3));
                 let mut topic = NewTopic { name, partitions, ..NewTopic::default() };
                 topic.configs = self.topic.as_ref()?.request(SECOND_TOPIC).configs;
                 topic.configs.retain(|(key, _)| key.rsplit('.').next() == Some("bytes"));

@@ -65,7 +65,8 @@ impl World {
         let image = controller.core.image();
         ensure(!image.group_configs().of(GROUP).is_empty(), || format!("{configured:?}"))?;
         let topic = |name| image.topic_named(name).unwrap_or_else(|| panic!("{created:?}"));
-        let (source, shards) = (topic(TOPIC), topic(OFFSETS_TOPIC));
+        let source = topic(TOPIC);
+        let shards = topic(OFFSETS_TOPIC);
         let layout = Layout {
             sources: source
                 .partitions

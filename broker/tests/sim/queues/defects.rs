@@ -89,14 +89,16 @@ fn deleted_records_are_lost_and_replaced() {
         commit_unsynced(script);
         script.starve(B);
         script.starve(C);
-        let (at, log_start) = (script.at, script.replica(A).delete_below(None).unwrap());
+        let at = script.at;
+        let log_start = script.replica(A).delete_below(None).unwrap();
         script.world.invariants.deleted(at, log_start);
         assert!(script.take().is_none());
         script.world.network.stop_holding();
         replace_tail(script, |script| {
             script.start(B);
             script.start(C);
-            let (partitions, leader) = (vec![script.at], broker_of(B));
+            let partitions = vec![script.at];
+            let leader = broker_of(B);
             script.request(&ControllerRequest::Elect { partitions, leader, unclean: true });
         });
     });

@@ -85,8 +85,9 @@ fn queued_records(
     log: &ExpectedLog,
     is_compacted: bool,
 ) -> BTreeMap<usize, QueuedRecord> {
-    let (mut records, mut markers, mut later_keys) =
-        (BTreeMap::new(), BTreeMap::new(), BTreeSet::new());
+    let mut records = BTreeMap::new();
+    let mut markers = BTreeMap::new();
+    let mut later_keys = BTreeSet::new();
     for (offset, record) in log.committed.iter().enumerate().rev() {
         if record.kind == Kind::Seal {
             markers.clear();

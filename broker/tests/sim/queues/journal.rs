@@ -86,7 +86,8 @@ impl Journal {
 /// Each record with its receipt, its due time and its checksum.
 fn decode(Delivery { records, acquired }: &Delivery) -> Vec<(Record, Receipt, (Duration, u64))> {
     let mut receipts = acquired.iter().flat_map(|range| {
-        let (attempt, leader_epoch) = (range.attempt, range.leader_epoch);
+        let attempt = range.attempt;
+        let leader_epoch = range.leader_epoch;
         let offsets = (range.first.get()..=range.last.get()).map(Offset::new);
         offsets.map(move |offset| Receipt { offset, attempt, leader_epoch })
     });

@@ -106,7 +106,8 @@ impl QueueScript {
     /// The response of this machine; `None` if it does not arrive within a [`WHILE`].
     fn call(&mut self, machine: usize, request: ClientRequest) -> Option<ClientResponse> {
         self.last_number += 1;
-        let (number, from) = (self.last_number, self.world.clients[CLIENT].address);
+        let number = self.last_number;
+        let from = self.world.clients[CLIENT].address;
         let message = Message::ClientRequest(number, request);
         self.world.send(from, Outgoing::Request(Node::Broker(machine), message));
         let find = |world: &World| {
@@ -144,7 +145,8 @@ impl QueueScript {
 
     /// Acquires the next record, if there is one. The scan passes all later records.
     pub fn take(&mut self) -> Option<Job> {
-        let (partitions, requested) = (vec![self.at], self.world.now);
+        let partitions = vec![self.at];
+        let requested = self.world.now;
         let fetch = Fetch {
             partitions,
             records_max: 2,

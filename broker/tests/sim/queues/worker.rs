@@ -94,7 +94,8 @@ impl Worker {
     }
 
     pub fn calm_down(&mut self, now: Duration) {
-        (self.is_calm, self.next) = (true, now);
+        self.is_calm = true;
+        self.next = now;
         self.commands.clear();
     }
 
@@ -188,7 +189,8 @@ impl Worker {
         for mut work in self.works.extract_if(.., is_due).collect::<Vec<_>>() {
             work.decision = work.decision.or_else(|| self.decide(work.job, sent.time, rng));
             let Some(decision) = work.decision.clone() else { continue };
-            let (Job { at, receipt, .. }, verdicts) = (work.job, vec![decision.verdict]);
+            let Job { at, receipt, .. } = work.job;
+            let verdicts = vec![decision.verdict];
             let range = OffsetRange { first: receipt.offset, last: receipt.offset, verdicts };
             acknowledgements.push(match self.member {
                 Some(_) => (at, Acknowledgement::Ranges(vec![range])),
@@ -216,7 +218,8 @@ impl Worker {
 
     /// Chooses the verdict on a job. `None` forgets the job, as after a crash.
     fn decide(&mut self, job: Job, now: Duration, rng: &mut Rng) -> Option<Decision> {
-        let (attempt, has_receipts) = (self.journal.attempt(job), self.member.is_none());
+        let attempt = self.journal.attempt(job);
+        let has_receipts = self.member.is_none();
         let mut delay = None;
         let verdict = match if self.is_calm { u8::MAX } else { rng.u8(..100) } {
             0..4 => {
@@ -293,7 +296,8 @@ impl Worker {
                         self.occurred.push(Occurrence::RenewedLock);
                         self.journal.attempt(work.job).lock(time, response.lock);
                     }
-                    (work.decision, work.due) = (None, now + self.work_time(rng));
+                    work.decision = None;
+                    work.due = now + self.work_time(rng);
                     self.works.push(Work { is_repeated: false, ..work });
                 }
                 Ok(()) => {
@@ -316,7 +320,8 @@ impl Worker {
             leaders.forget(*at);
         }
         // Without key order, the lock of a member ends with its connection or its leader.
-        let (has_receipts, is_ordered) = (self.member.is_none(), self.is_ordered);
+        let has_receipts = self.member.is_none();
+        let is_ordered = self.is_ordered;
         let jobs = self.journal.receive(response, (time, now), |record| {
             has_receipts || is_ordered && record.job_key().is_some()
         });

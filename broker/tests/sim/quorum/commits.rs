@@ -116,7 +116,8 @@ impl Commits {
     pub fn check_image(&mut self, image: &Image) {
         let Some((_, changed)) = self.committed_at(image.index()) else { return };
         if image.changed() != *changed {
-            let (index, found) = (image.index(), image.changed());
+            let index = image.index();
+            let found = image.changed();
             let text = format!(
                 "an image of entry {index} was last changed by entry {found}, expected {changed}"
             );

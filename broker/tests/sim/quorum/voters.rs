@@ -51,7 +51,8 @@ struct Voter {
 impl Voter {
     /// Stores the entries of the leader in place of others.
     fn follow(&mut self, term: Term, entries: &[Entry], committed: usize) {
-        (self.term, self.leads) = (term, false);
+        self.term = term;
+        self.leads = false;
         let is_same =
             |ours: &Entry, place: usize| entries.get(place).map(|it| it.id) == Some(ours.id);
         while self.entries.last().is_some_and(|last| !is_same(last, self.entries.len() - 1)) {
@@ -89,7 +90,8 @@ impl Quorum {
     /// `last`.
     pub fn form(&mut self, count: usize, image: &Image, last: EntryId) {
         self.commits = Commits::after(last, image.changed());
-        let (term, heard) = (last.term, self.now);
+        let term = last.term;
+        let heard = self.now;
         let voter = || Voter { has_vote: true, term, heard, ..Voter::default() };
         self.voters = (0..count).map(|broker| (broker, voter())).collect();
         self.voter(0).leads = true;
@@ -109,7 +111,8 @@ impl Quorum {
             learners: Vec::new(),
         };
         let records = [VotersChanged { voters }.into()];
-        let (planned_on, time) = (self.commits.changed(), TimestampMs::NONE);
+        let planned_on = self.commits.changed();
+        let time = TimestampMs::NONE;
         self.append(leader, &Proposal { planned_on, time, records: &records });
         self.replicate(leader);
     }
@@ -136,7 +139,8 @@ impl Quorum {
             return;
         }
         let Voter { term, committed, .. } = self.voters[&leader];
-        let (entries, heard) = (self.voters[&leader].entries.clone(), self.now);
+        let entries = self.voters[&leader].entries.clone();
+        let heard = self.now;
         let voter = Voter { has_vote: true, term, entries, committed, heard, ..Voter::default() };
         self.voters.remove(&former);
         self.voters.insert(broker, voter);
@@ -215,15 +219,19 @@ impl Quorum {
             return false;
         }
         let term = supporters.iter().map(|broker| self.voters[broker].term.get()).max().unwrap();
-        let (term, now) = (Term::new(term + 1), self.now);
+        let term = Term::new(term + 1);
+        let now = self.now;
         for supporter in supporters {
             let voter = self.voter(supporter);
-            (voter.term, voter.leads, voter.heard) = (term, false, now);
+            voter.term = term;
+            voter.leads = false;
+            voter.heard = now;
         }
         self.voter(candidate).leads = true;
         self.commits.figures.elections += 1;
         // The entries of earlier terms count as committed only together with one of this term.
-        let (planned_on, time) = (MetadataIndex::ZERO, TimestampMs::NONE);
+        let planned_on = MetadataIndex::ZERO;
+        let time = TimestampMs::NONE;
         self.append(candidate, &Proposal { planned_on, time, records: &[] });
         self.replicate(candidate);
         true
@@ -259,7 +267,8 @@ impl Quorum {
     }
 
     fn append(&mut self, leader: usize, proposal: &Proposal<'_>) -> EntryId {
-        let (index, term) = (self.last(leader).1.next(), self.voters[&leader].term);
+        let index = self.last(leader).1.next();
+        let term = self.voters[&leader].term;
         let mut entry = Entry::new(index, term, proposal);
         match self.defect {
             Some(DriverDefect::ForgetResults) => {
@@ -267,14 +276,16 @@ impl Quorum {
                 let records: Vec<Record> =
                     proposal.records.iter().filter(is_kept).cloned().collect();
                 let stored = Entry::new(index, term, &Proposal { records: &records, ..*proposal });
-                (entry.id, entry.bytes) = (stored.id, stored.bytes);
+                entry.id = stored.id;
+                entry.bytes = stored.bytes;
             }
             Some(DriverDefect::ApplyOutdatedPlan) => {
                 let Voter { entries, committed, .. } = &self.voters[&leader];
                 let mut waiting = entries[*committed..].iter().rev().filter(|it| it.has_changes);
                 let planned_on = waiting.next().map_or(proposal.planned_on, |it| it.id.index);
                 let stored = Entry::new(index, term, &Proposal { planned_on, ..*proposal });
-                (entry.id, entry.bytes) = (stored.id, stored.bytes);
+                entry.id = stored.id;
+                entry.bytes = stored.bytes;
             }
             _ => {}
         }
@@ -290,11 +301,14 @@ impl Quorum {
         let Some(sender) = self.voters.get_mut(&leader).filter(|voter| voter.leads) else {
             return false;
         };
-        let (term, committed) = (sender.term, sender.committed);
+        let term = sender.term;
+        let committed = sender.committed;
         let entries = std::mem::take(&mut sender.entries);
-        let (mut confirming, mut latest_term) = (vec![leader], term);
+        let mut confirming = vec![leader];
+        let mut latest_term = term;
         for other in self.others(leader) {
-            let (arrives, is_answered) = (self.links[leader][other], self.links[other][leader]);
+            let arrives = self.links[leader][other];
+            let is_answered = self.links[other][leader];
             // If no answer comes back, the connection breaks, perhaps before the entries have
             // arrived.
             if !arrives || !is_answered && self.rng.bool() {
@@ -315,7 +329,8 @@ impl Quorum {
         let sender = self.voter(leader);
         sender.entries = entries;
         if latest_term > term {
-            (sender.term, sender.leads) = (latest_term, false);
+            sender.term = latest_term;
+            sender.leads = false;
             return false;
         }
         if !self.is_majority(confirming.len()) {

@@ -57,7 +57,8 @@ fn versions(log: &[Record]) -> impl Iterator<Item = Version> {
 
 /// Checks the records, and returns the versions that they leave.
 fn replay(log: &[Record]) -> Result<Vec<Version>, String> {
-    let (mut present, mut schemas) = (BTreeMap::<Slot, Content>::new(), BTreeMap::new());
+    let mut present = BTreeMap::<Slot, Content>::new();
+    let mut schemas = BTreeMap::new();
     for version @ Version { slot, content } in versions(log) {
         let Some(content) = content else {
             present.remove(&slot);

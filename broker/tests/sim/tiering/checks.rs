@@ -88,7 +88,8 @@ impl Checks {
             invariants.deleted(at, head.log_start);
         }
         if self.has_losses {
-            (self.newest, self.changes) = (None, None);
+            self.newest = None;
+            self.changes = None;
             return Ok(());
         }
         let was_owner = self.is_owner(&before);
@@ -98,7 +99,8 @@ impl Checks {
             let is_expected =
                 self.may_be_foreign || self.image.tiering().claim().take_over.is_some();
             return ensure(is_expected, || {
-                let (newest, claim) = (self.newest.as_ref(), self.image.tiering().claim());
+                let newest = self.newest.as_ref();
+                let claim = self.image.tiering().claim();
                 format!(
                     "the cluster has lost its store: {:?}, {claim:?}",
                     newest.map(Catalog::label)
@@ -273,8 +275,10 @@ impl Checks {
         invariants: &Invariants,
         totals: &mut Totals,
     ) -> CheckResult {
-        let (at, reader) = (partition.at(), partition.reader());
-        let (local_start, log_end) = (reader.local_start(), reader.log_end());
+        let at = partition.at();
+        let reader = partition.reader();
+        let local_start = reader.local_start();
+        let log_end = reader.log_end();
         let former_end = self.ends.insert((machine, at), log_end);
         let Some((entry, head)) = self.image.partition(at).zip(self.image.tiering().head(at))
         else {

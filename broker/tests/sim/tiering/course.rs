@@ -12,8 +12,8 @@ use thalweg_broker::cluster::{
 };
 use thalweg_broker::tiering::{TakeOvers, VERSIONS_KEPT, newest_catalog};
 use thalweg_protocol::{PartitionIndex, TopicPartition};
-use thalweg_tiering::{Objects, Part, SimFaults, SimStore, Store};
 use thalweg_storage::object::{CATALOG_FOLDER, ObjectName};
+use thalweg_tiering::{Objects, Part, SimFaults, SimStore, Store};
 
 use super::bucket::Bucket;
 use super::checks::Checks;
@@ -74,7 +74,8 @@ impl World {
     pub fn add_store(&mut self, store: SimStore, timing: Timing) {
         let bucket = Bucket::new(store);
         let checks = Checks::new(&bucket);
-        let (passing, misconfigured) = (None, BTreeSet::new());
+        let passing = None;
+        let misconfigured = BTreeSet::new();
         self.tiering = Some(TieringCourse {
             bucket,
             checks,
@@ -177,7 +178,8 @@ impl World {
     /// the end. Meanwhile some requests that have timed out arrive.
     pub fn tend_store(&mut self) -> CheckResult {
         let Some(course) = &self.tiering else { return Ok(()) };
-        let (bucket, has_ended) = (course.bucket.clone(), course.has_ended);
+        let bucket = course.bucket.clone();
+        let has_ended = course.has_ended;
         let image = Arc::clone(self.invariants.image());
         let claim = image.tiering().claim();
         let needs_store = !claim.awaiting.is_empty() || !course.checks.is_owner(&image);
@@ -305,7 +307,8 @@ impl World {
         let image = self.invariants.image();
         let mut needed = self.kept_after_take_overs();
         for at in image.tiered_topics().flat_map(|topic| topic.partition_ids()) {
-            let (head, end) = (image.tiering().head(at), self.invariants.committed(at).len());
+            let head = image.tiering().head(at);
+            let end = self.invariants.committed(at).len();
             let saved = head.filter(|head| place_of(head.saved_end) == end);
             let head =
                 saved.ok_or_else(|| format!("{at} ends at {end}, but has the head {head:?}"))?;

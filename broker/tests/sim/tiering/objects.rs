@@ -8,9 +8,9 @@ use bytes::Bytes;
 use thalweg_protocol::batch::control::Marker;
 use thalweg_protocol::batch::{AbortFilter, BatchReader};
 use thalweg_protocol::{AbortedTransaction, Isolation, Offset, ProducerId, TopicPartition};
-use thalweg_tiering::{Chain, Objects};
 use thalweg_storage::Head;
 use thalweg_storage::object::{BlockRead, ObjectRef, Seams};
+use thalweg_tiering::{Chain, Objects};
 
 use super::bucket::Bucket;
 use crate::invariants::{CheckResult, Invariants, ensure};
@@ -55,7 +55,8 @@ impl StoredObjects {
 
     /// Forgets the objects that were deleted or overwritten. Returns whether there were any.
     pub fn forget_changed(&mut self) -> bool {
-        let (count, store) = (self.verified.len(), &self.bucket.store);
+        let count = self.verified.len();
+        let store = &self.bucket.store;
         self.verified.retain(|key, known| store.object(key).is_some_and(|it| it == known.bytes));
         self.verified.len() < count
     }
@@ -74,11 +75,13 @@ impl StoredObjects {
         excused_end: Offset,
         committed: &[Record],
     ) -> Result<Option<Record>, String> {
-        let (objects, mut last) = (self.list(at, head)?, None);
+        let objects = self.list(at, head)?;
+        let mut last = None;
         let mut end =
             objects.first().map_or(head.log_start, |it| it.name.first.min(head.log_start));
         for object in objects {
-            let (name, key) = (object.name, object.name.key(at));
+            let name = object.name;
+            let key = object.name.key(at);
             ensure(name.first == end, || format!("has a gap or an overlap at offset {end}"))?;
             end = name.end;
             if !self.verified.contains_key(&key) {
@@ -101,16 +104,19 @@ impl StoredObjects {
         object: ObjectRef,
         committed: &[Record],
     ) -> Result<Option<Record>, String> {
-        let (name, mut last) = (object.name, None);
+        let name = object.name;
+        let mut last = None;
         let chain =
             Chain { partition: at, log_start: name.first, last: object, seams: Seams::NONE };
         let mut from = name.first;
         while from < name.end && !object.is_lost() {
-            let (below, isolation) = (name.end, Isolation::ReadCommitted);
+            let below = name.end;
+            let isolation = Isolation::ReadCommitted;
             let read = BlockRead { from, bytes_max: 1 << 20, below, at_least_one: true, isolation };
             let read = self.bucket.inspect(self.objects.read(&chain, &read));
             let read = read.map_err(|error| unreadable(&error))?;
-            let (batches, start) = (read.bytes().to_bytes().unwrap(), from);
+            let batches = read.bytes().to_bytes().unwrap();
+            let start = from;
             let skip_gaps = |from: Offset| {
                 let later = committed.iter().skip(place_of(from));
                 let gaps = later.take_while(|it| it.kind == Kind::Gap).count();
@@ -122,10 +128,12 @@ impl StoredObjects {
                 ensure(known.is_some_and(|it| *it == record || it.is_unknown()), || {
                     format!("has {record:?} in the object {name}, but {known:?} is committed")
                 })?;
-                (from, last) = (from.plus(1), Some(record));
+                from = from.plus(1);
+                last = Some(record);
             }
             if skip_gaps(from).min(name.end) > from {
-                (from, last) = (skip_gaps(from), None);
+                from = skip_gaps(from);
+                last = None;
             }
             ensure(from > start, || format!("has no record at offset {from} in {name}"))?;
             self.note_transactions(at, batches, read.aborted());
@@ -143,7 +151,8 @@ impl StoredObjects {
         for header in BatchReader::new(batches).map(|batch| batch.unwrap().header) {
             let is_visible = filter.admits(&header);
             if header.attributes.is_transactional() && !header.attributes.is_control() {
-                let (offset, producer) = (header.base_offset, header.producer);
+                let offset = header.base_offset;
+                let producer = header.producer;
                 self.undecided.push(Shown { at, offset, producer, is_visible });
             }
         }

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use fastrand::Rng;
 use thalweg_broker::tiering::{SweepOptions, UploadOptions};
-use thalweg_tiering::Objects;
 use thalweg_storage::object::ObjectLimits;
+use thalweg_tiering::Objects;
 
 pub const ENABLE: &str = "remote.storage.enable";
 pub const STOP_UPLOADS: &str = "remote.log.copy.disable";
@@ -38,7 +38,8 @@ impl Timing {
 
     pub fn new(rng: &mut Rng) -> Self {
         let mut time = |choices: [u64; 3]| Duration::from_millis(rng.choice(choices).unwrap());
-        let (delay, interval) = (time([0, 200, 600]), time([150, 300, 700]));
+        let delay = time([0, 200, 600]);
+        let interval = time([150, 300, 700]);
         let sweep_delay = time([100, 700, 2_000]);
         let limits = ObjectLimits {
             bytes_max: rng.choice([500, 2_000, 8_000]).unwrap(),

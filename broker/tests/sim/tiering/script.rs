@@ -6,8 +6,8 @@ use thalweg_broker::cluster::{ClusterCall, ControllerRequest, StoreClaim};
 use thalweg_foundation::defects::Defect;
 use thalweg_harness::assert_caught;
 use thalweg_protocol::Offset;
-use thalweg_tiering::SimStore;
 use thalweg_storage::Head;
+use thalweg_tiering::SimStore;
 
 use super::bucket::Bucket;
 use super::objects::place_of;
@@ -68,7 +68,8 @@ impl Script {
     /// A new cluster with the same store, which it has not attached. Its checks know the records
     /// that are committed now.
     pub(super) fn second_cluster(&self) -> Self {
-        let (world, at) = (Self::cluster(Self::setup().with_tiering(), 5), self.at);
+        let world = Self::cluster(Self::setup().with_tiering(), 5);
+        let at = self.at;
         let mut second = Self { world, at };
         second.world.add_store(self.bucket().store, Timing::OF_SCRIPTS);
         second.world.invariants.inherit(at, self.world.invariants.committed(at));
@@ -150,7 +151,8 @@ impl Script {
 
     /// Asks the leader on this machine to delete the records below this offset.
     pub(super) fn delete_below(&mut self, machine: usize, end: usize) {
-        let (leader, end) = (self.replica(machine), Offset::new(i64::try_from(end).unwrap()));
+        let leader = self.replica(machine);
+        let end = Offset::new(i64::try_from(end).unwrap());
         self.world.delete_tiered(machine, &leader, end);
     }
 
@@ -185,7 +187,8 @@ impl Script {
     }
 
     pub(super) fn elect_uncleanly(&mut self, machine: usize) {
-        let (partitions, leader) = (vec![self.at], broker_of(machine));
+        let partitions = vec![self.at];
+        let leader = broker_of(machine);
         self.request(&ControllerRequest::Elect { partitions, leader, unclean: true });
         self.await_leader(machine);
     }

@@ -163,7 +163,8 @@ impl Replica<'_> {
 
     /// Replays the replica's whole log, with the records that were deleted or compacted.
     fn compare(&self) -> CheckResult {
-        let (mut replay, matching) = (Replay::default(), self.observed.matching);
+        let mut replay = Replay::default();
+        let matching = self.observed.matching;
         let tail = self.observed.records[matching..].iter().flatten();
         let head = &self.committed[..matching.min(self.whole_batches_end())];
         head.iter().chain(tail).for_each(|record| replay.apply(record));
@@ -217,8 +218,10 @@ impl Replica<'_> {
     /// Checks the aborted lists by their effect: a reader gets exactly the records of committed
     /// transactions.
     fn compare_visible(&self, replay: &Replay) -> CheckResult {
-        let (reader, below) = (self.partition.reader(), self.partition.last_stable_offset());
-        let (mut from, mut found) = (reader.local_start(), Vec::new());
+        let reader = self.partition.reader();
+        let below = self.partition.last_stable_offset();
+        let mut from = reader.local_start();
+        let mut found = Vec::new();
         while from < below {
             let read = reader.read_committed(from, 500, below, true);
             let read = read.map_err(|error| format!("cannot read at offset {from}: {error}"))?;

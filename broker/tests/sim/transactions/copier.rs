@@ -129,10 +129,12 @@ impl Copier {
     }
 
     fn succeeded(&mut self, reply: &Reply, now: Duration, rng: &mut Rng) {
-        let (step, began) = (self.steps.pop_front().unwrap(), self.began.take().unwrap());
+        let step = self.steps.pop_front().unwrap();
+        let began = self.began.take().unwrap();
         match (step, reply) {
             (Step::FetchOffset, _) => {
-                let (group, offset) = (self.session.names.group, fetched_offset(reply));
+                let group = self.session.names.group;
+                let offset = fetched_offset(reply);
                 self.journal.add(INPUT, (began, now), Action::FetchCommitted { group, offset });
                 self.position = Offset::new(offset.unwrap_or(0));
                 self.final_offset =
@@ -184,7 +186,8 @@ impl Copier {
 
     /// Returns as a new instance, often later than an open transaction times out.
     fn restart(&mut self, now: Duration, rng: &mut Rng) {
-        (self.session.pair, self.began) = (None, None);
+        self.session.pair = None;
+        self.began = None;
         self.steps = [Step::Init, Step::FetchOffset].into();
         self.next = now + Duration::from_millis(rng.u64(100..6_000));
     }

@@ -75,7 +75,8 @@ impl World {
         self.history.log(Node::Broker(0), || format!("{layout:?}"));
         self.partitions = [&layout.shards[..], &layout.outputs, &[layout.input]].concat();
         let checks = Checks::new(plan.is_compacted);
-        let (holds, polls) = (Holds::default(), Journal::default());
+        let holds = Holds::default();
+        let polls = Journal::default();
         self.transactions = Some(Transactions { layout, holds, checks, polls });
         self.topic = Some(plan);
         self.check_node(Node::Broker(0))
@@ -83,7 +84,8 @@ impl World {
 
     /// The producer of the input, the copiers, and the readers of the output.
     pub fn transaction_roles(&mut self) -> Vec<Role> {
-        let (transactions, rng) = (self.transactions.as_mut().unwrap(), &mut self.planner);
+        let transactions = self.transactions.as_mut().unwrap();
+        let rng = &mut self.planner;
         let layout = transactions.layout;
         transactions.holds.per_mille = rng.choice([5, 20, 50]).unwrap();
         let mut roles = vec![Role::Producer(Producer::new(layout.input, 0, INPUT_WORKLOAD))];
@@ -141,7 +143,8 @@ impl World {
         let read = reader.read.drain(..).filter(|(_, it)| it.key != Copied::SHARED_KEY);
         let records: Vec<_> = read.map(|(offset, copied)| (offset, copied.id)).collect();
         if !records.is_empty() {
-            let (partition, reader) = (output(reader.at), Reader { group: None, number: 0 });
+            let partition = output(reader.at);
+            let reader = Reader { group: None, number: 0 };
             let polls = &mut self.transactions.as_mut().unwrap().polls;
             polls.add(partition, (self.now, self.now), Action::Poll { reader, records });
         }
@@ -182,7 +185,8 @@ impl World {
         };
         let mut journal = std::mem::take(polls);
         for record in self.invariants.committed(layout.input) {
-            let (record, outcome) = (input_record(record.offset), Outcome::Unknown);
+            let record = input_record(record.offset);
+            let outcome = Outcome::Unknown;
             journal.add(INPUT, (Duration::ZERO, self.now), Action::Send { record, outcome });
         }
         for index in 0..self.machines.len() {
@@ -201,7 +205,8 @@ impl World {
         for (index, transaction) in journal.transactions.iter().enumerate() {
             let written = [transaction.written.first(), transaction.written.last()];
             let written = written.map(|record| record.unwrap().to_string()).join(" to ");
-            let (input, commit) = (&transaction.inputs[0].offsets, transaction.commit);
+            let input = &transaction.inputs[0].offsets;
+            let commit = transaction.commit;
             let line = || format!("transaction {index}: copies {input:?} as {written}, {commit:?}");
             self.history.log_summary(line);
         }
@@ -217,11 +222,14 @@ impl World {
         totals.commits = commits as u64;
         totals.aborts = (checks.decisions.len() - commits) as u64;
         totals.fencings = copiers(&self.clients).map(|copier| copier.fencings).sum();
-        (totals.held, totals.comparisons) = (holds.across_ends, checks.comparisons);
+        totals.held = holds.across_ends;
+        totals.comparisons = checks.comparisons;
         for at in checks.committed.keys() {
             let records = self.invariants.committed(*at).iter();
             for record in records.filter(|record| record.kind != Kind::Shard(None)) {
-                let (offset, epoch, kind) = (record.offset, record.epoch, record.kind);
+                let offset = record.offset;
+                let epoch = record.epoch;
+                let kind = record.kind;
                 self.history.log_summary(|| format!("{at} at {offset} in epoch {epoch}: {kind:?}"));
             }
         }

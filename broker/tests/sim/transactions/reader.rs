@@ -22,7 +22,8 @@ pub fn visible_records(
 ) -> (Vec<(i64, Copied)>, Offset) {
     assert!(aborted.is_sorted_by_key(|it| it.first_offset), "not sorted: {aborted:?}");
     let mut filter = AbortFilter::new(aborted.iter().copied());
-    let (mut visible, mut next) = (Vec::new(), from);
+    let mut visible = Vec::new();
+    let mut next = from;
     for batch in BatchReader::new(batches) {
         let batch = batch.unwrap();
         next = next.max(batch.header.next_offset());

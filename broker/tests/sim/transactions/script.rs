@@ -95,7 +95,8 @@ impl TransactionScript {
     /// Waits until all replicas are in sync, and moves the leaders to their places.
     pub fn heal(&mut self) {
         let Layout { input, outputs, .. } = self.session.layout;
-        let (shard, group) = (self.shard(), self.session.target(&Step::FetchOffset));
+        let shard = self.shard();
+        let group = self.session.target(&Step::FetchOffset);
         assert_ne!(shard, group, "the id and the group need different shards");
         let places =
             [(shard, COORDINATOR), (outputs[0], LEADER), (group, 0), (outputs[1], 0), (input, 0)];
@@ -105,7 +106,8 @@ impl TransactionScript {
                 && world.partitions.iter().all(|at| world.invariants.is_settled(&image, *at))
         });
         for (at, machine) in places {
-            let (partitions, leader) = (vec![at], broker_of(machine));
+            let partitions = vec![at];
+            let leader = broker_of(machine);
             let elect = ControllerRequest::Elect { partitions, leader, unclean: false };
             self.world.controller_mut().unwrap().change(&elect).unwrap();
             self.world.check_node(Node::Broker(0)).unwrap();

@@ -75,8 +75,10 @@ impl Session {
     /// Each request has its own connection, because the network may deliver it twice, which no real
     /// connection does.
     pub fn request(&self, step: &Step, number: u64) -> Body {
-        let (Names { id, group }, input) = (self.names, self.layout.input);
-        let (connection, enlists) = (ConnectionNumber(number), self.is_new_protocol);
+        let Names { id, group } = self.names;
+        let input = self.layout.input;
+        let connection = ConnectionNumber(number);
+        let enlists = self.is_new_protocol;
         let pair = || self.pair.unwrap();
         let ask = |request| Body::Shard(Request::Transaction(id.to_owned(), request));
         let write = |content| Body::Write(Write { id, pair: pair(), enlists, content });

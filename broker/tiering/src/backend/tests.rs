@@ -69,7 +69,8 @@ fn wrong_addresses_are_refused_without_a_secret() {
 
 #[tokio::test]
 async fn connector_contacts_only_the_store() {
-    let (store, other) = (S3Mock::start().unwrap(), S3Mock::start().unwrap());
+    let store = S3Mock::start().unwrap();
+    let other = S3Mock::start().unwrap();
     let connector =
         Connector::new(Guard::Only(vec![Origin::parse(&store.endpoint()).unwrap()]), None, None);
     let request = |mock: &S3Mock| {

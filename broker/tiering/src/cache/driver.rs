@@ -135,7 +135,8 @@ impl Cache {
         request: &CacheRead,
         waker: &Waker,
     ) -> Result<Option<Read<LogSlice>>, ReadError> {
-        let (shared, from) = (&self.shared, request.read.from);
+        let shared = &self.shared;
+        let from = request.read.from;
         check_range(&request.chain, from)?;
         let demand = Demand::new(request.chain, request.leader_epoch, from, request.purpose);
         let block = shared.block_or_wait(&demand, waker).map_err(|it| it.into_read_error(from))?;
@@ -189,8 +190,8 @@ impl Cache {
         leader_epoch: LeaderEpoch,
         offset: Offset,
     ) -> Result<Arc<Block>, ReadError> {
-        let (shared, demand) =
-            (&self.shared, Demand::new(chain, leader_epoch, offset, Purpose::Consumer));
+        let shared = &self.shared;
+        let demand = Demand::new(chain, leader_epoch, offset, Purpose::Consumer);
         let loaded = poll_fn(|context| {
             shared
                 .block_or_wait(&demand, context.waker())
@@ -219,7 +220,8 @@ impl Shared {
         demand: &Demand,
         waker: &Waker,
     ) -> Result<Option<Arc<Block>>, RemoteError> {
-        let (position, mut state) = (demand.position, self.state.locked());
+        let position = demand.position;
+        let mut state = self.state.locked();
         let is_loading = match state.ledger.look_up(position) {
             Lookup::Ready(block) => return Ok(Some(block)),
             Lookup::Loading => true,
@@ -230,10 +232,8 @@ impl Shared {
         }
         let is_new = !state.misses.is_waiting(position);
         if is_new && state.misses.is_full() {
-            let (key, detail) = (
-                partition_folder(position.partition),
-                format!("{POSITIONS_MAX} reads are waiting"),
-            );
+            let key = partition_folder(position.partition);
+            let detail = format!("{POSITIONS_MAX} reads are waiting");
             return Err(StoreError::new(Operation::Get, &key, Cause::TimedOut, detail).into());
         }
         let displaced = state.misses.wait(position, waker, self.now());
@@ -391,7 +391,8 @@ impl Shared {
     }
 
     fn finish(&self, demand: &Demand, entry: &BlockEntry, block: Result<Block, RemoteError>) {
-        let (position, now) = (demand.position, self.now());
+        let position = demand.position;
+        let now = self.now();
         let positions = position.at(entry.offsets.start)..position.at(entry.offsets.end);
         if let Err(error) = &block {
             self.report(error);

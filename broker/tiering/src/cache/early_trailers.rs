@@ -29,7 +29,8 @@ impl EarlyTrailers {
     /// The trailer of the object with `offset`, if it is cached. Otherwise starts to load it,
     /// unless an earlier call has.
     pub(super) fn get_or_load(&self, chain: Chain, offset: Offset) -> Option<Arc<Trailer>> {
-        let (key, mut loading) = ((chain.partition, offset), self.loading.locked());
+        let key = (chain.partition, offset);
+        let mut loading = self.loading.locked();
         if !chain.contains(offset) || loading.contains(&key) || loading.len() >= POSITIONS_MAX {
             return None;
         }
@@ -37,7 +38,8 @@ impl EarlyTrailers {
             return found.ok();
         }
         loading.insert(key);
-        let (objects, loading) = (self.objects.clone(), Arc::clone(&self.loading));
+        let objects = self.objects.clone();
+        let loading = Arc::clone(&self.loading);
         self.client.spawn(async move {
             drop(objects.find(&chain, offset).await);
             loading.locked().remove(&key);

@@ -148,7 +148,8 @@ impl Ledger {
     /// The offset and the size of the next request that keeps `window` bytes ahead of `position`,
     /// if a request is due.
     pub(super) fn next_ahead(&self, mut position: Position, window: u64) -> Option<(Offset, u64)> {
-        let (mut ahead, request) = (0, window / REQUESTS_AHEAD);
+        let mut ahead = 0;
+        let request = window / REQUESTS_AHEAD;
         while ahead + request <= window {
             let Some(end) = self.end_of(position) else { return Some((position.offset, request)) };
             (position, ahead) = (end, ahead + self.slots.get(&end)?.charge);
@@ -178,7 +179,8 @@ impl Ledger {
         }
         self.bytes += charge;
         self.queue_bytes += if purpose == Purpose::Queue { charge } else { 0 };
-        let (first, expires) = (entry.offsets.start, now.plus(UNREAD_TIME_MAX));
+        let first = entry.offsets.start;
+        let expires = now.plus(UNREAD_TIME_MAX);
         self.slots
             .insert(end, Slot { first, charge, purpose, block: None, stage, expires, window: 0 });
         assert!(

@@ -256,7 +256,8 @@ impl Objects {
         }
         let Some(keys) = trailer.keys.filter(|_| depth == Depth::Records) else { return Ok(()) };
         // A damaged index costs no offset, because searches then scan the object.
-        let (name, check) = (object.name, |run: Bytes| keys.verify(&run));
+        let name = object.name;
+        let check = |run: Bytes| keys.verify(&run);
         load(&**self.store(), name.key(partition), keys.range(), name.end..name.end, check).await
     }
 

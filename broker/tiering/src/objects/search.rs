@@ -44,10 +44,12 @@ impl RemoteSearch<'_> {
     pub async fn load(&self, objects: &Objects) -> Result<Vec<RemotePiece>, StoreError> {
         let offsets = self.one_offset_of_each_object(objects).await?;
         let steps = try_join_all(offsets.into_iter().map(|it| self.plan(objects, it))).await?;
-        let (mut blocks, mut bytes) = (0, 0);
+        let mut blocks = 0;
+        let mut bytes = 0;
         let steps = steps.into_iter().flatten().take_while(|step| {
             let Step::Load(_, entry) = step else { return true };
-            (blocks, bytes) = (blocks + 1, bytes + entry.bytes());
+            blocks = blocks + 1;
+            bytes = bytes + entry.bytes();
             blocks == 1 || blocks <= BLOCKS_AT_ONCE && bytes <= self.bytes_max
         });
         let loads: Vec<_> = steps.map(|step| self.take(objects, step)).collect();
@@ -113,8 +115,11 @@ impl RemoteSearch<'_> {
 
     /// A block has several pieces only if the outcome of a transaction is unknown.
     fn pieces_of(&self, block: &Block, offsets: &Range<Offset>) -> Vec<RemotePiece> {
-        let (mut pieces, mut from) = (Vec::new(), offsets.start.max(self.offsets.start));
-        let (bytes_max, below, isolation) = (usize::MAX, offsets.end, self.isolation);
+        let mut pieces = Vec::new();
+        let mut from = offsets.start.max(self.offsets.start);
+        let bytes_max = usize::MAX;
+        let below = offsets.end;
+        let isolation = self.isolation;
         while from < offsets.end {
             let read =
                 block.read(&BlockRead { from, bytes_max, below, at_least_one: true, isolation });

@@ -54,7 +54,8 @@ pub(super) struct Walk<'a> {
 impl<'a> Walk<'a> {
     /// Begins with the object that contains `from`, or at the log start.
     pub(super) fn new(loader: &'a Loader, chain: &Chain, from: Offset) -> Self {
-        let (from, time) = (from.max(chain.log_start), TimestampMs::new(i64::MIN));
+        let from = from.max(chain.log_start);
+        let time = TimestampMs::new(i64::MIN);
         let ahead = chain.contains(from).then(|| unlisted(chain.log_start, chain.last));
         let ahead = ahead.into_iter().collect();
         Self {
@@ -105,7 +106,8 @@ impl<'a> Walk<'a> {
     /// The entries of lower levels that a collapsed entry stands for, as far as the walk needs
     /// them.
     pub(super) async fn expand(&self, entry: &ListEntry) -> Result<Vec<ListEntry>, RemoteError> {
-        let (from, last) = (self.from.max(entry.first), entry.last);
+        let from = self.from.max(entry.first);
+        let last = entry.last;
         if from >= last.name.first {
             return Ok(vec![ListEntry::single(last)]);
         }

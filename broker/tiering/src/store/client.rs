@@ -122,11 +122,13 @@ impl StoreClient {
         bytes: u64,
         attempt: impl Fn(&Arc<Shared>, &str, bool) -> Reply<T> + Send + Sync + 'static,
     ) -> Reply<T> {
-        let (client, key) = (self.clone(), key.to_owned());
+        let client = self.clone();
+        let key = key.to_owned();
         Box::pin(async move {
             let stopped =
                 StoreError::new(operation, &key, Cause::Failed, "the request was stopped");
-            let (shared, (mut sender, receiver)) = (Arc::clone(&client.shared), oneshot::channel());
+            let shared = Arc::clone(&client.shared);
+            let (mut sender, receiver) = oneshot::channel();
             client.spawn(async move {
                 let attempt = |is_repeated| attempt(&shared, &key, is_repeated);
                 tokio::select! {
@@ -149,7 +151,9 @@ impl Shared {
     ) -> Result<T, StoreError> {
         let timed_out = |detail| StoreError::new(operation, key, Cause::TimedOut, detail);
         let deadline = self.patience.attempt + Duration::from_secs(bytes / BYTES_PER_SECOND_MIN);
-        let (began, mut pause, mut is_repeated) = (Instant::now(), FIRST_PAUSE, false);
+        let began = Instant::now();
+        let mut pause = FIRST_PAUSE;
+        let mut is_repeated = false;
         // The disks wait for catalogs, so those pass the objects.
         let is_bulk = operation == Operation::Put
             && bytes > SMALL_BYTES_MAX
@@ -177,7 +181,8 @@ impl Shared {
                 result => return result,
             }
             sleep(pause.mul_f64(0.5 + fastrand::f64())).await;
-            (pause, is_repeated) = ((pause * 2).min(PAUSE_MAX), true);
+            pause = (pause * 2).min(PAUSE_MAX);
+            is_repeated = true;
         }
     }
 
@@ -229,8 +234,10 @@ impl Shared {
 impl Store for StoreClient {
     fn put(&self, key: &str, bytes: Bytes, condition: Condition) -> Reply<Version> {
         self.request(Operation::Put, key, bytes.len() as u64, move |shared, key, is_repeated| {
-            let (shared, key) = (Arc::clone(shared), key.to_owned());
-            let (bytes, condition) = (bytes.clone(), condition.clone());
+            let shared = Arc::clone(shared);
+            let key = key.to_owned();
+            let bytes = bytes.clone();
+            let condition = condition.clone();
             Box::pin(async move { shared.put(&key, bytes, condition, is_repeated).await })
         })
     }
@@ -242,7 +249,9 @@ impl Store for StoreClient {
             Part::Suffix(bytes) => *bytes,
         };
         self.request(Operation::Get, key, bytes, move |shared, key, _| {
-            let (shared, key, part) = (Arc::clone(shared), key.to_owned(), part.clone());
+            let shared = Arc::clone(shared);
+            let key = key.to_owned();
+            let part = part.clone();
             Box::pin(async move { shared.get(&key, part).await })
         })
     }

@@ -136,7 +136,8 @@ impl SimStore {
         key: &str,
         run: impl FnOnce(&mut State, &str) -> Result<T, Cause> + Send + 'static,
     ) -> Reply<T> {
-        let (state, key) = (Arc::clone(&self.state), key.to_owned());
+        let state = Arc::clone(&self.state);
+        let key = key.to_owned();
         Box::pin(async move {
             let delay = state.locked().receive(operation);
             if !delay.is_zero() {

@@ -101,7 +101,8 @@ async fn next_trailer_is_loaded_before_it_is_needed() {
 
 #[tokio::test(start_paused = true)]
 async fn lookups_by_time_stay_within_the_limit() {
-    let (bench, epoch) = (Bench::new(1), LeaderEpoch::FIRST);
+    let bench = Bench::new(1);
+    let epoch = LeaderEpoch::FIRST;
     let look_up = |ms| bench.cache.offset_at_time(&bench.chain, epoch, NOW.plus(ms), None);
     let response = bench.read(0).await.unwrap();
     assert!(timeout(Duration::from_mins(1), look_up(50)).await.is_err(), "no memory is free");

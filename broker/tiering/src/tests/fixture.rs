@@ -38,7 +38,8 @@ pub(super) fn now<T>(future: impl Future<Output = T>) -> T {
 }
 
 pub(super) fn read_from(from: i64) -> BlockRead {
-    let (from, below) = (Offset::new(from), Offset::new(i64::MAX));
+    let from = Offset::new(from);
+    let below = Offset::new(i64::MAX);
     BlockRead {
         from,
         bytes_max: usize::MAX,
@@ -57,7 +58,8 @@ pub(super) fn next_good(error: &ReadError) -> Option<i64> {
 
 impl Fixture {
     pub(super) fn new() -> Self {
-        let (disk, store) = (SimDisk::new(1), SimStore::new(1));
+        let disk = SimDisk::new(1);
+        let store = SimStore::new(1);
         let owner = Owner { node: BrokerId::new(1), cluster: None };
         let options =
             LogDirOptions { free_bytes_min: 0, reserve_bytes: 0, open_files: OpenFiles::new(4) };
@@ -83,7 +85,8 @@ impl Fixture {
         let base = self.log.reader().log_end().get();
         let mut builder = BatchBuilder::new(Compression::None, 1 << 20);
         for offset in [base, base + 1] {
-            let (time, key) = (NOW.plus(offset + offset * 37 % 50 - 100), (base % 10).to_string());
+            let time = NOW.plus(offset + offset * 37 % 50 - 100);
+            let key = (base % 10).to_string();
             builder
                 .try_append(time, Some(key.as_bytes()), Some(&vec![1; value_bytes]), NO_HEADERS)
                 .unwrap();
@@ -129,7 +132,8 @@ impl Fixture {
         block_bytes: usize,
         build: impl FnOnce(ObjectRequest<'_>) -> T,
     ) -> T {
-        let (last, empty) = (self.built.last(), ObjectList::default());
+        let last = self.built.last();
+        let empty = ObjectList::default();
         build(ObjectRequest {
             topic_name: "events",
             offsets: last.map_or(Offset::ZERO, |it| it.object.name.end)

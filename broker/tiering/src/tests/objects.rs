@@ -30,7 +30,8 @@ fn with_objects(count: usize) -> Fixture {
 #[test]
 fn reads_have_the_batches_and_aborts_of_the_log() {
     let fixture = with_transactions();
-    let (chain, reader) = (fixture.chain(0), fixture.log.reader());
+    let chain = fixture.chain(0);
+    let reader = fixture.log.reader();
     let mut aborts = 0;
     for from in 0..280 {
         let read = BlockRead { bytes_max: 1, ..read_from(from) };
@@ -50,8 +51,11 @@ fn reads_have_the_batches_and_aborts_of_the_log() {
 #[tokio::test]
 async fn times_are_found_as_in_the_log() {
     let fixture = with_transactions();
-    let (chain, reader, cache) = (fixture.chain(0), fixture.log.reader(), fixture.cache(1 << 20));
-    let (all, epoch) = (|| Offset::ZERO..reader.log_end(), LeaderEpoch::FIRST);
+    let chain = fixture.chain(0);
+    let reader = fixture.log.reader();
+    let cache = fixture.cache(1 << 20);
+    let all = || Offset::ZERO..reader.log_end();
+    let epoch = LeaderEpoch::FIRST;
     for time in (-110..240).map(|ms| NOW.plus(ms)) {
         let remote = |consumer| cache.offset_at_time(&chain, epoch, time, consumer);
         assert_eq!(remote(None).await.unwrap(), reader.offset_at_time(time, all()).unwrap());
@@ -83,7 +87,8 @@ fn built_object_has_little_spare_memory() {
 #[test]
 fn collapsed_lists_reach_every_object() {
     let fixture = with_objects(600);
-    let (chain, objects) = (fixture.chain(21), &fixture.objects);
+    let chain = fixture.chain(21);
+    let objects = &fixture.objects;
     let expected: Vec<_> = fixture.built[10..].iter().map(|it| it.object).collect();
     assert_eq!(now(objects.all(&chain)).unwrap(), expected);
     let oldest = now(objects.oldest(&chain)).unwrap();
@@ -91,7 +96,8 @@ fn collapsed_lists_reach_every_object() {
     assert_eq!(oldest.bytes(), expected.iter().map(|it| it.batch_bytes).sum::<u64>());
     assert_eq!(now(objects.list_after(&chain)).unwrap(), fixture.built[599].list);
     for index in [10, 255, 256, 511, 512, 599] {
-        let (object, before) = (fixture.built[index].object, fixture.store.counts().gets);
+        let object = fixture.built[index].object;
+        let before = fixture.store.counts().gets;
         assert_eq!(now(objects.find(&chain, object.name.first.next())).unwrap().object, object);
         assert!(fixture.store.counts().gets - before <= 3);
     }

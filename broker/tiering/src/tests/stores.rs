@@ -62,7 +62,8 @@ async fn suite(store: &dyn Store) {
 }
 
 fn mocked() -> (S3Mock, TempDir, StoreOptions) {
-    let (mock, folder) = (S3Mock::start().unwrap(), TempDir::new().unwrap());
+    let mock = S3Mock::start().unwrap();
+    let folder = TempDir::new().unwrap();
     let path = folder.path().join("credentials");
     std::fs::write(&path, CREDENTIALS).unwrap();
     let options = StoreOptions {
@@ -94,7 +95,8 @@ async fn folder_passes_the_suite_once_it_is_mounted() {
 #[tokio::test]
 async fn mount_point_takes_no_writes_in_place_of_the_store() {
     let parent = TempDir::new().unwrap();
-    let (folder, unmounted) = (parent.path().join("store"), parent.path().join("unmounted"));
+    let folder = parent.path().join("store");
+    let unmounted = parent.path().join("unmounted");
     std::fs::create_dir(&folder).unwrap();
     let url = format!("file://{}", folder.display());
     let store = Backend::open(&StoreOptions { url, ..StoreOptions::default() }).unwrap();

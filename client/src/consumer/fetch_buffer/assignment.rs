@@ -34,7 +34,8 @@ impl FetchBuffer {
     pub(crate) fn begin(&mut self, begin: &PartitionStart) -> usize {
         let known = self.find(begin.topic.as_str(), begin.partition);
         let slot = known.unwrap_or_else(|| {
-            let (topic, partition) = (&begin.topic, begin.partition);
+            let topic = &begin.topic;
+            let partition = begin.partition;
             self.partitions.push(PartitionState::new(
                 topic,
                 begin.id,
@@ -184,8 +185,8 @@ mod tests {
 
     /// Assigns a partition. Returns its slot.
     fn assign(buffer: &mut FetchBuffer, partition: i32) -> usize {
-        let (topic, partition) =
-            (TopicName::new("events").unwrap(), PartitionIndex::new(partition));
+        let topic = TopicName::new("events").unwrap();
+        let partition = PartitionIndex::new(partition);
         let slot = buffer.begin(&PartitionStart {
             topic: topic.clone(),
             id: TopicId::from_bytes([7; 16]),
@@ -196,7 +197,8 @@ mod tests {
             stop: None,
             committed: None,
         });
-        let (offset, committed) = (Offset::ZERO, false);
+        let offset = Offset::ZERO;
+        let committed = false;
         let partitions = vec![AssignedPartition { topic, partition, offset, committed }];
         buffer.push_event(GroupEvent::Assigned { partitions }, Vec::new());
         slot
@@ -232,7 +234,8 @@ mod tests {
         let mut buffer = FetchBuffer::default();
         assign(&mut buffer, 0);
         let slot = assign(&mut buffer, 1);
-        let (topic, partition) = (TopicName::new("events").unwrap(), PartitionIndex::new(1));
+        let topic = TopicName::new("events").unwrap();
+        let partition = PartitionIndex::new(1);
         let partitions = vec![GroupPartition { topic, partition }];
         buffer.revoke(&[slot], GroupEvent::Revoking { partitions, within: Duration::ZERO });
         assert_eq!(items(&mut buffer), ["assigned", "assigned", "revoking", "start"]);

@@ -28,10 +28,11 @@ impl Fetcher {
                 self.recovered();
             }
         } else if !self.is_outage_logged {
-            (self.is_outage_logged, self.has_response) = (true, false);
+            self.is_outage_logged = true;
+            self.has_response = false;
             let since = failing.into_iter().chain(silent).min().unwrap_or(now);
-            let (waited_ms, last) =
-                (millis(now.saturating_duration_since(since)), &self.last_error);
+            let waited_ms = millis(now.saturating_duration_since(since));
+            let last = &self.last_error;
             if failing.is_some() {
                 tracing::warn!(waited_ms, %last, "cannot read from the brokers; retrying");
             } else {

@@ -255,7 +255,9 @@ impl Fetcher {
         let Some(state) = buffer.partitions.get(slot) else {
             return;
         };
-        let (topic, partition, wanted) = (state.topic.clone(), state.partition, state.fetch_offset);
+        let topic = state.topic.clone();
+        let partition = state.partition;
+        let wanted = state.fetch_offset;
         if !buffer.reports_events() {
             tracing::warn!(
                 %topic, %partition, %wanted, %next,
@@ -318,7 +320,9 @@ fn final_failure(state: &PartitionState, error: &CallError) -> ConsumeError {
 }
 
 fn refusal(state: &PartitionState, error: &ApiError) -> ConsumeError {
-    let (partition, topic, offset) = (state.partition, &state.topic, state.fetch_offset);
+    let partition = state.partition;
+    let topic = &state.topic;
+    let offset = state.fetch_offset;
     ConsumeError::Refused {
         operation: format!("read partition {partition} of topic {topic} from offset {offset}"),
         code: error.code,

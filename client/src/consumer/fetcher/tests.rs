@@ -117,7 +117,8 @@ impl World {
         for (number, broker) in self.brokers.iter_mut().enumerate() {
             while let Some((request, reply)) = broker.next::<FetchRequest>() {
                 let one = &request.topics[0].partitions[0];
-                let (partition, offset) = (one.partition, one.offset.get());
+                let partition = one.partition;
+                let offset = one.offset.get();
                 let bytes_max = usize::try_from(request.bytes_max).unwrap();
                 let route = (number, request.rack);
                 fetches.push(Fetch { partition, offset, bytes_max, route, reply });

@@ -47,7 +47,8 @@ mod tests {
 
     #[test]
     fn added_and_recreated_partitions_are_new() {
-        let (topic, again) = (TopicId::random(), TopicId::random());
+        let topic = TopicId::random();
+        let again = TopicId::random();
         let known = InitialPartitions(BTreeMap::from([(topic, 3)]));
         let at = |topic, partition| TopicPartition::new(topic, PartitionIndex::new(partition));
         assert!(known.holds(at(topic, 0)) && known.holds(at(topic, 2)));

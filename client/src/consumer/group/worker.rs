@@ -203,7 +203,8 @@ impl GroupStart {
 impl Worker {
     /// Runs until the handle was closed or dropped and the member has left.
     async fn run(mut self) {
-        let (shared, stop) = (self.shared.clone(), self.stop.clone());
+        let shared = self.shared.clone();
+        let stop = self.stop.clone();
         loop {
             self.work();
             if self.has_ended() {

@@ -58,7 +58,8 @@ impl Consumer {
     ) -> Result<Vec<(TopicName, PartitionIndex, Offset)>, ConsumeError> {
         let assigned = self.cursors.iter().filter(|cursor| !cursor.progress.is_over());
         let asked = assigned.map(|cursor| async {
-            let (query, isolation) = (OffsetQuery::Latest, self.options.isolation);
+            let query = OffsetQuery::Latest;
+            let isolation = self.options.isolation;
             let listed = self.router.list_offset(&cursor.topic, cursor.partition, query, isolation);
             let end = listed.await.map_err(consume_error)?.offset;
             Ok((cursor.topic.clone(), cursor.partition, end))

@@ -78,7 +78,8 @@ impl Consumer {
                     }));
                 }
                 Some(Err(error)) => {
-                    let (slot, batch) = (open.slot, open.batch.clone());
+                    let slot = open.slot;
+                    let batch = open.batch.clone();
                     self.batch = None;
                     return self.corrupt(slot, &batch, &error.to_string()).map(Err);
                 }
@@ -230,7 +231,8 @@ impl Consumer {
                 if slot >= self.cursors.len() {
                     self.add_cursors();
                 }
-                let (bytes, filter) = (records.len(), AbortFilter::new(aborted));
+                let bytes = records.len();
+                let filter = AbortFilter::new(aborted);
                 self.chunk =
                     Some(Chunk { slot, batches: BatchReader::new(records), filter, bytes });
                 Poll::Ready(Some(Ok(())))

@@ -12,10 +12,12 @@ fn at(offset: i64) -> StartAt {
 
 /// A log from 10 to 20, with a transaction that is open from 17 on. A time is found at `found`.
 fn range(from: StartAt, until: StartAt, found: i64) -> PartitionRange {
-    let (topic, partition) = (TopicName::new("events").unwrap(), PartitionIndex::new(0));
+    let topic = TopicName::new("events").unwrap();
+    let partition = PartitionIndex::new(0);
     let log = Offset::new(10)..Offset::new(20);
     let mut range = PartitionRange::whole(&topic, partition, log, Offset::new(17), from);
-    let (timestamp, leader_epoch) = (TimestampMs::new(1), LeaderEpoch::UNCHECKED);
+    let timestamp = TimestampMs::new(1);
+    let leader_epoch = LeaderEpoch::UNCHECKED;
     let listed = ListedOffset { partition, offset: Offset::new(found), timestamp, leader_epoch };
     range.select(from.time().and(Some(&listed)), until, until.time().and(Some(&listed)));
     range

@@ -120,7 +120,8 @@ mod tests {
     /// spacing, all 32 requests were sent within two milliseconds, with one batch each.
     #[test]
     fn slow_requests_are_spaced() {
-        let (mut broker, started_at) = (broker(), now());
+        let mut broker = broker();
+        let started_at = now();
         (0..100).for_each(|_| broker.answered(40 * MS));
         broker.last_request = Some(started_at);
         broker.requests_in_flight = 7;
@@ -142,7 +143,8 @@ mod tests {
     /// none was in flight.
     #[test]
     fn idle_broker_gets_request_at_once() {
-        let (mut broker, started_at) = (broker(), now());
+        let mut broker = broker();
+        let started_at = now();
         (0..100).for_each(|_| broker.answered(40 * MS));
         broker.last_request = Some(started_at);
         assert_eq!(broker.next_request_at(3), None);
@@ -150,7 +152,8 @@ mod tests {
 
     #[test]
     fn lingering_partitions_become_ready() {
-        let (mut broker, now) = (broker(), now());
+        let mut broker = broker();
+        let now = now();
         broker.lingering.extend([(now + MS, 1), (now + 2 * MS, 2), (now + 3 * MS, 3)]);
         broker.end_linger(Some(now));
         assert!(broker.ready.is_empty());

@@ -92,7 +92,8 @@ impl Sender {
         }
         let Some(connection) = self.router.pool().live(address, Lane::Produce) else {
             if !broker.connecting {
-                (broker.connecting, broker.connect_begun) = (true, Some(now));
+                broker.connecting = true;
+                broker.connect_begun = Some(now);
                 self.connect(address.clone());
             }
             return;
@@ -331,7 +332,8 @@ impl Sender {
                 if let Some(broker) = self.brokers.get_mut(address) {
                     broker.sent.push(sent);
                 }
-                let (connection, address) = (connection.clone(), address.clone());
+                let connection = connection.clone();
+                let address = address.clone();
                 self.events.push(Box::pin(async move {
                     let answer = if answered {
                         pending.await.map(Some)

@@ -128,7 +128,8 @@ impl Sender {
         let Some(queue) = self.queues.get(&index) else {
             return;
         };
-        let (topic, id) = (queue.buffer.topic.clone(), queue.buffer.topic_id);
+        let topic = queue.buffer.topic.clone();
+        let id = queue.buffer.topic_id;
         let buffers = self.accumulator.remove_topic(&topic, id);
         self.end_queues(&buffers, &SendError::UnknownTopic { topic: topic.to_string() });
     }

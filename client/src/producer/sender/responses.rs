@@ -58,7 +58,8 @@ impl Sender {
             topic.partitions.into_iter().map(move |one| (id, one))
         });
         for batch in &sent.batches {
-            let (queue, batch_id) = (batch.queue, batch.batch_id);
+            let queue = batch.queue;
+            let batch_id = batch.batch_id;
             let asked = self.queues.get(&queue).map(|queue| queue.buffer.partition);
             match answers.next() {
                 _ if batch.is_abandoned => {}
@@ -93,7 +94,8 @@ impl Sender {
         }
         let mut knows_better = false;
         if let (Some(hint), Some(queue)) = (one.leader, self.queues.get(&queue)) {
-            let (topic, partition) = (&queue.buffer.topic, queue.buffer.partition);
+            let topic = &queue.buffer.topic;
+            let partition = queue.buffer.partition;
             knows_better = self.router.metadata().hint(topic, partition, hint);
         }
         if error.code.retry() == Retry::AfterRefresh && !knows_better {
@@ -289,7 +291,8 @@ impl Sender {
     /// The error of records that are certainly not stored.
     pub(super) fn refused(&self, index: usize, records: u32, error: &ApiError) -> SendError {
         let (topic, partition) = self.topic_partition(index);
-        let (code, message) = (error.code, error.message.clone());
+        let code = error.code;
+        let message = error.message.clone();
         SendError::Refused { topic, partition, records, code, message }
     }
 

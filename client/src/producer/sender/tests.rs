@@ -59,7 +59,8 @@ fn metadata(topic: &str, id: TopicId) -> MetadataResponse {
 /// A sender with one record to send to a leader whose connection has just ended.
 fn sender() -> Sender {
     let router = Arc::new(Router::new(Arc::new(ClientOptions::default())));
-    let (topic, id) = (TopicName::new("events").unwrap(), TopicId::from_bytes([7; 16]));
+    let topic = TopicName::new("events").unwrap();
+    let id = TopicId::from_bytes([7; 16]);
     router.metadata().want(&topic);
     router.metadata().update(&metadata("events", id), now());
     let address = ADDRESS.into();
@@ -69,9 +70,11 @@ fn sender() -> Sender {
     accumulator.update_topic(&router.image().topics[&topic]);
     drop(accumulator.try_append(&Record::to("events").value("v")).unwrap().unwrap());
     let (_, commands) = mpsc::channel(1);
-    let (failures, stop) = (Arc::default(), CancellationToken::new());
+    let failures = Arc::default();
+    let stop = CancellationToken::new();
     let mut sender = Sender::new(router, options, accumulator, failures, commands, stop);
-    let (producer, epoch) = (ProducerId::new(7), ProducerEpoch::new(0));
+    let producer = ProducerId::new(7);
+    let epoch = ProducerEpoch::new(0);
     sender.identified(Ok(InitProducerResponse { producer, epoch }));
     sender
 }

@@ -223,7 +223,8 @@ impl Account {
         if first != expected {
             return Verdict::OutOfSequence;
         }
-        (self.epoch, self.next) = (epoch, first + 10);
+        self.epoch = epoch;
+        self.next = first + 10;
         self.stored.push(batch);
         self.by_number.insert((epoch, first), batch);
         Verdict::Stored

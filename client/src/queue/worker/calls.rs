@@ -42,7 +42,8 @@ pub(super) struct Response {
 pub(super) async fn ask(queue: Arc<Queue>, request: Request, shares_process: bool) -> Event {
     let Request { address, led, decisions, records_max, is_wait } = request;
     let wires = decisions.iter().map(|it| it.acknowledgement.wire.clone()).collect();
-    let (wait, sent) = (if is_wait { WAIT_MAX } else { Duration::ZERO }, now());
+    let wait = if is_wait { WAIT_MAX } else { Duration::ZERO };
+    let sent = now();
     let wanted = Wanted { count: records_max, wait, shares_process };
     let mut response = queue.ask(&address, &led, wires, wanted).await;
     let needs_idle_worker = response.as_ref().is_ok_and(|it| it.needs_idle_worker);

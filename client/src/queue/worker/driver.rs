@@ -291,7 +291,8 @@ impl Driver {
             // again.
             Err(_) => (MemberEpoch::JOIN, RETRY_PAUSE_MAX),
         };
-        let (queue, member) = (Arc::clone(&self.queue), self.member.clone());
+        let queue = Arc::clone(&self.queue);
+        let member = self.member.clone();
         self.calls.push(Box::pin(calls::heartbeat(queue, member, epoch, pause)));
     }
 

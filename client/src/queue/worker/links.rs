@@ -76,7 +76,8 @@ impl Links {
             let partitions = led.partitions.iter().map(|it| (it.topic, it.partition));
             self.leaders.extend(partitions.map(|partition| (partition, Arc::clone(&address))));
             let link = self.by_address.entry(address).or_default();
-            (link.led, link.supply) = (Arc::new(led), Supply::Likely);
+            link.led = Arc::new(led);
+            link.supply = Supply::Likely;
         }
         unsent
     }
@@ -115,11 +116,13 @@ impl Links {
             let mut records_max = 0;
             if link.may_supply() {
                 records_max = free.div_ceil(suppliers);
-                (free, suppliers) = (free - records_max, suppliers - 1);
+                free = free - records_max;
+                suppliers = suppliers - 1;
             }
             if records_max > 0 {
                 self.turn += 1;
-                (link.last_turn, link.supply) = (self.turn, Supply::Exhausted);
+                link.last_turn = self.turn;
+                link.supply = Supply::Exhausted;
             }
             let is_wait = records_max == 0 && link.decisions.is_empty();
             if !is_wait {
@@ -127,12 +130,14 @@ impl Links {
             } else if room.is_some() && link.supply == Supply::Exhausted && !link.is_waiting {
                 // Also without room: otherwise a busy worker would never learn of this leader's
                 // records.
-                (link.is_waiting, records_max) = (true, free.max(1));
+                link.is_waiting = true;
+                records_max = free.max(1);
             } else {
                 continue;
             }
             let count = link.decisions.len().min(ACKNOWLEDGEMENTS_MAX);
-            let (address, led) = (Arc::clone(address), Arc::clone(&link.led));
+            let address = Arc::clone(address);
+            let led = Arc::clone(&link.led);
             let decisions = link.decisions.drain(..count).collect();
             requests.push(Request { address, led, decisions, records_max, is_wait });
         }
@@ -246,14 +251,17 @@ mod tests {
 
     #[test]
     fn decision_shares_the_next_exchange_unless_that_is_late() {
-        let (topic, partition) = (TopicId::from_bytes([1; 16]), PartitionIndex::new(0));
+        let topic = TopicId::from_bytes([1; 16]);
+        let partition = PartitionIndex::new(0);
         let receipt: LockReceipt = format!("jobs~0~0~1~0~{topic}").parse().unwrap();
         let decision = || Decision {
             id: LockId::default(),
             acknowledgement: Acknowledgement::new(&receipt, Verdict::Accept),
             result: oneshot::channel().0,
         };
-        let (mut links, mut led, start) = (Links::default(), Led::default(), now());
+        let mut links = Links::default();
+        let mut led = Led::default();
+        let start = now();
         assert!(links.push(decision()).is_some(), "no leader is known");
         led.partitions.push(LedPartition { topic, partition, epoch: LeaderEpoch::new(0) });
         links.set_leaders(vec![("a".into(), led)]);

@@ -84,8 +84,10 @@ impl Locks {
         left: Duration,
         trip: RoundTrip,
     ) -> (LockId, CancellationToken) {
-        let (id, lost) = (LockId(self.next_id), CancellationToken::new());
-        let ((renew_at, expires), renewals_end) = (trip.term(left), trip.answered + self.renew_for);
+        let id = LockId(self.next_id);
+        let lost = CancellationToken::new();
+        let (renew_at, expires) = trip.term(left);
+        let renewals_end = trip.answered + self.renew_for;
         let lock =
             Lock { receipt, lost: lost.clone(), expires, renew_at: Some(renew_at), renewals_end };
         self.next_id += 1;
@@ -103,7 +105,8 @@ impl Locks {
         if self.next_check.is_none_or(|time| now < time) {
             return Vec::new();
         }
-        let (mut renewals, mut next) = (Vec::new(), None::<Instant>);
+        let mut renewals = Vec::new();
+        let mut next = None::<Instant>;
         for (id, lock) in &mut self.by_id {
             if lock.expires <= now {
                 lock.lost.cancel();
@@ -166,7 +169,8 @@ mod tests {
 
     fn one_lock(renew_for: Duration) -> (Locks, LockId, CancellationToken, Instant) {
         let receipt = format!("jobs~0~0~1~0~{}", TopicId::from_bytes([1; 16])).parse().unwrap();
-        let (mut locks, start) = (Locks::new(renew_for), now());
+        let mut locks = Locks::new(renew_for);
+        let start = now();
         let (id, lost) = locks.add(receipt, LOCK, at(start));
         (locks, id, lost, start)
     }

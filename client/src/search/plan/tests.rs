@@ -20,11 +20,13 @@ fn is_hit(offset: i64) -> bool {
 /// The response of a leader that searches `count` offsets at most, and reads a byte for each.
 fn respond(step: Step, count: i64) -> FindRecordsResponse {
     let end = step.end.map_or(LOG_END, Offset::get);
-    let (mut resume, mut hits) = (end, Vec::new());
+    let mut resume = end;
+    let mut hits = Vec::new();
     while resume > (end - count).max(0) && (hits.len() as u64) < step.limits.hits_max {
         resume -= 1;
         if is_hit(resume) {
-            let (offset, timestamp) = (Offset::new(resume), TimestampMs::new(0));
+            let offset = Offset::new(resume);
+            let timestamp = TimestampMs::new(0);
             let headers = Headers::default();
             hits.push(Record { offset, timestamp, key: None, value: None, headers });
         }
@@ -46,7 +48,8 @@ fn respond(step: Step, count: i64) -> FindRecordsResponse {
 
 /// Runs a plan with responses in random order and some failures. Returns the hits.
 fn run(plan: &mut Plan, rng: &mut Rng) -> Vec<(i32, i64)> {
-    let (mut in_flight, mut found) = (Vec::new(), Vec::new());
+    let mut in_flight = Vec::new();
+    let mut found = Vec::new();
     loop {
         in_flight.extend(std::iter::from_fn(|| plan.next_step()));
         assert!(in_flight.len() <= IN_FLIGHT_MAX);
@@ -67,7 +70,8 @@ fn run(plan: &mut Plan, rng: &mut Rng) -> Vec<(i32, i64)> {
 fn continued_searches_return_each_hit_once() {
     for seed in 0..300 {
         let mut rng = Rng::with_seed(seed);
-        let (mut found, mut damaged) = (Vec::new(), 0);
+        let mut found = Vec::new();
+        let mut damaged = 0;
         let mut cursor = SearchCursor::new(all(6));
         while let Some(rest) = cursor {
             let limits = Limits { hits_max: rng.u64(1..40), bytes_max: rng.u64(1..200) };

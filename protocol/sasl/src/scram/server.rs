@@ -59,7 +59,8 @@ impl ScramStart {
         server_nonce: &str,
     ) -> (ScramServer, Vec<u8>) {
         let nonce = format!("{}{server_nonce}", self.client_nonce);
-        let (salt, iterations) = (to_base64(&credential.salt), credential.iterations);
+        let salt = to_base64(&credential.salt);
+        let iterations = credential.iterations;
         let challenge = format!("r={nonce},s={salt},i={iterations}");
         let token = challenge.clone().into_bytes();
         (ScramServer { start: self, credential, nonce, challenge }, token)
@@ -84,9 +85,11 @@ impl ScramServer {
             return Err(SaslError::Nonce);
         }
         let ScramCredential { hash, stored_key, server_key, .. } = &self.credential;
-        let (stored_key, server_key) = (stored_key.expose(), server_key.expose());
+        let stored_key = stored_key.expose();
+        let server_key = server_key.expose();
         let signed = format!("{},{},{unproved}", self.start.bare, self.challenge);
-        let (proof, signature) = (from_base64(proof)?, hmac(*hash, stored_key, signed.as_bytes()));
+        let proof = from_base64(proof)?;
+        let signature = hmac(*hash, stored_key, signed.as_bytes());
         let is_proved: bool = digest(*hash, &xor(&proof, &signature)).ct_eq(stored_key).into();
         if !is_proved || proof.len() != signature.len() {
             return Err(SaslError::WrongPassword);

@@ -87,7 +87,8 @@ fn recorded_login_cannot_be_replayed() {
 #[test]
 fn only_the_repeated_nonce_of_librdkafka_is_tolerated() {
     let with = |nonce: String| finish(FIRST, &format!("c=biws,r={nonce}"));
-    let (client, server) = (CLIENT_NONCE, SERVER_NONCE);
+    let client = CLIENT_NONCE;
+    let server = SERVER_NONCE;
     assert_eq!(with(format!("{client}{server}")), Ok(()));
     assert_eq!(with(format!("{client}{client}{server}")), Ok(()));
     for nonce in [

@@ -26,8 +26,8 @@ struct Comparison<'a> {
 
 impl<'a> Comparison<'a> {
     fn compare(&mut self, reader_id: TypeId, writer_id: TypeId) {
-        let (reader, writer): (&'a Type, &'a Type) =
-            (&self.reader[reader_id], &self.writer[writer_id]);
+        let reader: &'a Type = &self.reader[reader_id];
+        let writer: &'a Type = &self.writer[writer_id];
         let defined = |kind: &Type, id| kind.named().map_or(id, |name| name.definition);
         if !self.walk.enter((defined(reader, reader_id), defined(writer, writer_id))) {
             return;
@@ -47,7 +47,8 @@ impl<'a> Comparison<'a> {
                 self.within(Segment::EachMember, |it| it.compare(*reader, *writer));
             }
             (Type::Fixed(reader), Type::Fixed(writer)) if reader.size != writer.size => {
-                let (reader, writer) = (reader.size, writer.size);
+                let reader = reader.size;
+                let writer = writer.size;
                 self.walk.refuse(format!("the reader has {reader} bytes, and the writer {writer}"));
             }
             (Type::Enum(reader), Type::Enum(writer)) => self.symbols(reader, writer),
@@ -80,7 +81,8 @@ impl<'a> Comparison<'a> {
     }
 
     fn union(&mut self, branches: &[TypeId], writer_id: TypeId) {
-        let (layout, writer) = (self.reader, &self.writer[writer_id]);
+        let layout = self.reader;
+        let writer = &self.writer[writer_id];
         self.walk.budget.spend_bytes(branches.len());
         let mut first_failure = None;
         for branch in branches {

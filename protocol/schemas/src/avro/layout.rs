@@ -273,7 +273,8 @@ impl Parser {
                 return self.definition(kind, schema, namespace);
             }
             (name, _) => {
-                let (placeholder, full_name) = (self.add(Type::Null), qualify(name, namespace)?);
+                let placeholder = self.add(Type::Null);
+                let full_name = qualify(name, namespace)?;
                 self.unresolved.push(NameUse { placeholder, full_name, name: name.to_owned() });
                 return Ok(placeholder);
             }

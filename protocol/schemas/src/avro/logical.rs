@@ -74,7 +74,8 @@ impl Logical {
             Self::Decimal { scale, .. } => Some(decimal(unscaled(bytes)?, scale)),
             Self::BigDecimal => {
                 let mut input = Input(bytes);
-                let (digits, scale) = (unscaled(input.bytes().ok()?)?, input.long().ok()?);
+                let digits = unscaled(input.bytes().ok()?)?;
+                let scale = input.long().ok()?;
                 input.0.is_empty().then(|| decimal(digits, scale))
             }
             Self::Uuid => Some(format!("\"{}\"", Uuid::from_slice(bytes).ok()?)),
@@ -93,8 +94,8 @@ impl Logical {
                 let digits = scaled(&value.decimal()?, precision, scale).ok_or_else(|| {
                     value.is_not(format!("at most {precision} digits, {scale} of them decimals"))
                 })?;
-                let (bytes, is_negative) =
-                    (digits.to_signed_bytes_be(), digits.sign() == Sign::Minus);
+                let bytes = digits.to_signed_bytes_be();
+                let is_negative = digits.sign() == Sign::Minus;
                 let padding = size.unwrap_or_default().saturating_sub(bytes.len());
                 Ok([vec![if is_negative { 0xff } else { 0 }; padding], bytes].concat())
             }

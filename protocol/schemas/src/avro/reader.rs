@@ -50,7 +50,8 @@ impl Reader<'_> {
     }
 
     fn union(&mut self, branches: &[TypeId]) -> Result<(), String> {
-        let (layout, index) = (self.layout, self.input.long()?);
+        let layout = self.layout;
+        let index = self.input.long()?;
         let branch = *choose(branches, index)
             .ok_or_else(|| format!("a union of {} types has no branch {index}", branches.len()))?;
         let has_value = |id: &TypeId| !matches!(layout[*id], Type::Null);
@@ -88,7 +89,8 @@ impl Reader<'_> {
     /// Sorts the entries, so that equal maps have equal text.
     fn map(&mut self, values: TypeId) -> Result<(), String> {
         self.output.open('{')?;
-        let (start, mut members) = (self.output.position(), BTreeMap::new());
+        let start = self.output.position();
+        let mut members = BTreeMap::new();
         while let Some(count) = self.input.block()? {
             for _ in 0..count {
                 let key = self.input.bytes()?;

@@ -235,7 +235,9 @@ impl<'a> Writer<'a> {
     /// Takes the first branch that holds the value exactly, or else the branch that Avro's wrapper
     /// names, or else a float that holds the value roughly.
     fn union(&mut self, branches: &[TypeId], value: &Json) -> Result<(), Misfit> {
-        let (layout, mut deepest, mut rough) = (self.layout, None, None);
+        let layout = self.layout;
+        let mut deepest = None;
+        let mut rough = None;
         for (index, branch) in branches.iter().enumerate() {
             if !self.budget.spend(1) {
                 break;

@@ -71,7 +71,8 @@ impl<'a> Comparison<'a> {
         if !self.enter(Scope::All, id, written) {
             return;
         }
-        let (reader, budget) = (self.reader, &mut self.walk.budget);
+        let reader = self.reader;
+        let budget = &mut self.walk.budget;
         if !written.parts.iter().any(|part| self.relations.is_equal(id, *part, budget)) {
             if reader[id].has_own_keywords() {
                 self.own(id, written);
@@ -89,7 +90,8 @@ impl<'a> Comparison<'a> {
         if !self.enter(Scope::Own, id, written) {
             return;
         }
-        let (reader, writer) = (self.reader, self.writer);
+        let reader = self.reader;
+        let writer = self.writer;
         if self.walk.spend(reader[id].steps + written.steps(writer)) {
             if let Some(values) = written.values(writer, &mut self.walk.budget) {
                 self.values(id, &values);
@@ -138,7 +140,8 @@ impl<'a> Comparison<'a> {
 
     /// The set has no choice, and its values cannot be listed.
     fn keywords(&mut self, node: &'a Node, written: &Set) {
-        let (limits, refused) = (&node.limits, written.types.without(node.limits.types));
+        let limits = &node.limits;
+        let refused = written.types.without(node.limits.types);
         if refused != Types::NONE {
             let accepted = limits.types;
             self.walk.refuse(format!("the writer allows {refused}, but the reader {accepted}"));
@@ -204,7 +207,8 @@ impl<'a> Comparison<'a> {
 
     /// For the keywords that can only be compared for equality.
     fn unchanged(&mut self, keyword: &str, node: &Node, written: &Set, of: fn(&Node) -> &[NodeId]) {
-        let (read, budget) = (of(node), &mut self.walk.budget);
+        let read = of(node);
+        let budget = &mut self.walk.budget;
         let is_equal = |other: &[NodeId]| {
             other.len() == read.len()
                 && read.iter().zip(other).all(|(a, b)| self.relations.is_equal(*a, *b, budget))

@@ -278,7 +278,8 @@ impl Default for Types {
 
 impl fmt::Display for Types {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (mut rest, mut names) = (*self, Vec::new());
+        let mut rest = *self;
+        let mut names = Vec::new();
         for (name, types) in Self::NAMES {
             if rest.and(types) == types {
                 names.push(name);

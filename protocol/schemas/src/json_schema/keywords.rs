@@ -94,7 +94,8 @@ impl<'a> Keywords<'a> {
 
     fn count(self, min: &str, max: &str, min_default: usize) -> Result<Count, Misfit> {
         let count = |value: &Json| value.integer().ok_or_else(|| value.is_not("a count"));
-        let (min, max) = (self.read(min, count)?, self.read(max, count)?);
+        let min = self.read(min, count)?;
+        let max = self.read(max, count)?;
         Ok(Count { min: min.unwrap_or(min_default), max: max.unwrap_or(usize::MAX) })
     }
 

@@ -100,7 +100,8 @@ impl<'a> Parser<'a> {
         if let Some(id) = self.parsed.get(&ptr::from_ref(schema)) {
             return Ok(*id);
         }
-        let (id, resource) = (self.add(Node::default())?, self.identify(schema, outer)?);
+        let id = self.add(Node::default())?;
+        let resource = self.identify(schema, outer)?;
         self.parsed.insert(schema, id);
         let keywords = Keywords { members, draft: resource.draft };
         for keyword in ["definitions", "$defs"] {
@@ -161,7 +162,9 @@ impl<'a> Parser<'a> {
         let [prefix, rest] =
             if has_list { ["items", "additionalItems"] } else { ["prefixItems", "items"] };
         let mut single = |keyword| keywords.read(keyword, |schema| self.schema(schema, resource));
-        let (condition, then, otherwise) = (single("if")?, single("then")?, single("else")?);
+        let condition = single("if")?;
+        let then = single("then")?;
+        let otherwise = single("else")?;
         let mut node = Node {
             limits: keywords.limits()?,
             not: single("not")?,
@@ -183,7 +186,8 @@ impl<'a> Parser<'a> {
         node.all_of = self.list(keywords, "allOf", resource)?.unwrap_or_default();
         for (keyword, is_exclusive) in [("anyOf", false), ("oneOf", true)] {
             if let Some(branches) = self.list(keywords, keyword, resource)? {
-                let (steps, choice) = (branches.len(), Some(Choice { branches, is_exclusive }));
+                let steps = branches.len();
+                let choice = Some(Choice { branches, is_exclusive });
                 node.all_of.push(self.add(Node { choice, steps, ..Node::default() })?);
             }
         }

@@ -105,7 +105,8 @@ impl Patterns {
 /// From the syntax of ECMAScript, in which digits and words are ASCII, and classes do not nest.
 /// `None` for flags such as `(?i)`, which can take long to compile.
 fn translate(pattern: &str) -> Option<String> {
-    let (mut translated, mut is_in_class) = (String::new(), false);
+    let mut translated = String::new();
+    let mut is_in_class = false;
     let mut chars = pattern.chars();
     while let Some(char) = chars.next() {
         match (char, is_in_class) {

@@ -159,7 +159,8 @@ impl<'a> Relations<'a> {
 
     /// Whether the nodes have the same keywords, and so do all nodes that they lead to.
     pub(super) fn is_equal(&mut self, reader: NodeId, writer: NodeId, budget: &mut Budget) -> bool {
-        let (mut waiting, mut seen) = (VecDeque::from([(reader, writer)]), HashSet::new());
+        let mut waiting = VecDeque::from([(reader, writer)]);
+        let mut seen = HashSet::new();
         while let Some(pair) = waiting.pop_front() {
             if self.equal.contains(&pair) || !seen.insert(pair) {
                 continue;
@@ -183,7 +184,8 @@ impl<'a> Relations<'a> {
         waiting: &mut VecDeque<(NodeId, NodeId)>,
         budget: &mut Budget,
     ) -> bool {
-        let (reader, writer) = (&self.reader[reader_id], &self.writer[writer_id]);
+        let reader = &self.reader[reader_id];
+        let writer = &self.writer[writer_id];
         let target = |node: &Node| match node.all_of[..] {
             [target] if !node.has_own_keywords() => Some(target),
             _ => None,
@@ -238,14 +240,17 @@ impl<'a> Relations<'a> {
     }
 
     fn differ(&self, read: &Set, written: &Set, depth: usize, budget: &mut Budget) -> bool {
-        let (reader, writer, types) = (self.reader, self.writer, read.types.and(written.types));
+        let reader = self.reader;
+        let writer = self.writer;
+        let types = read.types.and(written.types);
         if types == Types::NONE {
             return true;
         }
         if depth > DISJOINT_DEPTH_MAX || !budget.spend(read.steps(reader) + written.steps(writer)) {
             return false;
         }
-        let (read, written) = (read.only(types), written.only(types));
+        let read = read.only(types);
+        let written = written.only(types);
         if let Some(values) = written.values(writer, budget) {
             return values.iter().all(|value| read.rejects(reader, value, budget));
         }
@@ -269,7 +274,8 @@ impl<'a> Relations<'a> {
 
     /// Both sets have the same one type.
     fn differ_in_type(&self, read: &Set, written: &Set, depth: usize, budget: &mut Budget) -> bool {
-        let (reader, writer) = (self.reader, self.writer);
+        let reader = self.reader;
+        let writer = self.writer;
         let differ_in_count = |of| {
             let both = read.count(reader, of).and(written.count(writer, of));
             both.min > both.max
@@ -278,7 +284,8 @@ impl<'a> Relations<'a> {
             Types::STRING => differ_in_count(|limits| limits.length),
             Types::ARRAY => differ_in_count(|limits| limits.item_count),
             Types::INTEGER | Types::FRACTION => {
-                let (ours, theirs) = (read.bounds(reader), written.bounds(writer));
+                let ours = read.bounds(reader);
+                let theirs = written.bounds(writer);
                 let excludes = |a: &Bound, b: &Bound| {
                     a.side != b.side && !(a.allows(&b.value) && b.allows(&a.value))
                 };

@@ -60,7 +60,8 @@ impl<'a> Validator<'a> {
         if !self.budget.spend(value.own_steps()) || self.unknown.is_some() {
             return Err(Misfit::new(String::new()));
         }
-        let (graph, mut evaluated) = (self.graph, Evaluated::new());
+        let graph = self.graph;
+        let mut evaluated = Evaluated::new();
         self.limits(&graph[id].limits, value)?;
         self.depth += 1;
         let result = self.in_place(&graph[id], value, &mut evaluated).and_then(|()| match value {
@@ -109,7 +110,8 @@ impl<'a> Validator<'a> {
         value: &Json,
         evaluated: &mut Evaluated,
     ) -> Result<(), Misfit> {
-        let (mut matches, mut deepest) = (0, None);
+        let mut matches = 0;
+        let mut deepest = None;
         for branch in &choice.branches {
             match self.apply(*branch, value) {
                 Ok(positions) => {
@@ -136,7 +138,8 @@ impl<'a> Validator<'a> {
         items: &[Json],
         evaluated: &mut Evaluated,
     ) -> Result<(), Misfit> {
-        let (earlier, mut contained) = (self.earlier(evaluated, items.len()), 0);
+        let earlier = self.earlier(evaluated, items.len());
+        let mut contained = 0;
         for (index, item) in items.iter().enumerate() {
             let is_contained = node.contains.is_some_and(|id| self.apply(id, item).is_ok());
             contained += usize::from(is_contained);

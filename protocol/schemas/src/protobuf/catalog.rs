@@ -96,7 +96,8 @@ struct Unlinked<'a> {
 
 impl Catalog {
     pub(super) fn link(files: &Files) -> Result<Self, String> {
-        let (mut catalog, mut unlinked) = (Self::default(), Vec::new());
+        let mut catalog = Self::default();
+        let mut unlinked = Vec::new();
         let root = files.root();
         for file in files.all.iter().map(AsRef::as_ref) {
             let messages = catalog.add_scope(file, None, &file.scope, &mut unlinked)?;

@@ -76,7 +76,8 @@ impl Reader<'_> {
     }
 
     fn any(&mut self, url: &[u8], bytes: &[u8]) -> Result<(), String> {
-        let (catalog, value) = (self.catalog, [Wire::Bytes(bytes)]);
+        let catalog = self.catalog;
+        let value = [Wire::Bytes(bytes)];
         let name = str::from_utf8(url).ok().and_then(|url| url.rsplit('/').next());
         let message = name.and_then(|name| catalog.message(name));
         let contained = message.and_then(|it| Some((it, collect(it, &value).ok()?)));
@@ -197,7 +198,8 @@ impl Reader<'_> {
 
 /// Merges the occurrences of a message. An implicit field that is absent gets no values.
 fn collect<'a>(message: &Message, occurrences: &[Wire<'a>]) -> Result<Fields<'a>, String> {
-    let (mut fields, mut chosen) = (Fields::new(), HashMap::new());
+    let mut fields = Fields::new();
+    let mut chosen = HashMap::new();
     for occurrence in occurrences {
         let Wire::Bytes(mut bytes) = *occurrence else {
             return Err("a number is no message".to_owned());

@@ -106,7 +106,8 @@ fn seconds_and_nanos(fields: &Fields<'_>) -> Option<(i64, i32)> {
     let integer = |number: u32, scalar| {
         fields.get(&number)?.last().map_or(Some(0), |wire| wire.integer(scalar))
     };
-    let (seconds, nanos) = (integer(1, Type::Int64)?, integer(2, Type::Int32)?);
+    let seconds = integer(1, Type::Int64)?;
+    let nanos = integer(2, Type::Int32)?;
     (fields.len() == 2).then_some((seconds.try_into().ok()?, nanos.try_into().ok()?))
 }
 

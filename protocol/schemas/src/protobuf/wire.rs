@@ -58,7 +58,8 @@ impl Wire<'_> {
     /// The inverse of [`Self::integer`]; `None` if the number is out of the type's range.
     pub(super) fn of_integer(scalar: Type, number: i128) -> Option<Self> {
         let zigzag = |number: i64| ((number << 1) ^ (number >> 63)).cast_unsigned();
-        let (narrow, wide) = (i32::try_from(number).ok(), i64::try_from(number).ok());
+        let narrow = i32::try_from(number).ok();
+        let wide = i64::try_from(number).ok();
         Some(match scalar {
             Type::Int32 => Self::Varint(i64::from(narrow?).cast_unsigned()),
             Type::Int64 => Self::Varint(wide?.cast_unsigned()),

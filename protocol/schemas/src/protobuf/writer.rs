@@ -63,7 +63,8 @@ impl Writer<'_> {
         message: &'m Message,
         members: &mut dyn Iterator<Item = (&'v String, &'v Json)>,
     ) -> Result<BTreeMap<u32, (&'m Field, &'v Json)>, Misfit> {
-        let (mut fields, mut chosen) = (BTreeMap::new(), HashMap::new());
+        let mut fields = BTreeMap::new();
+        let mut chosen = HashMap::new();
         for (name, value) in members {
             let Some(number) = message.numbers.get(name) else {
                 let names = list(message.fields.values().map(|field| &field.name));

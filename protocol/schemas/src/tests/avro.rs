@@ -110,7 +110,8 @@ fn fields_resolve_by_name_alias_and_default() {
         (r#"{"name":"b","type":["null","R","int"]}"#, ""),
         (r#"{"name":"b","type":["R"]}"#, "at .b: the writer has null, but the reader only R"),
     ] {
-        let (reader, writer) = (parse(Avro, &record(fields)), parse(Avro, &writer));
+        let reader = parse(Avro, &record(fields));
+        let writer = parse(Avro, &writer);
         let found = findings(&reader, &writer);
         assert!(
             found.contains(finding) && found.is_empty() == finding.is_empty(),

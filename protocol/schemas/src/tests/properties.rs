@@ -39,7 +39,8 @@ fn check_schemas(format: SchemaFormat, original: &str, mutant: impl Fn(&mut Rng)
         // Protobuf takes longer, since each parse links the files of Google.
         let (mut rng, rounds) = rounds(if format == Protobuf { 40 } else { 300 });
         let original = parse(format, original);
-        let (mut parsed, mut refused) = (0, 0);
+        let mut parsed = 0;
+        let mut refused = 0;
         for _ in 0..rounds {
             let text = mutant(&mut rng);
             let Ok(schema) = Definition::parse(&source(format, &text, &[])) else {
@@ -100,11 +101,12 @@ fn mutated_values_round_trip_or_are_refused() {
         (Json, json_schema::ORDER, json_schema::ORDER_JSON),
     ] {
         let source = source(format, schema, &[]);
-        let (encoder, decoder) =
-            (Encoder::new(&source, None).unwrap(), Schema::new(&source).unwrap());
+        let encoder = Encoder::new(&source, None).unwrap();
+        let decoder = Schema::new(&source).unwrap();
         let encode = |json: &str| encoder.encode(SchemaId::new(1).unwrap(), json.as_bytes());
         let print = |bytes: &[u8]| decoder.decode(split(bytes).unwrap().1).unwrap();
-        let ((mut rng, rounds), mut encoded) = (rounds(1000), 0);
+        let (mut rng, rounds) = rounds(1000);
+        let mut encoded = 0;
         for _ in 0..rounds {
             let json = mutated(&mut rng, json);
             let Ok(bytes) = encode(&json) else { continue };

@@ -53,7 +53,8 @@ fn decompress_member<'a>(data: &'a [u8], output: &mut Output) -> Result<&'a [u8]
         let mut beyond = [0; 1];
         let full = output.spare().is_empty() && !output.grow();
         let room = if full { beyond.as_mut_slice() } else { output.spare() };
-        let (taken, put) = (state.total_in(), state.total_out());
+        let taken = state.total_in();
+        let put = state.total_out();
         let status = state
             .decompress(rest, room, FlushDecompress::None)
             .map_err(|_| DecompressFault::Corrupt("damaged deflate stream or wrong checksum"))?;

@@ -218,7 +218,8 @@ impl FetchScanner {
         self.at = end;
         self.element = if self.partitions_left == 0 { Element::Topic } else { Element::Partition };
         if let Some((next, epoch)) = last {
-            let (topic, partition) = (self.topic, self.partition);
+            let topic = self.topic;
+            let partition = self.partition;
             self.known.push(NextOffset { topic, partition, next, epoch });
             if length - end <= TAIL_BYTES {
                 return Some(FetchScan::Known(std::mem::take(&mut self.known)));

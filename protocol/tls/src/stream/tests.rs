@@ -55,7 +55,8 @@ async fn exchange(stream: &mut Stream, bytes: &[u8], seed: u64) -> Vec<u8> {
         random.usize(1..1 << bits)
     };
     let send = async {
-        let (mut random, mut rest) = (fastrand::Rng::with_seed(seed), bytes);
+        let mut random = fastrand::Rng::with_seed(seed);
+        let mut rest = bytes;
         while !rest.is_empty() {
             let piece = &rest[..size(&mut random).min(rest.len())];
             let (first, second) = piece.split_at(piece.len() / 3);
@@ -65,7 +66,8 @@ async fn exchange(stream: &mut Stream, bytes: &[u8], seed: u64) -> Vec<u8> {
         writer.shutdown().await.unwrap();
     };
     let receive = async {
-        let (mut random, mut received) = (fastrand::Rng::with_seed(!seed), Vec::new());
+        let mut random = fastrand::Rng::with_seed(!seed);
+        let mut received = Vec::new();
         loop {
             let mut buffer = vec![0; size(&mut random)];
             reader.readable().await.unwrap();
@@ -109,7 +111,8 @@ async fn buffered_input_is_readable_without_the_socket() {
 async fn full_socket_leaves_one_write_to_flush() {
     let (mut client, mut server) = encrypted().await;
     let (_, mut writer) = server.split();
-    let (piece, mut written) = (vec![7; 2 * WRITE_BYTES_MAX], 0);
+    let piece = vec![7; 2 * WRITE_BYTES_MAX];
+    let mut written = 0;
     while !writer.needs_flush() {
         let count = writer.write(&piece).await.unwrap();
         assert!(count <= WRITE_BYTES_MAX);
@@ -147,7 +150,8 @@ async fn stream_keeps_its_input_when_it_moves() {
 
 #[tokio::test]
 async fn binding_is_shared_by_the_two_ends_only() {
-    let ((client, server), (other, _)) = (encrypted().await, encrypted().await);
+    let (client, server) = encrypted().await;
+    let (other, _) = encrypted().await;
     assert_eq!(client.channel_binding().unwrap(), server.channel_binding().unwrap());
     assert_ne!(client.channel_binding(), other.channel_binding());
     assert_eq!(plain().await.0.channel_binding(), None);

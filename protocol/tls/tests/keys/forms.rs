@@ -146,7 +146,8 @@ fn files_are_read_from_their_paths() {
     let temporary = tempfile::tempdir().unwrap();
     let password = temporary.path().join("password");
     std::fs::write(&password, "secret\r\n").unwrap();
-    let (certificate, key) = (folder().join("ec.pem"), folder().join("ec-aes256.der"));
+    let certificate = folder().join("ec.pem");
+    let key = folder().join("ec-aes256.der");
     let identity = Identity::read(&certificate, Some(&key), Some(&password)).unwrap();
     assert_eq!(identity.certificate().names(), ["localhost", "127.0.0.1"]);
     assert!(Trust::read(&folder().join("openssl-trust.p12"), Some(&password)).is_ok());

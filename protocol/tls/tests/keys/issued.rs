@@ -38,7 +38,8 @@ fn invalid_hosts_names_and_dates() {
 fn stored_ca_issues_further_certificates() {
     let first = authority();
     let listed = format!("{}{}", authority().pem().certificate, first.pem().certificate);
-    let (listed, key) = (KeyFile::new("ca.pem", listed), KeyFile::new("ca.key", &*first.pem().key));
+    let listed = KeyFile::new("ca.pem", listed);
+    let key = KeyFile::new("ca.key", &*first.pem().key);
     let issue = |by: Authority| by.issue_broker(&["localhost"], always()).unwrap().identity();
     let server = issue(Authority::parse(&listed, &key).unwrap()).unwrap();
     assert_eq!(visit(&server, &first.trust()), Ok(()));
@@ -47,7 +48,8 @@ fn stored_ca_issues_further_certificates() {
     assert_eq!(visit(&server, &trust("root.pem")), Ok(()));
 
     let problem = |certificate, key| Authority::parse(certificate, key).unwrap_err().problem;
-    let (leaf, leaf_key) = (file("ec.pem"), file("ec.key"));
+    let leaf = file("ec.pem");
+    let leaf_key = file("ec.key");
     assert!(matches!(problem(&listed, &leaf_key), Problem::WrongKey { .. }));
     assert_eq!(problem(&leaf, &leaf_key), Problem::NoAuthority);
 }
@@ -56,7 +58,8 @@ fn stored_ca_issues_further_certificates() {
 fn revocation_hits_only_the_listed_certificate() {
     let authority = authority();
     let issue = || authority.issue_client("billing", always()).unwrap().identity().unwrap();
-    let (old, new) = (issue(), issue());
+    let old = issue();
+    let new = issue();
     assert_eq!(old.certificate().common_name(), Some("billing"));
     let list = KeyFile::new("crl", authority.revoke(&[old.certificate()], always()).unwrap());
     let verifier = ClientVerifier::new(&authority.trust(), Some(&list)).unwrap();

@@ -37,9 +37,12 @@ fn mutate(content: &mut Vec<u8>, random: &mut Rng) {
 
 fn run(seeds: Range<u64>) {
     let chosen = std::env::var("SEED").ok().map(|seed| seed.parse::<u64>().unwrap());
-    let (certificate, key, root) = (file("ec.der"), file("ec-pkcs8.der"), trust("root.der"));
+    let certificate = file("ec.der");
+    let key = file("ec-pkcs8.der");
+    let root = trust("root.der");
     let samples = SAMPLES.map(bytes);
-    let (mut read, mut refused) = (0, 0);
+    let mut read = 0;
+    let mut refused = 0;
     for seed in chosen.map_or(seeds, |seed| seed..seed + 1) {
         eprintln!("SEED={seed}");
         let mut random = Rng::with_seed(seed);

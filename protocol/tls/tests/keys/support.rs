@@ -67,7 +67,8 @@ impl TimeProvider for FixedTime {
 }
 
 pub(crate) fn handshake(client: &ClientConfig, server: &ServerConfig, host: &str) -> Ends {
-    let (mut client, mut server) = (client.clone(), server.clone());
+    let mut client = client.clone();
+    let mut server = server.clone();
     client.time_provider = Arc::new(FixedTime);
     server.time_provider = Arc::new(FixedTime);
     let name = server_name(host).unwrap();

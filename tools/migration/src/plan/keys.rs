@@ -105,7 +105,8 @@ impl KeyComparison {
     /// Takes the next batch of a side. Each side is read up to the end that it has after the
     /// batches below the comparison's end were read.
     pub fn feed(&mut self, side: Side, batch: &Batch) -> Result<(), BatchError> {
-        let (header, log) = (&batch.header, &mut self.logs[side as usize]);
+        let header = &batch.header;
+        let log = &mut self.logs[side as usize];
         if header.attributes.is_control() {
             match ControlRecord::from_batch(batch)? {
                 Some(it) if header.base_offset < self.end => {
@@ -146,7 +147,8 @@ impl KeyComparison {
 
     fn halve(&mut self) {
         let KeySlice { mask, bits } = self.slice;
-        let (next_bit, mask) = (mask + 1, 2 * mask + 1);
+        let next_bit = mask + 1;
+        let mask = 2 * mask + 1;
         self.postponed.push(KeySlice { mask, bits: bits | next_bit });
         self.slice = KeySlice { mask, bits };
         let slice = self.slice;
@@ -163,10 +165,12 @@ impl KeyComparison {
         let [source, mirror] = &self.logs;
         self.ignored.extend(source.open.values().flat_map(HashMap::keys));
         let is_compared = |key: &&u64| !self.ignored.contains(key);
-        let (mut equal, mut differences) = (0, Vec::new());
+        let mut equal = 0;
+        let mut differences = Vec::new();
         let only_ours = mirror.committed.keys().filter(|it| !source.committed.contains_key(it));
         for key in source.committed.keys().chain(only_ours).filter(is_compared) {
-            let (theirs, ours) = (source.live(*key, start), mirror.live(*key, start));
+            let theirs = source.live(*key, start);
+            let ours = mirror.live(*key, start);
             if theirs == ours {
                 equal += u64::from(ours.is_some());
                 continue;

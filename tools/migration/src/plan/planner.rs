@@ -242,7 +242,8 @@ impl Planner {
             }
             Err(Fault::Stop(stop)) if stop.is_divergence() => self.diverge(stop),
             Err(Fault::Stop(stop)) => {
-                (self.stop, self.source_pause) = (Some(stop), Pause::of(now, DAMAGE_PAUSE_MS));
+                self.stop = Some(stop);
+                self.source_pause = Pause::of(now, DAMAGE_PAUSE_MS);
             }
         }
     }
@@ -266,7 +267,8 @@ impl Planner {
     }
 
     fn check_again(&mut self) {
-        (self.fetch, self.heard_at) = (None, None);
+        self.fetch = None;
+        self.heard_at = None;
         if let Phase::Reading(reading) = &mut self.phase
             && !reading.rewind()
         {
@@ -296,7 +298,8 @@ impl Planner {
     /// Drops the fetched batches, and makes no more requests.
     pub fn halt(&mut self) {
         self.queue.clear();
-        (self.phase, self.fetch) = (Phase::Halted, None);
+        self.phase = Phase::Halted;
+        self.fetch = None;
     }
 
     fn end(&self) -> Offset {
@@ -404,8 +407,11 @@ impl Planner {
 
     fn locate_again(&mut self) {
         self.queue.clear();
-        (self.phase, self.fetch, self.heard_at) = (Phase::Locating, None, None);
-        (self.source_start, self.confirmed_start) = (Offset::ZERO, Offset::ZERO);
+        self.phase = Phase::Locating;
+        self.fetch = None;
+        self.heard_at = None;
+        self.source_start = Offset::ZERO;
+        self.confirmed_start = Offset::ZERO;
         self.deleted_end = Offset::ZERO;
     }
 
@@ -482,12 +488,14 @@ impl Planner {
             _ => self.end(),
         };
         for piece in &self.queue {
-            let (begin, piece_end) = (piece.expected_end, piece.end);
+            let begin = piece.expected_end;
+            let piece_end = piece.end;
             invariant!(begin == end && begin < piece_end, "pieces continue the mirror", begin, end);
             end = piece_end;
         }
         if let Some(Sent::Delete(before)) = self.sent {
-            let (end, start) = (self.end(), self.source_start);
+            let end = self.end();
+            let start = self.source_start;
             let is_allowed = before <= end && before <= start;
             invariant!(is_allowed, "a deletion follows the source", before, end, start);
         }

@@ -138,7 +138,9 @@ impl Reading {
 
     fn take_bounds(&mut self, refused: Offset, start: Offset, end: Offset) -> Result<(), Fault> {
         if refused < start {
-            (self.position, self.source_start, self.looked_up_end) = (start, start, end);
+            self.position = start;
+            self.source_start = start;
+            self.looked_up_end = end;
             return Ok(());
         }
         if self.is_comparing() && end < refused && refused <= self.end {
@@ -192,7 +194,9 @@ impl Reading {
     /// a faulty batch.
     fn take_piece(&mut self, batches: &Bytes, watermark: Offset) -> Result<Option<Piece>, Stop> {
         let mut piece = Piece { expected_end: self.end, end: self.end, ..Piece::default() };
-        let (mut reader, mut length, mut first) = (BatchReader::new(batches.clone()), 0, None);
+        let mut reader = BatchReader::new(batches.clone());
+        let mut length = 0;
+        let mut first = None;
         loop {
             let batch = match self.next_batch(&mut reader, piece.end, watermark) {
                 Ok(Some(batch)) => batch,
@@ -219,7 +223,8 @@ impl Reading {
         if piece.is_overtaken && self.end > Offset::ZERO {
             piece.skipped = first.min(self.source_start).since(self.end).unsigned_abs();
         }
-        (self.position, self.end) = (piece.end, piece.end);
+        self.position = piece.end;
+        self.end = piece.end;
         Ok(Some(piece))
     }
 

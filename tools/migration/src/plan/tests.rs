@@ -25,7 +25,8 @@ fn batch(base: i64, keys: &str) -> Vec<u8> {
 }
 
 fn mirror(log_start: i64, end: i64) -> TargetAnswer {
-    let (log_start, end) = (Offset::new(log_start), Offset::new(end));
+    let log_start = Offset::new(log_start);
+    let end = Offset::new(end);
     let state = MirrorState { log_start, high_watermark: end, last_stable: end, is_full: false };
     TargetAnswer::Appended(state)
 }
@@ -49,12 +50,14 @@ fn answer(planner: &mut Planner, answer: SourceAnswer) -> SourceRequest {
 }
 
 fn fetched(batches: &[Vec<u8>], end: i64) -> SourceAnswer {
-    let (log_start, high_watermark) = (Offset::ZERO, Offset::new(end));
+    let log_start = Offset::ZERO;
+    let high_watermark = Offset::new(end);
     SourceAnswer::Fetched { batches: batches.concat().into(), log_start, high_watermark }
 }
 
 fn append(expected_end: i64, batches: &[Vec<u8>], end: i64) -> TargetRequest {
-    let (expected_end, end) = (Offset::new(expected_end), Offset::new(end));
+    let expected_end = Offset::new(expected_end);
+    let end = Offset::new(end);
     TargetRequest::Append { expected_end, batches: batches.concat().into(), end }
 }
 
@@ -82,7 +85,8 @@ fn merged_empty_batch_is_cut_at_the_mirrors_end() {
 
 /// A planner whose source has deleted all records of the mirror, and ends at `end`.
 fn overtaken(start: i64, end: i64) -> Planner {
-    let (log_start, high_watermark) = (Offset::new(start), Offset::new(end));
+    let log_start = Offset::new(start);
+    let high_watermark = Offset::new(end);
     let mut planner = Planner::default();
     assert_eq!(planner.poll_target(NOW), Some(TargetRequest::Confirm));
     planner.target_answered(NOW, mirror(2, 2));
@@ -107,7 +111,8 @@ fn cut_empty_batch_belongs_to_no_transaction() {
     let empty = |base, delta, attributes| {
         offsets_only(Offset::new(base), delta, LeaderEpoch::FIRST, attributes).1.to_vec()
     };
-    let (plain, mut planner) = (Attributes::default(), overtaken(5, 7));
+    let plain = Attributes::default();
+    let mut planner = overtaken(5, 7);
     answer(&mut planner, fetched(&[empty(4, 2, plain.with_transactional())], 7));
     assert_eq!(next_append(&mut planner), Some(append(2, &[empty(5, 1, plain)], 7)));
 }
@@ -121,7 +126,8 @@ fn gap_without_a_batch_needs_a_lookup_of_the_end() {
     let mut planner = overtaken(5, 7);
     answer(&mut planner, fetched(&[], 5));
     assert_eq!(next_append(&mut planner), None);
-    let (log_start, high_watermark) = (Offset::new(5), Offset::new(7));
+    let log_start = Offset::new(5);
+    let high_watermark = Offset::new(7);
     let lookup = answer(&mut planner, SourceAnswer::Bounds { log_start, high_watermark });
     assert_eq!(lookup, SourceRequest::Bounds);
     answer(&mut planner, fetched(&[batch(4, "abc")], 7));
@@ -175,7 +181,8 @@ fn lower_high_watermark_is_no_divergence() {
 fn long_silence_repeats_the_comparison() {
     let mut planner = located();
     answer(&mut planner, fetched(&[batch(0, "ab")], 2));
-    let ((id, _), later) = (planner.poll_source(NOW).unwrap(), NOW.plus(10_001));
+    let (id, _) = planner.poll_source(NOW).unwrap();
+    let later = NOW.plus(10_001);
     planner.source_answered(later, id, fetched(&[batch(2, "c")], 3));
     assert_eq!(planner.poll_target(later), Some(TargetRequest::Confirm));
 }
@@ -194,7 +201,8 @@ fn throttle_is_no_silence() {
 #[test]
 fn full_mirror_pauses_until_it_has_room_unless_defective() {
     assert_caught(&[(Defect::IgnoreFullMirror, "a full mirror is still copied")], |_| {
-        let (log_start, end) = (Offset::ZERO, Offset::new(3));
+        let log_start = Offset::ZERO;
+        let end = Offset::new(3);
         let full = MirrorState { log_start, high_watermark: end, last_stable: end, is_full: true };
         let mut planner = located();
         answer(&mut planner, fetched(&[batch(0, "ab"), batch(2, "c")], 4));
@@ -213,7 +221,9 @@ fn full_mirror_pauses_until_it_has_room_unless_defective() {
 
 /// Compares logs of one batch each, in as many passes as four entries need.
 fn compare_keys(source: &str, mirror: &str, end: i64) -> (Result<u64, KeyDifference>, usize) {
-    let (mut slices, mut equal, mut passes) = (vec![KeySlice::default()], 0, 0);
+    let mut slices = vec![KeySlice::default()];
+    let mut equal = 0;
+    let mut passes = 0;
     while let Some(slice) = slices.pop() {
         passes += 1;
         let mut comparison = KeyComparison::new(Offset::new(end), slice, 4);

@@ -61,7 +61,8 @@ mod tests {
     #[tokio::test]
     async fn response_counts_until_its_last_slice_is_dropped() {
         let budget = Budget::new();
-        let (mut one, mut other) = (Bytes::from(vec![1; 30]), Bytes::from(vec![2; 12]));
+        let mut one = Bytes::from(vec![1; 30]);
+        let mut other = Bytes::from(vec![2; 12]);
         budget.reserve(1_000).await.tie_to(vec![&mut one, &mut other]);
         let slice = other.slice(2..4);
         drop((one, other));

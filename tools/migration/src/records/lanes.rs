@@ -85,7 +85,8 @@ pub(super) struct Lanes {
 
 impl Lanes {
     pub(super) fn new(source: Source, rate: Option<u64>) -> Self {
-        let (budget, paid_until) = (Budget::new(), Instant::now());
+        let budget = Budget::new();
+        let paid_until = Instant::now();
         Self { source, open: BTreeMap::new(), budget, rate, paid_until }
     }
 
@@ -167,7 +168,8 @@ impl Lanes {
 
     pub(super) fn free(&mut self, key: LaneKey, fetcher: Fetcher) {
         let lane = self.lane(key.leader, key.is_idle);
-        (lane.fetcher, lane.used_at) = (Some(fetcher), Instant::now());
+        lane.fetcher = Some(fetcher);
+        lane.used_at = Instant::now();
     }
 }
 
@@ -200,7 +202,9 @@ mod tests {
 
     /// Replaces all mirrors by an empty mirror of `orders`, and returns its first fetch.
     fn replace(mirrors: &mut Mirrors) -> (Slot, (FetchId, FetchPosition)) {
-        let (now, origin, offset) = (TimestampMs::new(1), Origin::parse("source"), Offset::ZERO);
+        let now = TimestampMs::new(1);
+        let origin = Origin::parse("source");
+        let offset = Offset::ZERO;
         let mut partition = MirrorPartition::new(now, &origin, Reported::default());
         let empty = MirrorState {
             log_start: offset,
@@ -214,7 +218,8 @@ mod tests {
         mirrors.by_id.clear();
         let mirror = mirrors.adopt(TopicName::new("orders").unwrap(), TopicId::random(), origin);
         mirror.partitions.push(partition);
-        let (slot, topic) = (mirror.head.slot(0), "orders".to_owned());
+        let slot = mirror.head.slot(0);
+        let topic = "orders".to_owned();
         let partition = slot.at.partition;
         (slot, (id, FetchPosition { topic, topic_id: None, partition, leader_epoch: None, offset }))
     }
@@ -222,7 +227,8 @@ mod tests {
     #[test]
     fn fetch_leaves_out_a_replaced_mirror() {
         let mut mirrors = Mirrors::default();
-        let (former, next) = (replace(&mut mirrors), replace(&mut mirrors));
+        let former = replace(&mut mirrors);
+        let next = replace(&mut mirrors);
         let mut lane = Lane {
             fetcher: None,
             waiting: [former, next.clone()].into(),

@@ -61,7 +61,8 @@ pub(super) async fn single(
     request: Single,
 ) -> Vec<(Slot, Outcome)> {
     let _turn = turns.acquire().await;
-    let (topic, partition) = (slot.at.topic, slot.at.partition);
+    let topic = slot.at.topic;
+    let partition = slot.at.partition;
     let result = match request {
         Single::Read(offset) => {
             let from =

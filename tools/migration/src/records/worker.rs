@@ -127,7 +127,8 @@ impl Worker {
             }
             return;
         };
-        let (topic, index) = (head.name.as_str(), slot.at.partition);
+        let topic = head.name.as_str();
+        let index = slot.at.partition;
         match partition.planner.poll_source(now) {
             None if partition.planner.is_backed_up() => {
                 self.lanes.lane(leader, false).is_hurried = true;
@@ -175,7 +176,8 @@ impl Worker {
     }
 
     fn ask_single(&mut self, slot: Slot, head: &Head, request: Single) {
-        let (admin, turns) = (self.context.admin.clone(), Arc::clone(&self.turns));
+        let admin = self.context.admin.clone();
+        let turns = Arc::clone(&self.turns);
         let asked = target::single(admin, turns, (head.name.clone(), slot), request);
         self.tasks.spawn(async { Event::Target(asked.await) });
     }
@@ -226,7 +228,8 @@ impl Worker {
                 if has_records && let Some((_, partition)) = mirrors.get(slot) {
                     partition.active_at = now;
                 }
-                let (log_start, high_watermark) = (it.log_start, it.high_watermark);
+                let log_start = it.log_start;
+                let high_watermark = it.high_watermark;
                 SourceAnswer::Fetched { batches: it.batches, log_start, high_watermark }
             });
             self.source_answered(mirrors, (slot, id), answer, now);

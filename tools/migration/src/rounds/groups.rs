@@ -85,7 +85,8 @@ impl Demand<'_> {
         let mut partitions = BTreeMap::new();
         for mirror in mirrors.current() {
             for (index, partition) in mirror.partitions.iter().enumerate() {
-                let (at, name) = (mirror.head.slot(index).at, &mirror.head.name);
+                let at = mirror.head.slot(index).at;
+                let name = &mirror.head.name;
                 if mirror.is_running(partition, now) {
                     partitions.insert(at, name.clone());
                 } else {
@@ -506,7 +507,8 @@ impl<'a> Pass<'a> {
         result: &GroupCommits,
         round: &GroupRound,
     ) -> Option<(String, String)> {
-        let (admin, mut offsets) = (&self.context.admin, Vec::new());
+        let admin = &self.context.admin;
+        let mut offsets = Vec::new();
         for commit in commits {
             let topic = self.partitions.get(&commit.partition)?.as_str();
             let mut offset = CopiedOffset::new(topic, commit.partition.partition, commit.offset)
@@ -537,7 +539,8 @@ impl<'a> Pass<'a> {
     }
 
     async fn copy_settings(&self, queue: &Group) -> Result<(), Failure> {
-        let (Context { admin, source, notes, .. }, name) = (self.context, &queue.name);
+        let Context { admin, source, notes, .. } = self.context;
+        let name = &queue.name;
         let read = source.group_settings(std::slice::from_ref(queue)).await;
         let theirs = match read.and_then(|mut all| all.pop().unwrap_or(Ok(Vec::new()))) {
             Ok(theirs) => theirs,

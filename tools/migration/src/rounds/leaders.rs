@@ -35,7 +35,8 @@ pub(crate) async fn follow_leaders(context: Arc<Context>) {
 /// Applies the source's topics to the mirrors, and returns them.
 pub(super) async fn read_leaders(context: &Context) -> Result<BTreeMap<String, Topic>, Failure> {
     let topics = by_name(context.source.topics().await.map_err(|it| context.source_failed(&it))?);
-    let (mut unlisted, mut names) = (Vec::new(), Vec::new());
+    let mut unlisted = Vec::new();
+    let mut names = Vec::new();
     {
         let (mut mirrors, now) = (context.mirrors.locked(), wall_clock());
         let all: Vec<_> = mirrors.current().map(|it| (it.head.id, it.head.name.clone())).collect();
@@ -82,7 +83,8 @@ pub(super) fn apply(mirrors: &mut Mirrors, id: TopicId, topic: &Topic, now: Time
         None => mirror.set_leaders(topic),
         // A broker of the source may only have been behind.
         Some(Halt::Gone | Halt::Recreated) => {
-            let (reports, head) = (mirror.reports(now), mirror.head.clone());
+            let reports = mirror.reports(now);
+            let head = mirror.head.clone();
             mirrors.by_id.remove(&id);
             let mirror = mirrors.adopt(head.name, id, head.origin.clone());
             let partition = |earlier| MirrorPartition::new(now, &head.origin, earlier);

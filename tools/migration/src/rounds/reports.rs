@@ -101,9 +101,11 @@ fn is_due(new: &Reported, last: &Reported, age_ms: i64, index: usize) -> bool {
 
 fn announce(context: &Context, known: &mut Known, reports: &[Reported]) {
     let status = MirrorStatus::of(known.name.as_str(), "", reports.len(), reports);
-    let (name, before) = (&known.name, std::mem::replace(&mut known.state, status.state));
+    let name = &known.name;
+    let before = std::mem::replace(&mut known.state, status.state);
     if status.state.is_stopped() && status.state != before {
-        let (state, problem) = (status.state.name(), status.problem.unwrap_or_default());
+        let state = status.state.name();
+        let problem = status.problem.unwrap_or_default();
         context.notes.note(&format!("warning: topic {name} has stopped ({state}): {problem}"));
     } else if before.is_stopped() && !status.state.is_stopped() {
         context.notes.note(&format!("topic {name} is copied again"));

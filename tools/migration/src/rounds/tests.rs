@@ -34,13 +34,16 @@ fn restarted_copier_copies_no_denial_unless_defective() {
 /// The refusal may have ended when the promotion looks at the partition again.
 #[test]
 fn round_of_a_promotion_leaves_out_no_refused_partition() {
-    let (now, origin, mut mirrors) = (TimestampMs::new(0), Origin::parse(""), Mirrors::default());
+    let now = TimestampMs::new(0);
+    let origin = Origin::parse("");
+    let mut mirrors = Mirrors::default();
     let mirror = mirrors.adopt("orders".parse().unwrap(), TopicId::random(), origin.clone());
     mirror.partitions.resize_with(2, || MirrorPartition::new(now, &origin, Reported::default()));
     mirror.partitions[1].refusal = Some((now, "no right".to_owned()));
     let mut count =
         |demand: Demand<'_>, now| demand.partitions(&mut mirrors, now).map(|it| it.len());
-    let (own, other) = (["orders".to_owned()], ["users".to_owned()]);
+    let own = ["orders".to_owned()];
+    let other = ["users".to_owned()];
     let promoted = std::collections::BTreeSet::new();
     let promotion = |topics| Demand::Promotion { topics, promoted: &promoted };
 

@@ -101,14 +101,16 @@ impl TopicRound {
 
     /// The topics to visit, and whether any of them is a mirror that this copier does not know yet.
     fn choose(&mut self, is_whole: bool) -> (Vec<String>, bool) {
-        let (Context { options, promoting, mirrors, .. }, inventory) =
-            (&*self.context, &self.inventory);
+        let Context { options, promoting, mirrors, .. } = &*self.context;
+        let inventory = &self.inventory;
         let mut mirrors = mirrors.locked();
         mirrors.by_id.retain(|id, it| {
             inventory.targets.get(it.head.name.as_str()).is_some_and(|it| it.0 == *id)
         });
         self.left.clear();
-        let (mut due, mut unchanged, mut has_strangers) = (Vec::new(), Vec::new(), false);
+        let mut due = Vec::new();
+        let mut unchanged = Vec::new();
+        let mut has_strangers = false;
         // The groups of a promotion may have offsets in any mirror.
         let actions = match promoting {
             Some(_) => inventory.actions_where(|_, action| matches!(action, Action::Follow(_))),
@@ -152,14 +154,16 @@ impl TopicRound {
         names: &[String],
         reports: &Reports,
     ) -> Result<Vec<(String, Result<Visited, Failure>)>, Failure> {
-        let (context, sources) = (&*self.context, &self.inventory.sources);
+        let context = &*self.context;
+        let sources = &self.inventory.sources;
         let listed: Vec<_> = names.iter().filter(|it| sources.contains_key(*it)).cloned().collect();
         let settings = context.source.topic_settings(&listed).await;
         let settings = settings.map_err(|it| context.source_failed(&it))?;
         let mut settings: BTreeMap<_, _> = listed.into_iter().zip(settings).collect();
         let mut visits = Vec::new();
         for name in names {
-            let (source, is_new) = (sources.get(name), !self.inventory.targets.contains_key(name));
+            let source = sources.get(name);
+            let is_new = !self.inventory.targets.contains_key(name);
             let visit =
                 Visit { context, name, source, settings: settings.remove(name), is_new, reports };
             visits.push(async move { (name.clone(), visit.run().await) }.boxed());
@@ -311,7 +315,8 @@ impl Visit<'_> {
     /// A refusal holds up the promotion, with which retention would delete records that the source
     /// keeps. A tiered mirror refuses compaction.
     async fn lengthen_retention(&self, changes: Vec<(String, String)>) -> Result<(), Failure> {
-        let (Context { admin, notes, .. }, name) = (self.context, self.name);
+        let Context { admin, notes, .. } = self.context;
+        let name = self.name;
         for (key, value) in changes {
             match admin.alter_topic(AlterTopic::new(name).set(&key, &value)).await {
                 Err(AdminError::Refused { message, .. }) => {

@@ -27,7 +27,8 @@ pub struct Described<T> {
 
 impl<T: Ord> Described<T> {
     fn divide(entries: impl Iterator<Item = Result<T, String>>) -> Self {
-        let (mut items, mut left_out) = (Vec::new(), Vec::new());
+        let mut items = Vec::new();
+        let mut left_out = Vec::new();
         for entry in entries {
             match entry {
                 Ok(item) => items.push(item),
@@ -58,7 +59,8 @@ pub(super) async fn acls(brokers: &Brokers) -> Result<Described<Acl>, SourceErro
 }
 
 fn acl(resource: &AclResource, entry: &AclDescription) -> Result<Acl, String> {
-    let (principal, name) = (&entry.principal, &resource.resource_name);
+    let principal = &entry.principal;
+    let name = &resource.resource_name;
     let is_denial = entry.permission_type.cast_unsigned() == Permission::Deny.number();
     let noun = if is_denial { "denial" } else { "ACL" };
     let left_out =
@@ -102,7 +104,8 @@ fn quota(parts: &[EntityPart], described: &DescribedValue) -> Result<Quota, Stri
             format!("{} {}", part.entity_type, part.entity_name.as_deref().unwrap_or("<default>"))
         };
         let entity = parts.iter().map(part).collect::<Vec<_>>().join(" with ");
-        let (key, entity) = (described.key.escape_debug(), entity.escape_debug());
+        let key = described.key.escape_debug();
+        let entity = entity.escape_debug();
         format!("the quota {key} of {entity} is left out: {reason}")
     };
     let mut entity = QuotaEntity { user: None, client_id: None };
@@ -135,7 +138,8 @@ mod tests {
             ..Default::default()
         };
         let denial = |principal: &str, host: &str| {
-            let (principal, host) = (principal.to_owned(), host.to_owned());
+            let principal = principal.to_owned();
+            let host = host.to_owned();
             acl(&resource, &AclDescription { principal, host, operation: 4, permission_type: 2 })
         };
         let orders = Pattern::literal(ResourceKind::Topic, "orders");

@@ -94,7 +94,9 @@ impl Connection {
         let offered = self.versions.get(&R::API.number());
         let is_common = |it: &i16| *it <= highest && offered.is_some_and(|all| all.contains(it));
         R::VERSIONS.rev().find(is_common).ok_or_else(|| {
-            let (address, name, lowest) = (&self.address, R::API.name(), *R::VERSIONS.start());
+            let address = &self.address;
+            let name = R::API.name();
+            let lowest = *R::VERSIONS.start();
             let message = format!(
                 "the source at {address} lacks the request {name} from version {lowest} on"
             );
@@ -208,7 +210,8 @@ impl Connection {
     }
 
     fn late(&self) -> SourceError {
-        let (address, timeout) = (&self.address, self.timeout);
+        let address = &self.address;
+        let timeout = self.timeout;
         let message = format!("the source at {address} has not responded within {timeout:?}");
         SourceError::new(SourceErrorKind::Connection, message)
     }

@@ -80,7 +80,8 @@ pub(super) async fn list(brokers: &Brokers, leaders: &Leaders) -> Result<Vec<Gro
     let mut groups = BTreeMap::new();
     for (listed, broker) in join_all(calls).await.into_iter().zip(&metadata.brokers) {
         for group in listed? {
-            let (kind, name) = (kind(&group), group.group_id);
+            let kind = kind(&group);
+            let name = group.group_id;
             groups.insert(name.clone(), Group { name, kind, coordinator: broker.node_id });
         }
     }
@@ -196,14 +197,15 @@ fn committed_offsets(
     let mut found = GroupOffsets::default();
     for topic in topics {
         for fetched in topic.partitions {
-            let (topic, partition) = (topic.name.clone(), fetched.partition_index);
+            let topic = topic.name.clone();
+            let partition = fetched.partition_index;
             if fetched.error_code == ErrorCode::UNSTABLE_OFFSET_COMMIT {
                 found.unstable.push((topic, partition));
                 continue;
             }
             check(unless_deleted(fetched.error_code), &action, "Describe on its topics")?;
-            let (offset, metadata) =
-                (fetched.committed_offset, fetched.metadata.unwrap_or_default());
+            let offset = fetched.committed_offset;
+            let metadata = fetched.metadata.unwrap_or_default();
             if offset >= Offset::ZERO {
                 found.offsets.push(GroupOffset {
                     topic,

@@ -159,7 +159,8 @@ impl Verification<'_> {
         if matches!(Role::of(&ours), Role::Mirror(origin) if origin.excludes(theirs)) {
             return Err(different("the source's topic was deleted and created again"));
         }
-        let (there, here) = (theirs.partitions.len(), ours.partitions.len());
+        let there = theirs.partitions.len();
+        let here = ours.partitions.len();
         if there != here {
             return Err(different(&format!(
                 "the source has {there} partitions, and the mirror {here}"
@@ -213,7 +214,8 @@ impl Verification<'_> {
         });
         self.result.groups = 0;
         let has_members = self.source.has_members(&groups).await;
-        let (offsets, mut running) = (self.source.group_offsets(&groups).await, 0);
+        let offsets = self.source.group_offsets(&groups).await;
+        let mut running = 0;
         for ((group, has_members), offsets) in groups.iter().zip(has_members).zip(offsets) {
             let mut offsets = offsets.map_err(|error| of_source(&error))?.offsets;
             offsets.retain(|it| self.mirrors.contains_key(&it.topic));

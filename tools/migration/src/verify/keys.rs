@@ -16,7 +16,8 @@ pub(crate) async fn compare_keys(
     place: &mut Place,
     end: Offset,
 ) -> Result<Result<u64, String>, Failure> {
-    let (mut slices, mut equal) = (vec![KeySlice::default()], 0);
+    let mut slices = vec![KeySlice::default()];
+    let mut equal = 0;
     while let Some(slice) = slices.pop() {
         let mut comparison = KeyComparison::new(end, slice, KEYS_MAX);
         let start = logs.common_start(place).await?;

@@ -115,12 +115,14 @@ impl<'a> Logs<'a> {
         let mut attempts = 0;
         let mut failing_since = None;
         while cursor.position < cursor.end {
-            let (side, offset) = (cursor.side, cursor.position);
+            let side = cursor.side;
+            let offset = cursor.position;
             if let Some(batch) = cursor.batches.next() {
                 let batch = batch.and_then(|it| it.verify_checksum().map(|()| it));
                 let batch = batch.map_err(|error| unreadable(place, side, offset, &error))?;
                 if batch.header.next_offset() > offset {
-                    (cursor.position, attempts) = (batch.header.next_offset(), 0);
+                    cursor.position = batch.header.next_offset();
+                    attempts = 0;
                     if batch.header.record_count > 0 && batch.header.base_offset < cursor.end {
                         return Ok(Some(batch));
                     }
@@ -148,7 +150,8 @@ impl<'a> Logs<'a> {
                 Loaded::OutOfRange => {
                     cursor.start = cursor.start.max(self.start(side, place).await?);
                     if cursor.start > offset {
-                        (cursor.position, attempts) = (cursor.start, 0);
+                        cursor.position = cursor.start;
+                        attempts = 0;
                         continue;
                     }
                     "its log has become shorter".to_owned()
@@ -190,7 +193,8 @@ impl<'a> Logs<'a> {
                 leader_epoch: place.leader.epoch,
                 offset,
             };
-            let (partitions, bytes_max) = (vec![position], READ_BYTES as usize);
+            let partitions = vec![position];
+            let bytes_max = READ_BYTES as usize;
             let request =
                 Fetch { partitions, wait: PAUSE, bytes_max, partition_bytes_max: bytes_max };
             let fetcher =

@@ -47,7 +47,9 @@ pub(super) async fn compare_records(
 ) -> Result<Result<u64, String>, Failure> {
     let pending =
         |side| Pending { cursor: Cursor::new(side, start, end), records: VecDeque::new() };
-    let (mut theirs, mut ours, mut equal) = (pending(Side::Source), pending(Side::Mirror), 0);
+    let mut theirs = pending(Side::Source);
+    let mut ours = pending(Side::Mirror);
+    let mut equal = 0;
     loop {
         if theirs.records.is_empty() && ours.records.is_empty() {
             let one = logs.next(place, &mut theirs.cursor).await?;

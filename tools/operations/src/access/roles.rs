@@ -144,7 +144,9 @@ pub(super) fn summary(user: &str, has: &[Acl]) -> Vec<String> {
         };
         has.iter().filter(is_role).map(|acl| typed(&acl.pattern)).collect()
     };
-    let (write, read, mut manage) = (names(Write, Topic), names(Read, Topic), names(All, Topic));
+    let write = names(Write, Topic);
+    let read = names(Read, Topic);
+    let mut manage = names(All, Topic);
     manage.retain(|name| !admin || name != WILDCARD);
     let roles = Roles { write, read, group: Vec::new(), manage, monitor, admin };
     let mut explained = roles.granted(user);

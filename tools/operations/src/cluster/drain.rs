@@ -27,7 +27,8 @@ pub async fn check_drain(admin: &Admin, broker: BrokerId) -> Result<(), Failure>
         tokio::try_join!(survey.admin.describe_topics(), survey.admin.describe_moves())?;
     let placements = placements(&topics);
     let is_leaving = |id| id == broker || moves.drains.iter().any(|drain| drain.broker == id);
-    let (mut room, mut notes) = (BTreeMap::new(), Vec::new());
+    let mut room = BTreeMap::new();
+    let mut notes = Vec::new();
     for other in survey.cluster.brokers.iter().filter(|it| !is_leaving(it.id)) {
         if other.is_fenced || survey.silent.contains(&other.id) {
             notes.push(format!("broker {} is not online", other.id));

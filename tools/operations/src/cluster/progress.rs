@@ -30,7 +30,8 @@ pub(super) fn catch_up(
     between: Duration,
     offline: &[OfflineReplica],
 ) -> Vec<CatchUp> {
-    let (first, second) = (gaps(first), gaps(second));
+    let first = gaps(first);
+    let second = gaps(second);
     let mut brokers: BTreeMap<BrokerId, (usize, u64, u64)> = BTreeMap::new();
     for (at, gap) in &second {
         let (replicas, before, now) = brokers.entry(at.0).or_default();
@@ -98,14 +99,15 @@ mod tests {
             log_end: Offset::new(1000),
             followers: followers.iter().map(follower).collect(),
         };
-        let (topic, name) = (TopicId::NONE, "events".to_owned());
+        let topic = TopicId::NONE;
+        let name = "events".to_owned();
         vec![ReplicatedTopic { topic, name, partitions: vec![partition] }]
     }
 
     #[test]
     fn remaining_time_follows_the_speed() {
-        let (first, second) =
-            (look(&[(2, 200, false), (3, 1000, true)]), look(&[(2, 600, false), (3, 1000, true)]));
+        let first = look(&[(2, 200, false), (3, 1000, true)]);
+        let second = look(&[(2, 600, false), (3, 1000, true)]);
         let found = catch_up(&first, &second, Duration::from_millis(500), &[]);
         let expected = CatchUp {
             broker: 2,
@@ -126,7 +128,8 @@ mod tests {
             topics[0].partitions.push(next);
             topics
         };
-        let (first, second) = (look([(0, false), (0, false)]), look([(1000, true), (0, false)]));
+        let first = look([(0, false), (0, false)]);
+        let second = look([(1000, true), (0, false)]);
         let found = catch_up(&first, &second, Duration::from_millis(500), &[]);
         assert_eq!((found[0].lag_records, found[0].remaining_ms), (1000, Some(500)));
     }

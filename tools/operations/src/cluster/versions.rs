@@ -16,7 +16,8 @@ impl Versions {
     /// `None` if a broker of an earlier release has described the cluster.
     pub fn of(cluster: &ClusterDescription) -> Option<Self> {
         let supported = || cluster.brokers.iter().map(|broker| broker.metadata_version_max);
-        let (of_all, of_newest) = (supported().min()?, supported().max()?);
+        let of_all = supported().min()?;
+        let of_newest = supported().max()?;
         (cluster.metadata_version > 0).then_some(Self {
             cluster: cluster.metadata_version,
             of_all,

@@ -59,7 +59,9 @@ impl DecodingFilter {
 
     /// Fails if the result depends on a part that cannot be decoded.
     async fn matches(&self, record: &FoundRecord) -> Result<bool, DecodeError> {
-        let (filter, key, value) = (&self.filter, record.key.as_deref(), record.value.as_deref());
+        let filter = &self.filter;
+        let key = record.key.as_deref();
+        let value = record.value.as_deref();
         let decoded = self.decoder.record(key, value, record.headers.borrow()).await;
         let is_same_key = filter.matches_key(key);
         let key = judge(decoded.key, is_same_key, |json| is_same_key || matches_key(filter, json));

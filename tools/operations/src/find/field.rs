@@ -83,7 +83,8 @@ impl FromStr for FieldTest {
             let unclosed = parse_path(text).err().filter(|_| text.contains('['));
             return Err(unclosed.unwrap_or_else(|| FORMS.to_owned()));
         };
-        let (path, written) = (parse_path(path)?, written.trim());
+        let path = parse_path(path)?;
+        let written = written.trim();
         let value = match quoted(written) {
             Some((content, "")) => content,
             _ => check_unquoted(operator, written)?.to_owned(),

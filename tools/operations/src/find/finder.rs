@@ -151,7 +151,8 @@ impl Finder {
 
     /// The result so far, apart from the hits.
     pub fn summary(&self) -> Summary {
-        let (undecoded, progress) = (self.undecoded(), self.progress());
+        let undecoded = self.undecoded();
+        let progress = self.progress();
         Summary {
             complete: self.search.is_complete() && undecoded.is_none(),
             progress,

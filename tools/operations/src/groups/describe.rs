@@ -32,7 +32,8 @@ pub struct Inspected {
 /// Describes and diagnoses a group of any kind.
 pub async fn inspect(admin: &Admin, name: &str) -> Result<Inspected, Failure> {
     let details = admin.describe_group_or_queue(name).await?;
-    let (group, is_queue) = (details.group.clone(), details.queue.is_some());
+    let group = details.group.clone();
+    let is_queue = details.queue.is_some();
     let (_, mut queues) = Queues::split(vec![details]);
     let settings = if is_queue { Some(QueueSettings::find(admin, name).await) } else { None };
     let holds = find_causes(admin, std::slice::from_ref(&group), &mut queues).await;

@@ -39,7 +39,8 @@ impl fmt::Display for Lag {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         let records = values::count(self.records, "record");
         if self.unknown > 0 {
-            let (unknown, all) = (self.unknown, values::count(self.partitions, "partition"));
+            let unknown = self.unknown;
+            let all = values::count(self.partitions, "partition");
             return write!(out, "lag at least {records}; not known for {unknown} of {all}");
         }
         write!(out, "lag {records}")?;

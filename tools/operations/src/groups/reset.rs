@@ -82,7 +82,8 @@ impl ResetPlan {
         if self.members.is_empty() {
             return Ok(());
         }
-        let (group, members) = (&self.group, show::listed(&self.members));
+        let group = &self.group;
+        let members = show::listed(&self.members);
         Err(Failure::new(
             FailureKind::Refused(ErrorCode::GroupNotEmpty),
             format!(
@@ -138,7 +139,8 @@ pub async fn plan_reset(
         }
         ResetTarget::Offsets(offsets) => within(offsets, scopes),
     };
-    let (mut partitions, mut deleted) = (Vec::new(), BTreeSet::new());
+    let mut partitions = Vec::new();
+    let mut deleted = BTreeSet::new();
     for (topic, indexes, to) in batches(wanted) {
         if deleted.contains(&topic) {
             continue;

@@ -90,7 +90,8 @@ pub fn owns(member: &DescribedMember) -> String {
         let all = each.collect::<Vec<_>>().join(" ");
         if all.is_empty() { "-".to_owned() } else { all }
     };
-    let (owned, target) = (listed(&member.owned), listed(&member.target));
+    let owned = listed(&member.owned);
+    let target = listed(&member.target);
     if owned == target { owned } else { format!("{owned} -> {target}") }
 }
 

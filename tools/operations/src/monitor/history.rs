@@ -93,7 +93,8 @@ impl History {
         let mut positions = BTreeMap::new();
         for topic in &group.offsets {
             for it in topic.partitions.iter().filter(|it| it.lag_records >= 0) {
-                let (key, committed) = ((topic.topic, it.partition), it.committed.get());
+                let key = (topic.topic, it.partition);
+                let committed = it.committed.get();
                 let unmoved =
                     former.and_then(|it| it.get(&key)).filter(|it| it.committed == committed);
                 let since = unmoved.and_then(|it| it.stalled_since).unwrap_or(at);

@@ -85,7 +85,8 @@ pub(super) struct Queue {
 impl Queues {
     /// Separates the descriptions from the figures of those groups that are queues.
     pub(crate) fn split(details: Vec<GroupDetails>) -> (Vec<DescribedGroup>, Self) {
-        let (mut groups, mut queues) = (Vec::new(), BTreeMap::new());
+        let mut groups = Vec::new();
+        let mut queues = BTreeMap::new();
         for GroupDetails { group, queue, hidden_topics, .. } in details {
             if let Some(figures) = queue {
                 let partitions = figures.iter().map(|it| ((it.topic, it.partition), *it)).collect();

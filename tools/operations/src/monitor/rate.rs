@@ -99,9 +99,11 @@ pub fn short(number: i64) -> String {
     }
     let sign = if number < 0 { "-" } else { "" };
     // Calculate in hundredths of the unit.
-    let (mut hundredths, mut unit) = (number.unsigned_abs() / 10, 0);
+    let mut hundredths = number.unsigned_abs() / 10;
+    let mut unit = 0;
     while hundredths >= 100_000 && unit + 1 < UNITS.len() {
-        (hundredths, unit) = (hundredths / 1_000, unit + 1);
+        hundredths = hundredths / 1_000;
+        unit = unit + 1;
     }
     let name = UNITS.get(unit).copied().unwrap_or_default();
     match hundredths / 100 {

@@ -85,13 +85,15 @@ impl Monitor {
         };
         self.has_old_groups = sample.groups.is_err();
         if let Ok(groups) = &mut sample.groups {
-            (self.groups, self.holds) = (std::mem::take(groups), std::mem::take(&mut sample.holds));
+            self.groups = std::mem::take(groups);
+            self.holds = std::mem::take(&mut sample.holds);
             self.queues = std::mem::take(&mut sample.queues);
         }
         let diagnosed = |it| Diagnosed::of(Group::of(it, &self.queues, &self.holds, &self.history));
         let groups = self.groups.iter().map(diagnosed).collect();
         self.figures = Arc::new(Figures::of(&sample, groups, &self.brokers, &self.history));
         self.health.take_if(|health| health.passes() && self.figures.show_trouble());
-        (self.sampled_at, self.silence) = (Some(sample.at), None);
+        self.sampled_at = Some(sample.at);
+        self.silence = None;
     }
 }

@@ -23,7 +23,8 @@ impl Trend {
     /// The lag rises until each commit and falls with it, so the lowest samples of the periods are
     /// compared.
     pub(super) fn rate(&self) -> Option<Rate> {
-        let ((first, _), (now, _)) = (self.0.front()?, self.0.back()?);
+        let (first, _) = self.0.front()?;
+        let (now, _) = self.0.back()?;
         let lowest = |is_recent: bool| {
             let is_in_period = |time: Duration| (now.saturating_sub(time) < PERIOD) == is_recent;
             self.0.iter().filter(|(time, _)| is_in_period(*time)).map(|(_, lag)| *lag).min()

@@ -96,7 +96,8 @@ impl TopicRules {
         if usize::try_from(partition).is_ok_and(|index| index < self.partitions) {
             return Ok(());
         }
-        let (name, last) = (&shape.topic, self.partitions.saturating_sub(1));
+        let name = &shape.topic;
+        let last = self.partitions.saturating_sub(1);
         Err(Failure::new(
             FailureKind::Refused(ErrorCode::UnknownPartition),
             format!("topic {name} has no partition {partition}, only 0 to {last}"),
@@ -138,7 +139,9 @@ impl TopicRules {
 
     /// Checks every record of a body. Returns the size of the largest, as [`Self::check`] does.
     pub(super) async fn check_all(&self, shape: &Shape, body: &Body) -> Result<usize, Failure> {
-        let (mut largest, mut total, mut pace) = (0, 0, Pace::default());
+        let mut largest = 0;
+        let mut total = 0;
+        let mut pace = Pace::default();
         let mut parts = body.parts(shape)?;
         while let Some((line, part)) = parts.read()? {
             let locate = |text| format!("{}: {text}; nothing was stored", body.name(line));

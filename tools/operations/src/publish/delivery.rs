@@ -22,8 +22,11 @@ pub(super) async fn deliver(
     body: &Body,
     mut parts: Parts<'_>,
 ) -> Publication {
-    let (started, before) = (Started::now(), producer.stats());
-    let (mut tally, mut pace, mut bytes) = (Tally::default(), Pace::default(), 0);
+    let started = Started::now();
+    let before = producer.stats();
+    let mut tally = Tally::default();
+    let mut pace = Pace::default();
+    let mut bytes = 0;
     let mut waiting: VecDeque<(u32, Receipt)> = VecDeque::new();
     let mut unsent = Vec::new();
     while let Ok(Some((line, part))) = parts.read() {
@@ -53,7 +56,8 @@ pub(super) async fn deliver(
         tally.add(line, receipt.await);
     }
     tally.add_unsent(unsent);
-    let (time, after) = (started.elapsed(), producer.stats());
+    let time = started.elapsed();
+    let after = producer.stats();
     let offsets: Vec<StoredRecords> = tally.stored.into_values().collect();
     let records = offsets.iter().map(|it| it.records).sum();
     let totals = Published {
@@ -80,7 +84,8 @@ impl Tally {
     fn add(&mut self, line: u32, outcome: Result<Delivered, SendError>) {
         match outcome {
             Ok(delivered) => {
-                let (partition, offset) = (delivered.partition.get(), delivered.offset.get());
+                let partition = delivered.partition.get();
+                let offset = delivered.offset.get();
                 let first = StoredRecords { partition, offset, last_offset: offset, records: 0 };
                 let stored = self.stored.entry(partition).or_insert(first);
                 stored.last_offset = offset;
@@ -95,7 +100,8 @@ impl Tally {
         if let Some(same) = self.failed.iter_mut().find(|it| it.kind == kind) {
             return same.lines.push(line);
         }
-        let (error, message) = (kind.name(), failure.into_text());
+        let error = kind.name();
+        let message = failure.into_text();
         self.failed.push(FailedLines { kind, error, message, lines: vec![line] });
     }
 
@@ -107,7 +113,8 @@ impl Tally {
             && !lines.is_empty()
         {
             let message = "not sent, because an earlier record has failed".to_owned();
-            let (kind, error) = (first.kind, "not_sent".to_owned());
+            let kind = first.kind;
+            let error = "not_sent".to_owned();
             self.failed.push(FailedLines { kind, error, message, lines });
         }
     }

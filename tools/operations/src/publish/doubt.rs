@@ -22,7 +22,8 @@ const SILENCE: &str = "`--format bytes` turns this warning off";
 /// type.
 pub fn doubt_about_lines(label: &str, first_lines: &[u8]) -> Option<String> {
     let mut lines = filled_lines(first_lines);
-    let (first, is_alone) = (lines.next()?, lines.next().is_none());
+    let first = lines.next()?;
+    let is_alone = lines.next().is_none();
     let doubt = if is_table(label, first_lines) {
         "the input seems to be CSV, but each line becomes a record as it is, with any heading and quotation marks; \
          `--format csv` publishes a record for each row"

@@ -83,7 +83,8 @@ impl EncoderCache {
         if message.is_some() && key.is_none() && value.is_none() {
             return Err(Failure::usage("`--message` needs `--value-schema` or `--key-schema`"));
         }
-        let (registry, mut encoders) = (Registry::of_cluster(client.admin()), Encoders::default());
+        let registry = Registry::of_cluster(client.admin());
+        let mut encoders = Encoders::default();
         if let Some(name) = key {
             let message = message.clone().filter(|_| value.is_none());
             encoders.key = Some(self.encoder(&registry, name, message).await?);

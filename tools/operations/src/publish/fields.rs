@@ -52,7 +52,8 @@ impl FieldPath {
     /// The column of this name in a row of CSV. Headings are typed by people, so the case of their
     /// letters may differ.
     pub(super) fn column(&self, row: &RawValue) -> Result<Self, String> {
-        let (wanted, cells) = (self.names.join("."), fields(row).unwrap_or_default());
+        let wanted = self.names.join(".");
+        let cells = fields(row).unwrap_or_default();
         let similar = || cells.keys().find(|name| name.to_lowercase() == wanted.to_lowercase());
         match cells.get_key_value(&wanted).map(|(name, _)| name).or_else(similar) {
             Some(name) => Ok(Self { names: vec![name.clone()] }),

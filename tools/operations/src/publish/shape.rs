@@ -181,7 +181,8 @@ impl Shape {
                          no key contains"
                     ));
                 }
-                (draft.key, draft.value) = (Some(key.into()), Some(value.into()));
+                draft.key = Some(key.into());
+                draft.value = Some(value.into());
             }
             KeySource::Line | KeySource::Field(_) => {}
         }

@@ -154,7 +154,8 @@ impl<R: BufRead> Table<R> {
         let is_unnamed = |index: usize| self.names.get(index).is_none_or(String::is_empty);
         let mut cells = row.cells.iter().enumerate();
         let problem = if row.cells.len() < self.names.len() {
-            let (cells, columns) = (values::count(row.cells.len(), "cell"), self.names.len());
+            let cells = values::count(row.cells.len(), "cell");
+            let columns = self.names.len();
             format!("the row has {cells}, but {} has {columns} columns", source())
         } else if let Some((index, _)) =
             cells.find(|(at, cell)| is_unnamed(*at) && !cell.is_empty())

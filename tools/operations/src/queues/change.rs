@@ -100,7 +100,8 @@ pub async fn create(admin: &Admin, request: &QueueRequest) -> Result<Warned<Queu
             _ => return Err(error.into()),
         },
     };
-    let (before, presets) = (Before::read(admin, group, existing.as_ref()).await?, presets(group));
+    let before = Before::read(admin, group, existing.as_ref()).await?;
+    let presets = presets(group);
     let kept = before
         .settings
         .iter()
@@ -157,7 +158,8 @@ async fn apply(
     changes: Changes,
     before: Before,
 ) -> Result<Warned<QueueDone>, Failure> {
-    let (start, Before { mut topics, mut settings }) = (options.start()?, before);
+    let start = options.start()?;
+    let Before { mut topics, mut settings } = before;
     let begun = topics.iter().filter(|it| options.from.is_some() && options.topics.contains(*it));
     let mut warnings: Vec<_> = begun.map(|topic| kept_offsets_warning(group, topic)).collect();
     topics.extend(options.topics.clone());

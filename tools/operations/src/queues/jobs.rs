@@ -89,7 +89,8 @@ pub async fn acknowledge(
 ) -> Acknowledged {
     let (receipts, acknowledgements): (Vec<_>, Vec<_>) = acknowledgements.into_iter().unzip();
     let results = queue.acknowledge(acknowledgements).await;
-    let (mut locks, mut failed) = (Vec::new(), Vec::new());
+    let mut locks = Vec::new();
+    let mut failed = Vec::new();
     for (receipt, result) in receipts.iter().zip(results) {
         match result.map_err(Failure::from) {
             Ok(lock) => locks.push(ms(lock)),

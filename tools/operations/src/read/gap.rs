@@ -45,7 +45,8 @@ impl Reason {
 
 impl Gap {
     pub(crate) fn new(partition: PartitionIndex, offsets: Range<Offset>, reason: Reason) -> Self {
-        let (start, end) = (Some(offsets.start.get()), Some(offsets.end.get()));
+        let start = Some(offsets.start.get());
+        let end = Some(offsets.end.get());
         Self { partition: partition.get(), start, end, reason, error: None }
     }
 
@@ -104,7 +105,8 @@ impl From<SearchGap> for Gap {
             GapReason::Unavailable(error) => (Reason::Unavailable, Some(error.to_string())),
             _ => (Reason::Unavailable, None),
         };
-        let (start, end) = (gap.start.map(Offset::get), gap.end.map(Offset::get));
+        let start = gap.start.map(Offset::get);
+        let end = gap.end.map(Offset::get);
         Self { partition: gap.partition.get(), start, end, reason, error }
     }
 }

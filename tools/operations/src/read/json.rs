@@ -30,7 +30,8 @@ impl Encoding {
         if self == Self::Base64 {
             return DecodedRecord::NONE;
         }
-        let (key, value) = (record.key.as_deref(), record.value.as_deref());
+        let key = record.key.as_deref();
+        let value = record.value.as_deref();
         decoder.for_topic(record.topic.as_str()).record(key, value, record.headers.borrow()).await
     }
 }

@@ -177,7 +177,8 @@ impl Reading<'_> {
         self.selection.forget(|partition| ends.contains_key(&partition));
         self.damaged.retain(|gap| !ends.contains_key(&PartitionIndex::new(gap.partition)));
         let mut consumer = self.consumer(windows).await?;
-        let (topic, mut previous) = (self.request.topic.as_str(), None);
+        let topic = self.request.topic.as_str();
+        let mut previous = None;
         while let Some(record) = consumer.next().await {
             let record = match record {
                 Err(ConsumeError::Corrupt { partition, offset, next_good, .. })
@@ -189,7 +190,8 @@ impl Reading<'_> {
                 }
                 other => other?,
             };
-            let (partition, next) = (record.partition, record.offset.next());
+            let partition = record.partition;
+            let next = record.offset.next();
             self.selection.add(record);
             if ends.get(&partition) == Some(&next) {
                 self.selection.finish(partition);

@@ -84,7 +84,8 @@ impl Reader {
         } else {
             Rest::Nothing(newest.ends)
         };
-        let (backlog, memory) = (newest.records.into(), Some(newest.memory));
+        let backlog = newest.records.into();
+        let memory = Some(newest.memory);
         Ok(Self { backlog, memory, rest, gaps: newest.gaps })
     }
 
@@ -133,7 +134,8 @@ async fn consumer(
     request: &ReadRequest,
     ranges: &[PartitionRange],
 ) -> Result<Consumer, Failure> {
-    let (topic, builder) = (request.topic.as_str(), request.builder(client));
+    let topic = request.topic.as_str();
+    let builder = request.builder(client);
     if request.end != End::Never {
         return Ok(builder.ranges(ranges).build().await?);
     }

@@ -100,7 +100,8 @@ impl ReadRequest {
 
     /// The offsets to read in each partition, as of now.
     pub async fn ranges(&self, client: &Client) -> Result<Vec<PartitionRange>, Failure> {
-        let (admin, topic) = (client.admin(), &self.topic);
+        let admin = client.admin();
+        let topic = &self.topic;
         // Do not wait for other partitions, which may have no leader.
         let partitions = if let Some(partition) = self.partition {
             vec![PartitionIndex::new(partition)]
@@ -162,7 +163,8 @@ impl ReadRequest {
     pub fn check_against(&self, partitions: &[DescribedPartition]) -> Result<(), Failure> {
         let Some(partition) = self.partition else { return self.check_offsets(partitions) };
         let Some(chosen) = partitions.iter().find(|it| it.partition.get() == partition) else {
-            let (topic, last) = (&self.topic, partitions.len().saturating_sub(1));
+            let topic = &self.topic;
+            let last = partitions.len().saturating_sub(1);
             return Err(Failure::new(
                 FailureKind::Refused(ErrorCode::UnknownPartition),
                 format!("topic {topic} has no partition {partition}, only 0 to {last}"),

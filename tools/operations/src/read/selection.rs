@@ -22,7 +22,8 @@ impl Direction {
     /// The order of records of different partitions. The record with the highest rank is selected
     /// first.
     const fn rank(self, record: &ConsumedRecord) -> (i64, i32) {
-        let (time, partition) = (record.timestamp.get(), record.partition.get());
+        let time = record.timestamp.get();
+        let partition = record.partition.get();
         match self {
             Self::Older => (time, partition),
             Self::Newer => (time.saturating_neg(), -partition),

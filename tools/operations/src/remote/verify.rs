@@ -169,7 +169,8 @@ async fn verify_partition(
     records: bool,
     advance: &impl Fn(u64),
 ) -> Result<Verification, Failure> {
-    let (mut found, mut rest) = (Verification::default(), stored(tiers));
+    let mut found = Verification::default();
+    let mut rest = stored(tiers);
     while !rest.is_empty() {
         let step = admin.verify_remote(&tiers.topic, tiers.partition, rest.start, records).await?;
         // A damaged list of objects ends a step without a next offset. The objects after its range

@@ -108,7 +108,8 @@ pub async fn add(
 /// A reference needs a registered version. So where an import has changed, the schemas that use it
 /// are checked with its latest version, and the verdict says so.
 pub async fn check(registry: &Registry, schemas: &[NewSchema]) -> Result<Vec<Verdict>, Failure> {
-    let (mut earlier, mut verdicts) = (Earlier::new(), Vec::<Verdict>::new());
+    let mut earlier = Earlier::new();
+    let mut verdicts = Vec::<Verdict>::new();
     for schema in schemas {
         let is_listed = |subject: &str| verdicts.iter().any(|it| it.subject == subject);
         let mut verdict =

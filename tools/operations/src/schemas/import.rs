@@ -227,7 +227,8 @@ impl Import {
         scope: Option<&str>,
         mut config: Config,
     ) -> Result<(), Failure> {
-        let (path, owner) = (setting_path("config", scope), scope.unwrap_or("the registry"));
+        let path = setting_path("config", scope);
+        let owner = scope.unwrap_or("the registry");
         let known: Config = target.find(&path).await?.unwrap_or_default();
         config
             .retain(|key, value| !value.is_null() && *value != "" && known.get(key) != Some(value));

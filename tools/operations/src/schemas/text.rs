@@ -20,8 +20,11 @@ pub fn readable(format: SchemaFormat, text: &str) -> String {
     if format == SchemaFormat::Protobuf || text.contains('\n') {
         return text.replace("\r\n", "\n").replace('\t', "    ");
     }
-    let (mut lines, mut depth, mut previous) = (String::new(), 0_usize, ' ');
-    let (mut is_in_string, mut is_escaped) = (false, false);
+    let mut lines = String::new();
+    let mut depth = 0_usize;
+    let mut previous = ' ';
+    let mut is_in_string = false;
+    let mut is_escaped = false;
     for char in text.chars() {
         if is_in_string {
             is_in_string = is_escaped || char != '"';
@@ -29,7 +32,8 @@ pub fn readable(format: SchemaFormat, text: &str) -> String {
         } else if char.is_whitespace() {
             continue;
         } else {
-            let (opened, closes) = (matches!(previous, '{' | '['), matches!(char, '}' | ']'));
+            let opened = matches!(previous, '{' | '[');
+            let closes = matches!(char, '}' | ']');
             depth = (depth + usize::from(opened)).saturating_sub(usize::from(closes));
             if previous == ',' || opened != closes {
                 lines.push('\n');
@@ -37,7 +41,8 @@ pub fn readable(format: SchemaFormat, text: &str) -> String {
             } else if previous == ':' {
                 lines.push(' ');
             }
-            (is_in_string, previous) = (char == '"', char);
+            is_in_string = char == '"';
+            previous = char;
         }
         lines.push(char);
     }
@@ -46,7 +51,8 @@ pub fn readable(format: SchemaFormat, text: &str) -> String {
 
 /// All lines of both texts, without their line ends.
 pub fn difference(before: &str, after: &str) -> Vec<(Change, String)> {
-    let (before, after) = (format!("{before}\n"), format!("{after}\n"));
+    let before = format!("{before}\n");
+    let after = format!("{after}\n");
     let difference =
         TextDiff::configure().timeout(DIFFERENCE_MAX).diff_lines(before.as_str(), after.as_str());
     let lines = difference.iter_all_changes();

@@ -107,8 +107,8 @@ impl Characters {
     /// Whether other bytes would hardly give these characters. Pairs of ASCII letters are
     /// ideographs, too.
     fn are_text(&self, is_utf8: bool) -> bool {
-        let (most, fewest) =
-            (self.ideographs.max(self.syllables), self.ideographs.min(self.syllables));
+        let most = self.ideographs.max(self.syllables);
+        let fewest = self.ideographs.min(self.syllables);
         if most > 0 {
             // More than half of all pairs of bytes are one of these: demand more of them.
             let needed = if self.ascii > 0 { IDEOGRAPHS_MIN } else { 4 * IDEOGRAPHS_MIN };

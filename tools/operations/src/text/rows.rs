@@ -93,7 +93,8 @@ pub(crate) struct Rows<R> {
 
 impl<R: BufRead> Rows<R> {
     pub(crate) fn open(mut input: R, options: &CsvOptions) -> io::Result<Self> {
-        let (mut ends, mut separator) = (LineEnds::default(), options.separator);
+        let mut ends = LineEnds::default();
+        let mut separator = options.separator;
         let mut first = loop {
             let is_skipped = ends.count < u64::from(options.skip_lines);
             let line = read_line(&mut input, !is_skipped)?;
@@ -174,7 +175,9 @@ impl<R: BufRead> Rows<R> {
 
     /// Adds a cell to the row. Returns whether the row continues.
     fn read_cell(&mut self, row: &mut Row) -> io::Result<bool> {
-        let (start, mut cell, mut output) = (self.written.len(), Vec::new(), [0; 256]);
+        let start = self.written.len();
+        let mut cell = Vec::new();
+        let mut output = [0; 256];
         let (continues, end_bytes) = loop {
             let input = self.input.fill_buf()?;
             let (result, read, parsed) = self.parser.read_field(input, &mut output);
@@ -183,8 +186,8 @@ impl<R: BufRead> Rows<R> {
             self.input.consume(read);
             cell.extend_from_slice(&output[..parsed]);
             if self.written.len() > ROW_BYTES_MAX || row.cells.len() == CELLS_MAX {
-                let (size, cells) =
-                    (values::size(ROW_BYTES_MAX as u64), values::grouped(CELLS_MAX));
+                let size = values::size(ROW_BYTES_MAX as u64);
+                let cells = values::grouped(CELLS_MAX);
                 let problem = format!(
                     "the row has more than {size} or {cells} cells; is a quotation mark missing?"
                 );
@@ -211,7 +214,8 @@ fn checked(written: &[u8], parsed: &[u8]) -> Result<String, String> {
     if is_odd(parsed) {
         return Err(format!("is {}", problem(parsed)));
     }
-    let (written, parsed) = (String::from_utf8_lossy(written), String::from_utf8_lossy(parsed));
+    let written = String::from_utf8_lossy(written);
+    let parsed = String::from_utf8_lossy(parsed);
     let Some(quoted) = written.strip_prefix('"') else {
         return Ok(parsed.trim_end_matches(' ').to_owned());
     };
@@ -227,7 +231,8 @@ fn checked(written: &[u8], parsed: &[u8]) -> Result<String, String> {
 
 /// Reads up to and including the next CR or LF. Empty at the end of the input.
 fn read_line(input: &mut impl BufRead, has_cells: bool) -> io::Result<Vec<u8>> {
-    let (mut line, mut is_quoted) = (Vec::new(), false);
+    let mut line = Vec::new();
+    let mut is_quoted = false;
     for byte in input.take(ROW_BYTES_MAX as u64).bytes() {
         let byte = byte?;
         line.push(byte);

@@ -39,7 +39,8 @@ impl<R: Read> Utf16<R> {
 
     /// Decodes the next bytes of the source; the text is empty at its end.
     fn fill(&mut self) -> io::Result<()> {
-        (self.text, self.taken) = (Vec::new(), 0);
+        self.text = Vec::new();
+        self.taken = 0;
         while self.text.is_empty() {
             let kept = self.rest.len();
             self.rest.resize(kept + READ_BYTES, 0);

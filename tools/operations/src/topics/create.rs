@@ -98,7 +98,8 @@ pub async fn create(
 }
 
 fn existing(topic: DescribedTopic) -> TopicCreation {
-    let (partitions, replication_factor) = (topic.partitions.len(), topic.replication_factor());
+    let partitions = topic.partitions.len();
+    let replication_factor = topic.replication_factor();
     TopicCreation {
         summary: TopicSummary::new(topic.name, topic.id, partitions, replication_factor),
         created: false,

@@ -127,7 +127,8 @@ pub async fn delete_records(
     topic: &str,
     plan: Vec<(i32, Offset)>,
 ) -> Result<Vec<NewStart>, Failure> {
-    let (mut starts, sizes_before) = (Vec::new(), log_sizes(admin, topic).await);
+    let mut starts = Vec::new();
+    let sizes_before = log_sizes(admin, topic).await;
     for (partition, before) in plan {
         let log_start = admin.delete_records(topic, partition, before).await?.get();
         starts.push(NewStart { partition, log_start, freed_bytes: None });

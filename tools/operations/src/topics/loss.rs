@@ -63,7 +63,8 @@ pub async fn losses(
     }
     let mut losses = Vec::new();
     for name in topics {
-        let (topic, mut new) = (admin.describe_topic(name).await?, new.clone());
+        let topic = admin.describe_topic(name).await?;
+        let mut new = new.clone();
         new.retain(|key, _| !change.resets.contains(key) || sets_itself(&topic, key));
         losses.extend(of_topic(admin, &topic, &new).await);
     }
@@ -116,7 +117,8 @@ async fn applied_defaults(admin: &Admin) -> Option<BTreeMap<String, String>> {
 }
 
 async fn of_topic(admin: &Admin, topic: &DescribedTopic, new: &NewValues) -> Vec<String> {
-    let (name, records) = (&topic.name, RecordCount::of(topic));
+    let name = &topic.name;
+    let records = RecordCount::of(topic);
     if records.is_zero() {
         return Vec::new();
     }
@@ -165,7 +167,8 @@ fn restrictions(before: &TopicConfig, after: &TopicConfig) -> Vec<Restriction> {
 async fn describe(admin: &Admin, topic: &DescribedTopic, restriction: Restriction) -> String {
     match restriction {
         Restriction::Age { ms } => {
-            let (limit, older) = (Quantity::Duration.print(ms), older_than(admin, topic, ms).await);
+            let limit = Quantity::Duration.print(ms);
+            let older = older_than(admin, topic, ms).await;
             if older.is_zero() {
                 return format!("keeps records for only {limit}: none is that old yet");
             }
@@ -230,7 +233,8 @@ mod tests {
 
     #[test]
     fn only_settings_that_keep_less_are_restrictions() {
-        let (compact, week) = ("cleanup.policy=compact", Age { ms: 604_800_000 });
+        let compact = "cleanup.policy=compact";
+        let week = Age { ms: 604_800_000 };
         for (before, after, expected) in [
             ("", "retention.ms=7", Some(Age { ms: 7 })),
             ("", "retention.ms=8d", None),

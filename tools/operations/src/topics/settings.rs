@@ -62,8 +62,9 @@ pub fn insync_replicas_min(topic: &DescribedTopic) -> usize {
 
 /// A warning if `min.insync.replicas` asks for more copies than the topic can have.
 pub(super) fn minimum_warning(topic: &DescribedTopic) -> Option<String> {
-    let (name, minimum, replicas) =
-        (&topic.name, configured_minimum(topic), topic.replication_factor());
+    let name = &topic.name;
+    let minimum = configured_minimum(topic);
+    let replicas = topic.replication_factor();
     (minimum > replicas).then(|| {
         format!(
             "warning: {MINIMUM}={minimum} counts as {replicas}, the number of replicas of topic {name}; \

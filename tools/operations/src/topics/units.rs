@@ -38,7 +38,8 @@ impl Quantity {
     pub fn parse(self, text: &str) -> Result<u64, String> {
         let text = text.trim();
         let unit = text.trim_start_matches(|it: char| it.is_ascii_digit());
-        let (number, unit) = (text.strip_suffix(unit).unwrap_or_default(), unit.trim());
+        let number = text.strip_suffix(unit).unwrap_or_default();
+        let unit = unit.trim();
         let expected = |problem: &str| {
             let examples = match self {
                 Self::Duration => "7d, 12h, 30min, 10s or 500ms",

@@ -55,7 +55,8 @@ async fn record_becomes_plain_json() {
 
 #[tokio::test]
 async fn truncated_extended_and_mutated_values() {
-    let (setup, order) = (Setup::new("AVRO", &[ORDER]), order());
+    let setup = Setup::new("AVRO", &[ORDER]);
+    let order = order();
     for length in 0..order.len() {
         setup.refuses(1, &order[..length], "cannot decode with schema 1").await;
     }

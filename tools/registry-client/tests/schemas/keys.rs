@@ -31,7 +31,8 @@ async fn integer_keys_cause_few_requests_and_no_error() {
 #[tokio::test]
 async fn doubtful_key_must_fit_its_schema_exactly() {
     let setup = Setup::new("AVRO", &[ORDER, r#""string""#]);
-    let (value, uuid) = (framed(1, &avro_long(7)), framed(1 << 30, &[7; 11]));
+    let value = framed(1, &avro_long(7));
+    let uuid = framed(1 << 30, &[7; 11]);
     let with_type_of_value = framed(1, &avro_long(100_000));
     for key in [with_type_of_value, framed(2, b"abc"), framed(2, b"\x04\xff\xff"), uuid] {
         assert_eq!(setup.decoder.key(&key, Some(&value)).await, None, "{key:?}");

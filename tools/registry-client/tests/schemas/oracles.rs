@@ -44,8 +44,8 @@ const PROTO2: &str = r#"syntax = "proto2"; package t;
 
 #[tokio::test]
 async fn avro_of_the_library_is_read_back() {
-    let (setup, schema) =
-        (Setup::new("AVRO", &[AVRO]), apache_avro::Schema::parse_str(AVRO).unwrap());
+    let setup = Setup::new("AVRO", &[AVRO]);
+    let schema = apache_avro::Schema::parse_str(AVRO).unwrap();
     let writer = GenericDatumWriter::builder(&schema).build().unwrap();
     let mut rng = fastrand::Rng::with_seed(number("SEED").unwrap_or(1));
     for bits in 0..64 {

@@ -75,7 +75,8 @@ async fn cycles_and_long_chains_of_references_end() {
 async fn silent_registry_costs_one_timeout() {
     let silent = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let decoder = Decoder::new(&options(&format!("http://{}", silent.local_addr().unwrap())));
-    let (decoder, started) = (decoder.unwrap(), Instant::now());
+    let decoder = decoder.unwrap();
+    let started = Instant::now();
     for id in 1..100 {
         assert!(decode(&decoder, id, b"").await.unwrap_err().contains("no response within 10s"));
     }
@@ -94,7 +95,8 @@ async fn encrypt(registry: &Registry, authority: &Authority) -> String {
     let identity = authority.issue_broker(&["127.0.0.1"], always()).unwrap().identity().unwrap();
     let config = server_config(&identity, ClientCertificates::Ignored).unwrap();
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let (url, target) = (format!("https://{}", listener.local_addr().unwrap()), registry.address);
+    let url = format!("https://{}", listener.local_addr().unwrap());
+    let target = registry.address;
     tokio::spawn(async move {
         while let Ok((socket, _)) = listener.accept().await {
             let Ok(mut stream) = Stream::accept(socket, Arc::clone(&config)).await else {
@@ -109,15 +111,18 @@ async fn encrypt(registry: &Registry, authority: &Authority) -> String {
 
 #[tokio::test]
 async fn https_with_a_password_or_a_token() {
-    let (folder, registry) = (tempfile::tempdir().unwrap(), Registry::start());
+    let folder = tempfile::tempdir().unwrap();
+    let registry = Registry::start();
     let [right, wrong] = ["right", "wrong"].map(|name| Authority::new(name, always()).unwrap());
     registry.add_document("/api/schemas/ids/1", &json!({"schema": "\"int\""}));
     let url = format!("{}/api/", encrypt(&registry, &right).await);
     let attempt = async |authority: &Authority, login: &str| {
-        let (ca_file, login_file) = (folder.path().join("ca"), folder.path().join("login"));
+        let ca_file = folder.path().join("ca");
+        let login_file = folder.path().join("login");
         std::fs::write(&ca_file, &authority.pem().certificate).unwrap();
         std::fs::write(&login_file, login).unwrap();
-        let (ca_file, login_file) = (Some(ca_file), Some(login_file));
+        let ca_file = Some(ca_file);
+        let login_file = Some(login_file);
         let decoder = Decoder::new(&RegistryOptions { url: url.clone(), login_file, ca_file });
         let decoder = decoder.unwrap();
         assert!(!format!("{decoder:?}").contains("Basic"));

@@ -53,7 +53,8 @@ impl Setup {
     /// Each mutation of a payload for schema 1 must give an error or one line of valid JSON.
     pub(crate) async fn survives_mutations(&self, payload: &[u8]) {
         let mut rng = fastrand::Rng::with_seed(number("SEED").unwrap_or(1));
-        let (mut decoded, mut refused) = (0, 0);
+        let mut decoded = 0;
+        let mut refused = 0;
         for _ in 0..1000 * number("N").unwrap_or(1) {
             let mut bytes = payload.to_vec();
             mutate(&mut rng, &mut bytes, &[payload.to_vec()]);

@@ -67,7 +67,8 @@ impl Plot<'_> {
     }
 
     fn drawing(&self) -> Option<Drawing<'_>> {
-        let (mut rates, mut latencies) = (Vec::new(), Vec::new());
+        let mut rates = Vec::new();
+        let mut latencies = Vec::new();
         for (point, latency) in self.curves.iter().flat_map(Curve::measured) {
             rates.push(float(point.rate));
             latencies.extend([latency.p50, latency.p99]);
@@ -99,7 +100,8 @@ impl fmt::Display for Drawing<'_> {
         let height = LEGEND_TOP + LEGEND_ROW * length(self.plot.curves.len());
         let title = Text(self.plot.title.unwrap_or("Latency against rate"), HEADING_CHARS_MAX);
         let latency_of = Text(self.plot.latency_of().unwrap_or_default(), HEADING_CHARS_MAX);
-        let (card_width, card_height) = (WIDTH - 1.0, height - 1.0);
+        let card_width = WIDTH - 1.0;
+        let card_height = height - 1.0;
         writeln!(
             svg,
             r#"<svg xmlns="http://www.w3.org/2000/svg" width="{WIDTH}" height="{height}" viewBox="0 0 {WIDTH} {height}" role="img">
@@ -131,7 +133,8 @@ impl Drawing<'_> {
             )?;
         }
         for micros in self.latencies.ticks() {
-            let (y, label) = (self.latencies.coordinate(micros), time_label(micros));
+            let y = self.latencies.coordinate(micros);
+            let label = time_label(micros);
             writeln!(
                 svg,
                 r#"<path class="grid" d="M{LEFT} {y:.1}H{RIGHT}"/><text x="{}" y="{y:.1}" dy="4" text-anchor="end">{label}</text>"#,
@@ -139,14 +142,16 @@ impl Drawing<'_> {
             )?;
         }
         if let Some(micros) = self.plot.limit_us {
-            let (y, label) = (self.latencies.coordinate(micros), time_label(micros));
+            let y = self.latencies.coordinate(micros);
+            let label = time_label(micros);
             writeln!(
                 svg,
                 r#"<path class="limit" d="M{LEFT} {y:.1}H{RIGHT}"/><text x="{}" y="{y:.1}" dy="16" text-anchor="end">limit: {label}</text>"#,
                 RIGHT - 6.0
             )?;
         }
-        let (y, width) = (BOTTOM + 44.0, RIGHT - LEFT);
+        let y = BOTTOM + 44.0;
+        let width = RIGHT - LEFT;
         writeln!(
             svg,
             r#"<path class="grid" d="M{LEFT} {TOP}H{RIGHT}V{BOTTOM}H{LEFT}Z"/>
@@ -170,7 +175,8 @@ impl Drawing<'_> {
         };
         let mut lower = line(|latency| latency.p50);
         lower.reverse();
-        let (lower, upper) = (lower.join(" "), line(|latency| latency.p99).join(" "));
+        let lower = lower.join(" ");
+        let upper = line(|latency| latency.p99).join(" ");
         writeln!(svg, r#"<polygon class="band" points="{upper} {lower}"/>"#)?;
         writeln!(svg, r#"<polyline class="p50" points="{lower}"/>"#)?;
         writeln!(svg, r#"<polyline class="p99" points="{upper}"/>"#)?;
@@ -178,7 +184,8 @@ impl Drawing<'_> {
             let class = if point.is_sustained { "solid" } else { "hollow" };
             for (name, micros, radius) in [("p50", latency.p50, 2), ("p99", latency.p99, 4)] {
                 let (x, y) = position(point, micros);
-                let (rate, time) = (grouped(point.rate), time_label(micros));
+                let rate = grouped(point.rate);
+                let time = time_label(micros);
                 writeln!(
                     svg,
                     r#"<circle class="{class}" cx="{x:.1}" cy="{y:.1}" r="{radius}"><title>{rate} records/s: {name} {time}</title></circle>"#

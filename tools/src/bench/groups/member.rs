@@ -35,7 +35,8 @@ pub(super) async fn stable(
         }
     }
     let mut consumers = try_join_all(joining).await?;
-    let (least, most) = (partitions / members, partitions.div_ceil(members));
+    let least = partitions / members;
+    let most = partitions.div_ceil(members);
     wait_until("the groups are stable", async || {
         // A consumer releases revoked partitions only while it is polled.
         for consumer in &mut consumers {

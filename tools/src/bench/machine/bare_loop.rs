@@ -173,7 +173,8 @@ impl Acks {
 /// The server's side of one connection.
 fn serve(mut stream: TcpStream, mut segments: Segments, frame_bytes_max: usize) -> io::Result<()> {
     let mut buffer = vec![0; frame_bytes_max + READ_BYTES];
-    let (mut from, mut to) = (0, 0);
+    let mut from = 0;
+    let mut to = 0;
     let mut position = 0;
     loop {
         while let Some(frame) = frame(buffer.get(from..to).unwrap_or_default())? {

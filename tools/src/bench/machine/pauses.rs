@@ -92,7 +92,8 @@ impl Waits {
     /// A request that arrives in a gap waits for the rest of the gap; all other requests do not
     /// wait.
     fn of(gaps: impl IntoIterator<Item = Duration>, watched: Duration) -> Self {
-        let (mut waits, mut lost) = (Latencies::new(), Duration::ZERO);
+        let mut waits = Latencies::new();
+        let mut lost = Duration::ZERO;
         for gap in gaps.into_iter().filter(|gap| *gap >= GAP_MIN) {
             waits.record_gap(gap, ARRIVAL_INTERVAL);
             lost += gap;
@@ -145,7 +146,8 @@ fn waited_for_core(statistics: Option<&File>) -> Option<Duration> {
 /// how often it was scheduled. All are zero if the kernel does not count them.
 fn parse_waited(schedstat: &str) -> Option<Duration> {
     let mut numbers = schedstat.split_whitespace().map(str::parse::<u64>);
-    let (waited, scheduled) = (numbers.nth(1)?.ok()?, numbers.next()?.ok()?);
+    let waited = numbers.nth(1)?.ok()?;
+    let scheduled = numbers.next()?.ok()?;
     (scheduled > 0).then(|| Duration::from_nanos(waited))
 }
 

@@ -34,7 +34,8 @@ const COMMIT_PAUSE: Duration = Duration::from_millis(10);
 pub(super) async fn keys(site: &Site<'_>) -> Result<Vec<Figure>, Failure> {
     let unordered = Box::pin(site.with_queue(false, even_keys(site, false))).await?;
     let ordered = Box::pin(site.with_queue(true, even_keys(site, true))).await?;
-    let (jobs, keys) = (grouped(site.args.jobs), grouped(site.args.keys));
+    let jobs = grouped(site.args.jobs);
+    let keys = grouped(site.args.keys);
     Ok(vec![
         Figure::new(format!("{jobs} jobs, {keys} keys in order"), ordered, "records/s"),
         Figure::new("control: without order", unordered, "records/s"),
@@ -79,7 +80,8 @@ pub(super) async fn zipf(site: &Site<'_>) -> Result<Vec<Figure>, Failure> {
     let args = site.args;
     let keys = (0..args.zipf_records).zip(zipf_keys()).map(|(_, key)| key);
     site.fill(keys, args.small_record_size, None).await?;
-    let (neighbour, mut commits) = (neighbour(site).await?, Latencies::new());
+    let neighbour = neighbour(site).await?;
+    let mut commits = Latencies::new();
     let before = site.target.counters().await?;
     commit(site, &neighbour).await?;
     let drained = tokio::select! {
@@ -101,7 +103,8 @@ pub(super) async fn zipf(site: &Site<'_>) -> Result<Vec<Figure>, Failure> {
 
 /// The frequency of each key is inverse to its rank.
 fn zipf_keys() -> impl Iterator<Item = u32> {
-    let (mut total, mut bounds) = (0.0, Vec::new());
+    let mut total = 0.0;
+    let mut bounds = Vec::new();
     for key in 0..ZIPF_KEYS {
         total += 1.0 / f64::from(key + 1);
         bounds.push((total, key));
@@ -117,8 +120,8 @@ fn zipf_keys() -> impl Iterator<Item = u32> {
 async fn neighbour(site: &Site<'_>) -> Result<String, Failure> {
     let shards = site.client.admin().describe_topic("__consumer_offsets").await?.partitions.len();
     let shards = i32::try_from(shards).unwrap_or(i32::MAX).max(1);
-    let (queue, shard) =
-        (&site.args.topic, |name: &str| partition_for_key(name.as_bytes(), shards));
+    let queue = &site.args.topic;
+    let shard = |name: &str| partition_for_key(name.as_bytes(), shards);
     let mut names = (0..u32::MAX).map(|number| format!("{queue}-{number}"));
     let name = names.find(|name| shard(name) == shard(queue)).unwrap_or_default();
     site.check_unused(&name).await?;
@@ -152,8 +155,10 @@ async fn drain(
     site.progress.phase("working on the backlog");
     let concurrency = usize::from(site.args.jobs);
     let mut last_numbers = vec![0; ordered_keys.unwrap_or(0) as usize];
-    let (mut worker, mut confirmations) = (site.worker(concurrency).await?, VecDeque::new());
-    let (started, mut accepted) = (Started::now(), 0);
+    let mut worker = site.worker(concurrency).await?;
+    let mut confirmations = VecDeque::new();
+    let started = Started::now();
+    let mut accepted = 0;
     while accepted < records_max && started.elapsed() < time_max {
         let job = next(&mut worker).await?;
         let (key, number) = identify(&job)?;

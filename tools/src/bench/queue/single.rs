@@ -29,11 +29,13 @@ fn summarize(samples: &[Duration]) -> Latencies {
 
 /// The writes of the control are the backlog of the one key.
 pub(super) async fn latency(site: &Site<'_>) -> Result<Vec<Figure>, Failure> {
-    let (producer, value) = (site.client.producer().build().await?, value(site.args.record_size)?);
+    let producer = site.client.producer().build().await?;
+    let value = value(site.args.record_size)?;
     let record = || Record::to(&site.args.topic).key("one").value(&value);
 
     site.progress.phase("writing single records");
-    let (started, mut writes) = (Started::now(), Vec::new());
+    let started = Started::now();
+    let mut writes = Vec::new();
     while writes.is_empty() || started.elapsed() < site.args.duration {
         let begun = Started::now();
         producer.send(record()).await?.await?;
@@ -41,7 +43,8 @@ pub(super) async fn latency(site: &Site<'_>) -> Result<Vec<Figure>, Failure> {
     }
 
     site.progress.phase("working on one key");
-    let (mut worker, mut one_key) = (site.worker(1).await?, Vec::new());
+    let mut worker = site.worker(1).await?;
+    let mut one_key = Vec::new();
     for _ in &writes {
         let begun = Started::now();
         next(&mut worker).await?.accept().await?;
@@ -49,7 +52,8 @@ pub(super) async fn latency(site: &Site<'_>) -> Result<Vec<Figure>, Failure> {
     }
 
     site.progress.phase("waking an idle worker");
-    let (started, mut wakes) = (Started::now(), Vec::new());
+    let started = Started::now();
+    let mut wakes = Vec::new();
     while wakes.is_empty() || started.elapsed() < site.args.duration {
         tokio::time::sleep(IDLE_PAUSE).await;
         let begun = Started::now();

@@ -31,7 +31,8 @@ impl Site<'_> {
         is_ordered: bool,
         measurement: impl Future<Output = Result<T, Failure>>,
     ) -> Result<T, Failure> {
-        let (admin, name) = (self.client.admin(), &self.args.topic);
+        let admin = self.client.admin();
+        let name = &self.args.topic;
         self.check_unused(name).await?;
         let topic = NewTopic::new(name).partitions(self.args.partitions);
         admin.create_topic(topic.config("durability", "synced")).await?;
@@ -71,7 +72,8 @@ impl Site<'_> {
         partition: Option<i32>,
     ) -> Result<(), Failure> {
         self.progress.phase("writing the backlog");
-        let (producer, mut value) = (self.client.producer().build().await?, value(value_bytes)?);
+        let producer = self.client.producer().build().await?;
+        let mut value = value(value_bytes)?;
         for (number, key) in (0_u64..).zip(keys) {
             value[..NUMBER_BYTES].copy_from_slice(&number.to_be_bytes());
             let key = key.to_be_bytes();

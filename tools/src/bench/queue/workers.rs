@@ -28,16 +28,18 @@ struct Backlog {
 /// The workers join before the backlog is written, so the locks of their first jobs are not
 /// measured.
 pub(super) async fn measure(site: &Site<'_>) -> Result<Vec<Figure>, Failure> {
-    let (args, jobs) = (site.args, usize::from(site.args.jobs));
+    let args = site.args;
+    let jobs = usize::from(site.args.jobs);
     let workers = try_join_all((0..args.workers).map(|_| site.worker(jobs))).await?;
     let keys = (0..args.records).zip((0..args.keys).cycle()).map(|(_, key)| key);
     site.fill(keys, args.record_size, None).await?;
-    let (accepted, end) = (AtomicU64::new(0), CancellationToken::new());
+    let accepted = AtomicU64::new(0);
+    let end = CancellationToken::new();
     let backlog = Arc::new(Backlog { records: args.records, accepted, end });
 
     site.progress.phase("working on the backlog");
-    let (brokers_before, own_before) =
-        (site.target.usage().await?, process_cpu(std::process::id()));
+    let brokers_before = site.target.usage().await?;
+    let own_before = process_cpu(std::process::id());
     let started = Started::now();
     let tasks: JoinSet<_> =
         workers.into_iter().map(|worker| work(worker, jobs, Arc::clone(&backlog))).collect();

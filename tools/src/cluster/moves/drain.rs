@@ -52,7 +52,8 @@ pub(crate) struct DrainReport {
 
 impl DrainArgs {
     pub(in crate::cluster) async fn run(self, console: &mut Console) -> Result<(), Failure> {
-        let (admin, broker) = (self.connect.client()?.admin(), BrokerId::new(self.id));
+        let admin = self.connect.client()?.admin();
+        let broker = BrokerId::new(self.id);
         let mut replicas = count_replicas(&admin, broker).await?;
         let counted = values::count(replicas, "replica");
         let (done, line) = if self.cancel {
@@ -166,8 +167,8 @@ mod tests {
 
     #[test]
     fn drain_names_the_move_for_which_it_waits() {
-        let (to, waits_for) =
-            (vec![DRAINED, BrokerId::new(4)], Some("broker 4 is down".to_owned()));
+        let to = vec![DRAINED, BrokerId::new(4)];
+        let waits_for = Some("broker 4 is down".to_owned());
         let found = check(1, false, vec![DescribedMove { to, waits_for, ..moving(1, 400) }]);
         assert_eq!(found.unwrap().hindrance.unwrap(), "events:0: broker 4 is down");
     }

@@ -212,7 +212,8 @@ impl MoveArgs {
     }
 
     fn show(&self, changes: &[Change], console: &mut Console) -> Result<(), Failure> {
-        let (names, count) = (names(changes), values::count(changes.len(), "partition"));
+        let names = names(changes);
+        let count = values::count(changes.len(), "partition");
         let line = match (self.cancel, self.unpin, self.dry_run) {
             (true, _, _) if changes.is_empty() => "there is no move to cancel".to_owned(),
             _ if changes.is_empty() => "nothing to change".to_owned(),

@@ -86,7 +86,8 @@ impl WaitLimit {
         remaining: impl Fn(&Moves, &BalancerState) -> Result<Option<Remaining>, Failure>,
     ) -> Result<Moves, Failure> {
         console.flush()?;
-        let (started, mut display) = (Started::now(), Display::new(console));
+        let started = Started::now();
+        let mut display = Display::new(console);
         loop {
             let moves = admin.describe_moves().await.map_err(|error| gave_up(error.into()))?;
             let state = match &moves.balancer {

@@ -75,10 +75,13 @@ impl Flow {
         let after = seen.acknowledged.partition_point(|one| one.at < from);
         let later = seen.acknowledged.get(after..).unwrap_or_default();
         let theirs = later.iter().filter(|one| partitions.contains(&one.stored.partition));
-        let (mut count, mut last, mut longest) = (0, from, Duration::ZERO);
+        let mut count = 0;
+        let mut last = from;
+        let mut longest = Duration::ZERO;
         for at in theirs.map(|one| one.at) {
             longest = longest.max(at.saturating_sub(last));
-            (count, last) = (count + 1, at);
+            count = count + 1;
+            last = at;
         }
         (count, longest.max(self.started.elapsed().saturating_sub(last)))
     }
@@ -99,7 +102,8 @@ impl Flow {
             Ok(Ok(published)) => published.err().map(Failure::into_text),
             Ok(Err(error)) => Some(format!("the publishing has ended: {error}")),
             Err(_) => {
-                let (sent, acknowledged) = (seen.sent, seen.acknowledged.len());
+                let sent = seen.sent;
+                let acknowledged = seen.acknowledged.len();
                 Some(format!("{acknowledged} of {sent} events acknowledged at the end"))
             }
         };

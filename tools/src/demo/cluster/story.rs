@@ -199,7 +199,8 @@ fn conclude(console: &mut Console, summary: &Summary, started: Started) -> Resul
         let paint = if is_good { Paint::Green } else { Paint::Red };
         let result =
             format!("lost {}, duplicated {}", count(summary.lost), count(summary.duplicated));
-        let (acknowledged, read_back) = (count(summary.acknowledged), count(summary.read_back));
+        let acknowledged = count(summary.acknowledged);
+        let read_back = count(summary.read_back);
         let before = format!("\nacknowledged {acknowledged}, read back {read_back}, ");
         let after = format!(", longest gap {gap}: done in {}.\n", values::time(started.elapsed()));
         console.painted_line(&before, paint, &result, &after)?;

@@ -44,7 +44,8 @@ impl View {
         let (sent, acknowledged) = flow.counts();
         let cluster = self.cluster.locked().clone();
         let rate = values::rate(acknowledged, flow.now());
-        let (waiting, acknowledged) = (grouped(sent - acknowledged), grouped(acknowledged));
+        let waiting = grouped(sent - acknowledged);
+        let acknowledged = grouped(acknowledged);
         self.bar.set_message(format!(
             "{cluster}   {acknowledged} acknowledged   {waiting} waiting   {}/s",
             grouped(rate)

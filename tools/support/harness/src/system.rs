@@ -91,7 +91,8 @@ fn inode(line: &str, port: u16, to: u16) -> Option<&str> {
     let is = |address: &str, port| {
         address.rsplit_once(':').is_some_and(|(_, hex)| u16::from_str_radix(hex, 16) == Ok(port))
     };
-    let (local, remote) = (columns.next()?, columns.next()?);
+    let local = columns.next()?;
+    let remote = columns.next()?;
     (is(local, port) && is(remote, to)).then(|| columns.nth(6)).flatten()
 }
 

@@ -43,7 +43,8 @@ pub(super) fn check(
         let mut next = 0;
         for range in read.into_iter().chain(std::iter::once(end..end)) {
             if let unread @ [first, ..] = log.between(next, range.start.min(end)) {
-                let (first, count) = ((first.offset, first.record), unread.len());
+                let first = (first.offset, first.record);
+                let count = unread.len();
                 found.push(Evidence::CommittedUnread { group, committed: end, first, count });
             }
             next = next.max(range.end);

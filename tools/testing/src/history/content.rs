@@ -23,7 +23,8 @@ impl RecordId {
         let parse = || {
             let text = std::str::from_utf8(value?).ok()?;
             let mut parts = text.split('/');
-            let (producer, number) = (parts.next()?.parse().ok()?, parts.next()?.parse().ok()?);
+            let producer = parts.next()?.parse().ok()?;
+            let number = parts.next()?.parse().ok()?;
             let id = Self { producer, number };
             (id.padded(parts.next_back()?.len()) == text).then_some(id)
         };
@@ -32,7 +33,8 @@ impl RecordId {
 
     /// The value names the length of its padding, so that a truncated value is not valid.
     fn padded(self, bytes: usize) -> String {
-        let (mut value, mut random) = (format!("{self}/{bytes}/"), self.random());
+        let mut value = format!("{self}/{bytes}/");
+        let mut random = self.random();
         value.extend((0..bytes).map(|_| random.alphanumeric()));
         value
     }

@@ -85,7 +85,8 @@ impl Journal {
     /// which names it.
     pub fn send(&self, topic: &'static str, partition: Option<i32>, record: RecordId) -> Sending {
         let partition = TopicPartition { topic, partition: partition.unwrap_or(-1) };
-        let (journal, start) = (self.clone(), self.now());
+        let journal = self.clone();
+        let start = self.now();
         Sending { journal, partition, record, start, outcome: Outcome::Unknown }
     }
 
@@ -124,7 +125,8 @@ impl Journal {
     /// Reads all topics from the start to the end, and returns the number of records. Panics if the
     /// consumer gets an error.
     pub async fn read_to_end(&self, client: &Client) -> usize {
-        let (reader, start) = (self.reader(None), self.now());
+        let reader = self.reader(None);
+        let start = self.now();
         let known: BTreeSet<_> = lock(&self.operations).iter().map(|it| it.partition).collect();
         let mut read: BTreeMap<_, _> = known.into_iter().map(|it| (it, Vec::new())).collect();
         let topics = self.topics.iter();

@@ -107,7 +107,8 @@ pub struct Reader {
 
 impl fmt::Display for Operation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (start, end) = (self.start.as_secs_f64(), self.end.as_secs_f64());
+        let start = self.start.as_secs_f64();
+        let end = self.end.as_secs_f64();
         write!(f, "{start:9.3} to {end:9.3} s  {}  {}", self.partition, self.action)
     }
 }
@@ -119,7 +120,8 @@ impl fmt::Display for Action {
             Self::Begin { reader, offset } => write!(f, "{reader} begins at {offset}"),
             Self::Poll { reader, records } => {
                 let offset = |it: Option<&(i64, RecordId)>| it.map_or(-1, |it| it.0);
-                let (first, last) = (offset(records.first()), offset(records.last()));
+                let first = offset(records.first());
+                let last = offset(records.last());
                 write!(f, "{reader} gets {} records from {first} to {last}", records.len())
             }
             Self::ReachEnd { reader } => write!(f, "{reader} reaches the end"),

@@ -28,7 +28,8 @@ pub(super) fn check(
     let mut sent = HashMap::new();
     for operation in operations {
         if let Action::Send { record, outcome } = operation.action {
-            let (start, end) = (operation.start, operation.end);
+            let start = operation.start;
+            let end = operation.end;
             sent.insert(record, Sent { start, end, outcome, read_at: None });
         }
     }
@@ -56,7 +57,8 @@ pub(super) fn check(
         if let Outcome::Ok(Some(acknowledged)) = sent.outcome
             && acknowledged != entry.offset
         {
-            let (record, read) = (entry.record, entry.offset);
+            let record = entry.record;
+            let read = entry.offset;
             found.push(Evidence::OffsetChanged { record, acknowledged, read });
         }
         order.check(entry, sent, found);
@@ -67,7 +69,8 @@ pub(super) fn check(
             continue;
         };
         if sent.get(&record).is_some_and(|it| it.read_at.is_none()) {
-            let (acknowledged, instead) = (operation.end, offset.and_then(|offset| log.at(offset)));
+            let acknowledged = operation.end;
+            let instead = offset.and_then(|offset| log.at(offset));
             found.push(Evidence::Lost { record, offset, acknowledged, instead });
         }
     }

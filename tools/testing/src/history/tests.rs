@@ -203,7 +203,8 @@ fn strictly(actions: impl IntoIterator<Item = Action>) -> Vec<ViolationKind> {
 #[test]
 fn violations_of_strict_rules_are_found() {
     use ViolationKind::{Gap, OffsetReused, Overtaken, Vanished};
-    let (unknown, first) = (|| send(1, Outcome::Unknown), || poll(reader(1), &[(0, 1)]));
+    let unknown = || send(1, Outcome::Unknown);
+    let first = || poll(reader(1), &[(0, 1)]);
     let end = || Action::ReachEnd { reader: reader(2) };
     assert_eq!(check_strictly(&history(four_records())), []);
     assert_eq!(strictly([stored(1, 2), poll(reader(1), &[(2, 1)])]), [Gap(0..2)]);
@@ -246,8 +247,11 @@ fn several_members_may_reread_after_a_kill() {
 /// A correct log: three producers whose records overlap in time, a fifth of them with an unknown or
 /// failed result; a reader, and a group whose two members take turns.
 fn correct(random: &mut Rng, records: u32) -> Vec<Operation> {
-    let (mut log, mut actions) = (Vec::new(), Vec::new());
-    let (mut offset, mut committed, mut numbers) = (0, 0, [0; 3]);
+    let mut log = Vec::new();
+    let mut actions = Vec::new();
+    let mut offset = 0;
+    let mut committed = 0;
+    let mut numbers = [0; 3];
     for sent in 1..=records {
         let producer = random.usize(..3);
         numbers[producer] += 1;
@@ -266,7 +270,8 @@ fn correct(random: &mut Rng, records: u32) -> Vec<Operation> {
             offset += if random.u8(..50) == 0 { 3 } else { 1 };
         }
         if sent.is_multiple_of(100) || sent == records {
-            let (member, records) = (member(random.u32(1..3)), std::mem::take(&mut log));
+            let member = member(random.u32(1..3));
+            let records = std::mem::take(&mut log);
             actions.push(Action::Poll { reader: reader(1), records: records.clone() });
             actions.push(fetch_committed((committed > 0).then_some(committed)));
             actions.push(Action::Begin { reader: member, offset: committed });

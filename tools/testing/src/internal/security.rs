@@ -93,7 +93,8 @@ impl Secured {
 
     /// Creates or replaces a file that only its owner may read, in one step.
     pub fn write(&self, name: &str, content: &str) -> PathBuf {
-        let (new, path) = (self.path("new"), self.path(name));
+        let new = self.path("new");
+        let path = self.path(name);
         let file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&new);
         file.unwrap().write_all(content.as_bytes()).unwrap();
         fs::rename(new, &path).unwrap();

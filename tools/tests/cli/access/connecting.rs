@@ -47,7 +47,8 @@ fn space_after_a_password_is_named() {
 
 #[test]
 fn token_from_a_file_logs_in() {
-    let (signer, keys) = (TokenSigner::new("a"), tempfile::NamedTempFile::new().unwrap());
+    let signer = TokenSigner::new("a");
+    let keys = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(&keys, signer.key_set()).unwrap();
     let secured = Secured::start_with(&[
         "access.mode=enforce".to_owned(),

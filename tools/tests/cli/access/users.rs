@@ -124,8 +124,8 @@ fn names_of_clients_do_not_command_the_terminal() {
     let missing = run_with_group("group describe");
     let consumed = run_with_group("consume orders --from beginning --group").good();
     let described = run_with_group("group describe").good();
-    let (listed, as_json) =
-        (secured.run("group list").good(), secured.run("group list --output json").good());
+    let listed = secured.run("group list").good();
+    let as_json = secured.run("group list --output json").good();
     assert!(listed.stdout.contains(r"a\u{1b}[2J\u{9b}\u{202e}\nforged"), "{listed:?}");
     assert!(as_json.json().to_string().contains("\u{9b}\u{202e}"), "{as_json:?}");
     for ran in [missing, consumed, described, listed, as_json] {

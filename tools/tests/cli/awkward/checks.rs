@@ -128,7 +128,8 @@ fn compare_lag(site: &Site, topic: &Topic) -> Vec<String> {
         let mut partitions = described["partitions"].as_array().unwrap().iter();
         partitions.find(|partition| partition["topic"] == topic.name).unwrap().clone()
     };
-    let (readable, is_held) = (topic.expected(Days::default()).0, topic.has(State::Open));
+    let readable = topic.expected(Days::default()).0;
+    let is_held = topic.has(State::Open);
     let mut complaints = Vec::new();
     let mut expect = |position: &Value, field: &str, expected: Value| {
         complaints.extend(
@@ -136,7 +137,8 @@ fn compare_lag(site: &Site, topic: &Topic) -> Vec<String> {
                 .then(|| format!("expected the {field} {expected}: {position}")),
         );
     };
-    let (before, deleted) = (position(), topic.offsets_of(State::Deleted).len());
+    let before = position();
+    let deleted = topic.offsets_of(State::Deleted).len();
     expect(&before, "deleted_records", json!(deleted));
     expect(&before, "is_held", json!(false));
     if !topic.has(State::Marker) {

@@ -98,7 +98,8 @@ pub fn topics() -> Vec<Topic> {
         entry.key = framed(2, &avro_bytes(format!("key-{}", entry.day)));
         entry.value = Some(framed(1, &avro_bytes(CITY)));
     }
-    (schemas.entries[2].value, schemas.entries[2].has_guid) = (Some(avro_bytes(CITY)), true);
+    schemas.entries[2].value = Some(avro_bytes(CITY));
+    schemas.entries[2].has_guid = true;
 
     let mut bytes = topic("bytes", &[(Plain, 1), (Plain, 2), (Plain, 3)]);
     bytes.entries[0].value = Some(br#"{"city":"Z\u00fcrich"}"#.to_vec());

@@ -129,7 +129,9 @@ impl Seen {
 }
 
 fn rust_consumer(site: &Site, topic: &Topic, days: Days) -> Seen {
-    let (client, (from, until), mut seen) = (site.client(), positions(days), Seen::default());
+    let client = site.client();
+    let (from, until) = positions(days);
+    let mut seen = Seen::default();
     site.runtime.block_on(async {
         let partitions = [PartitionIndex::new(0)];
         let ranges = client.ranges(topic.name, &partitions, from, until, Isolation::ReadCommitted);
@@ -149,7 +151,9 @@ fn rust_consumer(site: &Site, topic: &Topic, days: Days) -> Seen {
 }
 
 fn rust_search(site: &Site, topic: &Topic, days: Days) -> Seen {
-    let (client, (from, until), mut seen) = (site.client(), positions(days), Seen::default());
+    let client = site.client();
+    let (from, until) = positions(days);
+    let mut seen = Seen::default();
     site.runtime.block_on(async {
         let builder =
             client.search(topic.name, RecordFilter::new()).start_at(from).stop_before(until);
@@ -169,7 +173,8 @@ fn rust_search(site: &Site, topic: &Topic, days: Days) -> Seen {
 fn kafka_fetch(site: &Site, topic: &Topic, _: Days) -> Seen {
     let described =
         site.runtime.block_on(site.client().admin().describe_topic(topic.name)).unwrap();
-    let (mut position, mut seen) = (described.partitions[0].log_start, Seen::default());
+    let mut position = described.partitions[0].log_start;
+    let mut seen = Seen::default();
     let address = site.address_of(described.partitions[0].leader.get());
     site.runtime.block_on(async {
         let mut connection = Connection::open(address).await.unwrap();
@@ -180,7 +185,8 @@ fn kafka_fetch(site: &Site, topic: &Topic, _: Days) -> Seen {
                 partition_max_bytes: 1 << 20,
                 ..Default::default()
             };
-            let (topic, partitions) = (topic.name.to_owned(), vec![partition]);
+            let topic = topic.name.to_owned();
+            let partitions = vec![partition];
             let topics = vec![FetchTopic { topic, partitions, ..Default::default() }];
             let request = FetchRequest { isolation_level: 1, topics, ..Default::default() };
             let fetched = connection
@@ -221,8 +227,9 @@ fn kafka_fetch(site: &Site, topic: &Topic, _: Days) -> Seen {
 /// Accepts records in key order, until the queue reports an error or its description has no ready
 /// record.
 fn queue(site: &Site, topic: &Topic, _: Days) -> Seen {
-    let (client, name, mut seen) =
-        (site.client(), format!("queue-{}", topic.name), Seen::default());
+    let client = site.client();
+    let name = format!("queue-{}", topic.name);
+    let mut seen = Seen::default();
     let new = NewQueue::new(&name).topic(topic.name).setting("share.ordering", "key");
     let new = new.setting("share.isolation.level", "read_committed");
     site.runtime.block_on(client.admin().create_queue(new)).unwrap();
@@ -233,8 +240,8 @@ fn queue(site: &Site, topic: &Topic, _: Days) -> Seen {
             Err(error) => return Some(error.to_string()),
         };
         for delivery in &deliveries {
-            let (record, accept) =
-                (&delivery.record, Acknowledgement::new(&delivery.receipt, Verdict::Accept));
+            let record = &delivery.record;
+            let accept = Acknowledgement::new(&delivery.receipt, Verdict::Accept);
             seen.add(record.offset, record.key.as_deref(), record.value.as_deref());
             site.runtime.block_on(queue.acknowledge([accept])).remove(0).unwrap();
         }
@@ -282,7 +289,8 @@ fn console_listing(site: &Site, topic: &Topic, days: Days) -> Seen {
 }
 
 fn console_search(site: &Site, topic: &Topic, days: Days) -> Seen {
-    let (condition, bounds) = (format!("{}={}", HEADER.0, HEADER.1), bounds(days));
+    let condition = format!("{}={}", HEADER.0, HEADER.1);
+    let bounds = bounds(days);
     let mut fields = vec![("by", "header"), ("q", condition.as_str())];
     fields.extend(bounds.iter().map(|(name, value)| (*name, value.as_str())));
     let updates =

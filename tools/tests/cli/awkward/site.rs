@@ -200,7 +200,8 @@ impl Site {
 
     /// Gives each entry a batch of its own.
     fn publish(&self, topic: &Topic) {
-        let (client, guid) = (self.client(), self.guid_header());
+        let client = self.client();
+        let guid = self.guid_header();
         self.runtime.block_on(async {
             let plain = client.producer().build().await.unwrap();
             for (offset, entry) in (0..).zip(&topic.entries) {
@@ -241,7 +242,8 @@ impl Site {
 
     /// Damages a second replica, waits for its repair, and lets it lead.
     fn repair(&mut self, topic: &Topic, settings: &[String]) {
-        let (name, data) = (topic.name, self.data("second"));
+        let name = topic.name;
+        let data = self.data("second");
         let join = format!("join={}", self.broker.address);
         let mut second = start_broker(&data, settings, Some(&join));
         let alter = format!("topic alter {name} --replication-factor 2");

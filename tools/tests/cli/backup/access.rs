@@ -28,7 +28,8 @@ fn restored_cluster_has_the_same_users_and_rights() {
     assert!(secured.run("backup create backup").good().stdout.contains("1 user, "));
     secured.run("backup create backup --without-users").failed(1, &["would lose its users"]);
     secured.run("backup restore backup --data-dir copy").good();
-    let (backup, copy) = (secured.path("backup"), secured.path("copy"));
+    let backup = secured.path("backup");
+    let copy = secured.path("copy");
     assert_eq!((mode(&backup), mode(&copy)), (0o700, 0o700));
     assert!(files(&backup).iter().all(|file| mode(file) == 0o600));
 

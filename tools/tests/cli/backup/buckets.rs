@@ -196,8 +196,8 @@ fn killed_run_is_continued_from_its_journal() {
 fn file_with_the_number_of_this_run_is_replaced() {
     let (site, _) = started();
     fs::create_dir(site.path("backup")).unwrap();
-    let (at, manifest) =
-        (format!("file://{}", site.path("backup").display()), site.path("backup/manifest.json"));
+    let at = format!("file://{}", site.path("backup").display());
+    let manifest = site.path("backup/manifest.json");
     create(&site, &at);
     let first = fs::read(&manifest).unwrap();
     site.produce("events", "two\n");
@@ -222,7 +222,8 @@ fn reader_does_not_take_an_update_for_damage() {
 #[test]
 fn failing_store_leaves_the_former_backup() {
     let (site, bucket) = started();
-    let (at, mock) = (bucket.at("backup"), bucket.mock());
+    let at = bucket.at("backup");
+    let mock = bucket.mock();
     create(&site, &at);
     site.produce("events", "two\n");
     let full = Held::start(&site, "create", Gate::start(&bucket, PUT_FILE, 0));
@@ -256,7 +257,8 @@ fn wrong_urls_and_options_change_nothing() {
     create(&site, &bucket.at("all/backup"));
     let before = (bucket.mock().keys(), bucket.mock().requests("PUT"));
     fs::write(site.path("wrong"), "AWS_ACCESS_KEY_ID=id\nAWS_SECRET_ACCESS_KEY=canary\n").unwrap();
-    let (at, endpoint) = (bucket.at("backup"), bucket.mock().endpoint());
+    let at = bucket.at("backup");
+    let endpoint = bucket.mock().endpoint();
     let without_keys = format!("s3://tiered/backup --store-endpoint {endpoint}");
     for (arguments, code, cause) in [
         (bucket.at("all"), 1, "neither empty nor a backup"),

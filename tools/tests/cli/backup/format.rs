@@ -20,7 +20,8 @@ const IN_BUCKET: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/golden/backu
 
 #[test]
 fn golden_backup_is_restored() {
-    let (golden, folder) = (Path::new(GOLDEN), tempfile::tempdir().unwrap());
+    let golden = Path::new(GOLDEN);
+    let folder = tempfile::tempdir().unwrap();
     let before = files(golden);
     let verified = run(thalweg().args(["backup", "verify", GOLDEN]), b"").good().stdout;
     assert!(verified.contains("1 group, 1 user, 1 ACL, 1 quota"), "{verified}");
@@ -67,7 +68,8 @@ fn golden_backup_with_unfinished_jobs_is_restored() {
 
 #[test]
 fn golden_backup_in_a_bucket_is_restored() {
-    let (folder, url) = (tempfile::tempdir().unwrap(), format!("file://{IN_BUCKET}"));
+    let folder = tempfile::tempdir().unwrap();
+    let url = format!("file://{IN_BUCKET}");
     for backup in [&url, IN_BUCKET] {
         let verified = run(thalweg().args(["backup", "verify", backup]), b"").good().stdout;
         assert!(verified.contains("at 2 offsets in 1 tiered topic: events"), "{verified}");
@@ -92,7 +94,8 @@ fn forms(objects: &BTreeMap<String, Bytes>) -> [String; 3] {
     let (key, line) = objects.iter().find(|(key, _)| key.starts_with("journal/")).unwrap();
     let manifest: Value = serde_json::from_slice(&objects["manifest.json"]).unwrap();
     let mut line: Value = serde_json::from_slice(line).unwrap();
-    let (topic, cluster) = (line["topic"].take(), line["cluster"].take());
+    let topic = line["topic"].take();
+    let cluster = line["cluster"].take();
     assert!(cluster.is_string());
     [key.replace(topic.as_str().unwrap(), ""), line.to_string(), manifest["claim"].to_string()]
         .map(|text| text.replace(|it: char| it.is_ascii_digit(), ""))

@@ -9,7 +9,8 @@ use super::copier::{Copier, in_transaction, mirror, record};
 
 #[test]
 fn restored_mirror_has_its_offsets_and_takes_writes() {
-    let (site, runtime) = (Site::start(), Runtime::new().unwrap());
+    let site = Site::start();
+    let runtime = Runtime::new().unwrap();
     let copier = runtime.block_on(async {
         let client = Client::builder().bootstrap(&site.broker.address).build().unwrap();
         let copier = Copier::create(client, mirror().config("retention.ms", "-1")).await;

@@ -35,7 +35,8 @@ fn damaged_segment_is_found_and_copied_again() {
 #[test]
 fn damaged_manifest_is_refused_and_left_alone() {
     let site = Site::backed_up();
-    let (path, segments) = (site.path("backup/manifest.json"), site.segments());
+    let path = site.path("backup/manifest.json");
+    let segments = site.segments();
     site.run("backup create backup").good();
     let intact = fs::read_to_string(&path).unwrap();
     for (text, cause) in [

@@ -23,10 +23,12 @@ pub struct Bucket {
 
 impl Bucket {
     pub fn mocked() -> Self {
-        let (mock, folder) = (S3Mock::start().unwrap(), tempfile::tempdir().unwrap());
+        let mock = S3Mock::start().unwrap();
+        let folder = tempfile::tempdir().unwrap();
         let credentials = folder.path().join("credentials");
         std::fs::write(&credentials, CREDENTIALS).unwrap();
-        let (url, endpoint) = (format!("s3://{BUCKET}"), mock.endpoint());
+        let url = format!("s3://{BUCKET}");
+        let endpoint = mock.endpoint();
         Self { url, endpoint, credentials, mock: Some((mock, folder)) }
     }
 
@@ -35,8 +37,8 @@ impl Bucket {
     pub fn of_script() -> Option<Self> {
         let variable = |name| std::env::var(format!("THALWEG_TEST_S3_{name}")).ok();
         let url = variable("URL")?;
-        let (endpoint, file) =
-            (variable("ENDPOINT").unwrap(), variable("CREDENTIALS_FILE").unwrap());
+        let endpoint = variable("ENDPOINT").unwrap();
+        let file = variable("CREDENTIALS_FILE").unwrap();
         Some(Self { url, endpoint, credentials: file.into(), mock: None })
     }
 
@@ -50,7 +52,8 @@ impl Bucket {
     }
 
     fn through(&self, endpoint: &str, prefix: &str) -> String {
-        let (url, file) = (&self.url, self.credentials.display());
+        let url = &self.url;
+        let file = self.credentials.display();
         format!("{url}/{prefix} --store-endpoint {endpoint} --store-credentials-file {file}")
     }
 
@@ -88,7 +91,8 @@ impl Bucket {
     pub fn objects(&self, prefix: &str) -> BTreeMap<String, Bytes> {
         let store = self.open(prefix);
         runtime().block_on(async {
-            let (mut objects, mut folders) = (BTreeMap::new(), vec![String::new()]);
+            let mut objects = BTreeMap::new();
+            let mut folders = vec![String::new()];
             while let Some(folder) = folders.pop() {
                 let listing = store.list(folder.trim_end_matches('/')).await.unwrap();
                 folders.extend(listing.folders.iter().map(|name| format!("{folder}{name}/")));
@@ -134,11 +138,13 @@ impl Gate {
         let state = Mutex::new(State { passing, ..State::default() });
         let shared =
             Arc::new(Shared { request: request.to_owned(), state, changed: Condvar::new() });
-        let (gate, server) = (Arc::clone(&shared), bucket.endpoint.replace("http://", ""));
+        let gate = Arc::clone(&shared);
+        let server = bucket.endpoint.replace("http://", "");
         thread::spawn(move || {
             let is_used = |_: &TcpStream| !gate.state.lock().unwrap().is_dropped;
             for client in listener.incoming().flatten().take_while(is_used) {
-                let (gate, server) = (Arc::clone(&gate), TcpStream::connect(&server).unwrap());
+                let gate = Arc::clone(&gate);
+                let server = TcpStream::connect(&server).unwrap();
                 thread::spawn(move || gate.serve(&client, &server));
             }
         });

@@ -42,7 +42,8 @@ fn check_pauses(pauses: &Value) {
     // The host causes a part of the pauses. Some kernels do not count how long threads wait.
     if !pauses["host"].is_null() {
         for name in ["p99", "p999", "max", "share"] {
-            let (host, all) = (&pauses["host"][name], &pauses[name]);
+            let host = &pauses["host"][name];
+            let all = &pauses[name];
             assert!(host.as_f64().unwrap() <= all.as_f64().unwrap(), "{name}: {pauses}");
         }
     }
@@ -269,8 +270,10 @@ fn groups() {
     let figure =
         |what: &str| figure(&measured, what).unwrap_or_else(|| panic!("{what}: {measured}"));
     // Each commit of a single member needs its own flush.
-    let (commits, flushes) = (figure("commits, one group"), figure("flushes, one group"));
-    let (commits, flushes) = (commits["value"].as_f64(), flushes["value"].as_f64());
+    let commits = figure("commits, one group");
+    let flushes = figure("flushes, one group");
+    let commits = commits["value"].as_f64();
+    let flushes = flushes["value"].as_f64();
     assert!(flushes.unwrap() >= commits.unwrap() * 0.9, "{measured}");
     // One record for each offset, and one for each of the two groups.
     assert_eq!(figure("records read, 2000 offsets in 1 shard")["value"], 2_002.0);

@@ -28,7 +28,8 @@ fn demo_survives_the_kill_and_cleans_up() {
     let owners = |when: &str| -> BTreeSet<String> {
         group[when].as_array().unwrap().iter().map(ToString::to_string).collect()
     };
-    let (before, after) = (owners("owners_before"), owners("owners_after"));
+    let before = owners("owners_before");
+    let after = owners("owners_after");
     assert_eq!((before.len(), after.len()), (3, 2), "{group}");
     assert!(after.is_subset(&before), "{group}");
 

@@ -34,7 +34,8 @@ fn properties_start_a_broker_however_they_were_saved() {
     ];
     for encode in encodings {
         let folder = tempfile::tempdir().unwrap();
-        let (file, data) = (folder.path().join("server.properties"), folder.path().join("data"));
+        let file = folder.path().join("server.properties");
+        let data = folder.path().join("data");
         std::fs::write(&file, encode(&properties(&data))).unwrap();
         let broker = Broker::spawn(serve().arg("--config").arg(file), &data);
         let created = broker.run(&["topic", "create", "events"]).good().stdout;
@@ -118,7 +119,8 @@ fn three_containers_form_one_cluster() {
 fn data_of_kafka_is_recognised_and_not_changed() {
     for identity in ["#\nnode.id=1\nversion=1\ncluster.id=q1Sh\n", "#\nversion=0\nbroker.id=0\n"] {
         let folder = tempfile::tempdir().unwrap();
-        let (new, old) = (folder.path().join("new"), folder.path().join("old"));
+        let new = folder.path().join("new");
+        let old = folder.path().join("old");
         std::fs::create_dir(&old).unwrap();
         std::fs::write(old.join("meta.properties"), identity).unwrap();
         let mut command = serve();

@@ -169,7 +169,8 @@ fn wrong_line_is_named_with_its_file() {
     let (folder, broker) = broker();
     broker.run(&["topic", "create", "events"]).good();
     let good = "{\"at\":\"2020-01-01\"}\n".repeat(6);
-    let (one, two) = (folder.path().join("one"), folder.path().join("two"));
+    let one = folder.path().join("one");
+    let two = folder.path().join("two");
     std::fs::write(&one, &good).unwrap();
     std::fs::write(&two, format!("{good}{{\"at\":\"2099-01-01\"}}\n{good}")).unwrap();
     let files = ["--file", one.to_str().unwrap(), "--file", two.to_str().unwrap()];

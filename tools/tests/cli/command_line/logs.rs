@@ -116,8 +116,8 @@ fn a_flipped_byte_is_found_with_its_range() {
     assert_eq!(ran.code, 1, "{ran:?}");
     let damages = ran.json()["damages"].clone();
     assert_eq!(damages.as_array().unwrap().len(), 1, "{damages}");
-    let (from, to) =
-        (damages[0]["bytes"][0].as_u64().unwrap(), damages[0]["bytes"][1].as_u64().unwrap());
+    let from = damages[0]["bytes"][0].as_u64().unwrap();
+    let to = damages[0]["bytes"][1].as_u64().unwrap();
     assert!(from <= 5_000 && 5_002 <= to && to - from < 40_000, "{damages}");
     assert!(damages[0]["offsets"][0].as_i64() < damages[0]["offsets"][1].as_i64(), "{damages}");
     let human = run(thalweg().args(["log", "verify"]).arg(&data), b"");

@@ -21,7 +21,8 @@ fn each_command_has_a_man_page() {
 #[test]
 fn systemd_is_told_of_start_and_stop() {
     let folder = tempfile::tempdir().unwrap();
-    let (data, address) = (folder.path().join("data"), folder.path().join("notify"));
+    let data = folder.path().join("data");
+    let address = folder.path().join("notify");
     let systemd = UnixDatagram::bind(&address).unwrap();
     systemd.set_read_timeout(Some(DEADLINE)).unwrap();
     let expect = |start: &str| {

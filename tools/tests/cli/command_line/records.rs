@@ -285,7 +285,8 @@ fn line_without_the_key_field_is_named() {
 fn compressed_files_and_several_files_are_read() {
     let (folder, broker) = broker();
     create(&broker, "1");
-    let (gz, plain) = (folder.path().join("a.jsonl.gz"), folder.path().join("b.txt"));
+    let gz = folder.path().join("a.jsonl.gz");
+    let plain = folder.path().join("b.txt");
     let mut encoder = GzEncoder::new(std::fs::File::create(&gz).unwrap(), Compression::fast());
     encoder.write_all(b"one\ntwo\n").unwrap();
     encoder.finish().unwrap();

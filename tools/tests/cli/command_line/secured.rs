@@ -58,7 +58,8 @@ fn secure_broker_keeps_its_files_and_admits_the_admin() {
 
 #[test]
 fn context_never_changes_its_cluster_silently() {
-    let (desk, port) = (Desk::new(), ClosedPort::reserve());
+    let desk = Desk::new();
+    let port = ClosedPort::reserve();
     let options =
         |folder: &str, address: &str| format!("--secure --data-dir {folder} --listen {address}");
     let mut first = start(&desk, "first", &options("one", &port.address));

@@ -45,7 +45,8 @@ impl Desk {
 
     /// All files below the folder with their contents. Panics if other users could read a file.
     pub fn private_files(&self, folder: &str) -> BTreeMap<PathBuf, Vec<u8>> {
-        let (mut files, mut open) = (BTreeMap::new(), vec![self.path(folder)]);
+        let mut files = BTreeMap::new();
+        let mut open = vec![self.path(folder)];
         while let Some(path) = open.pop() {
             assert_eq!(
                 path.metadata().unwrap().permissions().mode() & 0o077,
@@ -165,7 +166,8 @@ fn renewal_changes_only_the_brokers_certificates() {
     let desk = Desk::new();
     desk.run("security init keys --hosts a,b --days 1").good();
     desk.run("security cert keys --hosts c,10.0.0.3 --days 1").good();
-    let (before, old) = (desk.private_files("keys"), desk.identity("keys/c/broker.pem"));
+    let before = desk.private_files("keys");
+    let old = desk.identity("keys/c/broker.pem");
     let issued = desk.run("security cert keys --renew --output json").good().json_lines();
     let mut changed = desk.private_files("keys");
     changed.retain(|path, content| before[path] != *content);

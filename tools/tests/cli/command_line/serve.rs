@@ -123,7 +123,8 @@ fn signals_stop_cleanly() {
 #[test]
 #[ignore = "slow: runs real processes"]
 fn signal_ends_start_that_waits() {
-    let (folder, nobody) = (tempfile::tempdir().unwrap(), ClosedPort::reserve());
+    let folder = tempfile::tempdir().unwrap();
+    let nobody = ClosedPort::reserve();
     let mut command = thalweg();
     command.args(["serve", "--listen", "127.0.0.1:0", "--http", "off", "--join", &nobody.address]);
     command.arg("--data-dir").arg(folder.path().join("data"));
@@ -183,7 +184,8 @@ fn addresses_are_printed() {
 #[test]
 fn options_set_listeners_disks_and_json_logs() {
     let folder = tempfile::tempdir().unwrap();
-    let (one, two) = (folder.path().join("one"), folder.path().join("two"));
+    let one = folder.path().join("one");
+    let two = folder.path().join("two");
     let mut command = thalweg();
     command
         .args([
@@ -249,8 +251,10 @@ fn data_folder_is_shown_from_the_root() {
 
 #[test]
 fn wrong_advertised_address_is_named_in_the_hint() {
-    let (folder, wrong) = (tempfile::tempdir().unwrap(), ClosedPort::reserve());
-    let (mut command, data) = (thalweg(), folder.path().join("data"));
+    let folder = tempfile::tempdir().unwrap();
+    let wrong = ClosedPort::reserve();
+    let mut command = thalweg();
+    let data = folder.path().join("data");
     let listen = format!("127.0.0.1:0?advertised={}", wrong.address);
     process::serve(&mut command, &data, &listen, "off", &["storage.free_bytes_min=1MiB"]);
     let broker = Broker::spawn(&mut command, &data);

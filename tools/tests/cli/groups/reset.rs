@@ -157,7 +157,8 @@ fn offsets_of_deleted_topic_are_left_out() {
         broker.run(&["consume", topic, "--group", "g"]).good();
     }
     let path = |name: &str| folder.path().join(name).to_str().unwrap().to_owned();
-    let (both, one) = (path("both.csv"), path("one.csv"));
+    let both = path("both.csv");
+    let one = path("one.csv");
     broker.run(&["group", "describe", "g", "--export", &both]).good();
     broker.run(&["topic", "delete", "old", "--yes"]).good();
     reset(&broker, &["--to-earliest", "--execute"]);

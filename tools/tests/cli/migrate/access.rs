@@ -9,7 +9,8 @@ const FROM: &str = "--from-config source.properties --timeout 1m";
 
 /// Writes the file with which the target's commands log in at the source.
 fn log_in(source: &Secured, target: &Secured, user: &str, password: &str) {
-    let (address, authority) = (&source.broker.address, source.path("ca.pem"));
+    let address = &source.broker.address;
+    let authority = source.path("ca.pem");
     let lines = [
         format!("bootstrap.servers={address}\nsecurity.protocol=SASL_SSL"),
         format!("ssl.ca.location={}\nsasl.mechanism=SCRAM-SHA-512", authority.display()),
@@ -19,7 +20,8 @@ fn log_in(source: &Secured, target: &Secured, user: &str, password: &str) {
 }
 
 fn start() -> (Secured, Secured) {
-    let (source, target) = (Secured::start(), Secured::start());
+    let source = Secured::start();
+    let target = Secured::start();
     source.run("topic create orders -p 1").good();
     source.run("produce orders").good();
     log_in(&source, &target, "admin", ADMIN_PASSWORD);

@@ -57,7 +57,8 @@ fn cluster_moves_with_the_requests_of_kafka_2_0() {
 }
 
 fn moves(pair: &Pair, versions: &str) {
-    let (source, target) = (&pair.source, &pair.target);
+    let source = &pair.source;
+    let target = &pair.target;
     check_fields(
         "migrate status",
         &pair.migrate(&format!("--once {versions} --output json")).good().json(),

@@ -13,7 +13,8 @@ use super::{Copier, Pair, committed, json, produce, records, reset, run, setting
 #[ignore = "slow: waits for rounds"]
 fn copier_follows_topics_settings_deletions_and_groups() {
     let pair = Pair::start();
-    let (source, target) = (&pair.source, &pair.target);
+    let source = &pair.source;
+    let target = &pair.target;
     run(source, "topic create orders -p 1").good();
     let mut copier = pair.follow("--metrics 127.0.0.1:0 --rate 1MiB --config segment.ms=5000");
     let address = copier.await_note("serving metrics at http://").replace("/metrics", "");
@@ -53,7 +54,8 @@ fn copier_follows_topics_settings_deletions_and_groups() {
 #[ignore = "slow: waits for rounds"]
 fn stalled_copier_deletes_nothing_after_the_promotion() {
     let pair = Pair::start();
-    let (source, target) = (&pair.source, &pair.target);
+    let source = &pair.source;
+    let target = &pair.target;
     run(source, "topic create orders -p 1").good();
     produce(source, "orders", "0\n1\n").good();
     let copier = pair.follow("");
@@ -76,7 +78,8 @@ fn scrapes_fail_until_the_copier_has_started() {
     let folder = tempfile::tempdir().unwrap();
     let source = Broker::start(&folder.path().join("source"));
     let silent = TcpListener::bind("127.0.0.1:0").unwrap();
-    let (from, to) = (&source.address, silent.local_addr().unwrap());
+    let from = &source.address;
+    let to = silent.local_addr().unwrap();
     let line = format!("migrate --from {from} --broker {to} --metrics 127.0.0.1:0 --timeout 5m");
     let copier = Copier::start(thalweg().args(line.split(' ')), folder.path());
     let address = copier.await_note("serving metrics at http://").replace("/metrics", "");
@@ -91,7 +94,8 @@ fn copier_ends_if_its_source_becomes_another_cluster() {
     let mut copier = pair.follow("");
     pair.await_state("orders", "following");
     pair.source.kill();
-    let (mut serve, data) = (thalweg(), pair.folder.path().join("other"));
+    let mut serve = thalweg();
+    let data = pair.folder.path().join("other");
     let settings = ["storage.free_bytes_min=1MiB"];
     process::serve(&mut serve, &data, &pair.source.address, process::ANY_PORT, &settings);
     let _other = Broker::spawn(&mut serve, &data);

@@ -51,8 +51,10 @@ fn records_that_only_the_mirror_has_deleted_are_named() {
 
 #[test]
 fn offsets_of_another_history_are_not_copied() {
-    let (pair, versions) = (Pair::start(), "--from-oldest-versions");
-    let (source, target) = (&pair.source, &pair.target);
+    let pair = Pair::start();
+    let versions = "--from-oldest-versions";
+    let source = &pair.source;
+    let target = &pair.target;
     let fill = |topic: &str, lines: &str, group: &str, offset: i64| {
         run(source, &format!("topic create {topic} -p 1")).good();
         produce(source, topic, lines).good();

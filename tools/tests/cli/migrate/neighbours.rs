@@ -15,7 +15,8 @@ fn add_schema(broker: &Broker, subject: &str, schema: &str) -> Ran {
 #[ignore = "slow: a promotion watches the source for 3 s"]
 fn schemas_keep_their_ids_and_are_promoted_last() {
     let pair = Pair::start();
-    let (source, target) = (&pair.source, &pair.target);
+    let source = &pair.source;
+    let target = &pair.target;
     add_schema(source, "other-value", "\"int\"").good();
     add_schema(source, "orders-value", "\"string\"").good();
     run(source, "topic create orders -p 1").good();

@@ -132,7 +132,8 @@ fn worker_needs_to_read_the_group_and_the_topic() {
         let password = std::fs::read_to_string(secured.path(&format!("{user}.password"))).unwrap();
         Http::secured(&secured).basic(user, password.trim())
     };
-    let (worker, reader) = (as_user("worker"), as_user("reader"));
+    let worker = as_user("worker");
+    let reader = as_user("reader");
     post(&Http::secured(&secured), "mail/receive").failed(401, &[]);
     post(&reader, "mail/receive").failed(403, &["not_authorized"]);
     for route in ["mail/receive", "mail/receive?wait=1min"] {

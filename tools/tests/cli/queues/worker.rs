@@ -59,7 +59,8 @@ async fn worker_holds_its_concurrency_and_stops_in_order() {
     create(&client, 1, &[(LOCK, "3600000")]).await;
     send(&client, "jobs", 10, 1).await;
     let mut worker = start(client.worker("mail").concurrency(4)).await;
-    let (dropped, running) = (next(&mut worker).await, next(&mut worker).await);
+    let dropped = next(&mut worker).await;
+    let running = next(&mut worker).await;
     await_state(&client, (1, 6, 4)).await;
 
     let closing = tokio::spawn(worker.close());
@@ -140,10 +141,12 @@ async fn keys_stay_in_order_through_the_loss_of_a_leader() {
     create(&client, 3, &[(LOCK, "3000"), ("share.delivery.count.limit", "0")]).await;
     send(&client, "jobs", KEYS, COUNT).await;
     let mut worker = start(client.worker("mail").concurrency(5)).await;
-    let (mut finished, mut is_stopped) = (BTreeMap::<u8, u8>::new(), false);
+    let mut finished = BTreeMap::<u8, u8>::new();
+    let mut is_stopped = false;
     while finished.values().sum::<u8>() < KEYS * COUNT {
         let job = next(&mut worker).await;
-        let (key, value) = (job.record().key.clone().unwrap(), job.record().value.clone().unwrap());
+        let key = job.record().key.clone().unwrap();
+        let value = job.record().value.clone().unwrap();
         let count = finished.entry(key[0]).or_default();
         // A slow machine may lose a lock, so the last record may come again.
         assert!(value[0] == *count || value[0] + 1 == *count, "{key:?} {value:?} after {count}");

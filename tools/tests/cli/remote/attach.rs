@@ -7,7 +7,8 @@ use super::{CREATE, Site, await_status, check_fields, children, json, produce, r
 #[test]
 fn second_cluster_takes_over_only_when_told() {
     let site = Site::new();
-    let (original, second) = (site.broker("original"), site.broker("second"));
+    let original = site.broker("original");
+    let second = site.broker("second");
     run(&second, "remote attach --yes").failed(1, &["no catalog", "prefix", "--ignore-catalog"]);
     run(&original, CREATE).good();
     store(&original, "one");

@@ -10,7 +10,8 @@ use crate::web::tasks::html;
 #[test]
 fn form_checks_and_registers_a_version() {
     let site = Site::with_orders();
-    let (http, newer) = (site.http(), order(&[optional_note()]));
+    let http = site.http();
+    let newer = order(&[optional_note()]);
     let send = |path, schema: &str| {
         http.form(path, &[("subject", "orders-value"), ("format", "avro"), ("schema", schema)])
     };

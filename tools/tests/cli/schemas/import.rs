@@ -41,7 +41,8 @@ fn content(site: &Site) -> Vec<Value> {
 
 #[test]
 fn import_keeps_ids_deletions_and_levels() {
-    let (source, target) = (source(), Site::start());
+    let source = source();
+    let target = Site::start();
     let report = import(&source, &target).good().json();
     check_fields("schema import", &report);
     let expected = json!({"subjects": 4, "imported": 5, "unchanged": 0, "verified": 5, "conflicts": [], "warnings": []});
@@ -64,7 +65,8 @@ fn import_keeps_ids_deletions_and_levels() {
 
 #[test]
 fn modes_are_copied_and_do_not_stop_a_later_import() {
-    let (source, target) = (Site::with_orders(), Site::start());
+    let source = Site::with_orders();
+    let target = Site::start();
     let scopes = ["orders-value", ":.test:a", ":.test:open", ""];
     let modes = || scopes.map(|it| target.json(&format!("schema set {it}"))["mode"].take());
     source.add(":.test:a", r#""int""#).good();
@@ -89,7 +91,8 @@ fn modes_are_copied_and_do_not_stop_a_later_import() {
 
 #[test]
 fn conflict_is_reported_with_its_referrers() {
-    let (source, target) = (source(), Site::start());
+    let source = source();
+    let target = Site::start();
     target.add("z-customer", r#"{"type":"enum","name":"Customer","symbols":["A"]}"#).good();
     let texts = [
         "orders-value@1 with id 1",
@@ -104,7 +107,8 @@ fn conflict_is_reported_with_its_referrers() {
 
 #[test]
 fn features_that_are_left_out_are_named() {
-    let (source, target) = (Registry::start(), Site::start());
+    let source = Registry::start();
+    let target = Site::start();
     let import = || target.run(&format!("schema import --from {}", source.url()));
     import().failed(1, &["/subjects", "404"]);
     let version = json!({"subject": "a", "version": 4, "id": 70, "schema": "\"int\""});

@@ -32,7 +32,8 @@ fn programs_get_bytes_and_people_get_json() {
     let produce =
         "produce orders --value-schema orders-value --key-schema orders-key --key-field id";
     site.run_with(produce, "{\"id\":7}\n\n").good();
-    let (key, value) = (framed(2, &avro_bytes("7")), framed(1, &avro_long(7)));
+    let key = framed(2, &avro_bytes("7"));
+    let value = framed(1, &avro_long(7));
 
     for (options, expected) in [
         ("--format value", [&value[..], b"\n"].concat()),
@@ -65,7 +66,8 @@ fn programs_get_bytes_and_people_get_json() {
 
 #[test]
 fn misfit_names_its_line_and_field() {
-    let (site, lines) = (Site::with_orders(), "{\"id\":1}\n{\"id\":true}\n");
+    let site = Site::with_orders();
+    let lines = "{\"id\":1}\n{\"id\":true}\n";
     let publish = |query: &str, body| {
         site.http().post(
             &format!("/v1/topics/orders/records?{query}"),

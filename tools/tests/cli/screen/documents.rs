@@ -68,7 +68,8 @@ fn check(name: &str, screen: &str) {
     let before = shown(&text, name);
     if std::env::var_os("BLESS").is_some() {
         let (begin, end) = marks(name);
-        let (old, new) = (format!("{begin}{before}{end}"), format!("{begin}{screen}{end}"));
+        let old = format!("{begin}{before}{end}");
+        let new = format!("{begin}{screen}{end}");
         std::fs::write(document(name), text.replace(&old, &new)).unwrap();
         return;
     }

@@ -14,7 +14,8 @@ use super::{OpenProduce, abort, commit, consumed, consumed_uncommitted, json, li
 /// Makes or updates the backup in `folder`, and starts a restored broker with the data folder
 /// `name`.
 fn restored(broker: &Broker, folder: &Path, name: &str, options: &[&str]) -> Broker {
-    let (backup, data) = (folder.join("backup"), folder.join(name));
+    let backup = folder.join("backup");
+    let data = folder.join(name);
     broker.run(&[&["backup", "create", backup.to_str().unwrap()], options].concat()).good();
     run(thalweg().args(["backup", "restore"]).arg(backup).arg("--data-dir").arg(&data), b"").good();
     run(thalweg().args(["log", "verify"]).arg(&data), b"").good();

@@ -129,7 +129,8 @@ fn bad_input_says_what_to_do() {
 #[ignore = "slow: measures for seconds"]
 fn bench_reports_transactions_beside_controls() {
     let (folder, broker) = started();
-    let (address, folder) = (&broker.address, folder.path().display());
+    let address = &broker.address;
+    let folder = folder.path().display();
     let report = json(
         &broker,
         &format!("bench transactions --broker {address} --data-dir {folder} --duration 200ms"),

@@ -42,8 +42,8 @@ fn caller_sees_and_changes_only_what_its_rights_allow() {
     secured.add("ada", "--read orders");
     let password = std::fs::read_to_string(secured.path("ada.password")).unwrap();
     let anyone = Http::secured(&secured);
-    let (ada, admin) =
-        (anyone.basic("ada", password.trim()), anyone.basic("admin", ADMIN_PASSWORD));
+    let ada = anyone.basic("ada", password.trim());
+    let admin = anyone.basic("admin", ADMIN_PASSWORD);
     let names = |path: &str, field: &str| -> Value {
         ada.get(path).good().json().as_array().unwrap().iter().map(|it| it[field].clone()).collect()
     };

@@ -178,7 +178,8 @@ fn callers_without_a_login_keep_no_user_out() {
     let secured = Secured::start_with(
         &["tls.mode=optional", "access.mode=enforce", "access.anonymous=true"].map(str::to_owned),
     );
-    let (broker, http) = (&secured.broker, Http::of(&secured.broker));
+    let broker = &secured.broker;
+    let http = Http::of(&secured.broker);
     // The server asks for the body once the handler waits for it.
     let stall = |path: &str| {
         let mut socket = TcpStream::connect(&broker.http).unwrap();

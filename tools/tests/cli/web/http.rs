@@ -213,7 +213,8 @@ impl Streaming {
 
     /// Skips comments.
     pub fn event(&mut self) -> Option<Event> {
-        let (mut event, mut data) = (Event::default(), Vec::new());
+        let mut event = Event::default();
+        let mut data = Vec::new();
         loop {
             let line = self.line()?;
             if line.is_empty() && (event.name.is_some() || event.id.is_some() || !data.is_empty()) {

@@ -21,8 +21,8 @@ fn caller_has_the_rights_of_the_login() {
     secured.run("topic create orders secrets").good();
     let password = add_user(&secured, "billing", "--write orders --read orders");
     let https = Http::secured(&secured);
-    let (admin, billing) =
-        (https.basic("admin", ADMIN_PASSWORD), https.basic("billing", &password));
+    let admin = https.basic("admin", ADMIN_PASSWORD);
+    let billing = https.basic("billing", &password);
 
     let challenge = https.get("/v1/topics").failed(401, &["requires a login"]);
     assert!(challenge.header("www-authenticate").unwrap().starts_with("Basic"));
@@ -64,7 +64,8 @@ fn session_ends_with_logout_or_a_new_password() {
     assert_eq!(reply.header("location"), Some("/"));
     let cookie = reply.header("set-cookie").unwrap();
     assert!(["HttpOnly", "Secure", "SameSite"].iter().all(|it| cookie.contains(it)), "{cookie}");
-    let (first, second) = (https.with_cookie_of(&reply), https.logged_in("ada", &password));
+    let first = https.with_cookie_of(&reply);
+    let second = https.logged_in("ada", &password);
     first.get("/v1/topics").good();
     first.form("/logout", &[]);
     first.get("/v1/topics").failed(401, &[]);
@@ -137,7 +138,8 @@ fn cookie_is_secure_behind_a_proxy_that_ends_tls() {
 
 #[test]
 fn token_logs_in_and_anonymous_callers_keep_their_rights() {
-    let (signer, keys) = (TokenSigner::new("a"), tempfile::NamedTempFile::new().unwrap());
+    let signer = TokenSigner::new("a");
+    let keys = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(&keys, signer.key_set()).unwrap();
     let secured = Secured::start_with(&[
         "access.mode=enforce".to_owned(),

@@ -126,7 +126,8 @@ fn callers_log_in_and_have_their_own_rights() {
 
 #[test]
 fn bearer_token_logs_in_at_both_ports() {
-    let (signer, keys) = (TokenSigner::new("a"), tempfile::NamedTempFile::new().unwrap());
+    let signer = TokenSigner::new("a");
+    let keys = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(&keys, signer.key_set()).unwrap();
     let port = ClosedPort::reserve();
     let secured = Secured::start_with(&[
@@ -158,7 +159,8 @@ fn bearer_token_logs_in_at_both_ports() {
 fn console_serves_the_registry_to_its_token() {
     let secured =
         Secured::start_with(&["access.mode=enforce".to_owned(), "http_api=off".to_owned()]);
-    let (subject, versions) = ("/registry/subjects/s", "/registry/subjects/s/versions");
+    let subject = "/registry/subjects/s";
+    let versions = "/registry/subjects/s/versions";
     let (_console, ready) = command::start(&secured, "");
     let stranger = Http::at(ready["address"].as_str().unwrap());
     assert_error(stranger.get("/registry/subjects"), 401, "thalweg console");

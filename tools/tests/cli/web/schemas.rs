@@ -31,7 +31,8 @@ fn order(id: i64, note: &str) -> Vec<u8> {
 impl Setup {
     /// The topic `orders` has these values in one partition, each with the Avro key `"k"`.
     fn new(values: &[Vec<u8>]) -> Self {
-        let (folder, registry) = (tempfile::tempdir().unwrap(), Registry::start());
+        let folder = tempfile::tempdir().unwrap();
+        let registry = Registry::start();
         registry.add(1, "AVRO", ORDER);
         registry.add(2, "AVRO", r#""string""#);
         let setting = format!("schema_registry.url={}", registry.url());
@@ -218,7 +219,8 @@ fn parts_that_are_not_printed_are_not_decoded() {
 
 #[test]
 fn integer_keys_and_headers_are_numbers_for_people() {
-    let (setup, key) = (Setup::new(&[order(1, "a")]), 1_000_000_000_000_i64.to_be_bytes());
+    let setup = Setup::new(&[order(1, "a")]);
+    let key = 1_000_000_000_000_i64.to_be_bytes();
     let [key_base64, value, retries] =
         [&key[..], &order(1, "a"), &3_i32.to_be_bytes()].map(|bytes| STANDARD.encode(bytes));
     let headers = [["retries", retries.as_str()]];
@@ -239,7 +241,8 @@ fn integer_keys_and_headers_are_numbers_for_people() {
 
 #[test]
 fn local_console_uses_its_own_registry() {
-    let (setup, other) = (Setup::new(&[framed(7, b"true")]), Registry::start());
+    let setup = Setup::new(&[framed(7, b"true")]);
+    let other = Registry::start();
     other.add(7, "JSON", "{}");
     let options = ["console", "--listen", "127.0.0.1:0", "--output", "json"];
     let mut command = setup.broker.command(&options);
@@ -260,7 +263,8 @@ fn shown_commands_name_the_registry() {
 
 #[test]
 fn key_index_hides_no_old_key_with_a_schema() {
-    let (folder, registry) = (tempfile::tempdir().unwrap(), Registry::start());
+    let folder = tempfile::tempdir().unwrap();
+    let registry = Registry::start();
     registry.add(2, "AVRO", r#""string""#);
     let broker = Broker::start_set(
         &folder.path().join("data"),

@@ -51,14 +51,17 @@ pub struct Backup {
 
 impl Backups {
     pub fn start(cluster: &Cluster, journal: &Journal) -> Self {
-        let (folder, stop) = (cluster.folder().join("backup"), watch::Sender::new(false));
-        let (addresses, keys, path) =
-            (cluster.addresses(), cluster.keys().cloned(), folder.clone());
+        let folder = cluster.folder().join("backup");
+        let stop = watch::Sender::new(false);
+        let addresses = cluster.addresses();
+        let keys = cluster.keys().cloned();
+        let path = folder.clone();
         let create = move |timeout: &str| {
             let args = ["backup", "create", path.to_str().unwrap(), "--timeout", timeout];
             command(&addresses, keys.as_ref(), &args)
         };
-        let (admin, completed) = (cluster.client().admin(), Arc::default());
+        let admin = cluster.client().admin();
+        let completed = Arc::default();
         let runs = repeat(create, admin, Arc::clone(&completed), journal.clone(), stop.subscribe());
         Self { folder, completed, stop, task: tokio::spawn(runs) }
     }
@@ -86,7 +89,8 @@ async fn repeat(
     journal: Journal,
     stop: watch::Receiver<bool>,
 ) -> Option<Floors> {
-    let (mut last, mut runs) = (None, 0);
+    let mut last = None;
+    let mut runs = 0;
     loop {
         sleep(PAUSE).await;
         let floors = Floors::ask(&admin).await;
@@ -119,7 +123,8 @@ impl Backup {
         let settings = users.keys.settings();
         let settings: Vec<_> = settings.iter().map(String::as_str).collect();
         let broker = Broker::start_set(&data, &settings, &[]);
-        let (copy, original) = (users.keys.admin(&broker.address), cluster.client());
+        let copy = users.keys.admin(&broker.address);
+        let original = cluster.client();
         let clusters = Clusters { copy: &copy, original: &original };
         let equal = manifest.check_records(&self.floors, clusters, &[COPIES, JOBS, LEDGER]).await;
         stored::check_below(&copy, compacted, |at| manifest.log_end(at.topic, at.partition)).await;

@@ -76,8 +76,8 @@ impl Flip {
 }
 
 fn folder_of(data: &Path, partition: TopicPartition) -> Option<PathBuf> {
-    let (ending, line) =
-        (format!("-{}", partition.partition), format!("topic: {}", partition.topic));
+    let ending = format!("-{}", partition.partition);
+    let line = format!("topic: {}", partition.topic);
     let is_wanted = |folder: &PathBuf| {
         let metadata = std::fs::read_to_string(folder.join("partition.metadata"));
         folder.to_string_lossy().ends_with(&ending)
@@ -99,7 +99,8 @@ fn segments(folder: &Path) -> Vec<(PathBuf, Vec<u8>)> {
 
 /// The complete batches of a segment.
 fn batches(segment: usize, content: &[u8]) -> Vec<Batch> {
-    let (mut batches, mut position) = (Vec::new(), 0);
+    let mut batches = Vec::new();
+    let mut position = 0;
     while let Some(prefix) = content.get(position..position + PREFIX_BYTES) {
         let offset = i64::from_be_bytes(prefix[..8].try_into().unwrap());
         let length = u32::from_be_bytes(prefix[8..].try_into().unwrap());

@@ -69,8 +69,10 @@ impl Combined {
     /// Ends the work, and checks the result. No transaction may be open.
     pub async fn finish(self, cluster: &Cluster) {
         drop(self.visitors);
-        let (client, backup) = (cluster.client(), self.backups.finish().await);
-        let (schemas, sent) = (self.rivals.finish().await, self.compacted.acknowledged());
+        let client = cluster.client();
+        let backup = self.backups.finish().await;
+        let schemas = self.rivals.finish().await;
+        let sent = self.compacted.acknowledged();
         let compacted = self.compacted.finish().await;
         self.mirrors.finish(cluster).await;
         let mut stored = Vec::new();

@@ -86,7 +86,8 @@ impl Copiers {
         let topic = NewTopic::new(COPIES).partitions(PARTITIONS).config("durability", "synced");
         // Small, so that transactions span segments.
         client.admin().create_topic(topic.config("segment.bytes", "1MiB")).await.unwrap();
-        let (ended, stop) = (Arc::new(Ended::default()), watch::Sender::new(false));
+        let ended = Arc::new(Ended::default());
+        let stop = watch::Sender::new(false);
         let mut tasks = JoinSet::new();
         let consumer = from_start(client, &[COPIES]).build().await.unwrap();
         tasks.spawn(follow(consumer, &[COPIES], journal.clone(), stop.subscribe()));
@@ -136,7 +137,8 @@ impl Copiers {
     }
 
     async fn add_committed_offsets(&self, client: &Client) {
-        let (admin, start) = (client.admin(), self.journal.now());
+        let admin = client.admin();
+        let start = self.journal.now();
         let fetch = async || admin.group_offsets(GROUP).await;
         for committed in until_async("the offsets of the copiers are fetched", fetch).await {
             let partition = self.journal.partition(&committed.topic, committed.partition);
@@ -199,7 +201,8 @@ impl Copier {
         consumer: &mut Consumer,
         reader: Reader,
     ) -> bool {
-        let (mut noted, before) = (self.journal.begin_transaction(), self.record);
+        let mut noted = self.journal.begin_transaction();
+        let before = self.record;
         let mut result = match producer.begin_with(consumer).await {
             Ok(transaction) => self.copy_and_end(transaction, &mut noted, reader).await,
             Err(error) => Err(error),
@@ -236,7 +239,8 @@ impl Copier {
         noted: &mut OpenTransaction,
         reader: Reader,
     ) -> Result<Ending, TransactionError> {
-        let (end, mut ending) = (Instant::now() + LENGTH, Ending::Commit);
+        let end = Instant::now() + LENGTH;
+        let mut ending = Ending::Commit;
         for index in 0..RECORDS_MAX {
             let Ok(Some(read)) = timeout_at(end, transaction.consumer().next()).await else {
                 break;

@@ -52,7 +52,8 @@ impl Disks {
     /// Takes all free space of a broker's disk.
     pub fn fill(&self, place: usize) {
         let filler = File::create(self.filler(place)).unwrap();
-        let (mut end, mut piece) = (0, BYTES);
+        let mut end = 0;
+        let mut piece = BYTES;
         while piece >= BLOCK_BYTES {
             match fallocate(&filler, FallocateFlags::empty(), end, piece) {
                 Ok(()) => end += piece,

@@ -171,7 +171,8 @@ impl<'a> Chaos<'a> {
             self.until_healthy(None).await;
         }
         let hit = self.aim(target, random).await;
-        let (victim, began_at) = (hit.place, self.journal.now());
+        let victim = hit.place;
+        let began_at = self.journal.now();
         let role = if hit.is_controller { ", the controller" } else { "" };
         let situation = format!("{:<14}  broker {}{role}", format!("{fault:?}"), id(victim));
         let hits_all = matches!(fault, Fault::CrashOfAll | Fault::CrashWithBit);
@@ -332,7 +333,8 @@ impl<'a> Chaos<'a> {
 
     /// Waits until `cluster check` passes, for the stop of this broker or for the whole cluster.
     pub async fn until_healthy(&self, stop: Option<usize>) {
-        let (mut ticks, mut last) = (interval(ASK_EVERY), None);
+        let mut ticks = interval(ASK_EVERY);
+        let mut last = None;
         let checking = async {
             loop {
                 ticks.tick().await;
@@ -384,8 +386,8 @@ impl<'a> Chaos<'a> {
             return leaders[random.usize(..leaders.len())];
         }
         if !leaders.contains(&controller) {
-            let (topic, partition) =
-                (TOPICS[random.usize(..TOPICS.len())], random.i32(0..PARTITIONS));
+            let topic = TOPICS[random.usize(..TOPICS.len())];
+            let partition = random.i32(0..PARTITIONS);
             let choice = LeaderChoice::Broker(id(controller));
             // If it fails, no batch will be in flight there, and the next attempt follows.
             drop(self.admin.elect_leader(topic, partition, choice).await);

@@ -32,7 +32,8 @@ impl Features {
     pub fn update(&mut self, counts: &Counts) {
         for (feature, &(_, count)) in self.0.iter_mut().zip(counts) {
             if count > feature.last {
-                (feature.last, feature.risen_at) = (count, Instant::now());
+                feature.last = count;
+                feature.risen_at = Instant::now();
                 feature.faults += 1;
             }
             let idle = feature.risen_at.elapsed();

@@ -25,13 +25,15 @@ pub struct Guest {
 
 impl Guest {
     pub async fn join(cluster: &Cluster) -> Self {
-        let (folder, admin) = (tempfile::tempdir().unwrap(), cluster.client().admin());
+        let folder = tempfile::tempdir().unwrap();
+        let admin = cluster.client().admin();
         // Plain clients need a proxy to reach a broker that requires TLS.
         let proxy = Network::new(1).unwrap();
         if let Some(keys) = cluster.keys() {
             keys.add_tls(&proxy);
         }
-        let (mut serve, address) = (thalweg(), proxy.address(0));
+        let mut serve = thalweg();
+        let address = proxy.address(0);
         let listener = format!("listeners={ANY_PORT}?advertised={address}");
         serve.args([
             "serve",

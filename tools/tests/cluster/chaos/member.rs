@@ -41,8 +41,10 @@ impl Member {
             };
             match consumer {
                 Ok(consumer) => {
-                    let (reader, journal) = (journal.reader(Some(GROUP)), journal.clone());
-                    let (polled, uncommitted) = (BTreeMap::new(), BTreeMap::new());
+                    let reader = journal.reader(Some(GROUP));
+                    let journal = journal.clone();
+                    let polled = BTreeMap::new();
+                    let uncommitted = BTreeMap::new();
                     return Some(Self { reader, journal, consumer, polled, uncommitted });
                 }
                 Err(ConsumeError::Unreachable { .. }) => {}
@@ -110,7 +112,9 @@ impl Member {
         self.flush();
         for assigned in partitions {
             let partition = self.journal.partition(&assigned.topic, assigned.partition);
-            let (reader, offset, now) = (self.reader, assigned.offset.get(), self.journal.now());
+            let reader = self.reader;
+            let offset = assigned.offset.get();
+            let now = self.journal.now();
             self.journal.add(partition, now, Action::Begin { reader, offset });
             let offset = assigned.committed.then_some(offset);
             self.journal.add(partition, now, Action::FetchCommitted { group: GROUP, offset });
@@ -126,7 +130,8 @@ impl Member {
     /// Adds the records since the last call to the journal.
     fn flush(&mut self) {
         for (partition, records) in std::mem::take(&mut self.polled) {
-            let (reader, now) = (self.reader, self.journal.now());
+            let reader = self.reader;
+            let now = self.journal.now();
             self.journal.add(partition, now, Action::Poll { reader, records });
         }
     }

@@ -52,7 +52,8 @@ impl Mirrors {
             .setting("share.record.lock.duration.ms", "3000")
             .setting("share.delivery.count.limit", "0");
         application.admin().create_queue(queue).await.unwrap();
-        let (delivered, mut worker) = (Delivered::default(), JoinSet::new());
+        let delivered = Delivered::default();
+        let mut worker = JoinSet::new();
         worker.spawn(work(application.queue(QUEUE), Arc::clone(&delivered), journal.clone()));
         Self { source, copier, setting, delivered, worker }
     }

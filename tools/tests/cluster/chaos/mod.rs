@@ -124,7 +124,8 @@ async fn run(
     let started = Instant::now();
     let length = number("MINUTES").map(|minutes| Duration::from_secs(60 * minutes));
     let count = number("N").unwrap_or(0);
-    let (mut tally, mut next) = (Tally::new(&chaos.faults()), Vec::new());
+    let mut tally = Tally::new(&chaos.faults());
+    let mut next = Vec::new();
     let mut features = Features::new(&counts());
     while tally.lacks_any()
         || features.lacks_any()
@@ -179,7 +180,8 @@ struct Clients {
 
 impl Clients {
     async fn start(cluster: &Cluster, bucket: Arc<Bucket>, journal: &Journal, seed: u64) -> Self {
-        let (admin, addresses) = (cluster.client(), cluster.addresses());
+        let admin = cluster.client();
+        let addresses = cluster.addresses();
         let users = if cluster.keys().is_some() { Some(Users::add(cluster).await) } else { None };
         let (client, visible, pause) = match &users {
             Some(users) => {
@@ -225,10 +227,12 @@ impl Clients {
 async fn clients_see_no_anomaly() {
     let seed = number("SEED").unwrap_or(1);
     let keys = (number("ALL") > Some(0)).then(|| Keys::init(&[]));
-    let (disks, bucket) = (Disks::create(), Arc::new(Bucket::start()));
+    let disks = Disks::create();
+    let bucket = Arc::new(Bucket::start());
     let mut cluster = start_cluster(disks.as_ref(), &bucket, keys);
     say(&format!("seed {seed}; logs of the brokers: {}", cluster.folder().display()));
-    let (admin, journal) = (cluster.client(), Journal::start(&ALL_TOPICS));
+    let admin = cluster.client();
+    let journal = Journal::start(&ALL_TOPICS);
     let verdict = Verdict::new(&journal, cluster.folder().join("history.txt"));
     let mut clients = Box::pin(Clients::start(&cluster, Arc::clone(&bucket), &journal, seed)).await;
 

@@ -37,7 +37,8 @@ impl Progress {
     /// Forgets the gaps so far.
     pub fn measure_from(&self, now: Duration) {
         for known in self.0.lock().unwrap().values_mut() {
-            (known.last, known.longest_gap) = (now, Duration::ZERO);
+            known.last = now;
+            known.longest_gap = Duration::ZERO;
         }
     }
 

@@ -34,7 +34,8 @@ pub struct Readers {
 
 impl Readers {
     pub async fn start(client: &Client, journal: &Journal, random: Rng) -> Self {
-        let (stop, mut tasks) = (watch::Sender::new(false), JoinSet::new());
+        let stop = watch::Sender::new(false);
+        let mut tasks = JoinSet::new();
         let consumer = from_start(client, &TOPICS).build().await.unwrap();
         tasks.spawn(follow(consumer, &TOPICS, journal.clone(), stop.subscribe()));
         tasks.spawn(stay(client.clone(), journal.clone(), stop.subscribe()));
@@ -147,7 +148,8 @@ async fn come_and_go(
 }
 
 async fn fetch_offsets(client: Client, journal: Journal, stop: watch::Receiver<bool>) {
-    let (admin, mut ticks) = (client.admin(), interval(LOOK));
+    let admin = client.admin();
+    let mut ticks = interval(LOOK);
     while !*stop.borrow() {
         ticks.tick().await;
         let start = journal.now().saturating_sub(OFFSET_AGE_MAX);
@@ -163,7 +165,8 @@ async fn fetch_offsets(client: Client, journal: Journal, stop: watch::Receiver<b
 
 /// Waits until a group has committed the end of every partition of these topics.
 pub async fn catch_up(client: &Client, group: &str, topics: &[&str]) {
-    let (admin, mut ticks) = (client.admin(), interval(LOOK));
+    let admin = client.admin();
+    let mut ticks = interval(LOOK);
     for &topic in topics {
         loop {
             ticks.tick().await;

@@ -116,7 +116,9 @@ impl Store {
             let change = change.set("local.retention.bytes", local_bytes);
             client.admin().alter_topic(change).await.unwrap();
         }
-        let (topics, counts, mut tasks) = ([written, COPIES], Arc::default(), JoinSet::new());
+        let topics = [written, COPIES];
+        let counts = Arc::default();
+        let mut tasks = JoinSet::new();
         tasks.spawn(fail(Arc::clone(&bucket), Arc::clone(&counts), random.fork()));
         tasks.spawn(read(client.clone(), journal.clone(), topics, Arc::clone(&counts), random));
         Self { bucket, topics, others, counts, tasks }
@@ -145,7 +147,8 @@ impl Store {
     /// Has all objects verified. Call it after the writers have finished: their load would slow it
     /// down, and add objects.
     pub async fn verify(&self, client: &Client) {
-        let (admin, mut objects) = (client.admin(), 0);
+        let admin = client.admin();
+        let mut objects = 0;
         for topic in self.topics.iter().chain(&self.others) {
             let describe = async || match admin.describe_tiers(topic).await {
                 Ok(tiers) if tiers.iter().any(|it| it.local_start.get() > 0) => Ok(tiers),
@@ -186,7 +189,8 @@ async fn fail(bucket: Arc<Bucket>, counts: Arc<Mutex<Counts>>, mut random: Rng) 
             if hit > 0 {
                 let mut counts = counts.lock().unwrap();
                 let (times, requests) = counts.faults.entry(fault).or_default();
-                (*times, *requests) = (*times + 1, *requests + hit);
+                *times = *times + 1;
+                *requests = *requests + hit;
             }
         }
     }
@@ -202,7 +206,8 @@ async fn read(
 ) {
     loop {
         sleep(READ_PAUSE).await;
-        let (topic, index) = (topics[random.usize(..topics.len())], random.i32(0..PARTITIONS));
+        let topic = topics[random.usize(..topics.len())];
+        let index = random.i32(0..PARTITIONS);
         let start = client.admin().local_start(topic, index).await.map_or(0, Offset::get);
         if start == 0 {
             continue;
@@ -210,8 +215,8 @@ async fn read(
         let offset = random.i64(0..start);
         let position = (topic, index, StartAt::Offset(Offset::new(offset)));
         let Ok(mut consumer) = client.consumer().assign([position]).build().await else { continue };
-        let (partition, reader) =
-            (TopicPartition { topic, partition: index }, journal.reader(None));
+        let partition = TopicPartition { topic, partition: index };
+        let reader = journal.reader(None);
         journal.add(partition, journal.now(), Action::Begin { reader, offset });
         let Ok(Some(batch)) = timeout(READ_MAX, consumer.next_batch()).await else { continue };
         if batch.is_ok() {

@@ -30,7 +30,8 @@ pub struct Visitors {
 impl Visitors {
     /// `visitor` is logged in, and `anonymous` is not.
     pub fn start(visitor: Client, anonymous: Client, journal: Journal) -> Self {
-        let (refused, mut task) = (Arc::new(AtomicU64::new(0)), JoinSet::new());
+        let refused = Arc::new(AtomicU64::new(0));
+        let mut task = JoinSet::new();
         let rounds = Arc::clone(&refused);
         task.spawn(async move {
             for partition in (0..PARTITIONS).cycle() {

@@ -108,15 +108,20 @@ impl Workers {
             .setting("errors.deadletterqueue.topic.name", LETTERS)
             .setting("errors.deadletterqueue.copy.record.enable", "true");
         client.admin().create_queue(queue).await.unwrap();
-        let (clock, phase) = (Clock::start(), watch::Sender::new(Phase::Faulty));
+        let clock = Clock::start();
+        let phase = watch::Sender::new(Phase::Faulty);
         let register = async || JobEncoder::register(&client.admin(), 0).await;
         let encoder = until_async("the schema of the jobs is registered", register).await;
         let producer =
             tokio::spawn(produce(client.clone(), encoder, phase.subscribe(), random.fork()));
-        let (mut tasks, delivered) = (JoinSet::new(), Arc::default());
+        let mut tasks = JoinSet::new();
+        let delivered = Arc::default();
         for _ in 0..WORKERS {
-            let (queue, phase, random) = (client.queue(GROUP), phase.subscribe(), random.fork());
-            let (decoder, delivered) = (JobDecoder::new(client.admin()), Arc::clone(&delivered));
+            let queue = client.queue(GROUP);
+            let phase = phase.subscribe();
+            let random = random.fork();
+            let decoder = JobDecoder::new(client.admin());
+            let delivered = Arc::clone(&delivered);
             tasks.spawn(Worker { queue, decoder, delivered, clock, phase, random }.run());
         }
         Self { clock, phase, producer, delivered, tasks }
@@ -162,7 +167,9 @@ fn summarise(QueueHistory { records, attempts, dead_letters, .. }: &QueueHistory
     let retries = attempts.iter().filter(|it| it.number > 1).count();
     let verdicts = attempts.iter().filter_map(|it| it.verdict);
     let unconfirmed = verdicts.filter(|it| it.outcome == Outcome::Unknown).count();
-    let (jobs, deliveries, letters) = (records.len(), attempts.len(), dead_letters.len());
+    let jobs = records.len();
+    let deliveries = attempts.len();
+    let letters = dead_letters.len();
     let summary = format!(
         "{jobs} jobs, of these {aborted} aborted and {delayed} delayed; {deliveries} deliveries, of these {retries} retries and {unconfirmed} without a confirmed verdict; {letters} dead letters"
     );
@@ -194,7 +201,8 @@ async fn stored(client: &Client, clock: Clock) -> QueueHistory {
 
 /// Reads all jobs, also aborted jobs, and decodes them with the cluster's registry.
 pub async fn decode_all(client: &Client) -> Vec<(ConsumedRecord, RecordId)> {
-    let (mut decoder, mut jobs) = (JobDecoder::new(client.admin()), Vec::new());
+    let mut decoder = JobDecoder::new(client.admin());
+    let mut jobs = Vec::new();
     for job in read(client, JOBS, Isolation::ReadUncommitted).await {
         let id = decoder.identify(job.value.as_deref().unwrap()).await;
         jobs.push((job, id));
@@ -204,7 +212,8 @@ pub async fn decode_all(client: &Client) -> Vec<(ConsumedRecord, RecordId)> {
 
 async fn read(client: &Client, topic: &str, isolation: Isolation) -> Vec<ConsumedRecord> {
     let builder = from_start(client, &[topic]).isolation(isolation).stop_at_end();
-    let (mut consumer, mut records) = (builder.build().await.unwrap(), Vec::new());
+    let mut consumer = builder.build().await.unwrap();
+    let mut records = Vec::new();
     while let Some(record) = timeout(DEADLINE, consumer.next()).await.unwrap() {
         records.push(record.unwrap());
     }
@@ -252,7 +261,8 @@ async fn send(
     let mut transaction = producer.begin().await?;
     for _ in 0..TRANSACTION_JOBS {
         last.number += 1;
-        let (key, value) = ([random.u8(..KEYS)], encoder.encode(*last));
+        let key = [random.u8(..KEYS)];
+        let value = encoder.encode(*last);
         let due = (wall_ms() + random.i64(0..1_000)).to_string();
         let record = Record::to(JOBS).value(&value);
         let record = match last.number % 20 {
@@ -294,7 +304,9 @@ impl Worker {
 
     /// Sends one acknowledgement for most deliveries. After a renewal, it lets the lock expire.
     async fn work(&mut self, deliveries: &[Delivery], requested: Duration) -> Vec<Attempt> {
-        let (now, mut attempts, mut sent) = (self.clock.now(), Vec::new(), Vec::new());
+        let now = self.clock.now();
+        let mut attempts = Vec::new();
+        let mut sent = Vec::new();
         for Delivery { record, receipt, lock, .. } in deliveries {
             let at = position(receipt.partition.get(), receipt.offset.get());
             let id = self.decoder.identify(record.value.as_deref().unwrap()).await;

@@ -44,7 +44,8 @@ impl fmt::Display for Sent {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let get = |count: &AtomicU64| count.load(Ordering::Relaxed);
         let acknowledged = get(&self.acknowledged);
-        let (failed, unknown) = (get(&self.failed), get(&self.unknown));
+        let failed = get(&self.failed);
+        let unknown = get(&self.unknown);
         write!(f, "{acknowledged} records acknowledged, {failed} failed, {unknown} unknown")
     }
 }
@@ -64,8 +65,10 @@ impl Writers {
 
     /// Each client gets a patient and an impatient producer, which send at this interval.
     pub async fn start_with(clients: [&Client; 2], pause: Duration, journal: &Journal) -> Self {
-        let (sent, progress) = (Arc::new(Sent::default()), Arc::new(Progress::new()));
-        let (stop, mut tasks) = (watch::Sender::new(false), JoinSet::new());
+        let sent = Arc::new(Sent::default());
+        let progress = Arc::new(Progress::new());
+        let stop = watch::Sender::new(false);
+        let mut tasks = JoinSet::new();
         for (number, compression) in (0..PRODUCERS).zip(CODECS) {
             let client = clients[usize::from(number >= PRODUCERS / 2)];
             let builder = client.producer().compression(compression);
@@ -137,7 +140,8 @@ impl Writer {
     async fn write(self, producer: Producer, pause: Duration, stop: watch::Receiver<bool>) {
         let mut ticks = interval(pause);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        let (mut waiting, mut number) = (FuturesUnordered::new(), 0);
+        let mut waiting = FuturesUnordered::new();
+        let mut number = 0;
         while !*stop.borrow() {
             tokio::select! {
                 Some((partition, record, start, result)) = waiting.next() => {
@@ -147,7 +151,8 @@ impl Writer {
                     for partition in partitions() {
                         number += 1;
                         let record = RecordId { producer: self.number, number };
-                        let (start, value) = (self.journal.now(), record.value(0..100));
+                        let start = self.journal.now();
+                        let value = record.value(0..100);
                         let new = Record::to(partition.topic).partition(partition.partition);
                         let sent = producer.send(new.value(&value)).await;
                         waiting.push(async move {

@@ -37,7 +37,8 @@ pub struct Kubernetes {
 impl Kubernetes {
     /// Renders a release, and starts no pod yet.
     pub fn new(folder: &Path, network: Network, values: &Value) -> Self {
-        let (release, folder) = (Release::render(values), folder.to_owned());
+        let release = Release::render(values);
+        let folder = folder.to_owned();
         let mut secrets = Secrets::new();
         for secret in release.all("Secret") {
             for (key, value) in secret["data"].as_object().unwrap() {
@@ -169,7 +170,8 @@ impl Kubernetes {
         let governing = &self.release.only("StatefulSet")["spec"]["serviceName"];
         let mut names = Vec::new();
         for service in self.release.all("Service") {
-            let (metadata, spec) = (&service["metadata"], &service["spec"]);
+            let metadata = &service["metadata"];
+            let spec = &service["spec"];
             let pods = self.pods.values().map(|running| &running.pod);
             let pods = pods.filter(|pod| selects(&spec["selector"], &pod.object));
             for pod in pods.filter(|_| spec["publishNotReadyAddresses"] == true) {

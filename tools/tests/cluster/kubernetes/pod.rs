@@ -84,7 +84,8 @@ impl Pod {
 
     /// A command in the container, as with `kubectl exec`.
     pub fn exec(&self, words: &[&str]) -> Command {
-        let (root, ids) = (self.path("/"), &self.object["spec"]["securityContext"]);
+        let root = self.path("/");
+        let ids = &self.object["spec"]["securityContext"];
         let mut command = Command::new("nsenter");
         command.arg(format!("--net={}", self.link.namespace()));
         command.args(["root", "wd"].map(|option| format!("--{option}={}", root.display())));

@@ -180,7 +180,8 @@ fn copier_gets_its_source_and_is_scraped() {
 #[ignore = "needs Helm"]
 fn selectors_find_the_brokers_and_nothing_else() {
     let release = Release::render(&json!({ "serviceMonitor": { "enabled": true } }));
-    let (broker, drain) = (release.pod_template(), &release.only("Job")["spec"]["template"]);
+    let broker = release.pod_template();
+    let drain = &release.only("Job")["spec"]["template"];
     let mut selectors: Vec<_> = release.all("Service").map(|it| &it["spec"]["selector"]).collect();
     selectors.push(&release.only("StatefulSet")["spec"]["selector"]["matchLabels"]);
     selectors.push(&release.only("PodDisruptionBudget")["spec"]["selector"]["matchLabels"]);

@@ -26,7 +26,8 @@ pub struct Bucket {
 
 impl Bucket {
     pub fn start() -> Self {
-        let (mock, folder) = (S3Mock::start().unwrap(), tempfile::tempdir().unwrap());
+        let mock = S3Mock::start().unwrap();
+        let folder = tempfile::tempdir().unwrap();
         let credentials = folder.path().join("credentials");
         std::fs::write(&credentials, CREDENTIALS).unwrap();
         let settings = [

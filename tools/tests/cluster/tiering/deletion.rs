@@ -84,7 +84,8 @@ async fn object_that_arrives_after_its_topics_end_is_swept() {
     let topic = Topic::create(&broker.address, 1).await;
     topic.archive(0..300).await;
     bucket.mock.set_fault(Fault::Hang);
-    let (objects, uploads) = (bucket.objects(), bucket.mock.requests("PUT"));
+    let objects = bucket.objects();
+    let uploads = bucket.mock.requests("PUT");
     topic.append(300..310);
     until("an upload hangs", || bucket.mock.requests("PUT") > uploads).await;
     topic.admin.delete_topic(NAME).await.unwrap();

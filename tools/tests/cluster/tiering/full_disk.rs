@@ -22,7 +22,8 @@ struct Ledger(Vec<String>);
 impl Ledger {
     async fn append(&mut self, client: &Client, timeout: Duration) -> Result<(), String> {
         let producer = client.producer().delivery_timeout(timeout).build().await.unwrap();
-        let (key, value) = (self.0.len().to_string(), vec![b'x'; RECORD_BYTES]);
+        let key = self.0.len().to_string();
+        let value = vec![b'x'; RECORD_BYTES];
         let receipt = producer.send(Record::to(NAME).key(&key).value(&value)).await;
         let delivered = receipt.unwrap().await.map_err(|error| format!("{error:?}"))?;
         self.0.push(format!("{} {key}", delivered.offset));
@@ -53,7 +54,8 @@ impl Ledger {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "needs root"]
 async fn disk_fills_while_the_store_is_down() {
-    let (bucket, image) = (Bucket::start(), Image::with_bytes(DISK_BYTES).unwrap());
+    let bucket = Bucket::start();
+    let image = Image::with_bytes(DISK_BYTES).unwrap();
     let limits = ["storage.free_bytes_min=4MiB", "storage.journal_bytes_max=4MiB"];
     let settings = bucket.settings(&[&QUICK[..], &limits].concat());
     let mut command = thalweg();
@@ -63,7 +65,8 @@ async fn disk_fills_while_the_store_is_down() {
     let new = NewTopic::new(NAME).partitions(1).config(ENABLE, "true");
     let new = new.config("segment.bytes", "2MiB").config("local.retention.bytes", "1");
     client.admin().create_topic(new).await.unwrap();
-    let (topic, mut ledger) = (Topic::at(&broker.address), Ledger::default());
+    let topic = Topic::at(&broker.address);
+    let mut ledger = Ledger::default();
     let patience = Duration::from_mins(3);
 
     // The store returns, and the uploads free the disk.

@@ -109,12 +109,14 @@ pub fn lines(offsets: Range<i64>) -> String {
 
 /// Has the leader check every byte of a partition in the store. Returns the number of objects.
 pub async fn verify(admin: &Admin, topic: &str, partition: i32) -> u32 {
-    let (mut next, mut objects) = (Some(Offset::ZERO), 0);
+    let mut next = Some(Offset::ZERO);
+    let mut objects = 0;
     while let Some(from) = next {
         let step = async || admin.verify_remote(topic, partition, from, true).await;
         let verified = until_async("the leader verifies its objects", step).await;
         assert!(verified.damaged.is_empty(), "{verified:?}");
-        (next, objects) = (verified.next, objects + verified.objects);
+        next = verified.next;
+        objects = objects + verified.objects;
     }
     objects
 }

@@ -63,7 +63,8 @@ async fn refuse_with_both_releases(cluster: &mut Cluster, topic: &Topic, old: &P
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "needs the earlier release"]
 async fn tiering_works_after_an_upgrade() {
-    let (old, bucket) = (old_program(), Bucket::start());
+    let old = old_program();
+    let bucket = Bucket::start();
     let mut config = String::new();
     for (key, value) in bucket.settings(&QUICK).iter().filter_map(|it| it.split_once('=')) {
         writeln!(config, "{key} = '{value}'").unwrap();

@@ -189,7 +189,8 @@ impl Reading {
         let partition_indexes = owned.iter().map(|it| PartitionIndex::new((*it).into())).collect();
         let topic =
             OffsetFetchTopic { name: TOPIC.to_owned(), partition_indexes, ..Default::default() };
-        let (group_id, topics) = (GROUP.to_owned(), Some(vec![topic]));
+        let group_id = GROUP.to_owned();
+        let topics = Some(vec![topic]);
         let request = OffsetFetchRequest { group_id, topics, ..Default::default() };
         let start = self.journal.now();
         let response = connection.call(5, &request).await?;
@@ -197,8 +198,10 @@ impl Reading {
         let mut positions = BTreeMap::new();
         for found in response.topics.iter().flat_map(|topic| &topic.partitions) {
             check(found.error_code)?;
-            let (partition, offset) = (found.partition_index.get(), found.committed_offset.get());
-            let (committed, offset) = ((offset >= 0).then_some(offset), offset.max(0));
+            let partition = found.partition_index.get();
+            let offset = found.committed_offset.get();
+            let committed = (offset >= 0).then_some(offset);
+            let offset = offset.max(0);
             self.add(partition, start, Action::FetchCommitted { group: GROUP, offset: committed });
             self.add(partition, start, Action::Begin { reader: self.reader, offset });
             positions.insert(partition, offset);
@@ -219,7 +222,9 @@ impl Reading {
         };
         let partitions = positions.iter().map(partition).collect();
         let topic = FetchTopic { topic: TOPIC.to_owned(), partitions, ..Default::default() };
-        let (max_wait_ms, min_bytes, topics) = (50, 1, vec![topic]);
+        let max_wait_ms = 50;
+        let min_bytes = 1;
+        let topics = vec![topic];
         let request = FetchRequest { max_wait_ms, min_bytes, topics, ..Default::default() };
         let response = connection.call(11, &request).await?;
         for fetched in response.responses.iter().flat_map(|topic| &topic.partitions) {
@@ -265,7 +270,8 @@ impl Reading {
         for committed in response.topics.iter().flat_map(|topic| &topic.partitions) {
             check(committed.error_code)?;
             let partition = committed.partition_index.get();
-            let (offset, outcome) = (positions[&partition], Outcome::Ok(()));
+            let offset = positions[&partition];
+            let outcome = Outcome::Ok(());
             self.add(partition, start, Action::Commit { group: GROUP, offset, outcome });
         }
         Ok(())

@@ -53,7 +53,8 @@ async fn kills_harm_no_client_of_either_protocol() {
     let journal = Journal::start(&[TOPIC]);
     let native = Load::start(&address, &journal, LASTING).await;
     let kafka = KafkaProducer::start(&address, &journal);
-    let (mut native_members, mut kafka_members) = (Vec::new(), Vec::new());
+    let mut native_members = Vec::new();
+    let mut kafka_members = Vec::new();
     for _ in 0..kills {
         native_members.push(native_member(&address, journal.clone()).await);
         // Joins while the broker is killed.

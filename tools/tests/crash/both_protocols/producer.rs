@@ -116,7 +116,8 @@ impl Publishing {
                 return Err(io::Error::other("to be sent again"));
             }
             assert_eq!(produced.error_code, ErrorCode::NONE, "record {id}: {produced:?}");
-            let (partition, offset) = (produced.index, produced.base_offset);
+            let partition = produced.index;
+            let offset = produced.base_offset;
             let delivered = Delivered { partition, offset, timestamp: TimestampMs::NONE };
             self.unacknowledged.pop_front().unwrap().acknowledge(delivered);
             in_flight -= 1;
@@ -130,7 +131,8 @@ fn partition(id: RecordId) -> PartitionIndex {
 
 /// A request with one record, whose partition and sequence number result from its number.
 fn request(given: &InitProducerIdResponse, id: RecordId) -> ProduceRequest {
-    let (index, sequence) = (partition(id), Sequence::new((id.number / PARTITIONS).cast_signed()));
+    let index = partition(id);
+    let sequence = Sequence::new((id.number / PARTITIONS).cast_signed());
     let records: Bytes = {
         let mut builder = BatchBuilder::new(Compression::None, 1 << 20);
         let value = id.value(PADDING_BYTES);

@@ -47,8 +47,10 @@ impl Load {
         }
         let producer = builder.build().await.unwrap();
         let (counter, acknowledged) = watch::channel(0);
-        let (sent, stop) = (Arc::new(AtomicU64::new(0)), Arc::new(AtomicBool::new(false)));
-        let (journal, stopped) = (journal.clone(), Arc::clone(&stop));
+        let sent = Arc::new(AtomicU64::new(0));
+        let stop = Arc::new(AtomicBool::new(false));
+        let journal = journal.clone();
+        let stopped = Arc::clone(&stop);
         let task =
             tokio::spawn(publish(producer, journal, source, Arc::clone(&sent), counter, stopped));
         Self { sent, acknowledged, stop, task }
@@ -97,7 +99,8 @@ async fn publish(
             return;
         }
         if !stopping && receipts.len() < IN_FLIGHT_MAX {
-            let (id, partition) = (RecordId { producer: source, number }, number % 3);
+            let id = RecordId { producer: source, number };
+            let partition = number % 3;
             let (sending, receipt) = send(&producer, &journal, id, partition.cast_signed()).await;
             receipts.push(async move { (sending, receipt.await) });
             number += 1;
@@ -123,6 +126,7 @@ pub async fn send(
     id: RecordId,
     partition: i32,
 ) -> (Sending, Receipt) {
-    let (sending, value) = (journal.send(TOPIC, Some(partition), id), id.value(PADDING_BYTES));
+    let sending = journal.send(TOPIC, Some(partition), id);
+    let value = id.value(PADDING_BYTES);
     (sending, producer.send(Record::to(TOPIC).partition(partition).value(&value)).await.unwrap())
 }

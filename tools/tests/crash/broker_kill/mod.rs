@@ -35,7 +35,8 @@ async fn kills_lose_and_duplicate_nothing() {
     broker.run(&create).good();
 
     let journal = Journal::start(&[TOPIC]);
-    let (mut in_load, mut given_up) = (0, 0);
+    let mut in_load = 0;
+    let mut given_up = 0;
     let lasting = Load::start(&broker.address, &journal, LASTING).await;
     for round in 1..=kills {
         let fleeting = Load::start(&broker.address, &journal, round).await;

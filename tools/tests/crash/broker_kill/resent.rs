@@ -14,7 +14,8 @@ use super::load::{LASTING, TOPIC, client, send};
 /// Kills a broker that has stored a record but not acknowledged it, and restarts it, optionally
 /// with a planted defect. The producer then resends the record. Returns all violations.
 pub async fn kill_before_answer(defect: Option<&str>) -> Vec<Violation> {
-    let (folder, shim) = (tempfile::tempdir().unwrap(), Shim::build());
+    let folder = tempfile::tempdir().unwrap();
+    let shim = Shim::build();
     let variables = shim.variables();
     let variables = variables.each_ref().map(|(name, value)| (*name, value.as_str()));
     let mut broker = Broker::start_set(&folder.path().join("data"), &[], &variables);

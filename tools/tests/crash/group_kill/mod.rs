@@ -82,7 +82,8 @@ fn add_lines(journal: &Journal, reader: Reader, lines: &[String]) {
         partitions.entry(partition.parse().unwrap()).or_default().push(record);
     }
     for (partition, records) in partitions {
-        let (partition, now) = (TopicPartition { topic: TOPIC, partition }, journal.now());
+        let partition = TopicPartition { topic: TOPIC, partition };
+        let now = journal.now();
         // The lines do not show assignments, so each jump counts as a new assignment.
         for run in records.chunk_by(|one, next| one.0 + 1 == next.0) {
             journal.add(partition, now, Action::Begin { reader, offset: run[0].0 });
@@ -260,7 +261,8 @@ async fn killed_and_paused_members_miss_nothing() {
     let history = group.journal.finish();
     let Coverage { records: read, repeated, overlaps, .. } = coverage(&history, GROUP);
     let longest = overlaps.iter().map(|it| it.offsets.end - it.offsets.start).max().unwrap_or(0);
-    let (started, Counts { kills, pauses, leaves, stalls }) = (group.started, &group.counts);
+    let started = group.started;
+    let Counts { kills, pauses, leaves, stalls } = &group.counts;
     eprintln!(
         "{read} of {records} records read by {started} processes through {kills} kills, {pauses} pauses beyond the session, \
          {leaves} departures and {stalls} stalls of the machine: {repeated} read twice in {} overlaps, at most {longest} at once",

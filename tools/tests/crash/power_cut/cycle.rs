@@ -86,7 +86,8 @@ impl fmt::Display for Tally {
 /// Runs one cycle on a new image. Fails on wrong order or content. Lost records are counted;
 /// without a planted defect they fail the test, too.
 pub async fn run(mut image: Image, seed: u64, partitions: i32, planted: Option<&Planted>) -> Tally {
-    let (data, log) = (image.mount_point().join("data"), image.beside("broker"));
+    let data = image.mount_point().join("data");
+    let log = image.beside("broker");
     let server = Server::start(&data, &log, planted);
     let journal = Journal::start(&[SYNCED, REPLICATED]).identify_with(identify);
     let progress = Arc::new(Progress::new(journal.clone()));

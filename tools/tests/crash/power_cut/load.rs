@@ -107,7 +107,8 @@ impl Publisher {
         let builder = builder.batch_bytes(64 * 1024).memory_bytes_max(MEMORY_BYTES);
         let producer = builder.build().await.unwrap();
         let (receipts, mut waiting) = mpsc::unbounded_channel();
-        let (topic, known) = (self.topic, progress.clone());
+        let topic = self.topic;
+        let known = progress.clone();
         let acknowledged = tokio::spawn(async move {
             while let Some((sending, bytes, receipt)) = waiting.recv().await {
                 let receipt: thalweg_client::Receipt = receipt;
@@ -119,7 +120,8 @@ impl Publisher {
         });
         for number in 0.. {
             let id = RecordId { producer: self.number, number };
-            let (key, value) = (key(id), id.value(100..1500));
+            let key = key(id);
+            let value = id.value(100..1500);
             progress.sending(topic == SYNCED, value.len());
             let partition = partition(id, self.partitions);
             let sending = progress.journal.send(topic, Some(partition), id);

@@ -196,7 +196,8 @@ fn open_log(dir: &Arc<LogDir>, at: TopicPartition, length: usize) -> bool {
     );
     let _ = reader.max_timestamp(reader.local_start()..reader.log_end());
     let _ = reader.epoch_end(LeaderEpoch::new(2));
-    let (mut next, mut whole) = (reader.local_start(), true);
+    let mut next = reader.local_start();
+    let mut whole = true;
     while next < reader.log_end() {
         match reader.read(next, 1 << 20, reader.log_end(), true) {
             Ok(read) => {
@@ -209,7 +210,8 @@ fn open_log(dir: &Arc<LogDir>, at: TopicPartition, length: usize) -> bool {
             }
             Err(ReadError::Corrupt { next_good, .. }) => {
                 assert!(next_good > next, "the next good offset after {next} is {next_good}");
-                (next, whole) = (next_good, false);
+                next = next_good;
+                whole = false;
             }
             Err(_) => return false,
         }

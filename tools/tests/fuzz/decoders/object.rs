@@ -40,8 +40,9 @@ fn object(bytes: &[u8]) -> bool {
         .keys
         .is_none_or(|keys| part(&keys.range()).is_some_and(|run| keys.verify(&run).is_ok()));
     let has_blocks = trailer.blocks.iter().all(|entry| {
-        let (from, below, isolation) =
-            (entry.offsets.start, entry.offsets.end, Isolation::ReadCommitted);
+        let from = entry.offsets.start;
+        let below = entry.offsets.end;
+        let isolation = Isolation::ReadCommitted;
         let read = BlockRead { from, bytes_max: usize::MAX, below, at_least_one: true, isolation };
         let block = part(&entry.range).and_then(|it| Block::new(&trailer, entry, it).ok());
         block.is_some_and(|block| block.read(&read).is_ok())

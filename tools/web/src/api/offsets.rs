@@ -99,7 +99,8 @@ async fn reset(
     Query(reset): Query<Reset>,
     JsonBody(NoParameters {}): JsonBody<NoParameters>,
 ) -> Result<Json<Warned<ResetPlan>>, HttpError> {
-    let (scopes, target) = (scopes(&reset.topic)?, ResetTarget::Everywhere(reset.position()?));
+    let scopes = scopes(&reset.topic)?;
+    let target = ResetTarget::Everywhere(reset.position()?);
     let admin = caller.client().admin();
     let mut planned = groups::plan_reset(&admin, &group, &scopes, target).await?;
     if reset.execute {
@@ -171,7 +172,8 @@ async fn delete(
     Path(group): Path<String>,
     Query(partitions): Query<Partitions>,
 ) -> Result<Json<GroupDone>, HttpError> {
-    let (admin, scopes) = (caller.client().admin(), scopes(&partitions.topic)?);
+    let admin = caller.client().admin();
+    let scopes = scopes(&partitions.topic)?;
     let deletion = OffsetDeletion::plan(&admin, &group, &scopes).await?;
     Ok(Json(deletion.execute(&admin).await?))
 }

@@ -61,7 +61,8 @@ impl Caller {
         builder: ClientBuilder,
     ) -> Result<Self, ConfigError> {
         let client = builder.clone().build()?;
-        let (decoder, cached) = (Decoder::of_cluster(client.admin()), Mutex::default());
+        let decoder = Decoder::of_cluster(client.admin());
+        let cached = Mutex::default();
         let state = Arc::new(State { id, user, login_options, builder, client, decoder, cached });
         Ok(Self { state, session_ended: None })
     }
@@ -76,7 +77,8 @@ impl Caller {
 
     /// The stop of the server, or the end of the caller's session.
     pub(crate) fn interruption(&self, stopping: &CancellationToken) -> Interruption {
-        let (stopping, ended) = (stopping.clone(), self.session_ended.clone().unwrap_or_default());
+        let stopping = stopping.clone();
+        let ended = self.session_ended.clone().unwrap_or_default();
         Box::pin(async move {
             if stopping.run_until_cancelled(ended.cancelled()).await.is_some() {
                 return HttpError::unauthorized("the session has ended; log in again");

@@ -87,7 +87,8 @@ mod tests {
 
     #[test]
     fn session_ends_when_idle_or_old() {
-        let (sessions, began) = (Sessions::default(), now());
+        let sessions = Sessions::default();
+        let began = now();
         for id in ["idle", "busy"] {
             sessions.begin(id.to_owned(), "a", proof(), began);
         }

@@ -149,7 +149,8 @@ mod tests {
     #[test]
     fn values_get_the_types_of_their_fields() {
         let query = b"key=a+%2B%26&partition=1&last=18446744073709551615&partition=2&follow";
-        let (key, last) = (Some("a +&".to_owned()), Some(u64::MAX));
+        let key = Some("a +&".to_owned());
+        let last = Some(u64::MAX);
         let expected = Example { key, last, partition: vec![1, 2], follow: true };
         assert_eq!(parse::<Example>(query).unwrap(), expected);
         let empty = Example { key: Some(String::new()), ..Example::default() };

@@ -30,7 +30,9 @@ pub(super) fn boolean(text: Option<&str>) -> Option<bool> {
 macro_rules! integers {
     ($($method:ident $visit:ident $type:ty,)*) => {$(
         fn $method<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
-            let (text, min, max) = (self.only()?, <$type>::MIN, <$type>::MAX);
+            let text = self.only()?;
+            let min = <$type>::MIN;
+            let max = <$type>::MAX;
             visitor.$visit(text.parse().map_err(|_| {
                 Error::custom(format!("expected a whole number from {min} to {max}, found {text:?}"))
             })?)

@@ -40,7 +40,8 @@ async fn page(viewer: Viewer, Path(id): Path<i32>) -> Result<Response, HttpError
         return Ok(viewer.page(head, &html! {}));
     }
     let broker = cluster::describe_broker(&viewer.client.admin(), id).await?;
-    let (status, number) = (&broker.status, id.to_string());
+    let status = &broker.status;
+    let number = id.to_string();
     let body = html! {
         @if let Some(problem) = &broker.problem { (ui::notice(Tone::Warn, &ui::prose(problem))) }
         @if status.draining == Some(true) {

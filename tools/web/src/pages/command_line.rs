@@ -109,7 +109,8 @@ mod tests {
     #[test]
     fn only_readers_get_the_registry() {
         let words = |words: [&str; 2]| words.map(str::to_owned).to_vec();
-        let (security, registry) = (words(["--user", "a b"]), words(["--schema-registry", "r"]));
+        let security = words(["--user", "a b"]);
+        let registry = words(["--schema-registry", "r"]);
         let shared = CommandOptions { security, registry, ..open() };
         let text = |subcommand| CommandLine::new(subcommand, "t").text(&shared);
         assert_eq!(text("find"), "thalweg find t --broker f:1 --user 'a b' --schema-registry r");

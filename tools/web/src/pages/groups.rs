@@ -76,7 +76,8 @@ fn urgency(group: &Group) -> i64 {
 
 async fn page(viewer: Viewer, Query(query): Query<Parameters>) -> Result<Response, HttpError> {
     let status = form::optional("status", &query.status, str::parse::<Status>)?;
-    let (snapshot, sort) = (&viewer.snapshot, query.sort.unwrap_or(Sort::Trouble));
+    let snapshot = &viewer.snapshot;
+    let sort = query.sort.unwrap_or(Sort::Trouble);
     let others = [("status", status.map_or("", Status::name))];
     let listing = Listing { path: "/groups", filter: &query.q, sort: sort.name(), others: &others };
     let matches = listing.matcher();

@@ -29,7 +29,8 @@ enum Kind {
 }
 
 async fn results(viewer: Viewer, Query(query): Query<Parameters>) -> Html<String> {
-    let (figures, typed) = (&viewer.snapshot.figures, query.q.trim().to_lowercase());
+    let figures = &viewer.snapshot.figures;
+    let typed = query.q.trim().to_lowercase();
     let kind = |is_internal| if is_internal { Kind::InternalTopic } else { Kind::Topic };
     let topics = figures.topics.iter().map(|it| (kind(it.internal), it.topic.as_str()));
     let groups = figures.groups.iter().map(|it| (Kind::Group, it.group.as_str()));

@@ -60,8 +60,8 @@ async fn page(viewer: Viewer) -> Response {
 fn verdict(snapshot: &Snapshot) -> Markup {
     let (tone, headline) = snapshot.verdict();
     let figures = &snapshot.figures;
-    let (all, answering) =
-        (snapshot.brokers().count(), snapshot.brokers().filter(|it| !it.is_gone).count());
+    let all = snapshot.brokers().count();
+    let answering = snapshot.brokers().filter(|it| !it.is_gone).count();
     let detail = html! {
         @if let Some(reason) = snapshot.silence.as_ref().or(snapshot.refusal.as_ref()) {
             (ui::prose(reason))

@@ -137,7 +137,8 @@ impl Sampler {
             refusal: None,
             checked_at: None,
         };
-        let (sampler, stopping) = (Arc::clone(self), web.stopping().clone());
+        let sampler = Arc::clone(self);
+        let stopping = web.stopping().clone();
         tokio::spawn(async move {
             RUNNING.fetch_add(1, Ordering::Relaxed);
             let ended = stopping.run_until_cancelled(Box::pin(worker.run())).await;

@@ -94,8 +94,10 @@ impl PendingLogin {
         provider: &dyn Provider,
         origin: &str,
     ) -> Result<String, HttpError> {
-        let (state, nonce) = (self.derive("state"), self.derive("nonce"));
-        let (challenge, redirect) = (hash(&self.derive("verifier")), redirect_uri(origin));
+        let state = self.derive("state");
+        let nonce = self.derive("nonce");
+        let challenge = hash(&self.derive("verifier"));
+        let redirect = redirect_uri(origin);
         let parameters = [
             ("response_type", "code"),
             ("redirect_uri", &redirect),
@@ -114,7 +116,8 @@ impl PendingLogin {
         origin: &str,
         callback: &Callback,
     ) -> Result<Tokens, HttpError> {
-        let (verifier, redirect) = (self.derive("verifier"), redirect_uri(origin));
+        let verifier = self.derive("verifier");
+        let redirect = redirect_uri(origin);
         let grant = [
             ("grant_type", "authorization_code"),
             ("code", callback.code()?),

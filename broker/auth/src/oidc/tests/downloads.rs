@@ -33,8 +33,8 @@ impl Following {
         let metrics = Metrics::new(&BrokerConfig::default());
         let (keys, refresher) = DownloadedKeys::new(Arc::clone(&metrics.security));
         let following = Self { published: Arc::default(), downloads: Arc::default(), keys };
-        let (published, count) =
-            (Arc::clone(&following.published), Arc::clone(&following.downloads));
+        let published = Arc::clone(&following.published);
+        let count = Arc::clone(&following.downloads);
         tokio::spawn(refresher.run(move || {
             count.fetch_add(1, Ordering::Relaxed);
             let keys = published.lock().unwrap().as_deref().map(key_set);
@@ -55,7 +55,9 @@ impl Following {
 
 #[tokio::test(start_paused = true)]
 async fn unknown_keys_cause_few_downloads() {
-    let (broker, old, new) = (Following::start(), TokenSigner::new("old"), TokenSigner::new("new"));
+    let broker = Following::start();
+    let old = TokenSigner::new("old");
+    let new = TokenSigner::new("new");
     broker.publish(Some(&old));
     assert_eq!(broker.check(&old).await, Ok(()));
     let mut refusals = 0;
@@ -77,7 +79,9 @@ async fn unknown_keys_cause_few_downloads() {
 
 #[tokio::test(start_paused = true)]
 async fn outage_keeps_the_last_keys() {
-    let (broker, old, new) = (Following::start(), TokenSigner::new("old"), TokenSigner::new("new"));
+    let broker = Following::start();
+    let old = TokenSigner::new("old");
+    let new = TokenSigner::new("new");
     assert_eq!(broker.check(&old).await, Err(TokenError::KeysUnavailable));
     broker.publish(Some(&old));
     sleep(Duration::from_secs(11)).await;
@@ -89,7 +93,9 @@ async fn outage_keeps_the_last_keys() {
 
 #[tokio::test(start_paused = true)]
 async fn withdrawn_key_ends_after_an_hour() {
-    let (broker, old, new) = (Following::start(), TokenSigner::new("old"), TokenSigner::new("new"));
+    let broker = Following::start();
+    let old = TokenSigner::new("old");
+    let new = TokenSigner::new("new");
     broker.publish(Some(&old));
     assert_eq!(broker.check(&old).await, Ok(()));
     broker.publish(Some(&new));
@@ -109,7 +115,8 @@ async fn serve(host: &str, respond: fn(&str, &str) -> (u16, String)) -> Download
     tokio::spawn(async move {
         while let Ok((socket, _)) = listener.accept().await {
             let Ok(stream) = Stream::accept(socket, Arc::clone(&config)).await else { continue };
-            let (mut stream, mut head) = (BufReader::new(stream), String::new());
+            let mut stream = BufReader::new(stream);
+            let mut head = String::new();
             while stream.read_line(&mut head).await.unwrap() > "\r\n".len() {}
             let (status, body) = respond(&url, head.split(' ').nth(1).unwrap());
             let length = body.len();

@@ -27,7 +27,8 @@ impl Property {
 
     /// The setting `key` of Thalweg, on behalf of this one.
     pub(in crate::config) fn sets(&self, key: &str, raw: Raw) -> SourceSetting {
-        let (origin, alias) = (self.origin.clone(), Some(self.name.clone()));
+        let origin = self.origin.clone();
+        let alias = Some(self.name.clone());
         SourceSetting { key: key.to_owned(), raw, origin, alias }
     }
 

@@ -64,7 +64,8 @@ fn topic(word: &str, is_alone: bool, default_partitions: &str) -> Option<WantedT
     let mut parts = word.splitn(4, ':');
     let name = parts.next()?;
     let mut number = || parts.next().filter(|part| !["", "-1"].contains(part));
-    let (partitions, factor) = (number().unwrap_or(default_partitions), number().unwrap_or(""));
+    let partitions = number().unwrap_or(default_partitions);
+    let factor = number().unwrap_or("");
     let policy = parts.next().unwrap_or("");
     WantedTopic::parse(&format!("{name}:{partitions}:{factor}:{policy}"))
 }

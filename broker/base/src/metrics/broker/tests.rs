@@ -86,7 +86,8 @@ fn every_line_is_valid() {
 #[test]
 fn guards_decrement_when_dropped() {
     let metrics = metrics(10, 10);
-    let (one, two) = (metrics.connections.request(), metrics.connections.request());
+    let one = metrics.connections.request();
+    let two = metrics.connections.request();
     let handshake = metrics.connections.handshake();
     has(&metrics.render(), "thalweg_requests_in_flight 2");
     has(&metrics.render(), "thalweg_connections_in_handshake 1");
@@ -98,7 +99,8 @@ fn guards_decrement_when_dropped() {
 #[test]
 fn topic_series_end_with_last_replica() {
     let metrics = metrics(10, 10);
-    let (one, two) = (metrics.topic(&topic("events")), metrics.topic(&topic("events")));
+    let one = metrics.topic(&topic("events"));
+    let two = metrics.topic(&topic("events"));
     one.produced(500, 7);
     drop(one);
     two.produced(500, 3);
@@ -166,7 +168,8 @@ fn partitions_beyond_maximum_have_no_series() {
 #[test]
 fn recreated_partition_keeps_its_series() {
     let metrics = metrics(1, 10);
-    let (topic, index) = (topic("events"), PartitionIndex::new(0));
+    let topic = topic("events");
+    let index = PartitionIndex::new(0);
     let deleted = metrics.partition(&topic, index);
     deleted.show(&FIGURES);
     // A deleted partition may still be read when one with the same name is created.
@@ -219,7 +222,8 @@ fn directory_has_one_state() {
 
 #[test]
 fn collectors_run_before_each_rendering_of_their_broker() {
-    let (one, two) = (metrics(10, 10), metrics(10, 10));
+    let one = metrics(10, 10);
+    let two = metrics(10, 10);
     let topics = one.broker.topics.clone();
     one.before_render(move || topics.increment(1));
     assert!(one.render().contains("thalweg_topics 1\n"));

@@ -77,7 +77,8 @@ fn each_counterpart_gets_the_value() {
     let rows = table.lines().skip(2).map(|row| row.split('`').collect::<Vec<_>>());
     let mut checked = 0;
     for row in rows.filter(|row| !["listeners", "join"].contains(&row[3])) {
-        let (kafkas, ours) = (row[1], row[3]);
+        let kafkas = row[1];
+        let ours = row[3];
         let unit = match kafkas.rsplit('.').next() {
             Some("hours") => "h",
             Some("minutes") => "min",

@@ -110,10 +110,13 @@ impl Question<'_> {
 
 #[test]
 fn index_agrees_with_a_naive_model() {
-    let (mut allowed, mut denied, mut unmatched) = (0, 0, 0);
+    let mut allowed = 0;
+    let mut denied = 0;
+    let mut unmatched = 0;
     for seed in 0..100 {
         let mut rng = Rng::with_seed(seed);
-        let (mut acls, mut model) = (Acls::default(), BTreeSet::new());
+        let mut acls = Acls::default();
+        let mut model = BTreeSet::new();
         for _ in 0..60 {
             let acl = rng.choice(&model).filter(|_| rng.u8(..4) == 0).cloned();
             let (acl, is_present) = match acl {
@@ -135,7 +138,8 @@ fn index_agrees_with_a_naive_model() {
                 let name = &random_name(&mut rng, 4);
                 let user = pick(&mut rng, &["ann", "anna", "bob"]);
                 let address = pick(&mut rng, &ADDRESSES).parse::<IpAddr>().unwrap();
-                let (operation, kind) = (pick(&mut rng, &OPERATIONS[1..]), pick(&mut rng, &KINDS));
+                let operation = pick(&mut rng, &OPERATIONS[1..]);
+                let kind = pick(&mut rng, &KINDS);
                 let question = Question { user, address, operation, kind, name };
                 let decision = acls.decide(user, address, operation, kind, name);
                 let (permission, count) = match decision {

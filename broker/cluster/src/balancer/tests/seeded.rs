@@ -20,7 +20,8 @@ impl History {
     /// Without `has_mixed_factors`, all topics are automatic.
     fn new(seed: u64, has_racks: bool, has_mixed_factors: bool) -> Self {
         let mut random = Rng::with_seed(seed);
-        let (mut world, mut topics) = (World::of(0), Vec::new());
+        let mut world = World::of(0);
+        let mut topics = Vec::new();
         let brokers = random.i32(4..=7);
         for broker in 1..=brokers {
             world.join(random.choice(RACKS).filter(|_| has_racks));

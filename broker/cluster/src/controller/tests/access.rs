@@ -71,7 +71,8 @@ fn quota(value: f64) -> Quota {
 #[test]
 fn user_lives_as_long_as_a_credential() {
     use ScramHash::{Sha256, Sha512};
-    let (mut cluster, user) = (Cluster::of(1), || "ann".to_owned());
+    let mut cluster = Cluster::of(1);
+    let user = || "ann".to_owned();
     let replace =
         AccessEdit::ReplaceCredentials { user: user(), credentials: vec![credential(Sha512, 2)] };
     let set = AccessEdit::SetCredential { user: user(), credential: credential(Sha256, 3) };
@@ -169,7 +170,8 @@ fn invalid_edits_are_refused() {
     let mut cluster = Cluster::of(1);
     let with = |credentials| AccessEdit::AddUser { user: "ann".to_owned(), credentials };
     let valid = credential(ScramHash::Sha256, 1);
-    let (credentials, request) = (ErrorCode::InvalidCredential, ErrorCode::InvalidRequest);
+    let credentials = ErrorCode::InvalidCredential;
+    let request = ErrorCode::InvalidRequest;
     for (edit, code) in [
         (add_user("admin"), credentials),
         (add_user("ANONYMOUS"), credentials),
@@ -242,7 +244,8 @@ fn acls_have_limits_and_fit_a_snapshot() {
 
 #[test]
 fn image_keeps_only_the_newest_large_responses() {
-    let (mut image, response) = (Image::default(), bytes::Bytes::from(vec![0; 10 << 20]));
+    let mut image = Image::default();
+    let response = bytes::Bytes::from(vec![0; 10 << 20]);
     let id = |sequence| RequestId { broker: super::id(1), incarnation: 1, sequence };
     for sequence in 0..5 {
         let answers = vec![AnsweredRequest { id: id(sequence), response: response.clone() }];

@@ -74,7 +74,8 @@ fn repeated_registration_gets_the_same_id() {
     let mut cluster = Cluster::of(2);
     let start = Registration { incarnation: 5, ..registration(2) };
     cluster.register(start.clone());
-    let (epoch, index) = (cluster.epoch(2), cluster.image.index());
+    let epoch = cluster.epoch(2);
+    let index = cluster.image.index();
     cluster.register(start);
     assert_eq!((cluster.epoch(2), cluster.image.index()), (epoch, index));
     cluster.register(Registration { incarnation: 6, ..registration(2) });
@@ -110,7 +111,8 @@ fn restart_ends_leaderships() {
 #[test]
 fn requests_of_an_earlier_start_are_refused() {
     let mut cluster = Cluster::with_partition(&[]);
-    let (broker, broker_epoch) = (id(2), cluster.epoch(2));
+    let broker = id(2);
+    let broker_epoch = cluster.epoch(2);
     cluster.register(registration(2));
     let requests = [
         ControllerRequest::ChangeFence { broker, broker_epoch, fenced: false, replicas: vec![] },
@@ -147,7 +149,8 @@ fn directory_is_assigned_once() {
     let mut cluster = Cluster::of(1);
     cluster.create(new_topic("t", 3, 1));
     let second = directory(2);
-    let (broker, broker_epoch) = (id(1), cluster.epoch(1));
+    let broker = id(1);
+    let broker_epoch = cluster.epoch(1);
     let request = ControllerRequest::RegisterDirectory { broker, broker_epoch, directory: second };
     cluster.submit(&request).unwrap();
     let mut assign = |index: i32, directory| {

@@ -27,7 +27,8 @@ fn set(cluster: &mut Cluster, edits: &[(BrokerId, &str, Option<&str>)]) -> Resul
 /// A cluster of one broker that began with this metadata version and this mode.
 fn begun_with(version: u16, balance: Balance) -> Cluster {
     let mut cluster = Cluster::of(0);
-    (cluster.rules.metadata_version_first, cluster.rules.balance_first) = (version, balance);
+    cluster.rules.metadata_version_first = version;
+    cluster.rules.balance_first = balance;
     cluster.register(registration(1));
     cluster
 }
@@ -110,7 +111,8 @@ fn factor_is_stored_and_fixed_by_the_upgrade() {
 #[test]
 fn new_requests_need_the_upgrade() {
     let mut cluster = begun_with(QUORUM_SINCE, Balance::On);
-    let (broker, validate_only) = (id(1), false);
+    let broker = id(1);
+    let validate_only = false;
     for request in [
         ControllerRequest::MoveReplicas { orders: Vec::new(), validate_only },
         ControllerRequest::FinishMoves { partitions: Vec::new() },

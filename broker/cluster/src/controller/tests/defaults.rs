@@ -14,7 +14,8 @@ const DURABILITY: &str = "topic_defaults.durability";
 
 impl Cluster {
     pub(super) fn set_default(&mut self, name: &str, value: Option<&str>) -> Result<(), Refusal> {
-        let (name, value) = (name.to_owned(), value.map(str::to_owned));
+        let name = name.to_owned();
+        let value = value.map(str::to_owned);
         let edits = vec![SettingEdit { broker: BrokerId::NONE, name, value }];
         self.submit(&ControllerRequest::ChangeSettings { edits, validate_only: false }).map(drop)
     }
@@ -25,8 +26,10 @@ impl Cluster {
         entries: &[(&str, &str)],
     ) -> Result<(), Refusal> {
         let entries = entries.iter().chain(&[("auto_create_topics", "true")]).copied();
-        let (broker_epoch, defaults) = (self.epoch(broker), Defaults::from_entries(entries));
-        let (broker, defaults) = (id(broker), defaults.entries());
+        let broker_epoch = self.epoch(broker);
+        let defaults = Defaults::from_entries(entries);
+        let broker = id(broker);
+        let defaults = defaults.entries();
         self.submit(&ControllerRequest::ReportDefaults { broker, broker_epoch, defaults }).map(drop)
     }
 
@@ -71,7 +74,9 @@ fn report_counts_until_it_is_replaced_or_its_broker_removed() {
 #[test]
 fn report_of_an_earlier_start_is_refused() {
     let mut cluster = Cluster::of(2);
-    let (broker, broker_epoch, defaults) = (id(2), cluster.epoch(2), [].into());
+    let broker = id(2);
+    let broker_epoch = cluster.epoch(2);
+    let defaults = [].into();
     cluster.register(registration(2));
     let late =
         cluster.submit(&ControllerRequest::ReportDefaults { broker, broker_epoch, defaults });
@@ -166,7 +171,8 @@ fn copy_of_a_broker_keeps_the_defaults_of_the_cluster() {
     cluster.report_defaults(2, &[]).unwrap();
     cluster.set_default(RETENTION, Some("-1")).unwrap();
     let records = plan_new_cluster(&cluster.image, id(1), ClusterId::from_bytes([9; 16])).unwrap();
-    let (index, term) = (cluster.image.index(), cluster.image.term());
+    let index = cluster.image.index();
+    let term = cluster.image.term();
     cluster.image = Image::default().with_entry(index, term, &records).unwrap();
     assert_eq!(cluster.applied_to("t").retention_ms, -1);
     assert!(cluster.image.settings().reported_defaults().is_empty());

@@ -124,7 +124,8 @@ fn partitions_of_a_batch_fail_separately() {
 #[test]
 fn troubled_replica_is_in_the_isr_only_while_needed() {
     let mut cluster = Cluster::with_partition(&[]);
-    let (broker_epoch, troubled) = (cluster.epoch(3), vec![directory(3)]);
+    let broker_epoch = cluster.epoch(3);
+    let troubled = vec![directory(3)];
     let offline = Vec::new();
     let report =
         ControllerRequest::ReportDirectories { broker: id(3), broker_epoch, offline, troubled };

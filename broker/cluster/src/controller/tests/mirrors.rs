@@ -69,8 +69,10 @@ fn mirrors_wait_for_version_5() {
 #[test]
 fn new_mirror_has_exactly_source_and_first_epoch() {
     let mut cluster = Cluster::of(1);
-    let ([source, first], end) = (MIRROR, (MIRROR_END_EPOCH, "1001"));
-    let (negative, highest) = ((MIRROR_FIRST_EPOCH, "-1"), (MIRROR_FIRST_EPOCH, "2147483647"));
+    let [source, first] = MIRROR;
+    let end = (MIRROR_END_EPOCH, "1001");
+    let negative = (MIRROR_FIRST_EPOCH, "-1");
+    let highest = (MIRROR_FIRST_EPOCH, "2147483647");
     for configs in [
         &[source][..],
         &[first],
@@ -142,7 +144,8 @@ fn attached_store_tells_whether_a_topic_is_a_mirror() {
         if is_promoted {
             cluster.promote("t").unwrap();
         }
-        let (state, name) = (cluster.mirror_state(), CatalogName { number: 1, random: 9 });
+        let state = cluster.mirror_state();
+        let name = CatalogName { number: 1, random: 9 };
         let catalog = Catalog::of(&cluster.image, KnownCatalog { name, time: TimestampMs::new(5) });
         cluster.image = old;
         cluster.apply_records(&recover(&cluster.image, id(1)).unwrap());

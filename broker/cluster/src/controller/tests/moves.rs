@@ -21,7 +21,9 @@ impl Cluster {
         let mut cluster = Self::of(5);
         let replicas = (0..).zip(lists).map(|(index, it)| (PartitionIndex::new(index), ids(it)));
         let configs = configs.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned()));
-        let (name, replicas, configs) = ("t".to_owned(), replicas.collect(), configs.collect());
+        let name = "t".to_owned();
+        let replicas = replicas.collect();
+        let configs = configs.collect();
         cluster.create(NewTopic { name, replicas, configs, ..NewTopic::default() });
         for (index, list) in (0..).zip(lists) {
             for broker in *list {

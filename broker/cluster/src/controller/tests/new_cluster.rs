@@ -9,7 +9,8 @@ const NEW: ClusterId = ClusterId::from_bytes([9; 16]);
 
 fn copy_of(original: &Cluster, broker: i32) -> Cluster {
     let records = plan_new_cluster(&original.image, id(broker), NEW).unwrap();
-    let (index, term) = (original.image.index().next(), original.image.term());
+    let index = original.image.index().next();
+    let term = original.image.term();
     Cluster { image: Image::default().with_entry(index, term, &records).unwrap(), ..Cluster::of(0) }
 }
 

@@ -46,7 +46,8 @@ fn new_topic_is_spread_beside_an_empty_broker() {
             cluster.create(new_topic("idle", 50, 3));
             cluster.add_broker(brokers);
             cluster.create(new_topic("busy", partitions, factor));
-            let (led, held) = (cluster.shares("busy", 0..1), cluster.shares("busy", 0..3));
+            let led = cluster.shares("busy", 0..1);
+            let held = cluster.shares("busy", 0..3);
             assert!(difference(&led) <= 1 && difference(&held) <= 2, "{led:?} {held:?}");
         }
     }
@@ -130,7 +131,8 @@ fn one_request_places_topics_like_many_requests() {
         ..TopicChange::default()
     };
     let [together, apart] = [topics.len(), 1].map(|at_once| {
-        let (mut cluster, validate_only) = (Cluster::of(5), false);
+        let mut cluster = Cluster::of(5);
+        let validate_only = false;
         for topics in topics.chunks(at_once).map(<[_]>::to_vec) {
             cluster.submit(&ControllerRequest::CreateTopics { topics, validate_only }).unwrap();
         }

@@ -15,7 +15,8 @@ impl Cluster {
 #[test]
 fn furthest_of_the_other_replicas_leads() {
     let mut cluster = Cluster::with_partition(&[]);
-    let (epoch, producer_next) = (cluster.epoch(2), cluster.image.producer_next());
+    let epoch = cluster.epoch(2);
+    let producer_next = cluster.image.producer_next();
     cluster.recover(2);
     cluster.check(-1, &[], &[]);
     assert_eq!((cluster.image.controller(), cluster.image.recovery()), (id(2), 1));

@@ -41,7 +41,8 @@ fn replicas_of_a_removed_broker_move() {
     for (topic, partition) in cluster.image.partitions() {
         let old = &before.topic(topic.id).unwrap().partitions;
         let old = old.iter().find(|it| it.index == partition.index).unwrap();
-        let (old, new): (Vec<_>, Vec<_>) = (old.brokers().collect(), partition.brokers().collect());
+        let old: Vec<_> = old.brokers().collect();
+        let new: Vec<_> = partition.brokers().collect();
         assert_eq!((new.len(), new.contains(&id(3))), (3, false), "{partition:?}");
         let moved = old.iter().zip(&new).filter(|(old, new)| old != new);
         assert!(moved.clone().all(|(old, _)| *old == id(3)), "{old:?} {new:?}");

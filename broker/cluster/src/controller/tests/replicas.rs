@@ -26,7 +26,8 @@ fn spread_over_racks_and_leaders() {
     cluster.submit(&sole).unwrap();
     cluster.create(new_topic("t", 20, 3));
     cluster.create(new_topic("u", 10, 3));
-    let (mut led, mut held) = ([0; 6], [0; 6]);
+    let mut led = [0; 6];
+    let mut held = [0; 6];
     for (_, partition) in cluster.image.partitions() {
         let place = |broker: BrokerId| usize::try_from(broker.get() - 1).unwrap();
         led[place(partition.leader)] += 1;
@@ -56,7 +57,8 @@ fn late_request_creates_no_later_replica() {
     let current = cluster.created(0, directory(broker.get()));
     let late = CreatedReplica { leader_epoch: before.leader_epoch, ..current.clone() };
     let mut assign = |created| {
-        let (broker_epoch, replicas) = (cluster.epoch(broker.get()), vec![created]);
+        let broker_epoch = cluster.epoch(broker.get());
+        let replicas = vec![created];
         let request = ControllerRequest::AssignDirectories { broker, broker_epoch, replicas };
         match cluster.submit(&request).unwrap() {
             ControllerResponse::Each { mut results } => results.pop().unwrap(),

@@ -57,7 +57,8 @@ fn restored_topic_takes_writes_and_keeps_its_settings() {
 
 #[test]
 fn producer_ids_are_above_those_of_logs_and_clock() {
-    let (epoch, now) = (TimestampMs::new(0), TimestampMs::new(1_800_000_000_000));
+    let epoch = TimestampMs::new(0);
+    let now = TimestampMs::new(1_800_000_000_000);
     assert!(restore(1 << 60, epoch).producer_next().get() > 1 << 60);
     assert!(restore(7, now).producer_next() > first_producer_id(now));
 }

@@ -53,7 +53,8 @@ fn former_disk_keeps_the_id() {
 fn broker_lost_before_a_recovery_has_no_successor() {
     let mut cluster = third_is_dead();
     let records = recover(&cluster.image, id(2)).unwrap();
-    let (index, term) = (cluster.image.index().next(), cluster.image.term());
+    let index = cluster.image.index().next();
+    let term = cluster.image.term();
     cluster.image = cluster.image.with_entry(index, term, &records).unwrap();
     assert_eq!(cluster.register(blank(8, &[3, 80])), id(4));
     assert_eq!(cluster.register(blank(9, &[3, 80])), id(4), "it has joined after the recovery");

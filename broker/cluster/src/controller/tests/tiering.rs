@@ -38,7 +38,8 @@ impl Cluster {
     }
 
     pub(super) fn apply_records(&mut self, records: &[Record]) {
-        let (index, term) = (self.image.index().next(), self.image.term());
+        let index = self.image.index().next();
+        let term = self.image.term();
         self.image = self.image.with_entry(index, term, records).unwrap();
     }
 
@@ -47,14 +48,16 @@ impl Cluster {
     }
 
     pub(super) fn raise_start(&mut self, epoch: i32, start: i64) -> bool {
-        let (leader_epoch, log_start) = (LeaderEpoch::new(epoch), Offset::new(start));
+        let leader_epoch = LeaderEpoch::new(epoch);
+        let log_start = Offset::new(start);
         let raises = vec![StartRaise { partition: at(0), leader_epoch, log_start }];
         self.accepts_change(&ControllerRequest::RaiseStarts { raises })
     }
 
     fn extend_head(&mut self, last: ObjectRef) -> bool {
         let ObjectName { first, epoch: leader_epoch, .. } = last.name;
-        let (partition, newest) = (at(0), last.last_append);
+        let partition = at(0);
+        let newest = last.last_append;
         let extensions = vec![Extension {
             partition,
             leader_epoch,
@@ -245,7 +248,8 @@ fn catalog_without_defaults_keeps_all_records() {
 fn catalog_replaces_records_of_a_leader_only_on_request() {
     // The other cluster has uploaded more than this cluster, as much, and less.
     for own_end in [5, 10, 15] {
-        let (mut cluster, mut other) = (tiered(), tiered());
+        let mut cluster = tiered();
+        let mut other = tiered();
         cluster.extend_head(ObjectRef::sample(0, own_end, 0));
         other.extend_head(ObjectRef::sample(0, 7, 0));
         other.extend_head(ObjectRef::sample(7, 10, 0));
@@ -342,7 +346,8 @@ fn catalog_notices_every_changed_byte() {
     let mut cluster = tiered();
     cluster.extend_head(ObjectRef::sample(0, 10, 0));
     let catalog = cluster.begin_catalog(1);
-    let (name, bytes) = (catalog.label().name, catalog.encode());
+    let name = catalog.label().name;
+    let bytes = catalog.encode();
     assert_eq!(Catalog::decode(name, &bytes).unwrap().encode(), bytes);
     for place in 0..bytes.len() {
         let mut changed = bytes.to_vec();

@@ -29,7 +29,8 @@ impl Cluster {
     fn vote(&mut self, groups: &[&[i32]]) {
         let group = |brokers: &&[i32]| ids(brokers).into_iter().map(voter).collect();
         let groups = groups.iter().map(group).collect();
-        let (named_by, term) = (MetadataIndex::new(1), Term::FIRST);
+        let named_by = MetadataIndex::new(1);
+        let term = Term::FIRST;
         self.apply(VotersChanged {
             voters: Voters { named_by, term, groups, learners: Vec::new() },
         });
@@ -85,7 +86,8 @@ fn parse(row: &str) -> (Cluster, VoterSelection) {
         cluster.fence(broker);
     }
     for broker in with('x') {
-        let (id, epoch) = (id(broker), cluster.epoch(broker));
+        let id = id(broker);
+        let epoch = cluster.epoch(broker);
         let removed = RemovedBroker { id, epoch, directories: Vec::new(), was_drained: false };
         cluster.apply(BrokerRemoved { removed });
     }
@@ -140,7 +142,8 @@ fn next_voters() {
 fn fenced_time_starts_anew_with_each_outage() {
     let (mut cluster, mut choice) = parse("1* 2* 3* 4");
     let limit = REPLACED_AFTER.as_secs();
-    let (first, second) = (1_000, 1_000 + limit);
+    let first = 1_000;
+    let second = 1_000 + limit;
     cluster.fence(3);
     pass(&mut choice, &cluster, first..second);
     assert_eq!(choice.choose(&cluster.image, at_second(second - 1)), None);

@@ -86,8 +86,12 @@ impl Plant for Defect {}
 impl Group {
     fn new(machines: usize, starts_left: u64, losses_left: u64) -> Self {
         let machine = Machine { disk: None, process: Process::Stopped, sees: machines };
-        let (absent, machines) = (machines, vec![machine; machines]);
-        let (starts, formed, has_shared_name, defect) = (0, 0, false, None);
+        let absent = machines;
+        let machines = vec![machine; machines];
+        let starts = 0;
+        let formed = 0;
+        let has_shared_name = false;
+        let defect = None;
         Self { machines, absent, starts, starts_left, losses_left, formed, has_shared_name, defect }
     }
 
@@ -279,7 +283,8 @@ fn unanswered(one: usize, count: usize) -> Vec<Option<ListedBroker>> {
 fn visit_all(group: Group) -> (usize, bool) {
     let hasher = RandomState::new();
     let mut visited = HashSet::from([hasher.hash_one(&group)]);
-    let (mut left, mut has_formed) = (vec![group], false);
+    let mut left = vec![group];
+    let mut has_formed = false;
     while let Some(group) = left.pop() {
         group.check();
         has_formed |= group.formed > 0;

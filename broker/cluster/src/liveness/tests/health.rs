@@ -11,7 +11,8 @@ impl World {
         let mut world = Self::of(brokers);
         let group = (1..=3).map(|broker| VoterId { broker: id(broker), number: 1 }).collect();
         let voters = Voters { groups: vec![group], ..Voters::default() };
-        let (index, records) = (world.image.index().next(), [VotersChanged { voters }.into()]);
+        let index = world.image.index().next();
+        let records = [VotersChanged { voters }.into()];
         world.image = world.image.with_entry(index, Term::FIRST, &records).unwrap();
         world
     }
@@ -54,8 +55,8 @@ impl World {
     fn sync(&mut self, medians_ms: [Option<u64>; 3]) {
         for _ in 0..5 {
             for (broker, median) in (1..).zip(medians_ms) {
-                let (incarnation, sync_median) =
-                    (self.known(broker).incarnation, median.map(Duration::from_millis));
+                let incarnation = self.known(broker).incarnation;
+                let sync_median = median.map(Duration::from_millis);
                 let usage = Usage { sync_median, ..Usage::new(id(broker), incarnation) };
                 self.liveness.reported(&usage);
             }
@@ -68,8 +69,8 @@ impl World {
         for _ in 0..2 {
             self.pass(1, heard);
             for broker in by {
-                let (incarnation, unreachable) =
-                    (self.known(*broker).incarnation, vec![id(target)]);
+                let incarnation = self.known(*broker).incarnation;
+                let unreachable = vec![id(target)];
                 let usage = Usage { unreachable, ..Usage::new(id(*broker), incarnation) };
                 self.liveness.reported(&usage);
             }

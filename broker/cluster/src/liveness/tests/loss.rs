@@ -48,7 +48,8 @@ impl World {
 fn check(brokers: i32, network: Network<'_>, expected: &[i32]) {
     let expected: Vec<_> = expected.iter().map(|broker| (*broker, Sickness::PacketLoss)).collect();
     for seed in 0..4 {
-        let (mut world, mut random) = (World::with_voters(brokers), fastrand::Rng::with_seed(seed));
+        let mut world = World::with_voters(brokers);
+        let mut random = fastrand::Rng::with_seed(seed);
         for second in 1..=30 {
             world.survey(1, network, &mut random);
             let sick = world.sick();
@@ -85,7 +86,8 @@ fn loss_without_a_single_culprit_blames_nobody() {
 
 #[test]
 fn one_spoilt_survey_is_no_sign() {
-    let (mut world, mut random) = (World::with_voters(3), fastrand::Rng::with_seed(1));
+    let mut world = World::with_voters(3);
+    let mut random = fastrand::Rng::with_seed(1);
     world.survey(2, &lossy(&[], 0), &mut random);
     world.survey(1, &lossy(&[3], 90), &mut random);
     assert!(world.liveness.loss.is_unreliable(id(3)), "the survey has found the loss");
@@ -95,7 +97,8 @@ fn one_spoilt_survey_is_no_sign() {
 
 #[test]
 fn lossy_broker_returns_when_it_is_well() {
-    let (mut world, mut random) = (World::with_voters(3), fastrand::Rng::with_seed(1));
+    let mut world = World::with_voters(3);
+    let mut random = fastrand::Rng::with_seed(1);
     world.survey(300, &lossy(&[3], 20), &mut random);
     world.survey(25, &lossy(&[], 0), &mut random);
     assert_eq!(world.sick(), [(3, Sickness::PacketLoss)]);
@@ -105,7 +108,8 @@ fn lossy_broker_returns_when_it_is_well() {
 
 #[test]
 fn lossy_controller_resigns_and_blames_no_peer() {
-    let (mut world, mut random) = (World::with_voters(3), fastrand::Rng::with_seed(1));
+    let mut world = World::with_voters(3);
+    let mut random = fastrand::Rng::with_seed(1);
     world.survey(1, &lossy(&[1], 36), &mut random);
     world.block(&[2], &ALL);
     assert_eq!(world.sick(), [], "its probes prove nothing");
@@ -119,7 +123,8 @@ fn lossy_controller_resigns_and_blames_no_peer() {
 
 #[test]
 fn complaints_of_lossy_brokers_do_not_count() {
-    let (mut world, mut random) = (World::with_voters(9), fastrand::Rng::with_seed(1));
+    let mut world = World::with_voters(9);
+    let mut random = fastrand::Rng::with_seed(1);
     world.survey(4, &lossy(&[8, 9], 36), &mut random);
     world.complain(&[8, 9], 2, &[1, 2, 3, 4, 5, 6, 7, 8, 9]);
     assert_eq!(world.sick(), [(8, Sickness::PacketLoss), (9, Sickness::PacketLoss)]);

@@ -72,7 +72,8 @@ impl FileMetadataLog {
         let mut new: Vec<NewEntry<'_>> = Vec::new();
         for entry in entries.iter().skip(effects.len()) {
             let image = new.last().map_or(self.image.as_ref(), |last| &last.image);
-            let (index, next) = (entry.id.index, image.index().next());
+            let index = entry.id.index;
+            let next = image.index().next();
             if index != next || entry.id.term < image.term() {
                 return Err(foreign(format!("found entry {index}, expected {next}")));
             }
@@ -127,7 +128,8 @@ impl FileMetadataLog {
             )));
         }
         if !self.image.is_empty() && self.image.cluster() != image.cluster() {
-            let (found, expected) = (image.cluster(), self.image.cluster());
+            let found = image.cluster();
+            let expected = self.image.cluster();
             return Err(foreign(format!(
                 "a snapshot belongs to cluster {found}, this log to {expected}"
             )));

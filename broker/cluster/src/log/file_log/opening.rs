@@ -84,7 +84,8 @@ impl FileMetadataLog {
 
 /// The image after all entries, and the effect of each.
 fn replay(image: &Image, entries: &[Entry]) -> Result<(Image, Vec<Effect>), MetadataLogError> {
-    let (mut image, mut effects) = (image.clone(), Vec::with_capacity(entries.len()));
+    let mut image = image.clone();
+    let mut effects = Vec::with_capacity(entries.len());
     for entry in entries {
         let (next, effect) = next_image(&image, entry)?;
         image = next;

@@ -78,7 +78,8 @@ impl RecentEntries {
             return MetadataPart::Unknown { last: self.last() };
         }
         let missing = self.entries.iter().filter(|(id, _)| id.index > after.index);
-        let (mut entries, mut bytes) = (Vec::new(), 0);
+        let mut entries = Vec::new();
+        let mut bytes = 0;
         for (_, entry) in missing {
             bytes += entry.len();
             if bytes > bytes_max {

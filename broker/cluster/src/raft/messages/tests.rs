@@ -160,7 +160,8 @@ fn receive(bytes: Bytes) -> Result<(), DecodeError> {
 #[test]
 fn damaged_messages_never_panic() {
     let mut random = fastrand::Rng::with_seed(1);
-    let (mut accepted, mut refused) = (0, 0);
+    let mut accepted = 0;
+    let mut refused = 0;
     for request in requests() {
         let bytes = encode(&request);
         for _ in 0..2_000 {

@@ -49,7 +49,8 @@ impl VoterLink for Port {
         message: Bytes,
         timeout: Duration,
     ) -> BoxFuture<'_, Result<Bytes, PeerError>> {
-        let (peer, api) = (to.to_string(), "a test");
+        let peer = to.to_string();
+        let api = "a test";
         let switch = Arc::clone(&self.switch);
         let away = *switch.away.lock().unwrap();
         Box::pin(async move {
@@ -65,7 +66,8 @@ impl VoterLink for Port {
             match tokio::time::timeout(timeout, inbox.receive(message)).await {
                 Ok(Ok(response)) => Ok(response),
                 Ok(Err(error)) => {
-                    let (code, message) = (ErrorCode::Internal, error.to_string());
+                    let code = ErrorCode::Internal;
+                    let message = error.to_string();
                     Err(PeerError::Refused { peer, api, code, message })
                 }
                 Err(_elapsed) => Err(PeerError::TimedOut { peer, api, within: timeout }),
@@ -202,7 +204,8 @@ fn pauses_for_unreachable_voter_grow_up_to_a_bound() {
 #[test]
 fn only_a_timeout_is_followed_by_no_pause() {
     let of = |error: &PeerError| failure::<RPCError<VoterId, EmptyNode>>(error);
-    let (peer, api) = ("broker 2".to_owned(), "a test");
+    let peer = "broker 2".to_owned();
+    let api = "a test";
     let late = PeerError::TimedOut { peer: peer.clone(), api, within: PATIENCE };
     assert!(matches!(of(&late), RPCError::Network(_)));
     let refused = PeerError::Unreachable { peer, reason: "connection refused".to_owned() };

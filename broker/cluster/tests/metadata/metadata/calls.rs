@@ -20,7 +20,8 @@ fn voter() -> VoterId {
 }
 
 fn endpoints() -> Vec<Endpoint> {
-    let (listener, host) = ("listener-0".to_owned(), "broker-1.example".to_owned());
+    let listener = "listener-0".to_owned();
+    let host = "broker-1.example".to_owned();
     vec![Endpoint { listener, host, port: 9092 }]
 }
 
@@ -189,7 +190,8 @@ fn bodies_of_a_later_version_are_refused() {
 /// add lines.
 #[test]
 fn calls_and_replies_keep_their_bytes() {
-    let (calls, replies) = (calls(), replies());
+    let calls = calls();
+    let replies = replies();
     let bodies =
         calls.iter().map(ClusterCall::encode).chain(replies.iter().map(ClusterReply::encode));
     let lines: Vec<_> = bodies.map(|body| format!("{body:x}")).collect();

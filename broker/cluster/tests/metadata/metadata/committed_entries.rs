@@ -35,7 +35,8 @@ fn image(copy: &Shared) -> Arc<Image> {
 }
 
 fn planned(image: &Image, records: &[Record]) -> Result<Change, MetadataLogError> {
-    let (planned_on, time) = (image.changed(), TimestampMs::new(1_800_000_000_000));
+    let planned_on = image.changed();
+    let time = TimestampMs::new(1_800_000_000_000);
     Change::planned(image, Proposal { planned_on, time, records })
 }
 

@@ -86,7 +86,8 @@ fn invalid_proposal_changes_nothing() {
 #[test]
 fn tail_truncated_at_any_byte() {
     let (disk, ends) = written();
-    let (last_but_one, end) = (ends[ends.len() - 2], ends[ends.len() - 1]);
+    let last_but_one = ends[ends.len() - 2];
+    let end = ends[ends.len() - 1];
     drop(disk);
     for cut in last_but_one..=end {
         let (disk, _) = written();
@@ -179,7 +180,8 @@ fn failed_sync_ends_all_writes() {
     let failed = propose(&mut log, &[registered(1)]);
     assert!(matches!(failed, Err(MetadataLogError::Io { action: "sync", .. })), "{failed:?}");
     assert_eq!(log.image().index(), MetadataIndex::new(1));
-    let (syncs, writes) = (disk.syncs(), disk.writes());
+    let syncs = disk.syncs();
+    let writes = disk.writes();
     for _ in 0..2 {
         let again = propose(&mut log, &[registered(1)]);
         assert!(matches!(again, Err(MetadataLogError::Failed { .. })), "{again:?}");

@@ -74,7 +74,8 @@ pub(super) fn copy(name: &str) -> TempDir {
 
 /// Checks that the folder can be opened with the same meaning, and is not changed.
 fn check_read(name: &str, entries: &[Vec<Record>]) {
-    let (temp, expected) = (copy(name), content(&golden(name)));
+    let temp = copy(name);
+    let expected = content(&golden(name));
     let log = open_at(&OsFileSystem, temp.path(), NEVER).unwrap();
     assert_eq!(*log.image(), replayed(entries));
     assert_eq!(content(temp.path()), expected, "opening changes nothing");
@@ -82,7 +83,8 @@ fn check_read(name: &str, entries: &[Vec<Record>]) {
 
 #[track_caller]
 fn check_same(written: &Path, name: &str) {
-    let (written, expected) = (content(written), content(&golden(name)));
+    let written = content(written);
+    let expected = content(&golden(name));
     assert!(written == expected, "the files differ from {name}");
 }
 

@@ -32,7 +32,8 @@ fn options(requests_max: usize) -> MetadataOptions {
     /// Each start has its own incarnation.
     static INCARNATION: AtomicU64 = AtomicU64::new(1);
     let incarnation = INCARNATION.fetch_add(1, Ordering::Relaxed);
-    let (rules, clock) = (Rules::default(), Arc::new(SystemClock::new()));
+    let rules = Rules::default();
+    let clock = Arc::new(SystemClock::new());
     MetadataOptions { broker: BROKER, incarnation, rules, requests_max, clock }
 }
 
@@ -119,7 +120,8 @@ fn watchers_are_notified_before_the_response() {
     let disk = disk(1);
     let log = open(&disk, 1 << 20).unwrap();
     let heard = Arc::new(Mutex::new(Vec::new()));
-    let (first, second) = (Arc::clone(&heard), Arc::clone(&heard));
+    let first = Arc::clone(&heard);
+    let second = Arc::clone(&heard);
     let publisher = Publisher::new(log.image())
         .watched_by("first", move |new| {
             first.lock().unwrap().push(("first", new.index().get(), new.topic_count()));
@@ -226,7 +228,8 @@ fn defect_producer_id_twice() {
 
 #[test]
 fn failed_log_shows_in_readiness() {
-    let (disk, readiness) = (disk(1), Readiness::new());
+    let disk = disk(1);
+    let readiness = Readiness::new();
     let log = open(&disk, 1 << 20).unwrap();
     let publisher = Publisher::new(log.image());
     let (worker, handle) = MetadataWorker::new(options(16), log, publisher);

@@ -101,7 +101,8 @@ enum Step {
 
 impl Step {
     fn random(rng: &mut fastrand::Rng, content: &Content) -> Self {
-        let (last, kept) = (content.last(), &content.entries);
+        let last = content.last();
+        let kept = &content.entries;
         let term = content.vote.map_or(1, |vote| vote.leader_id.term);
         match rng.u8(0..10) {
             0..=1 => Self::Vote(Vote { committed: rng.bool(), ..Vote::new(term + 1, OTHER) }),

@@ -178,7 +178,8 @@ pub(crate) fn every_kind() -> Vec<Vec<Record>> {
 
 /// Entries to follow [`every_kind`], with the records and fields of metadata version 2.
 pub(crate) fn later_kinds() -> Vec<Vec<Record>> {
-    let (other, epoch) = (BrokerId::new(2), BrokerEpoch::new(3));
+    let other = BrokerId::new(2);
+    let epoch = BrokerEpoch::new(3);
     let registered = BrokerRegistered {
         broker: other,
         epoch,
@@ -323,7 +324,8 @@ pub(crate) fn defaults_kinds() -> Vec<Vec<Record>> {
     let changes = [("share.ordering", Some("key")), ("share.retry.backoff.ms", None)];
     let changes = changes.map(|(name, value)| (name.to_owned(), value.map(str::to_owned)));
     let sickness = Some(Sickness::PacketLoss);
-    let (first, end) = (ProducerId::new(1_000), ProducerId::new(2_000));
+    let first = ProducerId::new(1_000);
+    let end = ProducerId::new(2_000);
     let tiered = [("remote.storage.enable".to_owned(), Some("true".to_owned()))];
     let name = CatalogName { number: 7, random: 9 };
     vec![
@@ -369,7 +371,9 @@ pub(crate) fn witnesses_kinds() -> Vec<Vec<Record>> {
 /// same value.
 fn heads() -> Vec<(TopicPartition, Option<Head>)> {
     let at = |index| TopicPartition::new(topic_id(0xa4), PartitionIndex::new(index));
-    let (first, end, epoch) = (Offset::new(70), Offset::new(80), LeaderEpoch::new(3));
+    let first = Offset::new(70);
+    let end = Offset::new(80);
+    let epoch = LeaderEpoch::new(3);
     let last = ObjectRef {
         name: ObjectName { first, end, epoch, random: 11 },
         bytes: 1_000,
@@ -444,10 +448,12 @@ fn access_kinds() -> Vec<Record> {
         Acl { host: "10.0.0.1".to_owned(), ..Acl::deny("*", Operation::Alter, Pattern::cluster()) };
     let read = Acl::allow("former", Operation::Read, Pattern::literal(ResourceKind::Group, "g"));
     let quota = |user, client_id, key, value: Option<f64>| {
-        let (entity, value) = (QuotaEntity { user, client_id }, value.map(QuotaValue::new));
+        let entity = QuotaEntity { user, client_id };
+        let value = value.map(QuotaValue::new);
         Record::from(QuotaChanged { entity, key, value })
     };
-    let (billing, default) = (QuotaName::Named("billing".to_owned()), || Some(QuotaName::Default));
+    let billing = QuotaName::Named("billing".to_owned());
+    let default = || Some(QuotaName::Default);
     vec![
         user("billing", &[ScramHash::Sha256, ScramHash::Sha512]),
         user("former", &[ScramHash::Sha512]),

@@ -44,7 +44,8 @@ impl Links {
     }
 
     async fn exchange(&self, to: BrokerId, call: ClusterCall) -> Result<ClusterReply, PeerError> {
-        let (peer, api) = (host(to), call.name());
+        let peer = host(to);
+        let api = call.name();
         let is_muted = self.observer.get().muted == Some(self.caller);
         if is_muted && matches!(call, ClusterCall::SupportElection { .. }) {
             return Err(PeerError::NoAddress { peer });

@@ -150,7 +150,8 @@ impl Process {
         }
         let (service, own) = self.start_metadata(log).await?;
         handler.set(Arc::<ControllerService>::clone(&service)).unwrap();
-        let (here, others) = (Arc::clone(&service), Arc::<Links>::clone(&self.links));
+        let here = Arc::clone(&service);
+        let others = Arc::<Links>::clone(&self.links);
         let route: Arc<dyn ControllerLink> = Arc::new(ControllerRoute { here, others });
         let metadata = own.clone().changed_through(Arc::clone(&route));
         let take_part = async {
@@ -203,7 +204,8 @@ impl Process {
         log: FileMetadataLog,
     ) -> turmoil::Result<(Arc<ControllerService>, MetadataHandle)> {
         let Self { machine, links, clock, incarnation, .. } = self;
-        let (broker, image) = (machine.broker, log.image());
+        let broker = machine.broker;
+        let image = log.image();
         let images = watch::Sender::new(Arc::clone(&image));
         let quorum = Quorum::new(QuorumOptions {
             broker,
@@ -238,7 +240,8 @@ impl Process {
             worker.run();
         }));
         quorum.resume().await?;
-        let (asked, voter) = (Arc::clone(machine), quorum.clone());
+        let asked = Arc::clone(machine);
+        let voter = quorum.clone();
         tokio::spawn(async move {
             loop {
                 asked.has_job.notified().await;
@@ -277,7 +280,8 @@ impl Process {
             image_applied: image_applied.clone(),
             clock: Arc::clone(&self.clock),
         });
-        let (metadata, reports) = (metadata.clone(), Box::new(|_: &Image, _| Vec::new()));
+        let metadata = metadata.clone();
+        let reports = Box::new(|_: &Image, _| Vec::new());
         let presence = Presence { broker, epoch, metadata, reports, image_applied };
         tokio::join!(heartbeats.run(&self.stop), presence.keep(&self.stop));
     }
@@ -296,7 +300,8 @@ impl Process {
     }
 
     fn join_options<'a>(&'a self, controller: &'a dyn ControllerLink) -> JoinOptions<'a> {
-        let (clock, readiness) = (self.clock.as_ref(), &self.readiness);
+        let clock = self.clock.as_ref();
+        let readiness = &self.readiness;
         JoinOptions { controller, clock, patience: None, readiness }
     }
 }

@@ -80,7 +80,8 @@ fn controller_that_is_cut_off_fences_nobody_unless_defective() {
         world.isolate(controller);
         world.until_served(&others)?;
         // Without heartbeats the controller plans no change by itself.
-        let (broker, replicas) = (others[0], Vec::new());
+        let broker = others[0];
+        let replicas = Vec::new();
         let broker_epoch = world.image().broker(broker).unwrap().epoch;
         let fence = ControllerRequest::ChangeFence { broker, broker_epoch, fenced: true, replicas };
         let id = RequestId { broker, incarnation: 0, sequence: 0 };
@@ -96,7 +97,8 @@ fn replaced_controller_answers_no_heartbeat_unless_defective() {
     let scenario: Scenario = |world, controller, others| {
         world.isolate(controller);
         world.until("another controller", |world| world.image().controller() != controller)?;
-        let (broker, applied) = (others[0], world.image().index());
+        let broker = others[0];
+        let applied = world.image().index();
         let (offline, troubled) = Default::default();
         let heartbeat = Heartbeat { broker, incarnation: 0, applied, offline, troubled };
         world.call_from_outside(controller, ClusterCall::Heartbeat(heartbeat));
@@ -116,7 +118,8 @@ fn voter_without_its_log_does_not_vote_unless_defective() {
         }
         world.cut_power(controller);
         let disk = blank_disk(1);
-        let (mut source, mut target) = (open_copy(&world.disk(behind)), open_copy(&disk));
+        let mut source = open_copy(&world.disk(behind));
+        let mut target = open_copy(&disk);
         while target.last() != source.last() {
             target.take_over(source.read_after(target.position(), 1 << 20)).unwrap();
         }
@@ -138,7 +141,8 @@ fn leave_and_return(expected: &str) -> (World, BrokerId) {
     for seed in 1..=20 {
         let mut world = World::new(seed);
         world.converge().unwrap();
-        let (controller, all) = (world.image().controller(), world.image().voters().all());
+        let controller = world.image().controller();
+        let all = world.image().voters().all();
         let staying = all.iter().copied().filter(|it| it.broker != controller).collect();
         let changes = async move |quorum: Quorum| {
             quorum.change_voters(staying).await.ok()?;

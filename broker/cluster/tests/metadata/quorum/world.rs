@@ -53,8 +53,11 @@ impl World {
         let mut sim = builder.simulation_duration(Duration::MAX).build();
         let observer = Arc::<Observer>::default();
         let machines = BROKERS.map(|broker| {
-            let (disk, thread) = (Mutex::new(blank_disk(seed)), Mutex::default());
-            let (observer, job, has_job) = (Arc::clone(&observer), Mutex::default(), Notify::new());
+            let disk = Mutex::new(blank_disk(seed));
+            let thread = Mutex::default();
+            let observer = Arc::clone(&observer);
+            let job = Mutex::default();
+            let has_job = Notify::new();
             let machine =
                 Arc::new(Machine { broker, disk, thread, defect, observer, job, has_job });
             let started = Arc::clone(&machine);

@@ -130,7 +130,9 @@ impl Client {
     }
 
     fn ask(&self, request: Request) -> Ask {
-        let (client, connection, fetches) = (self.place, self.connection, self.fetches);
+        let client = self.place;
+        let connection = self.connection;
+        let fetches = self.fetches;
         Ask { client, connection, fetches, request }
     }
 

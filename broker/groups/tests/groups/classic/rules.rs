@@ -44,8 +44,8 @@ impl Tester {
         let options = Arc::new(options);
         let mut world = World::default();
         let topic = world.create("t", 4);
-        let (state, log) =
-            (ShardState::new(Arc::clone(&options), TransactionOptions::default()), Log::default());
+        let state = ShardState::new(Arc::clone(&options), TransactionOptions::default());
+        let log = Log::default();
         Self { state, world, topic, now: 1_000, log, options, completed: BTreeMap::new() }
     }
 
@@ -161,7 +161,8 @@ impl Tester {
 
     fn commit_in_transaction(&mut self, commit: Commit) -> Result<(), GroupError> {
         let pair = ProducerPair { id: ProducerId::new(1), epoch: ProducerEpoch::new(0) };
-        let (permit, connection) = (TransactionNumber::new(1), ConnectionNumber(1));
+        let permit = TransactionNumber::new(1);
+        let connection = ConnectionNumber(1);
         let commit = TransactionalCommit { commit, pair, permit, connection };
         self.done(Request::CommitInTransaction(Box::new(commit)))
     }
@@ -308,7 +309,8 @@ fn first_rebalance_waits_for_more_members() {
     tester.wait(2_000);
     assert!(tester.completed.is_empty(), "each new member extends the wait");
     tester.wait(1_000);
-    let (first, second) = (tester.joined(first), tester.joined(second));
+    let first = tester.joined(first);
+    let second = tester.joined(second);
     assert_eq!((first.generation.get(), second.generation.get()), (1, 1));
     tester.begin_join(join("c"));
     tester.begin_join(rejoin(&first));

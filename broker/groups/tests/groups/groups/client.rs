@@ -226,8 +226,11 @@ impl Client {
             })
         };
         let items: Vec<_> = self.reading.iter().filter_map(item).collect();
-        let (member, epoch) = (self.member(), self.epoch);
-        let (group, instance, is_strict) = (GROUP.to_owned(), None, !self.is_kafka);
+        let member = self.member();
+        let epoch = self.epoch;
+        let group = GROUP.to_owned();
+        let instance = None;
+        let is_strict = !self.is_kafka;
         let commit = Commit { group, member, instance, epoch, is_strict, items };
         (!commit.items.is_empty()).then(|| self.ask(Request::Commit(commit)))
     }
@@ -238,7 +241,8 @@ impl Client {
         if unknown.is_empty() || self.epoch <= MemberEpoch::JOIN {
             return None;
         }
-        let (member, epoch) = (self.member(), self.epoch);
+        let member = self.member();
+        let epoch = self.epoch;
         let fetch = FetchOffsets {
             group: GROUP.to_owned(),
             member,

@@ -73,7 +73,8 @@ fn topic_that_replaced_a_deleted_one() {
 #[test]
 fn deleted_topic() {
     let mut tester = Tester::new();
-    let (t, u) = (tester.topic("t", 1), tester.topic("u", 1));
+    let t = tester.topic("t", 1);
+    let u = tester.topic("u", 1);
     for topic in [t, u] {
         tester.commit("", -1, at(topic, 0), 5).unwrap();
     }

@@ -41,7 +41,8 @@ fn commit(offsets: &[(TopicPartition, i64)]) -> Request {
         metadata: String::new(),
     };
     let items = offsets.iter().map(item).collect();
-    let (group, member) = ("g".to_owned(), String::new());
+    let group = "g".to_owned();
+    let member = String::new();
     let epoch = MemberEpoch::NONE;
     Request::Commit(Commit { group, member, instance: None, epoch, is_strict: true, items })
 }
@@ -94,7 +95,8 @@ fn partitions_in_a_request_are_limited() {
 fn repeated_partition_gets_two_results() {
     let mut tester = Tester::new();
     let t = tester.topic("t", 2);
-    let (one, two) = (at(t, 0), at(t, 1));
+    let one = at(t, 0);
+    let two = at(t, 1);
     let committed = tester.ask(commit(&[(one, 5), (two, 6), (one, 9), (one, 7)]));
     assert_eq!(
         committed,
@@ -118,7 +120,8 @@ fn pattern_is_compiled_only_once() {
     let mut tester = Tester::new();
     tester.topic("t-0", 1);
     for number in 0..300 {
-        let (group, pattern) = (format!("g-{number}"), format!("t-.*|{number}"));
+        let group = format!("g-{number}");
+        let pattern = format!("t-.*|{number}");
         tester.beat(of_group(&group, with_pattern(&pattern, join("a", &[])))).unwrap();
         tester.beat(of_group(&group, with_pattern(&pattern, join("b", &[])))).unwrap();
     }

@@ -25,7 +25,8 @@ const TIME: TimestampMs = TimestampMs::new(1_700_000_000_000);
 
 fn every_kind() -> Vec<(&'static str, Record)> {
     let topic = TopicId::from_bytes([7; 16]);
-    let (group, member) = (|| "orders".into(), || "m-1".into());
+    let group = || "orders".into();
+    let member = || "m-1".into();
     let target = [at(topic, 0), at(topic, 1)].into_iter().collect();
     let number = TransactionNumber::new(9);
     let pending = PendingOffset { producer: PRODUCER, number, offset: an_offset() };
@@ -202,7 +203,8 @@ fn records_read_back() {
 #[test]
 fn truncated_records_are_refused() {
     for (_, record) in every_kind() {
-        let (key, value) = (record.key(), record.value());
+        let key = record.key();
+        let value = record.value();
         for end in 0..key.len() {
             assert!(Record::decode(key.slice(..end), value.clone()).is_err());
         }

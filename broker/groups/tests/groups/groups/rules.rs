@@ -93,9 +93,12 @@ impl Tester {
             leader_epoch: LeaderEpoch::new(3),
             metadata: "note".to_owned(),
         };
-        let (group, member) = ("g".to_owned(), member.to_owned());
+        let group = "g".to_owned();
+        let member = member.to_owned();
         let epoch = MemberEpoch::new(epoch);
-        let (instance, is_strict, items) = (None, true, vec![item]);
+        let instance = None;
+        let is_strict = true;
+        let items = vec![item];
         let commit = Commit { group, member, instance, epoch, is_strict, items };
         match self.ask(Request::Commit(commit))? {
             Answer::Done(mut items) => items.remove(0).1,
@@ -363,8 +366,10 @@ fn invalid_commits_are_refused() {
         leader_epoch: LeaderEpoch::new(0),
         metadata: "x".repeat(4_097),
     };
-    let (group, member) = ("g".to_owned(), String::new());
-    let (epoch, items) = (MemberEpoch::NONE, vec![item]);
+    let group = "g".to_owned();
+    let member = String::new();
+    let epoch = MemberEpoch::NONE;
+    let items = vec![item];
     let commit = Commit { group, member, instance: None, epoch, is_strict: true, items };
     let Ok(Answer::Done(items)) = tester.ask(Request::Commit(commit)) else { panic!() };
     assert!(matches!(items[0].1, Err(GroupError::MetadataTooLarge { bytes: 4_097, .. })));
@@ -588,7 +593,8 @@ fn invalid_heartbeats_are_explained() {
 #[test]
 fn active_groups_cannot_be_deleted() {
     let mut tester = Tester::new();
-    let (t, u) = (tester.topic("t", 1), tester.topic("u", 1));
+    let t = tester.topic("t", 1);
+    let u = tester.topic("u", 1);
     tester.commit("", -1, at(u, 0), 2).unwrap();
     let a = tester.beat(join("a", &["t"])).unwrap().epoch.get();
     tester.commit("a", a, at(t, 0), 1).unwrap();

@@ -408,7 +408,8 @@ impl<'a> Sim<'a> {
         }
         let same = up.windows(2).all(|two| two[0].subscription == two[1].subscription);
         let counts: Vec<usize> = up.iter().map(|client| client.reading.len()).collect();
-        let (most, least) = (counts.iter().max().unwrap(), counts.iter().min().unwrap());
+        let most = counts.iter().max().unwrap();
+        let least = counts.iter().min().unwrap();
         demand(!same || most - least <= 1, || format!("unbalanced: {counts:?}"))?;
         for client in up {
             let knows = client.reading.values().all(Option::is_some);

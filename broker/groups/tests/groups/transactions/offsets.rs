@@ -22,7 +22,8 @@ fn shard() -> Tester {
 impl Tester {
     /// Sends a commit in a transaction of a producer, and returns the result for its partition.
     fn commit_in(&mut self, producer: i64, number: i32, commit: Commit) -> Result<(), ErrorCode> {
-        let (permit, connection) = (TransactionNumber::new(number), ConnectionNumber(1));
+        let permit = TransactionNumber::new(number);
+        let connection = ConnectionNumber(1);
         let request = TransactionalCommit { commit, pair: pair(producer, 0), permit, connection };
         match self.ask(Request::CommitInTransaction(Box::new(request)))? {
             Answer::Done(mut each) => each.remove(0).1.map_err(|error| error.code()),
@@ -49,7 +50,9 @@ impl Tester {
 
     /// The offset of partition 0, from a fetch of all partitions.
     fn fetch(&mut self, requires_stable: bool) -> Result<i64, ErrorCode> {
-        let (group, member, epoch) = (GROUP.to_owned(), String::new(), MemberEpoch::NONE);
+        let group = GROUP.to_owned();
+        let member = String::new();
+        let epoch = MemberEpoch::NONE;
         let fetch = FetchOffsets { group, member, epoch, partitions: None, requires_stable };
         let Answer::Offsets(mut each) = self.ask(Request::FetchOffsets(fetch))? else { panic!() };
         each.pop().map_or(Ok(-1), |(_, it)| it.map(|it| it.offset.get()).map_err(|it| it.code()))
@@ -210,7 +213,8 @@ fn pending_offsets_of_a_partition_are_limited() {
 fn orphan_is_aborted_only_with_its_number() {
     let mut tester = shard();
     tester.commit_in(1, 4, commit(10)).unwrap();
-    let (producer, number) = (ProducerId::new(1), TransactionNumber::new(4));
+    let producer = ProducerId::new(1);
+    let number = TransactionNumber::new(4);
     let suspect = Request::SuspectOrphans(Duration::from_mins(1));
     assert_eq!(tester.ask(suspect.clone()), Ok(Answer::Suspects(Vec::new())));
     tester.wait(60_000);

@@ -265,7 +265,8 @@ fn start_in_the_future_does_not_extend_the_timeout() {
 
 #[test]
 fn last_epoch_is_only_for_markers() {
-    let (last, before) = (pair(1, i16::MAX), pair(1, i16::MAX - 1));
+    let last = pair(1, i16::MAX);
+    let before = pair(1, i16::MAX - 1);
     let mut tester = used(i16::MAX - 1, 5);
     assert_eq!(tester.write(before, &[0]), Ok(permit(6)));
     let without_id = EndMode::RaiseEpoch { fresh_id: None };
@@ -295,7 +296,8 @@ pub fn coordinator_catches_up_after_a_loss() {
     for (number, epoch) in [(40, 1), (1, 40)] {
         let mut tester = ending();
         let write = pending(tester.write(SECOND, &[1]));
-        let (last_number, last_epoch) = (TransactionNumber::new(number), ProducerEpoch::new(epoch));
+        let last_number = TransactionNumber::new(number);
+        let last_epoch = ProducerEpoch::new(epoch);
         let ahead = Confirmation { last_number, last_epoch, ..tester.confirmation(1) };
         assert_eq!(tester.ask(Request::Confirm(vec![ahead])), Ok(Answer::Noted));
         assert_eq!(
@@ -431,7 +433,8 @@ fn list_applies_each_filter() {
 fn nothing_is_written_below_metadata_version_4() {
     let mut tester = Tester::with(TransactionOptions::default());
     tester.is_upgraded = false;
-    let (permit, connection) = (TransactionNumber::new(1), ConnectionNumber(1));
+    let permit = TransactionNumber::new(1);
+    let connection = ConnectionNumber(1);
     let offsets = TransactionalCommit { commit: commit(1), pair: FIRST, permit, connection };
     for request in [
         Request::Transaction(ID.to_owned(), init(None, 1)),

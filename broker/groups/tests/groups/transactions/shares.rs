@@ -103,7 +103,8 @@ fn creators_end_with_their_groups_and_ids() {
         tester.clean_after(8 * DAY);
         assert_eq!(tester.state.stored(), []);
 
-        (tester.state, tester.log) = (replayed(&creators), creators);
+        tester.state = replayed(&creators);
+        tester.log = creators;
         tester.step(ShardState::loaded);
         assert_eq!(tester.state.stored(), [], "a load removes creators that damage has left");
     }
@@ -118,7 +119,8 @@ fn first_user_of_an_older_group_or_id_becomes_its_creator() {
         }
     }
     tester.log.retain(Record::changes_shares);
-    let (name, user) = (|| "old".into(), || Some("a".into()));
+    let name = || "old".into();
+    let user = || Some("a".into());
     let expected =
         [Record::GroupCreator(name(), user()), Record::TransactionCreator(name(), user())];
     assert_eq!(tester.log, expected);

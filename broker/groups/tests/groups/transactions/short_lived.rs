@@ -20,7 +20,8 @@ fn shard(options: TransactionOptions) -> ShardState {
 
 /// Commits a transaction under a new id. Returns the number of ids that have expired early.
 fn checkpoint(state: &mut ShardState, number: i64, context: &GroupContext<'_>) -> u64 {
-    let (pair, participants) = (pair(number, 0), vec![partition(0)]);
+    let pair = pair(number, 0);
+    let participants = vec![partition(0)];
     let requests = [
         init(None, number),
         TransactionRequest::Enlist { pair, participants, mode: Enlistment::Implicit },
@@ -29,8 +30,11 @@ fn checkpoint(state: &mut ShardState, number: i64, context: &GroupContext<'_>) -
     let requests = requests.map(|it| Request::Transaction(format!("sink-{number}"), it));
     let round = state.round(requests.into(), context);
     assert!(round.answers.iter().all(Result::is_ok), "{number}: {:?}", round.answers);
-    let (id, outcome) = (Arc::clone(&round.markers[0].id), round.markers[0].outcome);
-    let (participant, last_number, last_epoch) = (partition(0), outcome.number, pair.epoch);
+    let id = Arc::clone(&round.markers[0].id);
+    let outcome = round.markers[0].outcome;
+    let participant = partition(0);
+    let last_number = outcome.number;
+    let last_epoch = pair.epoch;
     let confirmation = Confirmation { id, outcome, participant, last_number, last_epoch };
     state.round(vec![Request::Confirm(vec![confirmation])], context);
     round.displaced_ids
@@ -38,7 +42,8 @@ fn checkpoint(state: &mut ShardState, number: i64, context: &GroupContext<'_>) -
 
 /// Runs `subtasks` with a checkpoint each second for half an hour.
 fn assert_runs_for_ever(subtasks: i64, options: TransactionOptions) {
-    let (mut state, mut displaced) = (shard(options), 0);
+    let mut state = shard(options);
+    let mut displaced = 0;
     for second in 0..1_800_i64 {
         let context = context(second.unsigned_abs() * 1_000);
         displaced += state.tick(&context, context.now).displaced_ids;

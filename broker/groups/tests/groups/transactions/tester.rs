@@ -140,7 +140,8 @@ impl Tester {
     /// The confirmation of the last marker by a partition that knows no later marker.
     pub fn confirmation(&self, index: usize) -> Confirmation {
         let Markers { id, outcome, .. } = self.markers.clone().unwrap();
-        let (last_number, last_epoch) = (outcome.number, outcome.pair.epoch);
+        let last_number = outcome.number;
+        let last_epoch = outcome.pair.epoch;
         Confirmation { id, outcome, participant: partition(index), last_number, last_epoch }
     }
 

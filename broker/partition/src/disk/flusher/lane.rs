@@ -99,7 +99,8 @@ impl Lane {
                 }
                 None => self.wake.wait(state).unwrap_or_else(PoisonError::into_inner),
             };
-            (state.sleeps_until, has_slept) = (None, true);
+            state.sleeps_until = None;
+            has_slept = true;
         }
     }
 

@@ -88,7 +88,8 @@ impl SteppedFlusher {
 
     /// Syncs the log on disk. It may be truncated before [`publish`](Self::publish).
     pub fn write(&self, due: DueSync) -> WrittenSync {
-        let (lane, round) = ((due.lane)(&self.shared), std::slice::from_ref(&due.partition));
+        let lane = (due.lane)(&self.shared);
+        let round = std::slice::from_ref(&due.partition);
         let mut journaled = None;
         self.shared.sync_small_tails(lane, &self.dir, round, |_, ended| journaled = Some(ended));
         let ended = journaled.unwrap_or_else(|| sync_one(&*due.partition));

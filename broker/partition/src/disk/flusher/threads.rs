@@ -51,7 +51,8 @@ impl Flusher {
             ("write-back", run_write_back),
         ];
         for (name, job) in jobs {
-            let (dir, shared) = (Arc::clone(dir), Arc::clone(&shared));
+            let dir = Arc::clone(dir);
+            let shared = Arc::clone(&shared);
             let thread = tasks.spawn_thread(name, move || {
                 let _watch = OfflineOnPanic { dir: &dir, shared: &shared };
                 job(&shared, &dir, threads_max.max(1));

@@ -59,7 +59,8 @@ impl Partition {
         if is_deleted && offset >= head.remote_end {
             // The disk has lost these records before their upload. A lost range will take their
             // place in the store.
-            let (path, next_good) = (self.reader.folder().to_owned(), local_next);
+            let path = self.reader.folder().to_owned();
+            let next_good = local_next;
             return Err(self.read_failed(ReadError::Corrupt {
                 path,
                 from: offset,
@@ -130,7 +131,8 @@ impl Partition {
         let mut committed_end = self.high_watermark();
         let mut decided_end = self.reader.last_stable_offset(committed_end);
         if planted(Defect::UploadUncommitted) {
-            (committed_end, decided_end) = (self.reader.log_end(), self.reader.log_end());
+            committed_end = self.reader.log_end();
+            decided_end = self.reader.log_end();
         }
         if planted(Defect::UploadUndecided) {
             decided_end = committed_end;

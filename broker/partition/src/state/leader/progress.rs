@@ -272,7 +272,8 @@ impl FollowerProgress {
     }
 
     pub(super) fn status(&self, lag_max: Duration, now: Monotonic) -> FollowerStatus {
-        let (log_end, lag) = (self.ends.map(|ends| ends.log_end), self.lag(now));
+        let log_end = self.ends.map(|ends| ends.log_end);
+        let lag = self.lag(now);
         FollowerStatus { broker: self.broker, log_end, lag, is_lagging: lag > lag_max }
     }
 

@@ -268,7 +268,8 @@ fn follower_that_keeps_up_under_load_stays() {
     check(&mut replica, &[lead(&two, ends(0, 0), 0)], &[]);
     // Each fetch returns new records, so the follower never reaches the current end.
     for second in 1..60 {
-        let (now, end) = (second * 1_000, i64::try_from(second).unwrap() * 10);
+        let now = second * 1_000;
+        let end = i64::try_from(second).unwrap() * 10;
         let inputs = [appended(0, end), synced(end), fetched(2, end - 5, end - 5, now)];
         check_rule("the follower stays in the ISR", &mut replica, &inputs, &[advance(end - 5)]);
         check_rule(
@@ -354,10 +355,12 @@ fn replica_with_slow_syncs_joins_under_load() {
         let shrunk = leadership(0, 0, &[1, 2], &[1]);
         let mut effects = Vec::new();
         replica.step(&lead(&shrunk, ends(1, 1), 1), &mut effects);
-        let (mut synced_end, mut syncing) = (0, 0);
+        let mut synced_end = 0;
+        let mut syncing = 0;
         let joins = (2..1_000).any(|end| {
             if end % sync == 0 {
-                (synced_end, syncing) = (syncing, end - 1);
+                synced_end = syncing;
+                syncing = end - 1;
             }
             let now = u64::try_from(end).unwrap() * 10;
             let inputs = [appended(0, end), synced(end - 2), fetched(2, end - 1, synced_end, now)];
@@ -404,7 +407,8 @@ fn sole_replica_reports_that_a_topic_is_synced() {
 #[test]
 fn rejected_replica_is_proposed_again_after_a_second() {
     let mut replica = replica(Durability::Synced);
-    let (before, raised) = (leadership(0, 0, &[1, 2], &[1]), leadership(0, 1, &[1, 2], &[1]));
+    let before = leadership(0, 0, &[1, 2], &[1]);
+    let raised = leadership(0, 1, &[1, 2], &[1]);
     let inputs = [lead(&before, ends(8, 8), 8), fetched(2, 8, 8, 1)];
     check(&mut replica, &inputs, &[propose(0, &[1, 2], &[])]);
     check(&mut replica, &[lead_at(&raised, ends(8, 8), 8, 50), fetched(2, 8, 8, 900)], &[]);

@@ -76,7 +76,8 @@ pub(super) fn read_answers(node: &Node) -> Vec<Answer> {
 
 /// Offset, leader epoch and checksum of the batches that a consumer gets.
 fn read(node: &Node, isolation: Isolation, from: i64) -> Result<Vec<i64>, PartitionError> {
-    let (mut offset, mut batches) = (Offset::new(from), Vec::new());
+    let mut offset = Offset::new(from);
+    let mut batches = Vec::new();
     loop {
         let fetched = node.partition.fetch(&ReadRequest {
             from: ReadFrom::Leader,
@@ -105,7 +106,8 @@ fn read(node: &Node, isolation: Isolation, from: i64) -> Result<Vec<i64>, Partit
 
 /// Lookups by time, epoch and key.
 fn lookup_answers(node: &Node) -> Vec<Answer> {
-    let (partition, any) = (&node.partition, LeaderEpoch::UNCHECKED);
+    let partition = &node.partition;
+    let any = LeaderEpoch::UNCHECKED;
     let times = (0..100).step_by(4).map(|ms| OffsetQuery::AtOrAfter(NOW.plus(ms)));
     let by_time = times.chain([OffsetQuery::MaxTimestamp]).map(|query| {
         let found = partition.find_offset(query, ReadFrom::Leader, Isolation::ReadUncommitted, any);

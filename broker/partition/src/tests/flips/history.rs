@@ -55,7 +55,8 @@ pub(super) struct Files(pub(super) BTreeMap<PathBuf, Vec<u8>>);
 
 impl Files {
     fn of(disk: &SimDisk) -> Self {
-        let (mut files, mut paths) = (BTreeMap::new(), vec![PathBuf::from("/data")]);
+        let mut files = BTreeMap::new();
+        let mut paths = vec![PathBuf::from("/data")];
         while let Some(path) = paths.pop() {
             match disk.read_small(&path, usize::MAX) {
                 Ok(bytes) => drop(files.insert(path, bytes)),
@@ -110,12 +111,14 @@ pub(super) fn batch(node: &Node, producer: i64, sequence: i32) -> CheckedBatch {
     let mut builder = BatchBuilder::new(Compression::None, 1024);
     let value = ["value", "VALUE", "another value"][usize::try_from(number_of(node)).unwrap()];
     for number in sequence..sequence + 2 {
-        let (key, time) = (format!("{producer}/{}", number % 3), 7 * i64::from(number) + producer);
+        let key = format!("{producer}/{}", number % 3);
+        let time = 7 * i64::from(number) + producer;
         builder
             .try_append(NOW.plus(time), Some(key.as_bytes()), Some(value.as_bytes()), &[])
             .unwrap();
     }
-    let (ProducerPair { id, epoch }, first) = (pair(producer), Sequence::new(sequence));
+    let ProducerPair { id, epoch } = pair(producer);
+    let first = Sequence::new(sequence);
     let bytes = match producer {
         PLAIN => builder.build_unsequenced(),
         A.. => builder.build_transactional(id, epoch, first),

@@ -59,7 +59,8 @@ fn reads(broker: &Broker, standing: &StandingFetch, request: &Request) -> usize 
 
 #[tokio::test(start_paused = true)]
 async fn only_changed_partitions_are_read() {
-    let (broker, standing) = (broker(50), StandingFetch::default());
+    let broker = broker(50);
+    let standing = StandingFetch::default();
     let rotated = |first| request((first..first + 50).map(|index| (index % 50, 0)));
     assert_eq!(reads(&broker, &standing, &rotated(0)), 50);
     assert_eq!(reads(&broker, &standing, &rotated(17)), 0);
@@ -73,7 +74,8 @@ async fn only_changed_partitions_are_read() {
 
 #[tokio::test(start_paused = true)]
 async fn unnamed_partitions_are_forgotten() {
-    let (broker, standing) = (broker(50), StandingFetch::default());
+    let broker = broker(50);
+    let standing = StandingFetch::default();
     reads(&broker, &standing, &request((0..50).map(|index| (index, 0))));
     let bytes = standing.memory_bytes().unwrap();
     let one = request([(7, 0)]);
@@ -110,8 +112,10 @@ fn change(broker: &mut Broker, random: &mut Rng, epoch: &mut i32) {
 async fn standing_fetch_equals_a_first_fetch() {
     let mut spared_reads = 0;
     for seed in 0..40 {
-        let (mut broker, standing) = (broker(4), StandingFetch::default());
-        let (mut random, mut epoch) = (Rng::with_seed(seed), 1);
+        let mut broker = broker(4);
+        let standing = StandingFetch::default();
+        let mut random = Rng::with_seed(seed);
+        let mut epoch = 1;
         for _ in 0..100 {
             // Partition 4 does not exist, and partitions may be named twice.
             let count = random.usize(0..7);
@@ -140,7 +144,8 @@ async fn standing_fetch_equals_a_first_fetch() {
 
 #[test]
 fn commit_wakes_a_later_fetch() {
-    let (broker, standing) = (broker(2), StandingFetch::default());
+    let broker = broker(2);
+    let standing = StandingFetch::default();
     for offset in 0..3 {
         let request = request([(0, 0), (1, offset)]);
         let mut attempt = Attempt::new(&request, standing.take());

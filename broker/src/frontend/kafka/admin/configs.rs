@@ -105,7 +105,8 @@ fn describe(
 }
 
 fn find(resource: &DescribeConfigsResource) -> Result<SettingsOf, Failure> {
-    let (resource_type, name) = (resource.resource_type, &resource.resource_name);
+    let resource_type = resource.resource_type;
+    let name = &resource.resource_name;
     match resource_type {
         TOPIC => {
             check_name(name)?;

@@ -31,7 +31,8 @@ const FIRST_WITH_MISSING_GROUPS: i16 = 6;
 impl Translate for DescribeGroupsRequest {
     fn translate(self, context: &RequestContext<'_, Self>) -> IncomingRequest {
         let version = context.version;
-        let (view, wants_operations) = (context.view.clone(), self.include_authorized_operations);
+        let view = context.view.clone();
+        let wants_operations = self.include_authorized_operations;
         let names = distinct(self.groups);
         context.begin(groups::Describe(names.clone()), move |result| {
             let described = result.unwrap_or_else(|failure| all_failed(names, &failure));
@@ -66,7 +67,8 @@ fn describe(
             error_code = kafka::ErrorCode::NONE;
         }
         let group_state = if is_missing { "Dead" } else { "" }.to_owned();
-        let (group_id, error_message) = (group_id.clone(), Some(failure.message));
+        let group_id = group_id.clone();
+        let error_message = Some(failure.message);
         DescribedGroup { error_code, error_message, group_id, group_state, ..Default::default() }
     };
     let not_classic =
@@ -118,7 +120,8 @@ pub(in crate::frontend::kafka) fn java_address(host: &str) -> String {
 
 impl Translate for ConsumerGroupDescribeRequest {
     fn translate(self, context: &RequestContext<'_, Self>) -> IncomingRequest {
-        let (view, wants_operations) = (context.view.clone(), self.include_authorized_operations);
+        let view = context.view.clone();
+        let wants_operations = self.include_authorized_operations;
         let names = distinct(self.group_ids);
         context.begin(groups::Describe(names.clone()), move |result| {
             let mut described = result.unwrap_or_else(|failure| all_failed(names, &failure));
@@ -200,7 +203,8 @@ fn assignment(topics: Vec<AssignedTopic>) -> Assignment {
 
 impl Translate for ListGroupsRequest {
     fn translate(self, context: &RequestContext<'_, Self>) -> IncomingRequest {
-        let (states, types) = (self.states_filter, self.types_filter);
+        let states = self.states_filter;
+        let types = self.types_filter;
         context.begin(groups::List(Vec::new()), move |result| {
             let (groups, missing) = match result {
                 Ok((groups, missing)) => {

@@ -95,11 +95,13 @@ struct AskedGroup {
 
 impl Translate for OffsetFetchRequest {
     fn translate(self, context: &RequestContext<'_, Self>) -> IncomingRequest {
-        let (version, view) = (context.version, context.view.clone());
+        let version = context.version;
+        let view = context.view.clone();
         let groups = if version >= FIRST_WITH_GROUPS {
             self.groups
         } else {
-            let (group_id, topics) = (self.group_id, self.topics);
+            let group_id = self.group_id;
+            let topics = self.topics;
             vec![OffsetFetchGroup { group_id, topics, ..Default::default() }]
         };
         let ask = |group| ask(context, group, self.require_stable);

@@ -31,8 +31,8 @@ use crate::frontend::{IncomingRequest, Reply, all_failed, error_codes};
 
 impl Translate for ShareGroupHeartbeatRequest {
     fn translate(self, context: &RequestContext<'_, Self>) -> IncomingRequest {
-        let (member, names) =
-            (self.member_id.clone(), self.subscribed_topic_names.map(valid_names));
+        let member = self.member_id.clone();
+        let names = self.subscribed_topic_names.map(valid_names);
         let heartbeat = groups::QueueHeartbeat::new(
             Role::ShareConsumer,
             self.group_id,
@@ -62,7 +62,8 @@ impl Translate for ShareGroupHeartbeatRequest {
 
 impl Translate for ShareGroupDescribeRequest {
     fn translate(self, context: &RequestContext<'_, Self>) -> IncomingRequest {
-        let (view, wants_operations) = (context.view.clone(), self.include_authorized_operations);
+        let view = context.view.clone();
+        let wants_operations = self.include_authorized_operations;
         let names = distinct(self.group_ids);
         context.begin(groups::Describe(names.clone()), move |result| {
             let described = result.unwrap_or_else(|failure| all_failed(names, &failure));

@@ -148,8 +148,8 @@ fn all_topics(offsets: &[DescribedOffset]) -> Vec<ShareOffsetsTopic> {
 
 impl Translate for AlterShareGroupOffsetsRequest {
     fn translate(self, context: &RequestContext<'_, Self>) -> IncomingRequest {
-        let (mut asked, mut items) =
-            (RequestedPartitions::new(context, Operation::Read), Vec::new());
+        let mut asked = RequestedPartitions::new(context, Operation::Read);
+        let mut items = Vec::new();
         for topic in self.topics {
             let id = asked.topic(&context.view, topic.topic_name, TopicId::NONE);
             items.extend(topic.partitions.into_iter().map(|partition| CommitItem {
@@ -159,8 +159,8 @@ impl Translate for AlterShareGroupOffsetsRequest {
                 metadata: String::new(),
             }));
         }
-        let (view, partitions) =
-            (context.view.clone(), items.iter().map(|it| it.partition).collect());
+        let view = context.view.clone();
+        let partitions = items.iter().map(|it| it.partition).collect();
         let commit = commit_of(self.group_id, String::new(), None, MemberEpoch::NONE, items);
         context.begin(StartQueue(commit, QueueStart::ResetOrCreate), move |result| {
             let (error_code, error_message) =
@@ -197,7 +197,8 @@ impl Translate for AlterShareGroupOffsetsRequest {
 impl Translate for DeleteShareGroupOffsetsRequest {
     fn translate(self, context: &RequestContext<'_, Self>) -> IncomingRequest {
         const API: ApiKey = ApiKey::DeleteShareGroupOffsets;
-        let (mut topics, mut partitions) = (BTreeMap::new(), Vec::new());
+        let mut topics = BTreeMap::new();
+        let mut partitions = Vec::new();
         for name in self.topics.into_iter().map(|topic| topic.topic_name) {
             topics.entry(name).or_insert_with_key(|name| {
                 let unknown = || Failure::new(ErrorCode::UnknownTopic, "there is no such topic");

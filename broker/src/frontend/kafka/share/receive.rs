@@ -128,7 +128,8 @@ impl Asked {
                     .respond(Reply::new(vec![ErrorCode::InvalidRequest], message(answer)));
             }
         };
-        let (view, listener) = (context.view.clone(), context.listener.clone());
+        let view = context.view.clone();
+        let listener = context.listener.clone();
         let acknowledged: Vec<_> =
             call.request.acknowledgements.iter().map(|(at, _)| *at).collect();
         context.begin(call, move |result| {
@@ -173,8 +174,9 @@ impl Asked {
         let member = self.member.filter(|member| (1..=MEMBER_BYTES_MAX).contains(&member.len()));
         let member: Member =
             member.ok_or(invalid("the member id must have 1 to 255 bytes"))?.into();
-        let (mut entries, mut named, mut acknowledgements) =
-            (Entries::default(), Vec::new(), Vec::new());
+        let mut entries = Entries::default();
+        let mut named = Vec::new();
+        let mut acknowledgements = Vec::new();
         for ShareTopic { topic_id, partitions } in self.topics {
             for partition in partitions {
                 let at = TopicPartition::new(topic_id, partition.partition_index);
@@ -204,8 +206,8 @@ impl Asked {
         let added = if fetch.is_some() { named } else { Vec::new() };
         // The rule refuses a caller without this right, who must not touch the sessions of others.
         if context.view.allows(Operation::Read, Resource::Group(&group)) {
-            let (key, forgotten) =
-                ((group.clone(), Member::clone(&member)), forgotten.unwrap_or_default());
+            let key = (group.clone(), Member::clone(&member));
+            let forgotten = forgotten.unwrap_or_default();
             let partitions = context.share_sessions.advance(key, self.epoch, &added, &forgotten);
             let partitions =
                 partitions.map_err(|code| (code, "the share session must be opened again"))?;
@@ -295,9 +297,10 @@ impl Entries {
             match result {
                 Ok(Delivery { records, acquired }) => {
                     let entry = self.of(at);
-                    (entry.error_code, entry.error_message) = (kafka::ErrorCode::NONE, None);
-                    (entry.records, entry.acquired_records) =
-                        (records, acquired_records(&acquired));
+                    entry.error_code = kafka::ErrorCode::NONE;
+                    entry.error_message = None;
+                    entry.records = records;
+                    entry.acquired_records = acquired_records(&acquired);
                 }
                 Err(failure) => {
                     let entry = self.failed(at, &failure);

@@ -112,7 +112,8 @@ impl Translate for WriteTxnMarkersRequest {
     /// transaction.
     fn translate(self, context: &RequestContext<'_, Self>) -> IncomingRequest {
         let has_commit = self.markers.iter().any(|marker| marker.transaction_result);
-        let (mut markers, mut suspects) = (Vec::new(), Vec::new());
+        let mut markers = Vec::new();
+        let mut suspects = Vec::new();
         for marker in self.markers {
             let mut asked = RequestedPartitions::new(context, Operation::Describe);
             let mut partitions = Vec::new();

@@ -29,7 +29,8 @@ impl Translate for AddPartitionsToTxnRequest {
             let id = asked.topic(&context.view, topic.name, TopicId::NONE);
             partitions.extend(topic.partitions.into_iter().map(|index| asked.partition(id, index)));
         }
-        let (id, epoch) = (self.v3_and_below_producer_id, self.v3_and_below_producer_epoch);
+        let id = self.v3_and_below_producer_id;
+        let epoch = self.v3_and_below_producer_epoch;
         let transactional_id = self.v3_and_below_transactional_id;
         let add = AddPartitions { transactional_id, pair: ProducerPair { id, epoch }, partitions };
         context.begin(add, move |result| {
@@ -64,7 +65,8 @@ fn code_of(added: Added) -> Result<kafka::ErrorCode, Failure> {
 
 impl Translate for AddOffsetsToTxnRequest {
     fn translate(self, context: &RequestContext<'_, Self>) -> IncomingRequest {
-        let (api, version) = (ApiKey::AddOffsetsToTxn, context.version);
+        let api = ApiKey::AddOffsetsToTxn;
+        let version = context.version;
         let Self { transactional_id, producer_id: id, producer_epoch: epoch, group_id } = self;
         let add = AddGroup { transactional_id, pair: ProducerPair { id, epoch }, group: group_id };
         context.begin(add, move |result| {
@@ -77,7 +79,8 @@ impl Translate for AddOffsetsToTxnRequest {
 
 impl Translate for EndTxnRequest {
     fn translate(self, context: &RequestContext<'_, Self>) -> IncomingRequest {
-        let (version, commit) = (context.version, self.committed);
+        let version = context.version;
+        let commit = self.committed;
         let end = End {
             transactional_id: self.transactional_id,
             pair: ProducerPair { id: self.producer_id, epoch: self.producer_epoch },

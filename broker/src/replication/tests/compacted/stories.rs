@@ -8,8 +8,10 @@ use crate::replication::{FetchOptions, FetchState};
 
 /// Makes `follower` follow `leader`.
 fn follow(follower: &mut Broker, leader: &Broker, epoch: i32, unclean_epoch: i32) {
-    let (at, session) = (partition(0), u64::from(epoch.unsigned_abs()));
-    let (epoch, unclean_epoch) = (LeaderEpoch::new(epoch), LeaderEpoch::new(unclean_epoch));
+    let at = partition(0);
+    let session = u64::from(epoch.unsigned_abs());
+    let epoch = LeaderEpoch::new(epoch);
+    let unclean_epoch = LeaderEpoch::new(unclean_epoch);
     let following = Following { leader: leader.me.broker, epoch, unclean_epoch };
     follower.replica(at).follow(&following, follower.now()).unwrap();
     follower.fetches = FetchState::new(follower.me, session, FetchOptions::default());
@@ -47,14 +49,18 @@ fn three() -> ([Broker; 3], Arc<ManualClock>) {
 
 fn lead(leader: &Broker, epoch: i32, partition_epoch: i32, isr: &[i32]) {
     let isr = isr.iter().copied().map(BrokerId::new).collect();
-    let (replicas, epoch) = ([1, 2, 3].map(BrokerId::new).to_vec(), LeaderEpoch::new(epoch));
+    let replicas = [1, 2, 3].map(BrokerId::new).to_vec();
+    let epoch = LeaderEpoch::new(epoch);
     let leadership = Leadership { partition_epoch, replicas, isr, ..both_in_sync(epoch) };
     leader.replica(partition(0)).lead(&leadership, leader.now()).unwrap();
 }
 
 /// Produces a record in the first epoch.
 fn write(leader: &Broker, sequence: i32, key: u8, value: Option<u8>) {
-    let (producer, time, epoch, offset) = (1, leader.wall(), LeaderEpoch::new(1), Offset::ZERO);
+    let producer = 1;
+    let time = leader.wall();
+    let epoch = LeaderEpoch::new(1);
+    let offset = Offset::ZERO;
     append(leader, &Written { producer, sequence, key, value, time, epoch, offset });
     leader.sync();
 }

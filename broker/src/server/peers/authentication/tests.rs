@@ -18,7 +18,8 @@ fn converse(
     address: IpAddr,
 ) -> Result<(), Distrust> {
     let mut acceptor = Acceptor::new(from_ref(broker.0), address, None);
-    let (calls, called) = (identity(1, caller.1), identity(2, broker.1));
+    let calls = identity(1, caller.1);
+    let called = identity(2, broker.1);
     let caller = Caller::new(caller.0, address, calls, None, None)?;
     let hello = acceptor.answer(&caller.greet(), called)?;
     assert!(!hello.response.done && hello.caller.is_none());
@@ -36,7 +37,8 @@ fn secret(text: &str) -> ClusterSecret {
 
 #[test]
 fn same_secret_and_cluster_accept_each_other() {
-    let (secret, cluster) = (secret("0123456789abcdef"), ClusterId::random());
+    let secret = secret("0123456789abcdef");
+    let cluster = ClusterId::random();
     let far = IpAddr::from([10, 0, 0, 7]);
     for belongs_to in [cluster, ClusterId::NONE] {
         let found = converse((&secret, belongs_to), (&secret, cluster), far);
@@ -46,8 +48,10 @@ fn same_secret_and_cluster_accept_each_other() {
 
 #[test]
 fn differing_secrets_and_clusters_are_refused() {
-    let (one, other) = (secret("0123456789abcdef"), secret("fedcba9876543210"));
-    let (caller, broker) = (ClusterId::random(), ClusterId::random());
+    let one = secret("0123456789abcdef");
+    let other = secret("fedcba9876543210");
+    let caller = ClusterId::random();
+    let broker = ClusterId::random();
     assert_eq!(converse((&one, broker), (&other, broker), HERE), Err(Distrust::Secret));
     let found = converse((&one, caller), (&one, broker), HERE);
     assert_eq!(found, Err(Distrust::Cluster { broker, caller }));
@@ -58,8 +62,10 @@ fn differing_secrets_and_clusters_are_refused() {
 
 #[test]
 fn without_secret_other_machines_are_refused_by_both() {
-    let (none, cluster) = (ClusterSecret::default(), ClusterId::random());
-    let (far, own) = (IpAddr::from([10, 0, 0, 7]), identity(1, cluster));
+    let none = ClusterSecret::default();
+    let cluster = ClusterId::random();
+    let far = IpAddr::from([10, 0, 0, 7]);
+    let own = identity(1, cluster);
     assert_eq!(converse((&none, cluster), (&none, cluster), HERE), Ok(()));
     let calls = Caller::new(&none, far, own, None, None);
     assert_eq!(calls.err(), Some(Distrust::NoSecret(far)));
@@ -70,7 +76,8 @@ fn without_secret_other_machines_are_refused_by_both() {
 
 #[test]
 fn broker_that_cannot_prove_itself_is_refused() {
-    let (ours, own) = (secret("0123456789abcdef"), identity(1, ClusterId::random()));
+    let ours = secret("0123456789abcdef");
+    let own = identity(1, ClusterId::random());
     let caller = Caller::new(&ours, HERE, own, None, None).unwrap();
     let (hellos, proof) = caller.prove(&Hello::new(own).encode()).unwrap();
     assert_eq!(caller.accept(&hellos, &[0; 32]), Err(Distrust::Secret));
@@ -79,7 +86,8 @@ fn broker_that_cannot_prove_itself_is_refused() {
 
 #[test]
 fn tokens_of_other_lengths_are_refused() {
-    let (ours, own) = (secret("0123456789abcdef"), identity(2, ClusterId::random()));
+    let ours = secret("0123456789abcdef");
+    let own = identity(2, ClusterId::random());
     let mut acceptor = Acceptor::new(from_ref(&ours), HERE, None);
     for length in [0, 43, 45, 4_000] {
         let token = Bytes::from(vec![7; length]);

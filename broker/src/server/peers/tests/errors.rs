@@ -30,8 +30,9 @@ async fn refused(
 
 #[tokio::test]
 async fn other_cluster_is_named() {
-    let (ours, theirs, secret) =
-        (ClusterId::random(), ClusterId::random(), secret("0123456789abcdef"));
+    let ours = ClusterId::random();
+    let theirs = ClusterId::random();
+    let secret = secret("0123456789abcdef");
     let error = refused((ours, &secret), (theirs, &secret), &theirs.to_string()).await;
     assert!(
         matches!(&error, PeerError::OtherCluster { theirs: found, ours: own, .. } if (*found, *own) == (theirs, ours)),
@@ -42,8 +43,11 @@ async fn other_cluster_is_named() {
 /// Regression: a wrong `join` list stopped a broker that had nothing to do with that cluster.
 #[tokio::test]
 async fn only_a_known_address_is_a_former_one() {
-    let (ours, theirs, none) = (ClusterId::random(), ClusterId::random(), ClusterSecret::default());
-    let (first, other) = (Called::start(2, ours, &none, 0), Called::start(3, theirs, &none, 0));
+    let ours = ClusterId::random();
+    let theirs = ClusterId::random();
+    let none = ClusterSecret::default();
+    let first = Called::start(2, ours, &none, 0);
+    let other = Called::start(3, theirs, &none, 0);
     let former = other.access.other_cluster();
     caller(ours, &none, &[other.address]).call(a_call(), PATIENCE).await.unwrap_err();
     assert_eq!(*former.borrow(), None);
@@ -58,7 +62,8 @@ async fn only_a_known_address_is_a_former_one() {
 #[tokio::test]
 async fn differing_and_missing_secrets_say_what_to_set() {
     let cluster = ClusterId::random();
-    let (one, other) = (secret("0123456789abcdef"), secret("fedcba9876543210"));
+    let one = secret("0123456789abcdef");
+    let other = secret("fedcba9876543210");
     let none = ClusterSecret::default();
     for (ours, theirs) in [(&one, &other), (&one, &none), (&none, &one)] {
         let error = refused((cluster, ours), (cluster, theirs), "cluster_secret_file").await;
@@ -68,7 +73,8 @@ async fn differing_and_missing_secrets_say_what_to_set() {
 
 #[tokio::test]
 async fn closed_port_and_missing_address_are_told_apart() {
-    let (cluster, none) = (ClusterId::random(), ClusterSecret::default());
+    let cluster = ClusterId::random();
+    let none = ClusterSecret::default();
     let address = closed_port();
     let error = caller(cluster, &none, &[address]).call(a_call(), PATIENCE).await.unwrap_err();
     assert!(matches!(error, PeerError::Unreachable { .. }), "{error}");

@@ -15,14 +15,17 @@ use crate::server::peers::first_calls::Dialing;
 use crate::server::tls::TlsConnector;
 
 fn optional_tls() -> TlsConnector {
-    let (folder, authority) =
-        (tempfile::tempdir().unwrap(), Authority::new("a", always()).unwrap());
-    let (keys, ca) = (folder.path().join("broker.pem"), folder.path().join("ca.pem"));
+    let folder = tempfile::tempdir().unwrap();
+    let authority = Authority::new("a", always()).unwrap();
+    let keys = folder.path().join("broker.pem");
+    let ca = folder.path().join("ca.pem");
     let pem = authority.issue_broker(&["127.0.0.1"], always()).unwrap();
     std::fs::write(&keys, pem.key + &pem.certificate).unwrap();
     std::fs::write(&ca, &authority.pem().certificate).unwrap();
     let mut tls = BrokerConfig::default().tls;
-    (tls.mode, tls.cert_file, tls.ca_file) = (Some(TlsMode::Optional), Some(keys), Some(ca));
+    tls.mode = Some(TlsMode::Optional);
+    tls.cert_file = Some(keys);
+    tls.ca_file = Some(ca);
     TlsConnector::read(&BrokerConfig { tls, ..BrokerConfig::default() }, None).unwrap().unwrap()
 }
 
@@ -44,7 +47,8 @@ async fn close_tls(listener: TcpListener, features: Vec<String>) {
     };
     let mut open = Vec::new();
     loop {
-        let ((mut socket, _), mut first) = (listener.accept().await.unwrap(), [0]);
+        let (mut socket, _) = listener.accept().await.unwrap();
+        let mut first = [0];
         if socket.peek(&mut first).await.is_ok() && first != [thalweg_tls::FIRST_BYTE] {
             drop(socket.write_all(&encode_handshake(1, &response).concat()).await);
             open.push(socket);
@@ -57,7 +61,8 @@ async fn closed_connection_means_no_tls_only_in_old_releases() {
     let tls = optional_tls();
     for features in [Vec::new(), vec!["metadata-version-4".to_owned()]] {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let (address, is_old) = (listener.local_addr().unwrap(), features.is_empty());
+        let address = listener.local_addr().unwrap();
+        let is_old = features.is_empty();
         tokio::spawn(close_tls(listener, features));
         let dialing = Dialing {
             host: "127.0.0.1",

@@ -69,7 +69,8 @@ fn fetch(follower: i32, sequence: u32) -> ReplicaFetch {
 async fn follower_fetches_as_itself_only() {
     let cluster = ClusterId::random();
     let called = Called::start(2, cluster, &ClusterSecret::default(), 0);
-    let (links, leader) = (follower(cluster, &[(2, called.address)]), BrokerId::new(2));
+    let links = follower(cluster, &[(2, called.address)]);
+    let leader = BrokerId::new(2);
     let fetched = links.fetch(leader, fetch(1, 0)).await.unwrap();
     assert!(!fetched.session_lost && fetched.answers.is_empty(), "{fetched:?}");
     assert!(links.fetch(leader, fetch(1, 7)).await.unwrap().session_lost, "fetches are missing");

@@ -27,11 +27,13 @@ const LARGE_BYTES: usize = 300 * 1024;
 /// Forwards connections to `target` slowly, and nothing while the sender holds `true`.
 fn slow_link_to(target: SocketAddr) -> (SocketAddr, watch::Sender<bool>) {
     let socket = bind("127.0.0.1:0".parse().unwrap()).unwrap();
-    let (address, (cut, is_cut)) = (socket.local_addr().unwrap(), watch::channel(false));
+    let address = socket.local_addr().unwrap();
+    let (cut, is_cut) = watch::channel(false);
     tokio::spawn(async move {
         while let Ok((near, _)) = socket.accept().await {
             let far = TcpStream::connect(target).await.unwrap();
-            let (near, far) = (near.into_split(), far.into_split());
+            let near = near.into_split();
+            let far = far.into_split();
             tokio::spawn(carry(near.0, far.1, is_cut.clone()));
             tokio::spawn(carry(far.0, near.1, is_cut.clone()));
         }

@@ -35,7 +35,8 @@ pub(super) fn voter(id: i32) -> VoterId {
 
 #[tokio::test]
 async fn message_reaches_the_named_voter() {
-    let (one, two) = (start(2), start(3));
+    let one = start(2);
+    let two = start(3);
     let (links, _images) = voter_links(&[(2, one.address), (3, two.address)]);
     for (id, text) in [(2, "one"), (3, "two"), (2, "three")] {
         let message = Bytes::from_static(text.as_bytes());
@@ -50,7 +51,8 @@ async fn message_reaches_the_named_voter() {
 
 #[tokio::test]
 async fn connection_to_removed_broker_is_closed() {
-    let (mut removed, other) = (start(2), start(3));
+    let mut removed = start(2);
+    let other = start(3);
     let (links, images) = voter_links(&[(2, removed.address), (3, other.address)]);
     links.send(voter(2), Bytes::new(), PATIENCE).await.unwrap();
     images.send_replace(image(&[(3, other.address)]));

@@ -137,7 +137,8 @@ impl Content {
     }
 
     pub(super) fn crash(&mut self, dice: &mut Dice, stats: &mut SimStats) {
-        let (durable, live) = (self.durable.len(), self.live.len());
+        let durable = self.durable.len();
+        let live = self.live.len();
         let length = dice.length(durable, live);
         if live != durable && length == durable {
             stats.lengths_dropped += 1;

@@ -140,7 +140,8 @@ impl SimDisk {
     /// Removes the hooks of syncs and writes.
     pub fn clear_hook(&self) {
         let mut state = self.state();
-        (state.plan.during_sync, state.plan.during_write) = (None, None);
+        state.plan.during_sync = None;
+        state.plan.during_write = None;
     }
 
     /// Sets the capacity in bytes of blocks; `None` for unlimited.

@@ -68,7 +68,9 @@ impl System for Linux {
         let boot = Some(boot.trim()).filter(|boot| !boot.is_empty())?;
         let wanted = StatxFlags::INO | StatxFlags::CTIME | StatxFlags::MNT_ID | MOUNT_ID_UNIQUE;
         let file = statx(CWD, path, AtFlags::empty(), wanted).ok()?;
-        let (major, minor, changed) = (file.stx_dev_major, file.stx_dev_minor, file.stx_ctime);
+        let major = file.stx_dev_major;
+        let minor = file.stx_dev_minor;
+        let changed = file.stx_ctime;
         // A copy of the file has another time of change, even if it gets the same inode number.
         Some(format!(
             "{boot} {} {major}:{minor} {} {}.{:09}",

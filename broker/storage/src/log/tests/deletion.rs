@@ -118,7 +118,8 @@ fn follower_that_starts_over_knows_the_batch_before() {
         }
         let start = offset(i64::from(at) + 3);
         leader.delete(start.get());
-        let (mut follower, state) = (Fixture::new(), leader.log().start_state(start));
+        let mut follower = Fixture::new();
+        let state = leader.log().start_state(start);
         follower.log().start_over(start, &state, NOW).unwrap();
         let rest = leader.reader().read_replica(start, usize::MAX, true).unwrap();
         follower.log().append_replicated(rest.bytes(), NOW).unwrap();

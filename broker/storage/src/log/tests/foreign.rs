@@ -52,7 +52,8 @@ fn without_list(it: Fixture) -> Fixture {
 /// of those at which it reports damage. Reads backwards, so that no read depends on an earlier one.
 fn wrong_and_damaged(it: &Fixture, expected: &Fixture) -> (usize, usize) {
     let first = |it: &Fixture, at| it.reader().read(offset(at), 0, offset(BATCHES), true);
-    let (mut wrong, mut damaged) = (0, 0);
+    let mut wrong = 0;
+    let mut damaged = 0;
     for at in (0..BATCHES).rev() {
         match first(it, at) {
             Ok(read) => wrong += usize::from(read.bytes() != first(expected, at).unwrap().bytes()),
@@ -135,7 +136,8 @@ fn scrub_lists_only_batches_that_another_replica_confirms() {
 
 #[test]
 fn unlisted_batches_between_nearby_damage_are_damaged() {
-    let (mut it, other) = (without_list(own()), own());
+    let mut it = without_list(own());
+    let other = own();
     misdirect(&mut it, &written(2, 97), 1);
     it.reader().scrub(None, u64::MAX).unwrap();
     assert_eq!(it.reader().bad_ranges().len(), 1);
@@ -164,7 +166,8 @@ fn repair_takes_no_foreign_batch_from_the_other_log() {
 
 #[test]
 fn foreign_bytes_that_a_repair_keeps_stay_damaged() {
-    let (mut it, other) = (own(), own());
+    let mut it = own();
+    let other = own();
     it.disk.flip_bit(&it.path(0, FileKind::Log), 100, 0).unwrap();
     misdirect(&mut it, &written(2, 100), 2);
     it.reader().scrub(None, u64::MAX).unwrap();

@@ -20,8 +20,10 @@ fn one_segment(options: LogOptions) -> Fixture {
 }
 
 fn with_reserve(mut options: LogOptions) -> Fixture {
-    let (disk, files) = (SimDisk::new(1), OpenFiles::new(4));
-    let (owner, open_files) = (Owner { node: BrokerId::new(1), cluster: None }, Arc::clone(&files));
+    let disk = SimDisk::new(1);
+    let files = OpenFiles::new(4);
+    let owner = Owner { node: BrokerId::new(1), cluster: None };
+    let open_files = Arc::clone(&files);
     let limits =
         LogDirOptions { free_bytes_min: 1 << 20, reserve_bytes: RESERVE_BYTES, open_files };
     let dir = LogDir::open(Arc::new(disk.clone()), Path::new("/data"), &owner, limits).unwrap();
@@ -33,7 +35,8 @@ fn with_reserve(mut options: LogOptions) -> Fixture {
 
 impl Fixture {
     fn append_value(&mut self, sequence: i32, now: TimestampMs) {
-        let (producer, epoch) = (ProducerId::new(9), ProducerEpoch::new(0));
+        let producer = ProducerId::new(9);
+        let epoch = ProducerEpoch::new(0);
         let batch = sequenced(1, VALUE_BYTES, producer, epoch, Sequence::new(sequence));
         let end = self.log().log_end();
         let appended = self.log().append(&batch, LeaderEpoch::FIRST, now).unwrap().appended();
@@ -61,7 +64,9 @@ impl Fixture {
     }
 
     fn bytes_from(&self, from: i64) -> Vec<u8> {
-        let (reader, mut bytes, mut at) = (self.reader(), Vec::new(), offset(from));
+        let reader = self.reader();
+        let mut bytes = Vec::new();
+        let mut at = offset(from);
         while at < reader.log_end() {
             let read = reader.read(at, usize::MAX, reader.log_end(), true).unwrap();
             bytes.extend_from_slice(read.bytes());
@@ -170,10 +175,13 @@ impl Model {
 
 #[test]
 fn random_splits_with_journal_and_crashes_match_the_model() {
-    let (mut splits, mut frames, mut interrupted) = (0, 0, 0);
+    let mut splits = 0;
+    let mut frames = 0;
+    let mut interrupted = 0;
     for seed in 0..12 {
         let mut rng = fastrand::Rng::with_seed(seed);
-        let (mut it, mut model) = (with_reserve(LogOptions::default()), Model::default());
+        let mut it = with_reserve(LogOptions::default());
+        let mut model = Model::default();
         for step in 0..50 {
             it.dir.allow_journal(JournalLimits::new(1 << 20, 2));
             while it.dir.maintain_journal() {}
@@ -236,8 +244,8 @@ fn append_some(it: &mut Fixture, model: &mut Model, rng: &mut fastrand::Rng) -> 
 #[test]
 fn file_is_not_shortened_under_a_reader() {
     let mut it = one_segment(LogOptions::default());
-    let (held, copy) =
-        (it.reader().slice(offset(99), usize::MAX, offset(100), true).unwrap(), it.bytes_from(99));
+    let held = it.reader().slice(offset(99), usize::MAX, offset(100), true).unwrap();
+    let copy = it.bytes_from(99);
     it.fill_disk();
     it.log().delete_below(offset(30)).unwrap();
     it.reclaim_all().unwrap();
@@ -275,7 +283,8 @@ fn damage_is_not_copied_to_a_new_segment() {
 #[test]
 fn transactions_keep_their_outcomes_across_splits() {
     let mut it = with_reserve(LogOptions::default());
-    let (epoch, number) = (ProducerEpoch::new(0), TransactionNumber::new(1));
+    let epoch = ProducerEpoch::new(0);
+    let number = TransactionNumber::new(1);
     let pair = |id| ProducerPair { id: ProducerId::new(id), epoch };
     for (sequence, id) in (0..30).flat_map(|sequence| [1, 2, 3].map(|id| (sequence, id))) {
         let mut builder = BatchBuilder::new(Compression::None, 1 << 20);

@@ -72,10 +72,12 @@ fn failed_roll_accepts_no_records_behind_the_next_segment() {
 /// next append would follow the wrong record, or the next start would find a gap.
 #[test]
 fn full_disk_leaves_no_log_in_use_that_has_half_started_over() {
-    let (mut unchanged, mut offline) = (0, 0);
+    let mut unchanged = 0;
+    let mut offline = 0;
     for writes in 0..20 {
         let mut it = Fixture::of_three_segments();
-        let (disk, left) = (it.disk.clone(), AtomicI32::new(writes));
+        let disk = it.disk.clone();
+        let left = AtomicI32::new(writes);
         it.disk.during_write(move || {
             if left.fetch_sub(1, Ordering::Relaxed) == 0 {
                 disk.set_capacity(Some(0));
@@ -119,8 +121,8 @@ fn old_records_never_pass_for_a_copy_without_tombstones() {
         it.disk.crash_at_sync(nth);
         let is_done = it.log().start_over(offset(0), &state, NOW).is_ok();
         it.restart_by_checkpoints(|disk| disk.crash(Crash::seeded(seed)));
-        let (is_empty, is_noted) =
-            (it.ends()[2] == 0, it.reader().removed_tombstones_end() > offset(0));
+        let is_empty = it.ends()[2] == 0;
+        let is_noted = it.reader().removed_tombstones_end() > offset(0);
         assert!(is_empty || !is_noted, "sync {nth}, seed {seed}: it has its old records");
         assert!(is_noted || !is_done, "sync {nth}, seed {seed}: it has forgotten the offset");
         outcomes.insert((is_empty, is_done));
@@ -134,7 +136,8 @@ fn old_records_never_pass_for_a_copy_without_tombstones() {
 fn checkpoint_keeps_the_log_start_of_a_log_that_starts_over() {
     let mut it = Fixture::of_three_segments();
     it.log().delete_below(offset(12)).unwrap();
-    let (reader, seen) = (it.reader(), Arc::new(Mutex::new(Vec::new())));
+    let reader = it.reader();
+    let seen = Arc::new(Mutex::new(Vec::new()));
     let noted = Arc::clone(&seen);
     it.disk.during_sync(move || noted.lock().unwrap().push(reader.local_start_to_checkpoint()));
     it.log().reset(offset(0), NOW).unwrap();

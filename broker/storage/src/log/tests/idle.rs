@@ -69,7 +69,8 @@ fn restart_releases_reserved_blocks() {
     it.reader().sync().unwrap();
     let reserving = it.disk.used_bytes();
     it.reopen(3);
-    let (used, reserved) = (it.disk.used_bytes(), 10_000_u64.next_multiple_of(4096) - 4096);
+    let used = it.disk.used_bytes();
+    let reserved = 10_000_u64.next_multiple_of(4096) - 4096;
     assert_eq!(used + reserved, reserving);
 }
 

@@ -50,9 +50,11 @@ fn lost_range_longer_than_one_batch() {
     let next = 5_000_000_000;
     fixture.log().append_lost_range(LeaderEpoch::FIRST, offset(next), NOW).unwrap();
     fixture.append(1);
-    let (mut from, mut steps) = (1, 0);
+    let mut from = 1;
+    let mut steps = 0;
     while let Err((_, good)) = read(&fixture, from) {
-        (from, steps) = (good, steps + 1);
+        from = good;
+        steps = steps + 1;
     }
     assert_eq!((from, steps), (next, 3));
 }

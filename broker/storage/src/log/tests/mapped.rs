@@ -49,7 +49,8 @@ fn encoder_never_touches_the_map() {
 fn copy_of_lost_pages_is_an_error() {
     let folder = tempfile::tempdir().unwrap();
     let (log, file) = real_log(folder.path(), 2, 10_000);
-    let (slice, whole) = (second_batch(&log), second_batch(&log).to_bytes().unwrap());
+    let slice = second_batch(&log);
+    let whole = second_batch(&log).to_bytes().unwrap();
     assert_eq!(slice.copy(7..usize::MAX).unwrap(), whole[7..]);
     file.set_len(0).unwrap();
     let error = slice.copy(7..100).unwrap_err().to_string();
@@ -94,7 +95,8 @@ fn verification_outlives_the_pages_of_its_file() {
     for _ in 0..10 {
         let folder = tempfile::tempdir().unwrap();
         let (log, file) = real_log(folder.path(), 40, 100_000);
-        let (reader, has_read) = (log.reader(), AtomicBool::new(false));
+        let reader = log.reader();
+        let has_read = AtomicBool::new(false);
         (0..2).for_each(|_| reader.expire_freshness());
         let fetch = || reader.slice(offset(0), usize::MAX, offset(40), true);
         assert_eq!(fetch().unwrap().next(), offset(40));
@@ -121,7 +123,8 @@ fn slice_ends_before_a_damaged_batch_of_any_size() {
         for damaged in [1, batches / 2, batches - 1] {
             let folder = tempfile::tempdir().unwrap();
             let (log, file) = real_log(folder.path(), batches.into(), value_bytes);
-            let (reader, batch_bytes) = (log.reader(), second_batch(&log).len() as u64);
+            let reader = log.reader();
+            let batch_bytes = second_batch(&log).len() as u64;
             (0..2).for_each(|_| reader.expire_freshness());
             let end =
                 || reader.slice(offset(0), usize::MAX, reader.log_end(), true).unwrap().next();

@@ -55,7 +55,8 @@ fn nonblocking_read_of_cold_index() {
     }
     count_waits(&it.disk);
     // This loads the log's file, but not the index, which is opened for each search.
-    let (early, late) = (it.read(100).unwrap(), it.read(990).unwrap());
+    let early = it.read(100).unwrap();
+    let late = it.read(990).unwrap();
     assert_eq!(
         it.read_nonblocking(990).unwrap().into_bytes(),
         late,

@@ -18,7 +18,8 @@ impl Fixture {
 
     /// Whether an unknown producer with this id may continue in the middle of its sequence.
     fn may_continue(&mut self, producer: i64) -> bool {
-        let (producer, epoch) = (ProducerId::new(producer), ProducerEpoch::new(0));
+        let producer = ProducerId::new(producer);
+        let epoch = ProducerEpoch::new(0);
         let batch = sequenced(1, 10, producer, epoch, Sequence::new(30)).continuing();
         self.log().append(&batch, LeaderEpoch::new(4), NOW).unwrap().appended().is_some()
     }

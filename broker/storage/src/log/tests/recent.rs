@@ -4,7 +4,8 @@
 use super::*;
 
 fn with_budget(bytes: usize) -> (Fixture, Arc<RecentBudget>) {
-    let (it, budget) = (Fixture::with(LogOptions::default()), RecentBudget::new(bytes));
+    let it = Fixture::with(LogOptions::default());
+    let budget = RecentBudget::new(bytes);
     it.dir.allow_recent_batches(&budget);
     (it, budget)
 }

@@ -46,7 +46,8 @@ pub(super) fn range(from: i64, next_good: i64) -> BadRange {
 #[test]
 fn two_logs_repair_each_other() {
     let written = filled().0.read(0).unwrap();
-    let (mut one, mut other) = (damaged(&[0, 4, 5]), damaged(&[3, 9]));
+    let mut one = damaged(&[0, 4, 5]);
+    let mut other = damaged(&[3, 9]);
     assert_eq!(repair_from(&mut one, &other).unwrap(), 6);
     assert_eq!(repair_from(&mut other, &one).unwrap(), 4);
     for it in [&mut one, &mut other] {
@@ -129,8 +130,10 @@ fn long(records: i32) -> Fixture {
 #[test]
 fn unreadable_sector_is_found_and_repaired() {
     for (records, is_scrubbed) in [(5, false), (5, true), (500, false), (500, true)] {
-        let (mut it, other) = (long(records), long(records));
-        let (reader, written) = (it.reader(), other.read(0).unwrap());
+        let mut it = long(records);
+        let other = long(records);
+        let reader = it.reader();
+        let written = other.read(0).unwrap();
         it.disk.make_unreadable(&it.path(0, FileKind::Log), 8_192..8_704).unwrap();
         if is_scrubbed {
             assert_eq!(reader.scrub(None, u64::MAX).unwrap().bytes, reader.bytes_on_disk());

@@ -41,7 +41,8 @@ impl Fixture {
 /// batch that began below its log end, and rejected it forever.
 #[test]
 fn follower_ends_inside_empty_batch_of_leader() {
-    let (mut leader, mut follower) = (Fixture::new(), Fixture::new());
+    let mut leader = Fixture::new();
+    let mut follower = Fixture::new();
     leader.append(3);
     follower.fetch(&leader);
     follower.take(&empty_batch(3, 13)).unwrap();
@@ -61,7 +62,8 @@ fn follower_ends_inside_empty_batch_of_leader() {
 /// whole batch.
 #[test]
 fn follower_starts_over_inside_batch() {
-    let (mut leader, mut follower) = (Fixture::new(), Fixture::new());
+    let mut leader = Fixture::new();
+    let mut follower = Fixture::new();
     leader.append(10);
     leader.append(2);
     leader.log().delete_below(offset(7)).unwrap();
@@ -83,7 +85,8 @@ fn follower_starts_over_inside_batch() {
 /// The power failure removes the follower's unsynced records, but keeps its new log start.
 #[test]
 fn follower_continues_inside_batch_after_power_failure() {
-    let (mut leader, mut follower) = (Fixture::new(), Fixture::new());
+    let mut leader = Fixture::new();
+    let mut follower = Fixture::new();
     leader.append(10);
     leader.append(2);
     follower.fetch(&leader);
@@ -129,7 +132,8 @@ fn unsynced_batch_at_the_log_start_is_a_torn_tail() {
 /// own log ended inside that batch.
 #[test]
 fn deleted_log_continues_within_a_batch_of_another_leader() {
-    let (mut leader, mut follower) = (Fixture::new(), Fixture::new());
+    let mut leader = Fixture::new();
+    let mut follower = Fixture::new();
     leader.log().append(&batch(10, 100), LeaderEpoch::new(2), NOW).unwrap();
     for epoch in [0, 1] {
         follower.log().append(&batch(4, 100), LeaderEpoch::new(epoch), NOW).unwrap();
@@ -149,7 +153,8 @@ fn deleted_log_continues_within_a_batch_of_another_leader() {
 #[test]
 fn replicated_batches_share_a_write() {
     let options = LogOptions { preallocate: false, ..LogOptions::default() };
-    let (mut leader, mut follower) = (Fixture::with(options.clone()), Fixture::with(options));
+    let mut leader = Fixture::with(options.clone());
+    let mut follower = Fixture::with(options);
     for epoch in 0..40 {
         leader.log().append(&batch(2, 100), LeaderEpoch::new(epoch / 7), NOW).unwrap();
     }
@@ -162,7 +167,8 @@ fn replicated_batches_share_a_write() {
 
 #[test]
 fn rejected_replicated_batch_reports_offset() {
-    let (mut leader, mut follower) = (Fixture::new(), Fixture::new());
+    let mut leader = Fixture::new();
+    let mut follower = Fixture::new();
     for _ in 0..5 {
         leader.append(2);
     }
@@ -170,7 +176,8 @@ fn rejected_replicated_batch_reports_offset() {
     let one = all.len() / 5;
     let gap = Bytes::from([&all[..2 * one], &all[3 * one..]].concat());
     let refused = follower.take(&gap).unwrap_err();
-    let (expected, found) = (offset(4), offset(6));
+    let expected = offset(4);
+    let found = offset(6);
     assert!(
         matches!(refused, AppendError::OutOfOrder { expected: e, found: f } if (e, f) == (expected, found)),
         "{refused}"
@@ -194,7 +201,8 @@ fn altered(sent: &CheckedBatch) -> CheckedBatch {
 
 #[test]
 fn checksum_of_last_batch_detects_different_bytes() {
-    let (mut one, mut other) = (Fixture::new(), Fixture::new());
+    let mut one = Fixture::new();
+    let mut other = Fixture::new();
     let sent = batch(2, 10);
     for it in [&mut one, &mut other] {
         it.append(3);
@@ -229,7 +237,8 @@ fn append_compared(it: &mut Fixture, batch: &CheckedBatch) -> Result<Appended, A
 /// stored batch.
 #[test]
 fn log_changes_while_repeated_batch_is_compared() {
-    let (producer, epoch) = (ProducerId::new(9), ProducerEpoch::new(0));
+    let producer = ProducerId::new(9);
+    let epoch = ProducerEpoch::new(0);
     let encode = |codec, value: &[u8]| {
         let mut builder = BatchBuilder::new(codec, 1 << 20);
         builder.try_append(NOW, None, Some(value), NO_HEADERS).unwrap();
@@ -293,7 +302,8 @@ fn repeated_sequence_with_other_times_is_rejected() {
 fn repeated_sequence_with_other_bytes_is_rejected() {
     for timestamp_type in [TimestampType::CreateTime, TimestampType::LogAppendTime] {
         let mut it = Fixture::with(LogOptions { timestamp_type, ..LogOptions::default() });
-        let (producer, epoch) = (ProducerId::new(9), ProducerEpoch::new(0));
+        let producer = ProducerId::new(9);
+        let epoch = ProducerEpoch::new(0);
         let sent = sequenced(3, 10, producer, epoch, Sequence::FIRST);
         it.log().append(&sent, LeaderEpoch::FIRST, NOW).unwrap();
         for life in ["the first", "the second"] {

@@ -9,7 +9,8 @@ impl Fixture {
     /// Writes the recovery point, as a broker does every second.
     pub(super) fn checkpoint(&self) {
         let reader = self.reader();
-        let (synced_end, log_end) = (reader.synced_end(), reader.log_end());
+        let synced_end = reader.synced_end();
+        let log_end = reader.log_end();
         let mark = RecoveryMark { partition: partition(), synced_end, log_end };
         self.dir.write_recovery_points(|| [mark]).unwrap();
     }
@@ -31,7 +32,8 @@ impl Fixture {
     }
 
     pub(super) fn produce(&mut self, sequence: i32) -> Result<Appended, AppendError> {
-        let (producer, epoch) = (ProducerId::new(9), ProducerEpoch::new(0));
+        let producer = ProducerId::new(9);
+        let epoch = ProducerEpoch::new(0);
         let batch = sequenced(3, 10, producer, epoch, Sequence::new(sequence));
         Ok(self.log().append(&batch, LeaderEpoch::new(4), NOW)?.appended().unwrap())
     }
@@ -199,7 +201,8 @@ fn emptied_log_keeps_last_epoch_after_restart() {
 /// leader.
 #[test]
 fn start_over_adopts_producers_of_leader() {
-    let (mut leader, mut follower) = (Fixture::of_three_segments(), Fixture::of_three_segments());
+    let mut leader = Fixture::of_three_segments();
+    let mut follower = Fixture::of_three_segments();
     leader.log().delete_below(offset(15)).unwrap();
     let state = leader.log().start_state(offset(15));
     follower.log().reset(offset(3), NOW).unwrap();

@@ -16,7 +16,9 @@ impl Fixture {
     /// One complete scrub in pieces of `bytes_max`. Returns the number of bytes and the damaged
     /// ranges.
     fn scrub(&self, bytes_max: u64) -> (u64, Vec<BadRange>) {
-        let (mut bytes, mut found, mut place) = (0, Vec::new(), None);
+        let mut bytes = 0;
+        let mut found = Vec::new();
+        let mut place = None;
         loop {
             let done = self.reader().scrub(place, bytes_max).unwrap();
             bytes += done.bytes;
@@ -70,7 +72,8 @@ fn scrub_finds_every_flipped_bit() {
     for _ in 0..300 {
         let it = fixture();
         let (base, bytes) = *random.choice(&it.lengths()).unwrap();
-        let (position, bit) = (random.usize(0..bytes), random.u8(0..8));
+        let position = random.usize(0..bytes);
+        let bit = random.u8(0..8);
         it.disk.flip_bit(&it.path(base, FileKind::Log), position, bit).unwrap();
         let (_, found) = it.scrub(700);
         let what = format!("bit {bit} of byte {position} in segment {base}: {found:?}");

@@ -37,7 +37,8 @@ fn sync_during_truncation_publishes_nothing() {
     let mark = RecoveryMark { partition: partition(), synced_end: offset(4), log_end: offset(4) };
     it.dir.write_recovery_points(|| [mark]).unwrap();
     // The first sync of a truncation is that of the recovery point.
-    let (reader, disk) = (it.reader(), it.disk.clone());
+    let reader = it.reader();
+    let disk = it.disk.clone();
     let met = Arc::new(Mutex::new(0));
     let count = Arc::clone(&met);
     it.disk.during_sync(move || {
@@ -113,7 +114,9 @@ fn latest_tail_copy_is_kept_despite_lower_offset() {
 #[test]
 fn snapshot_of_truncated_batches_stays_deleted() {
     let mut it = Fixture::new();
-    let (epoch, one, other) = (ProducerEpoch::new(0), ProducerId::new(1), ProducerId::new(2));
+    let epoch = ProducerEpoch::new(0);
+    let one = ProducerId::new(1);
+    let other = ProducerId::new(2);
     let append = |it: &mut Fixture, producer, sequence| {
         let batch = sequenced(3, 10, producer, epoch, Sequence::new(sequence));
         it.log().append(&batch, LeaderEpoch::FIRST, NOW).unwrap().appended().unwrap()

@@ -18,7 +18,9 @@ fn filled() -> (Fixture, Bytes) {
 /// Everything that can be read, and the number of offsets that cannot.
 fn read_around_damage(it: &Fixture) -> (Vec<u8>, i64) {
     let reader = it.reader();
-    let (mut at, mut bytes, mut skipped) = (offset(0), Vec::new(), 0);
+    let mut at = offset(0);
+    let mut bytes = Vec::new();
+    let mut skipped = 0;
     while at < reader.log_end() {
         let next = match reader.read(at, usize::MAX, reader.log_end(), true) {
             Ok(read) => {
@@ -48,7 +50,8 @@ fn any_flipped_header_bit_costs_one_batch() {
             let (mut it, written) = filled();
             it.reopen(2 * BATCHES);
             let size = written.len() / 12;
-            let (byte, bit) = (batch * size + bit / 8, u8::try_from(bit % 8).unwrap());
+            let byte = batch * size + bit / 8;
+            let bit = u8::try_from(bit % 8).unwrap();
             it.disk.flip_bit(&it.path(0, FileKind::Log), byte, bit).unwrap();
             let intact = [&written[..batch * size], &written[(batch + 1) * size..]].concat();
             assert!(read_around_damage(&it) == (intact, 2), "bit {bit} of byte {byte}");

@@ -22,7 +22,8 @@ fn known(table: &ProducerTable) -> Vec<i64> {
 
 #[test]
 fn new_producer_replaces_longest_idle_one() {
-    let (mut table, later) = (full(), THEN.plus(PRODUCER_KEPT_MS));
+    let mut table = full();
+    let later = THEN.plus(PRODUCER_KEPT_MS);
     table.record(&batch(0, 0, 1, 1), Offset::new(3), later, 3);
     assert_eq!(table.check(&batch(9, 0, 0, 0), &LIMITS, later), Ok(SequenceCheck::New));
     table.record(&batch(9, 0, 0, 0), Offset::new(4), later, 3);
@@ -43,7 +44,8 @@ fn recent_producer_is_not_replaced() {
 
 #[test]
 fn replaced_producer_must_start_again() {
-    let (mut table, later) = (full(), THEN.plus(PRODUCER_KEPT_MS));
+    let mut table = full();
+    let later = THEN.plus(PRODUCER_KEPT_MS);
     table.record(&batch(9, 0, 0, 0), Offset::new(3), later, 3);
     let again = later.plus(PRODUCER_KEPT_MS);
     let error = table.check(&batch(0, 0, 1, 1), &LIMITS, again).unwrap_err();
@@ -54,7 +56,8 @@ fn replaced_producer_must_start_again() {
 
 #[test]
 fn lowered_limit_applies_with_next_new_producer() {
-    let (mut table, later) = (full(), THEN.plus(PRODUCER_KEPT_MS));
+    let mut table = full();
+    let later = THEN.plus(PRODUCER_KEPT_MS);
     let fewer = ProducerLimits { producers_max: 1, ..LIMITS };
     assert_eq!(table.check(&batch(1, 0, 1, 1), &fewer, later), Ok(SequenceCheck::New));
     table.record(&batch(1, 0, 1, 1), Offset::new(3), later, 1);
@@ -71,7 +74,8 @@ fn restart_restores_same_producers() {
         let mut random = fastrand::Rng::with_seed(seed);
         let limits = ProducerLimits { producers_max: random.usize(1..6), expiration_ms: i64::MAX };
         let mut live = ProducerTable::new();
-        let (mut log, mut snapshots) = (Vec::new(), vec![(0, live.encode_snapshot())]);
+        let mut log = Vec::new();
+        let mut snapshots = vec![(0, live.encode_snapshot())];
         let mut now = THEN;
         for _ in 0..random.usize(1..120) {
             now = now.plus(random.i64(0..PRODUCER_KEPT_MS));

@@ -17,7 +17,8 @@ fn permitted(producer: i64, number: i32) -> ProducerBatch {
 
 /// Applies the transaction of a producer, which the leader has `written` and this replica `copied`.
 fn commit(table: &mut ProducerTable, producer: i64, written: TimestampMs, copied: TimestampMs) {
-    let (first, offset) = (permitted(producer, 1), Offset::new(2 * producer));
+    let first = permitted(producer, 1);
+    let offset = Offset::new(2 * producer);
     table.record(&first, offset, copied, LIMITS.producers_max);
     let bytes = COMMIT.to_batch(first.producer, first.epoch, written);
     let header = BatchHeader { base_offset: offset.next(), ..BatchHeader::decode(&bytes).unwrap() };
@@ -77,8 +78,10 @@ fn open_transactions_count_against_the_limit() {
 /// A new replica copies hours of the log in a moment, and restarts meanwhile.
 #[test]
 fn late_copy_displaces_the_same_producers() {
-    let (mut leader, mut follower) = (ProducerTable::new(), ProducerTable::new());
-    let (mut random, mut now) = (fastrand::Rng::with_seed(1), NOW);
+    let mut leader = ProducerTable::new();
+    let mut follower = ProducerTable::new();
+    let mut random = fastrand::Rng::with_seed(1);
+    let mut now = NOW;
     for producer in 0..500 {
         now = now.plus(random.i64(0..PRODUCER_KEPT_MS / 3));
         commit(&mut leader, producer, now, now);

@@ -121,7 +121,8 @@ fn lookups_find_last_shared_record() {
             epoch += i32::from(random.bool());
             shared.push(epoch);
         }
-        let (mut leader, mut follower) = (shared.clone(), shared.clone());
+        let mut leader = shared.clone();
+        let mut follower = shared.clone();
         for step in 0..random.i32(0..8) {
             let side = if random.bool() { &mut leader } else { &mut follower };
             for _ in 0..random.usize(1..4) {

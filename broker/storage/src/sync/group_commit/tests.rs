@@ -191,7 +191,8 @@ fn append(
     let log = random.u32(0..4);
     let state = model.logs.entry(log).or_default();
     state.0 += random.i64(1..5);
-    let (bytes, end) = (random.u64(1..400), Offset::new(state.0));
+    let bytes = random.u64(1..400);
+    let end = Offset::new(state.0);
     let urgency = if random.bool() { Urgency::Now } else { LATER };
     commit.appended(log, end, bytes, urgency, now);
     let due = if urgency == Urgency::Now { now } else { now + LIMITS.wait_max };

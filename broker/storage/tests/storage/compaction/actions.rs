@@ -158,7 +158,8 @@ impl World {
     /// Reads a slice and keeps it.
     pub(crate) fn hold_slice(&mut self) -> Verdict {
         let reader = self.reader();
-        let (start, end) = (reader.local_start(), reader.log_end());
+        let start = reader.local_start();
+        let end = reader.log_end();
         let from = Offset::new(self.machine.rng.i64(start.get()..=end.get()));
         let read = reader.slice(from, 3000, end, true);
         if let Some(read) = self.settle("a read", read)? {

@@ -15,7 +15,8 @@ impl World {
     pub(crate) fn compare(&mut self) -> Verdict {
         self.log().check_invariants().map_err(|violation| violation.to_string())?;
         let reader = self.reader();
-        let (start, end) = (reader.local_start().get(), reader.log_end().get());
+        let start = reader.local_start().get();
+        let end = reader.log_end().get();
         ensure!(end == self.model.end(), "log end is {end}, not {}", self.model.end());
         let found = self.read_all(&reader, start, end)?;
         let cleaned = reader.cleaned_end().get();
@@ -138,7 +139,8 @@ impl World {
         for writer in &mut self.writers {
             let (epoch, known) = self.model.of_producer(writer.producer, start);
             if let Some((_, last, _)) = known.last() {
-                (writer.epoch, writer.next) = (epoch, last + 1);
+                writer.epoch = epoch;
+                writer.next = last + 1;
             } else if writer.next > 0 {
                 let producer = writer.producer + i64::try_from(WRITERS).unwrap();
                 *writer = Writer::new(producer);

@@ -86,8 +86,10 @@ fn run(
     seen: &mut Seen,
 ) -> Verdict {
     log.roll().unwrap();
-    let (reader, before) = (log.reader(), values(log));
-    let (high_watermark, memory_bytes_max) = (reader.sync().unwrap(), rng.usize(0..6_000));
+    let reader = log.reader();
+    let before = values(log);
+    let high_watermark = reader.sync().unwrap();
+    let memory_bytes_max = rng.usize(0..6_000);
     let request = CompactionRequest { high_watermark, now, memory_bytes_max, is_asked: true };
     let log = RefCell::new(log);
     let with_log = |with: &mut dyn FnMut(&mut Log)| {
@@ -112,7 +114,8 @@ fn fetch(leader: &Log, follower: &mut Log, bytes_max: usize, now: TimestampMs, s
 
 fn values(log: &Log) -> Values {
     let reader = log.reader();
-    let (mut at, mut values) = (reader.local_start(), Values::new());
+    let mut at = reader.local_start();
+    let mut values = Values::new();
     while at < reader.log_end() {
         let read = reader.read(at, 10_000, reader.log_end(), true).unwrap();
         at = read.next();
@@ -154,7 +157,9 @@ fn life(seed: u64, seen: &mut Seen) -> Verdict {
     let mut rng = Rng::with_seed(seed);
     let mut leader = log(seed);
     let mut followers = [1, 2].map(|number| Follower { log: log(seed + number), is_away: false });
-    let (mut now, mut epoch, mut sent) = (TimestampMs::new(1_000_000), 0, Values::new());
+    let mut now = TimestampMs::new(1_000_000);
+    let mut epoch = 0;
+    let mut sent = Values::new();
     for _ in 0..400 {
         now = now.plus(rng.i64(0..100));
         let present = followers.iter().filter(|follower| !follower.is_away);

@@ -78,7 +78,8 @@ fn golden_log_covers_all_kinds_of_batches() {
     let mut found = Vec::new();
     while !left.is_empty() {
         let header = BatchHeader::decode(left).unwrap();
-        let (base, last) = (header.base_offset.get(), header.last_offset().get());
+        let base = header.base_offset.get();
+        let last = header.last_offset().get();
         let has_horizon = header.attributes.has_delete_horizon();
         found.push((base, last, header.record_count, header.producer.get(), has_horizon));
         left = &left[header.total_bytes()..];

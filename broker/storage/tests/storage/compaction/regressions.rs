@@ -157,7 +157,8 @@ fn deletion_of_log_ends_only_the_run() {
             let records = records.collect();
             segment(&mut world, records);
         }
-        let (dir, reader) = (world.dir(), world.reader());
+        let dir = world.dir();
+        let reader = world.reader();
         let request = whole_log(&world);
         let log = RefCell::new(world.log.take());
         let no_followers = || Offset::new(i64::MAX);
@@ -316,7 +317,8 @@ fn run_without_changes_writes_nothing() {
     let value = "v".repeat(1500);
     for round in 0..3 {
         let key = format!("k{round}");
-        let (one, other) = (format!("{key} one"), format!("{key} other"));
+        let one = format!("{key} one");
+        let other = format!("{key} other");
         segment(
             &mut world,
             vec![record(&one, Some(&value), now), record(&other, Some(&value), now)],

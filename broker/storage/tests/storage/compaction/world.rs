@@ -133,7 +133,8 @@ impl Life for World {
             let log = self.log.as_ref();
             let ends = log.map(|log| (log.local_start().get(), log.log_end().get()));
             let cleaned = log.map(|log| log.reader().cleaned_end().get());
-            let (synced, down) = (self.model.synced, self.is_stopped());
+            let synced = self.model.synced;
+            let down = self.is_stopped();
             eprintln!("{step}: {ends:?}, synced {synced}, cleaned {cleaned:?}, stopped {down}");
         }
     }
@@ -162,7 +163,8 @@ impl Life for World {
             let epochs = epochs.map(|it| String::from_utf8_lossy(&it).replace('\n', ", "));
             let sent: BTreeMap<i32, i64> =
                 self.model.batches.iter().rev().map(|it| (it.leader_epoch, it.base)).collect();
-            let (point, start) = (dir.recovery_point(partition()), dir.log_start(partition()));
+            let point = dir.recovery_point(partition());
+            let start = dir.log_start(partition());
             eprintln!("opening: {point:?}, {start:?}, epochs {epochs:?}, sent {sent:?}");
         }
         let opened = Log::open(&dir, partition(), self.options.clone(), self.clock());
@@ -187,7 +189,8 @@ impl Life for World {
     }
 
     fn stop_cleanly(&mut self) -> Verdict {
-        let (dir, log) = (self.dir(), self.log.take().expect("the log is open"));
+        let dir = self.dir();
+        let log = self.log.take().expect("the log is open");
         let Some(reader) = self.settle("closing the log", log.close())? else { return Ok(()) };
         self.model.synced = self.model.synced.max(reader.synced_end().get());
         let written = dir.write_recovery_points(|| [reader.recovery_mark()]);

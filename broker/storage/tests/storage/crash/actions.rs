@@ -34,7 +34,8 @@ impl World {
         }
         self.machine.seen.appended += 1;
         let part = self.part(at);
-        let (id, end) = (part.id, Offset::new(part.history.end()));
+        let id = part.id;
+        let end = Offset::new(part.history.end());
         drop(part);
         self.group.appended(id, end, 1, Urgency::Now, Duration::ZERO);
         Ok(())
@@ -147,9 +148,11 @@ impl World {
     /// Plans an append during the next sync of a file.
     fn append_during_sync(&mut self, at: usize) -> Arc<Mutex<Vec<Verdict<Attempt>>>> {
         let attempts: Arc<Mutex<Vec<Verdict<Attempt>>>> = Arc::default();
-        let (part, now) = (Arc::clone(&self.parts[at]), self.machine.now);
+        let part = Arc::clone(&self.parts[at]);
+        let now = self.machine.now;
         let rng = Mutex::new(self.machine.rng.fork());
-        let (disk, outcome) = (self.machine.disk.clone(), Arc::clone(&attempts));
+        let disk = self.machine.disk.clone();
+        let outcome = Arc::clone(&attempts);
         self.machine.disk.during_sync(move || {
             disk.clear_hook();
             let attempt = append_to(&part, &mut rng.locked(), now);
@@ -160,7 +163,8 @@ impl World {
 
     pub(crate) fn roll(&mut self) -> Verdict {
         let at = self.pick();
-        let (folder, segments) = (self.folder(at), self.part(at).log().reader().segment_count());
+        let folder = self.folder(at);
+        let segments = self.part(at).log().reader().segment_count();
         let was_ready = self.machine.disk.exists(&folder.join(NEXT_SEGMENT_FILE));
         let rolled = self.part(at).log().roll();
         self.machine.seen.rolled += u64::from(self.settle_unless_full("a roll", rolled)?.is_some());
@@ -211,7 +215,8 @@ impl World {
     pub(crate) fn start_over(&mut self) -> Verdict {
         let at = self.pick();
         let mut part = self.parts[at].locked();
-        let (start, end) = (part.log().local_start().get(), part.log().log_end().get());
+        let start = part.log().local_start().get();
+        let end = part.log().log_end().get();
         let to = self.machine.rng.i64(start..end + 20);
         part.history.open_reset = Some(to);
         let done = part.log().reset(Offset::new(to), TimestampMs::new(self.machine.now));
@@ -234,7 +239,8 @@ impl World {
     pub(crate) fn delete_records(&mut self) -> Verdict {
         let at = self.pick();
         let mut part = self.part(at);
-        let (start, synced) = (part.log().local_start().get(), part.history.synced);
+        let start = part.log().local_start().get();
+        let synced = part.history.synced;
         let below = self.machine.rng.clone().i64(start..=synced.max(start));
         part.history.start_max = part.history.start_max.max(below);
         let done = part.log().delete_below(Offset::new(below));
@@ -254,7 +260,8 @@ impl World {
     pub(crate) fn expire_segments(&mut self) -> Verdict {
         let at = self.pick();
         let mut part = self.part(at);
-        let (now, synced) = (TimestampMs::new(self.machine.now), part.history.synced);
+        let now = TimestampMs::new(self.machine.now);
+        let synced = part.history.synced;
         part.history.start_max = part.history.start_max.max(synced);
         let done = part.log().apply_retention(now, Offset::new(synced));
         drop(part);

@@ -84,7 +84,10 @@ impl History {
     /// Call this after all records were dropped and the log starts over at `at`.
     pub(crate) fn started_over(&mut self, at: i64) {
         self.batches.clear();
-        (self.start, self.start_max, self.end, self.synced) = (at, at, at, at);
+        self.start = at;
+        self.start_max = at;
+        self.end = at;
+        self.synced = at;
         self.open_reset = None;
     }
 

@@ -105,9 +105,11 @@ fn every_seed(seeds: u64, run: impl Fn(&mut World) -> Verdict) -> Total<Seen> {
 fn flipped_bit_in_synced_data_is_reported() {
     let seeds = number("N").unwrap_or(10_000).div_ceil(50);
     let total = every_seed(seeds, damage::flip_below_the_recovery_point);
-    let (flipped, reported) = (total.stats.bits_flipped, total.seen.bad_ranges);
+    let flipped = total.stats.bits_flipped;
+    let reported = total.seen.bad_ranges;
     assert!(flipped > 0 && reported > 0, "vacuous: {flipped} bits, {reported} reported");
-    let (one, more) = (total.seen.spoiled_one, total.seen.spoiled_more);
+    let one = total.seen.spoiled_one;
+    let more = total.seen.spoiled_more;
     eprintln!("{flipped} bits flipped, {reported} reported, {one} spoiled one batch, {more} more");
     // A damaged length can hide the batches that follow it. No other damage may affect more than
     // one batch.

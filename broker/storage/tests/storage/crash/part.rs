@@ -89,7 +89,8 @@ impl Part {
     fn append_new(&mut self, sent: &Sent, now: i64) -> Verdict<Attempt> {
         let base = self.log().log_end().get();
         ensure!(base == self.history.end(), "log end is {base}, not {}", self.history.end());
-        let (records, epoch) = (sent.records, self.leader_epoch);
+        let records = sent.records;
+        let epoch = self.leader_epoch;
         let stored = Stored::new(sent.batch.bytes(), base, records, epoch, sent.sequenced);
         let result = self.log().append(&sent.batch, LeaderEpoch::new(epoch), TimestampMs::new(now));
         let appended = match result {
@@ -158,7 +159,8 @@ impl Part {
     pub(crate) fn skip_sequences(&mut self, rng: &mut Rng, now: i64) -> Verdict {
         let writer = self.writers[rng.usize(0..self.writers.len())];
         let first = writer.next + rng.i32(1..=5);
-        let (producer, epoch) = (writer.producer, writer.epoch);
+        let producer = writer.producer;
+        let epoch = writer.epoch;
         let sent = send(rng, 2, Some(Sequenced { producer, epoch, first }), now);
         let epoch = LeaderEpoch::new(self.leader_epoch);
         let answer = self.log().append(&sent.batch, epoch, TimestampMs::new(now));
@@ -170,7 +172,8 @@ impl Part {
     pub(crate) fn check(&mut self) -> Verdict {
         self.log().check_invariants().map_err(|violation| violation.to_string())?;
         let reader = self.log().reader();
-        let (start, end) = (reader.local_start().get(), reader.log_end().get());
+        let start = reader.local_start().get();
+        let end = reader.log_end().get();
         ensure!(end == self.history.end(), "log end is {end}, not {}", self.history.end());
         ensure!(
             start >= self.history.start,
@@ -206,7 +209,8 @@ impl Part {
         let expected = self.history.bytes_from(start);
         if found != expected {
             let at = found.iter().zip(&expected).take_while(|(one, other)| one == other).count();
-            let (found, expected) = (found.len(), expected.len());
+            let found = found.len();
+            let expected = expected.len();
             return Err(format!(
                 "{found} bytes can be read, not {expected}, or others from byte {at} after {start} on"
             ));
@@ -276,7 +280,8 @@ impl Part {
                 found == expected,
                 "producer {producer} is remembered by {found:?}, not by {expected:?}"
             );
-            let (stored, it) = (newest, newest.sequenced.expect("of a producer"));
+            let stored = newest;
+            let it = newest.sequenced.expect("of a producer");
             let repeated = check_sequence(log, it, stored.records);
             ensure!(
                 matches!(repeated, Ok(SequenceCheck::Duplicate(_))),

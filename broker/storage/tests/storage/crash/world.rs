@@ -85,12 +85,15 @@ impl World {
             let bytes =
                 |path: &PathBuf| self.machine.disk.read_small(path, usize::MAX).map(|it| it.len());
             let files: Vec<_> = files.iter().map(|path| (path.file_name(), bytes(path))).collect();
-            let (point, start) = (dir.recovery_point(part.id), dir.log_start(part.id));
+            let point = dir.recovery_point(part.id);
+            let start = dir.log_start(part.id);
             eprintln!("opening {}: {point:?}, {start:?}, {files:#?}", part.id);
         }
         let opened = Log::open(dir, part.id, Self::options(), self.machine.clock());
         let Some((log, report)) = self.settle("opening a log", opened)? else { return Ok(false) };
-        let (start, end, before) = (log.local_start(), log.log_end(), part.history.end());
+        let start = log.local_start();
+        let end = log.log_end();
+        let before = part.history.end();
         if self.last_stop != Stop::PowerCut {
             let dropped = part.history.open_reset.map(|_| 0);
             let least = dropped.or(part.history.open_truncation).unwrap_or(before);
@@ -183,7 +186,8 @@ impl Life for World {
         }
         let stand = |part: &Arc<Mutex<Part>>| {
             let part = part.locked();
-            let (synced, start) = (part.history.synced, part.history.start);
+            let synced = part.history.synced;
+            let start = part.history.start;
             let ends = part.log.as_ref().map(|log| (log.local_start().get(), log.log_end().get()));
             format!("log {ends:?}, answered {start} to {synced}")
         };

@@ -45,8 +45,8 @@ impl Bench {
 
     /// Appends one record with a value of `bytes`.
     pub(super) fn append(&mut self, log: usize, bytes: usize) {
-        let (mut builder, now) =
-            (BatchBuilder::new(Compression::None, 1 << 20), self.machine.clock());
+        let mut builder = BatchBuilder::new(Compression::None, 1 << 20);
+        let now = self.machine.clock();
         builder.try_append(now, None, Some(&vec![b'v'; bytes]), NO_HEADERS).unwrap();
         let bytes = build(builder, None);
         let batch = CheckedBatch::new(BatchHeader::decode(&bytes).unwrap(), bytes);

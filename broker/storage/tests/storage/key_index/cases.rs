@@ -77,7 +77,8 @@ fn lookup_reads_one_bucket_and_one_batch() {
 
 #[test]
 fn merged_runs_are_bounded_and_survive_a_restart() {
-    let (mut bench, mut options) = (closed(), options(RUN_BYTES));
+    let mut bench = closed();
+    let mut options = options(RUN_BYTES);
     options.merged_entries_max = 400;
     index_all(&bench.reader(), &options);
     assert_eq!(runs(&bench), [(0, 400), (400, 800), (800, 1000)]);
@@ -92,7 +93,8 @@ fn merged_runs_are_bounded_and_survive_a_restart() {
 fn only_committed_and_synced_batches_are_indexed() {
     let mut bench = Bench::new();
     append(&mut bench, 0..200, &[b'v'; 100], 0);
-    let (reader, options) = (bench.reader(), options(RUN_BYTES));
+    let reader = bench.reader();
+    let options = options(RUN_BYTES);
     let index_below = |high_watermark| {
         let step = || reader.index_keys(Offset::new(high_watermark), &options).unwrap();
         assert!((0..100).any(|_| step() == KeyIndexStep::Idle));
@@ -106,7 +108,8 @@ fn only_committed_and_synced_batches_are_indexed() {
 
 #[test]
 fn rest_of_a_quiet_segment_gets_a_short_run() {
-    let (mut bench, mut options) = (Bench::new(), options(RUN_BYTES));
+    let mut bench = Bench::new();
+    let mut options = options(RUN_BYTES);
     append(&mut bench, 0..70, &[b'v'; 100], 0);
     options.quiet_since = Some(NOW.plus(-1));
     index_all(&bench.reader(), &options);
@@ -118,7 +121,8 @@ fn rest_of_a_quiet_segment_gets_a_short_run() {
 
 #[test]
 fn number_of_short_runs_is_bounded() {
-    let (mut bench, mut options) = (Bench::new(), options(1 << 20));
+    let mut bench = Bench::new();
+    let mut options = options(1 << 20);
     options.quiet_since = Some(NOW);
     for first in (0..2600).step_by(10) {
         append(&mut bench, first..first + 10, b"", 0);
@@ -131,9 +135,11 @@ fn number_of_short_runs_is_bounded() {
 
 #[test]
 fn each_limit_stops_a_search_after_some_progress() {
-    let (bench, all) = (closed(), RecordFilter::new());
+    let bench = closed();
+    let all = RecordFilter::new();
     let resume = |limit: fn(&mut SearchRequest<'_>), batches: u32| {
-        let (mut request, asked) = (SearchRequest::new(&all, Offset::new(1000)), Cell::new(0));
+        let mut request = SearchRequest::new(&all, Offset::new(1000));
+        let asked = Cell::new(0);
         limit(&mut request);
         let goes_on = || asked.replace(asked.get() + 1) + 1 < batches;
         let found = bench.reader().search(&request, &goes_on).unwrap();
@@ -195,7 +201,8 @@ fn unreadable_index_is_ignored() {
 #[test]
 fn damaged_batch_stays_outside_of_runs_and_is_reported() {
     let bench = closed();
-    let (reader, path) = (bench.reader(), bench.path(0, FileKind::Log));
+    let reader = bench.reader();
+    let path = bench.path(0, FileKind::Log);
     bench.disk.flip_bit(&path, content(&bench.disk, &path).len() / 2 + 100, 0).unwrap();
     index_all(&reader, &options(RUN_BYTES));
     assert_eq!((runs(&bench), reader.bad_ranges()), (vec![(0, 500), (510, 1000)], vec![]));
@@ -207,7 +214,8 @@ fn damaged_batch_stays_outside_of_runs_and_is_reported() {
 #[test]
 fn failed_writes_leave_the_directory_online() {
     let bench = closed();
-    let (reader, options) = (bench.reader(), options(RUN_BYTES));
+    let reader = bench.reader();
+    let options = options(RUN_BYTES);
     let step = || reader.index_keys(reader.log_end(), &options);
     bench.disk.set_capacity(Some(bench.disk.used_bytes()));
     assert!((0..5).any(|_| step().unwrap() == KeyIndexStep::Paused));
@@ -224,13 +232,15 @@ fn indexing_pauses_above_the_minimum_of_free_space() {
     const FREE_BYTES_MIN: u64 = 1 << 20;
     let mut bench = closed();
     bench.close();
-    let (disk, owner) = (&bench.disk, Owner { node: BrokerId::new(1), cluster: None });
+    let disk = &bench.disk;
+    let owner = Owner { node: BrokerId::new(1), cluster: None };
     disk.kill();
     let open_files = OpenFiles::new(4);
     let limits = LogDirOptions { free_bytes_min: FREE_BYTES_MIN, reserve_bytes: 0, open_files };
     let dir = LogDir::open(Arc::new(disk.clone()), bench.dir.path(), &owner, limits).unwrap();
     let (log, _) = Log::open(&dir, partition(), bench.options.clone(), NOW).unwrap();
-    let (reader, options) = (log.reader(), options(RUN_BYTES));
+    let reader = log.reader();
+    let options = options(RUN_BYTES);
     let leave_free = |bytes| {
         disk.set_capacity(Some(disk.used_bytes() + bytes));
         assert_eq!(dir.check_space(), Some(bytes));
@@ -256,7 +266,8 @@ fn failing_segment_does_not_hold_up_older_segments() {
     // No file can be written under the name of a folder.
     let obstacle = bench.path(1000, FileKind::Log).with_extension("keys");
     bench.disk.create_folder(&obstacle).unwrap();
-    let (reader, options) = (bench.reader(), options(RUN_BYTES));
+    let reader = bench.reader();
+    let options = options(RUN_BYTES);
     let failures = (0..100).filter(|_| reader.index_keys(reader.log_end(), &options).is_err());
     assert!(failures.count() > 1);
     assert_eq!(lookup(&bench, "00512"), (vec![512], 990));
@@ -264,7 +275,8 @@ fn failing_segment_does_not_hold_up_older_segments() {
 
 #[test]
 fn unfinished_merge_is_deleted_with_its_segment() {
-    let (mut bench, mut options) = (closed(), options(RUN_BYTES));
+    let mut bench = closed();
+    let mut options = options(RUN_BYTES);
     options.merged_entries_max = 400;
     let reader = bench.reader();
     assert!((0..100).any(|_| {

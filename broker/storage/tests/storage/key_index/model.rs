@@ -95,7 +95,8 @@ impl World<'_> {
         }
         let checked =
             |bytes: bytes::Bytes| CheckedBatch::new(BatchHeader::decode(&bytes).unwrap(), bytes);
-        let (producer, epoch) = (pair(self.random.i64(1..3), 0), LeaderEpoch::new(self.epoch));
+        let producer = pair(self.random.i64(1..3), 0);
+        let epoch = LeaderEpoch::new(self.epoch);
         let log = self.bench.log();
         let last = log.producers().last_marker(producer.id);
         let number = TransactionNumber::new(last.map_or(1, |last| last.number.get() + 1));
@@ -121,7 +122,8 @@ impl World<'_> {
     /// write.
     fn index(&mut self) {
         self.bench.checkpoint();
-        let (reader, disk) = (self.bench.reader(), self.bench.disk.clone());
+        let reader = self.bench.reader();
+        let disk = self.bench.disk.clone();
         self.high_watermark = reader.log_end();
         let is_doomed = self.random.u8(0..8) == 0;
         if is_doomed {
@@ -142,7 +144,8 @@ impl World<'_> {
     }
 
     fn compact(&mut self) {
-        let (reader, high_watermark) = (self.bench.reader(), self.high_watermark);
+        let reader = self.bench.reader();
+        let high_watermark = self.high_watermark;
         let request = CompactionRequest {
             high_watermark,
             now: NOW,
@@ -211,7 +214,8 @@ impl World<'_> {
 
     /// Flips a bit in the records of a batch, before or after the batch is indexed.
     fn damage_segment(&mut self) {
-        let (reader, disk) = (self.bench.reader(), self.bench.disk.clone());
+        let reader = self.bench.reader();
+        let disk = self.bench.disk.clone();
         self.bench.checkpoint();
         self.high_watermark = reader.log_end();
         let mut files = disk.list(reader.folder()).unwrap();
@@ -246,7 +250,8 @@ impl World<'_> {
     }
 
     fn check(&mut self) {
-        let (reader, filter) = (self.bench.reader(), self.any_filter());
+        let reader = self.bench.reader();
+        let filter = self.any_filter();
         let mut request = SearchRequest::new(&filter, self.high_watermark);
         if self.random.bool() {
             request.offsets = self.any_offset().plus(-20)..self.any_offset().plus(20);
@@ -258,9 +263,12 @@ impl World<'_> {
         request.hits_max = self.random.choice([1, 3, usize::MAX]).unwrap();
         request.hit_bytes_max = self.random.choice([30, usize::MAX]).unwrap();
         request.read_bytes_max = self.random.choice([0, 500, u64::MAX]).unwrap();
-        let (asked, period) = (Cell::new(0_u32), self.random.choice([1, 4, u32::MAX]).unwrap());
+        let asked = Cell::new(0_u32);
+        let period = self.random.choice([1, 4, u32::MAX]).unwrap();
         let goes_on = || !(asked.replace(asked.get() + 1) + 1).is_multiple_of(period);
-        let (mut hits, mut damaged, mut skipped) = (Vec::new(), Vec::new(), 0);
+        let mut hits = Vec::new();
+        let mut damaged = Vec::new();
+        let mut skipped = 0;
         loop {
             let found = reader.search(&request, &goes_on).unwrap();
             assert!(found.hits.len() <= request.hits_max);
@@ -295,7 +303,8 @@ fn run_history(seed: u64, seen: &mut Seen) {
     let mut options = options(random.choice([1, 300, 1_000]).unwrap());
     options.merged_entries_max = random.choice([10, 1_000]).unwrap();
     options.quiet_since = random.bool().then_some(NOW);
-    let (high_watermark, versions) = (Offset::ZERO, Vec::new());
+    let high_watermark = Offset::ZERO;
+    let versions = Vec::new();
     let mut world = World { random, bench, options, epoch: 0, high_watermark, versions, seen };
     (0..120).for_each(|_| world.step());
     world.damage_segment();

@@ -34,7 +34,8 @@ fn append(log: &mut Log, random: &mut Rng, epoch: i32) {
 }
 
 fn compact_all(log: &mut Log) {
-    let (reader, log) = (log.reader(), RefCell::new(log));
+    let reader = log.reader();
+    let log = RefCell::new(log);
     let high_watermark = reader.log_end();
     let request =
         CompactionRequest { high_watermark, now: NOW, memory_bytes_max: 1 << 16, is_asked: true };
@@ -67,12 +68,16 @@ fn concurrent_indexer_changes_no_result() {
         preallocate: false,
         ..LogOptions::default()
     });
-    let (reader, options, steps) = (bench.reader(), options(200), AtomicU64::new(0));
+    let reader = bench.reader();
+    let options = options(200);
+    let steps = AtomicU64::new(0);
     let mut random = Rng::with_seed(1);
     thread::scope(|scope| {
         // A failed assertion drops the sender, too, and so ends the thread.
         let (_running, stop) = mpsc::channel::<()>();
-        let (reader, options, steps) = (&reader, &options, &steps);
+        let reader = &reader;
+        let options = &options;
+        let steps = &steps;
         scope.spawn(move || {
             while stop.try_recv() == Err(TryRecvError::Empty) {
                 match reader.index_keys(reader.log_end(), options) {

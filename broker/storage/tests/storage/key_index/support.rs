@@ -14,7 +14,8 @@ use thalweg_storage::{
 
 pub(super) fn options(run_bytes: u64) -> KeyIndexOptions {
     let mut options = KeyIndexOptions::default();
-    (options.run_bytes, options.segment_bytes_min) = (run_bytes, 1);
+    options.run_bytes = run_bytes;
+    options.segment_bytes_min = 1;
     options
 }
 
@@ -62,8 +63,10 @@ pub(super) fn plain_scan(
     reader: &LogReader,
     request: &SearchRequest<'_>,
 ) -> (Vec<Record>, Vec<i64>) {
-    let (mut hits, mut damaged) = (Vec::new(), Vec::new());
-    let (mut at, mut end) = (reader.local_start(), request.high_watermark);
+    let mut hits = Vec::new();
+    let mut damaged = Vec::new();
+    let mut at = reader.local_start();
+    let mut end = request.high_watermark;
     if request.is_read_committed {
         end = reader.last_stable_offset(end);
     }

@@ -118,7 +118,8 @@ impl Bench {
     /// is committed.
     pub(crate) fn committed(&self, from: i64) -> Result<Vec<i64>, ReadError> {
         let reader = self.reader();
-        let (mut at, end) = (Offset::new(from), reader.last_stable_offset(reader.log_end()));
+        let mut at = Offset::new(from);
+        let end = reader.last_stable_offset(reader.log_end());
         let mut bases = Vec::new();
         while at < end {
             let read = reader.read_committed(at, usize::MAX, end, true)?;
@@ -134,7 +135,8 @@ impl Bench {
     /// Syncs the log and writes its recovery point.
     pub(crate) fn checkpoint(&self) {
         let reader = self.reader();
-        let (synced_end, log_end) = (reader.sync().unwrap(), reader.log_end());
+        let synced_end = reader.sync().unwrap();
+        let log_end = reader.log_end();
         let mark = RecoveryMark { partition: partition(), synced_end, log_end };
         self.dir.write_recovery_points(|| [mark]).unwrap();
     }
@@ -154,7 +156,8 @@ impl Bench {
 
     /// A replica on another disk that has started over at this log's start.
     pub(crate) fn started_over(&mut self) -> Self {
-        let (mut follower, at) = (Self::with(self.options.clone()), self.reader().local_start());
+        let mut follower = Self::with(self.options.clone());
+        let at = self.reader().local_start();
         follower.log().start_over(at, &self.log().start_state(at), NOW).unwrap();
         follower
     }

@@ -60,7 +60,8 @@ fn rebuild_around_a_damaged_marker_fails_reads() {
 
 #[test]
 fn marker_that_a_start_has_skipped_counts_after_repair() {
-    let ((mut bench, kind), (intact, _)) = (aborted_then_committed(), aborted_then_committed());
+    let (mut bench, kind) = aborted_then_committed();
+    let (intact, _) = aborted_then_committed();
     bench.disk.flip_bit(&bench.path(0, FileKind::Log), kind, 0).unwrap();
     bench.restart(SimDisk::kill);
     assert_doubted(&bench);
@@ -74,7 +75,8 @@ fn marker_that_a_start_has_skipped_counts_after_repair() {
 /// Another leader may still replace the abort marker. The later transaction keeps its hold.
 #[test]
 fn repaired_abort_holds_readers_back_until_it_is_committed() {
-    let ((mut bench, kind), (intact, _)) = (aborted_then_committed(), aborted_then_committed());
+    let (mut bench, kind) = aborted_then_committed();
+    let (intact, _) = aborted_then_committed();
     bench.disk.flip_bit(&bench.path(0, FileKind::Log), kind, 0).unwrap();
     bench.restart(SimDisk::kill);
     bench.store(&permitted(pair(3, 0), 0, 1));
@@ -116,7 +118,8 @@ fn large_index_leaves_memory_and_returns() {
         bench.mark(pair(1, 0), number, if number == 7 { Commit } else { Abort });
     }
     bench.log().roll().unwrap();
-    let (reader, end) = (bench.reader(), Offset::new(400));
+    let reader = bench.reader();
+    let end = Offset::new(400);
     let is_resident =
         || reader.read_committed_nonblocking(Offset::ZERO, 0, end, true).unwrap().is_some();
     assert!(is_resident());

@@ -51,7 +51,8 @@ impl Replay {
             let producer = entry.pair.id.get();
             let known = replay.producers.entry(producer).or_default();
             if entry.pair.epoch.get() > known.epoch {
-                (known.epoch, known.next_sequence) = (entry.pair.epoch.get(), 0);
+                known.epoch = entry.pair.epoch.get();
+                known.next_sequence = 0;
             }
             if let Kind::Marker(outcome, number) = entry.kind {
                 known.marker = Some((number, entry.base));

@@ -35,7 +35,8 @@ impl Bench {
     }
 
     fn batches(&self) -> Vec<Batch> {
-        let (reader, end) = (self.reader(), self.reader().log_end());
+        let reader = self.reader();
+        let end = self.reader().log_end();
         let read = reader.read(Offset::ZERO, usize::MAX, end, true).unwrap();
         BatchReader::new(read.into_bytes()).map(Result::unwrap).collect()
     }
@@ -177,7 +178,8 @@ fn truncated_seal_brings_a_deleted_transaction_back() {
 fn abort_before_the_seal_hides_no_later_record() {
     let mut it = sealed();
     it.log().append(&permitted(pair(7, 0), 0, 1), PROMOTED, NOW).unwrap().appended().unwrap();
-    let (number, commit) = (TransactionNumber::new(1), control::Marker::Commit);
+    let number = TransactionNumber::new(1);
+    let commit = control::Marker::Commit;
     it.log().append_marker(pair(7, 0), number, commit, PROMOTED, NOW).unwrap();
     assert_eq!(it.committed(0).unwrap(), [3]);
 }

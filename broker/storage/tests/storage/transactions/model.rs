@@ -68,7 +68,8 @@ impl World<'_> {
             94..98 => self.damage_index(),
             _ => self.hand_over(),
         }
-        let (end, before) = (self.log_end(), self.history.len());
+        let end = self.log_end();
+        let before = self.history.len();
         assert!(end >= self.high_watermark, "committed records are lost");
         let markers = self.history.iter().filter(|it| matches!(it.kind, Kind::Marker(..)));
         self.note("removed markers", markers.filter(|it| it.end > end).count());
@@ -81,11 +82,12 @@ impl World<'_> {
     }
 
     fn append(&mut self) {
-        let (id, base) = (self.random.i64(0..4), self.log_end());
+        let id = self.random.i64(0..4);
+        let base = self.log_end();
         let known = Replay::of(&self.history, base).producers.remove(&id).unwrap_or_default();
         let number = known.marker.map_or(1, |(number, _)| number + 1);
-        let (mut pair, sequence) =
-            (pair(id, known.epoch), i32::try_from(known.next_sequence).unwrap());
+        let mut pair = pair(id, known.epoch);
+        let sequence = i32::try_from(known.next_sequence).unwrap();
         let kind = if id == PLAIN {
             self.bench.store(&plain(pair, sequence));
             Kind::Plain
@@ -146,7 +148,8 @@ impl World<'_> {
         // A power failure may have brought back deleted segments, but not the snapshot at their
         // start.
         self.bench.log().delete_below(self.deleted_below).unwrap();
-        let (mut follower, start) = (self.bench.started_over(), self.bench.reader().local_start());
+        let mut follower = self.bench.started_over();
+        let start = self.bench.reader().local_start();
         check_producers(follower.log(), &Replay::of(&self.history, start.get()));
         follower.catch_up_with(&self.bench);
         follower.checkpoint();
@@ -155,8 +158,10 @@ impl World<'_> {
     }
 
     fn check_reads(&mut self, replay: &Replay) {
-        let (reader, high_watermark) = (self.bench.reader(), self.high_watermark);
-        let (start, stable) = (reader.local_start().get(), self.bench.last_stable(high_watermark));
+        let reader = self.bench.reader();
+        let high_watermark = self.high_watermark;
+        let start = reader.local_start().get();
+        let stable = self.bench.last_stable(high_watermark);
         // A restart releases the transactions of uncommitted commit markers.
         let lowest = replay.last_stable(high_watermark, |_| true).max(start);
         let highest = replay.last_stable(high_watermark, |it| it == Marker::Abort).max(start);
@@ -165,7 +170,8 @@ impl World<'_> {
             return;
         }
         for _ in 0..2 {
-            let (from, bytes_max) = (self.random.i64(start..stable), self.random.usize(0..1000));
+            let from = self.random.i64(start..stable);
+            let bytes_max = self.random.usize(0..1000);
             let read =
                 reader.read_committed(Offset::new(from), bytes_max, Offset::new(stable), true);
             let read = read.unwrap();

@@ -26,7 +26,8 @@ fn needs_permit(bench: &mut Bench, batch: &CheckedBatch) -> bool {
 
 #[test]
 fn only_the_first_batch_needs_a_permit() {
-    let (mut bench, one) = (Bench::new(), pair(1, 0));
+    let mut bench = Bench::new();
+    let one = pair(1, 0);
     assert!(needs_permit(&mut bench, &transactional(one, 0, 1)));
     bench.store(&permitted(one, 0, 1));
     bench.store(&transactional(one, 1, 1));
@@ -39,7 +40,8 @@ fn only_the_first_batch_needs_a_permit() {
 
 #[test]
 fn batch_that_its_abort_has_overtaken_is_refused() {
-    let (mut bench, one) = (Bench::new(), pair(1, 0));
+    let mut bench = Bench::new();
+    let one = pair(1, 0);
     bench.mark(one, 1, Abort);
     let error = refusal(&mut bench, &permitted(one, 0, 1));
     assert!(matches!(error, SequenceError::OutdatedPermit { .. }) && error.code().is_retriable());
@@ -48,7 +50,8 @@ fn batch_that_its_abort_has_overtaken_is_refused() {
 
 #[test]
 fn late_marker_does_not_end_the_next_transaction() {
-    let (mut bench, one) = (Bench::new(), pair(1, 0));
+    let mut bench = Bench::new();
+    let one = pair(1, 0);
     bench.store(&permitted(one, 0, 2));
     let original = bench.mark(one, 2, Commit);
     bench.store(&permitted(one, 1, 3));
@@ -79,7 +82,8 @@ fn marker_raises_the_epoch_and_restarts_sequences() {
 
 #[test]
 fn duplicate_from_an_ended_transaction_is_refused() {
-    let (mut bench, one) = (Bench::new(), pair(1, 0));
+    let mut bench = Bench::new();
+    let one = pair(1, 0);
     (0..7).for_each(|sequence| bench.store(&permitted(one, sequence, 1)));
     let is_duplicate = |bench: &mut Bench, sequence| {
         bench.append(&transactional(one, sequence, 1)).unwrap().appended().unwrap().duplicate
@@ -269,7 +273,8 @@ fn missing_index_is_rebuilt_and_saved() {
     let written = bench.disk.read_small(&path, 1000).unwrap();
     bench.disk.remove(&path).unwrap();
     bench.restart(SimDisk::kill);
-    let (reader, end) = (bench.reader(), Offset::new(2));
+    let reader = bench.reader();
+    let end = Offset::new(2);
     reader.read(Offset::ZERO, usize::MAX, end, true).unwrap();
     assert!(
         reader.read_committed_nonblocking(Offset::ZERO, usize::MAX, end, true).unwrap().is_none()

@@ -331,7 +331,8 @@ impl World {
         match event {
             Event::Wake(index) => self.wake(index),
             Event::Request(index, request) => {
-                let (membership, call) = (request.membership, request.call);
+                let membership = request.membership;
+                let call = request.call;
                 let outcome = self.coordinator.heartbeat(&request, self.now);
                 self.carry(|| Event::Response(index, membership, call, outcome.clone()));
             }
@@ -362,7 +363,8 @@ impl World {
 
     fn hear(&mut self, index: usize, membership: u64, outcome: Result<HeartbeatResponse, Failure>) {
         let mut effects = Vec::new();
-        let (now, one) = (self.now, &mut self.members[index]);
+        let now = self.now;
+        let one = &mut self.members[index];
         one.call = None;
         match outcome {
             Ok(answer) => one.member.answered(membership, answer, now, &mut effects),
@@ -380,8 +382,8 @@ impl World {
                 Effect::Assign(targets) => one.reads.extend(targets.iter().map(|one| one.at)),
                 Effect::Revoke { partitions, until } => {
                     self.interrupted += partitions.iter().filter(|at| keeps.contains(at)).count();
-                    let (membership, longest) =
-                        (one.member.membership(), (until - self.now).as_millis());
+                    let membership = one.member.membership();
+                    let longest = (until - self.now).as_millis();
                     let longest = u32::try_from(longest).unwrap();
                     let takes = if self.rng.bool() { 0 } else { self.rng.u32(0..=longest) };
                     self.put(takes * MS, Event::Done(index, membership, partitions));
@@ -422,7 +424,8 @@ impl World {
 
     /// Wakes the member after `after` at the latest.
     fn wake_after(&mut self, index: usize, after: Duration) {
-        let (now, at) = (self.now, self.now + after);
+        let now = self.now;
+        let at = self.now + after;
         let one = &mut self.members[index];
         if one.wakes_at.is_none_or(|planned| planned <= now || at < planned) {
             one.wakes_at = Some(at);
@@ -498,7 +501,8 @@ fn from_environment(name: &str, default: u64) -> u64 {
 #[test]
 #[ignore = "slow: takes seconds"]
 fn partitions_have_one_owner_despite_network_faults() {
-    let (first, runs) = (from_environment("SEED", 0), from_environment("N", 300));
+    let first = from_environment("SEED", 0);
+    let runs = from_environment("N", 300);
     let mut disturbances = 0;
     for seed in first..first + runs {
         let mut world = World::new(seed);

@@ -69,7 +69,8 @@ impl Worker {
             return;
         }
         self.is_finding = true;
-        let (router, group) = (self.router.clone(), self.group.clone());
+        let router = self.router.clone();
+        let group = self.group.clone();
         self.outcomes.push(Box::pin(async move {
             Outcome::Found(router.find_coordinator(CoordinatorKey::Group(&group)).await)
         }));
@@ -124,7 +125,8 @@ impl Worker {
         let request = self.request(&heartbeat);
         let session = self.options.group.session_timeout;
         let timeout = self.router.options().request_timeout.min(session / HEARTBEATS_PER_SESSION);
-        let (router, membership) = (self.router.clone(), heartbeat.membership);
+        let router = self.router.clone();
+        let membership = heartbeat.membership;
         self.outcomes.push(Box::pin(async move {
             let role = Role::Coordinator(CoordinatorKey::Group(&request.group));
             let answer = router.call_as(role, &address, &request, timeout).await;

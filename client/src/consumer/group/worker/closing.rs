@@ -149,7 +149,8 @@ impl Worker {
         if let Some(outcome) = self.commits.take_closed(started_at) {
             return Some(outcome);
         }
-        let (group, is_in_flight) = (self.group.clone(), self.commits.is_in_flight());
+        let group = self.group.clone();
+        let is_in_flight = self.commits.is_in_flight();
         if !is_in_flight && self.member.as_ref().is_some_and(|member| !member.is_joined()) {
             let message = "it has left already".to_owned();
             return Some(Err(CommitError::NotMember { group, message }));
@@ -160,7 +161,8 @@ impl Worker {
         let waited_ms = u64::from(millis(now - started_at));
         let last = match &self.coordinator {
             Some(address) if is_in_flight => {
-                let (address, api) = (address.to_string(), "CommitOffsets");
+                let address = address.to_string();
+                let api = "CommitOffsets";
                 CallError::TimedOut { address, api, waited_ms }
             }
             _ => self.commits.last_trouble().unwrap_or(CallError::NoCoordinator),
@@ -231,7 +233,8 @@ impl Worker {
         if self.owned.is_empty() {
             return;
         }
-        let (waited, limit) = (now - self.last_poll, self.options.group.max_poll_interval);
+        let waited = now - self.last_poll;
+        let limit = self.options.group.max_poll_interval;
         if waited >= limit {
             self.leave_idle(waited);
         } else {

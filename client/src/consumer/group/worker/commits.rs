@@ -155,7 +155,9 @@ impl Worker {
         purpose: Purpose,
         deadline: Instant,
     ) {
-        let (started_at, last, membership) = (now(), CallError::NoCoordinator, self.membership());
+        let started_at = now();
+        let last = CallError::NoCoordinator;
+        let membership = self.membership();
         self.commits.queue.push_back(PendingCommit {
             items,
             purpose,

@@ -114,7 +114,8 @@ impl Worker {
             topics: Some(by_topic(&partitions)),
         };
         self.is_fetching_offsets = true;
-        let (router, timeout) = (self.router.clone(), self.router.options().request_timeout);
+        let router = self.router.clone();
+        let timeout = self.router.options().request_timeout;
         self.outcomes.push(Box::pin(async move {
             let role = Role::Coordinator(CoordinatorKey::Group(&request.group));
             let answer = router.call_as(role, &address, &request, timeout).await;
@@ -192,7 +193,8 @@ impl Worker {
             stop: None,
             committed: (offset.offset != Offset::NONE).then_some(offset.offset),
         };
-        let (router, group) = (self.router.clone(), self.group.clone());
+        let router = self.router.clone();
+        let group = self.group.clone();
         let start = self.options.group.start;
         let is_new = self.initial_partitions.as_ref().is_some_and(|known| !known.holds(at));
         let start = if is_new { StartAt::Earliest } else { start };
@@ -206,7 +208,8 @@ impl Worker {
                     // Partitions may be shorter than the offset to start at. With `stop_at_end`
                     // no fetch would correct it, and brokers refuse to commit beyond the log end.
                     // An open transaction does not shorten a partition.
-                    let (latest, isolation) = (StartAt::Latest, Isolation::ReadUncommitted);
+                    let latest = StartAt::Latest;
+                    let isolation = Isolation::ReadUncommitted;
                     let log_end =
                         resolve(&router, &begin.topic, begin.partition, latest, isolation).await?;
                     begin.at = begin.at.min(log_end);
@@ -324,7 +327,8 @@ async fn start_offset(
 ) -> Result<PartitionStart, ConsumeError> {
     if begin.committed.is_none() {
         if start == StartAt::Committed {
-            let (topic, partition) = (begin.topic.to_string(), begin.partition);
+            let topic = begin.topic.to_string();
+            let partition = begin.partition;
             return Err(ConsumeError::NothingCommitted { group, topic, partition });
         }
         begin.at = resolve(router, &begin.topic, begin.partition, start, isolation).await?;

@@ -52,9 +52,11 @@ impl Log {
     fn append(&mut self, bytes: &bytes::Bytes) -> Result<usize, ErrorCode> {
         let batch = WireBatch::decode(bytes).unwrap();
         batch.verify_checksum().unwrap();
-        let (header, base_offset) = (&batch.header, self.records.len());
+        let header = &batch.header;
+        let base_offset = self.records.len();
         if header.producer != ProducerId::NONE {
-            let (epoch, first) = (header.producer_epoch.get(), header.base_sequence.get());
+            let epoch = header.producer_epoch.get();
+            let first = header.base_sequence.get();
             if let Some(original) = self.original(epoch, first)? {
                 return Ok(original);
             }
@@ -65,7 +67,8 @@ impl Log {
                 self.recent.pop_front();
             }
             self.recent.push_back((first, base_offset));
-            (self.epoch, self.next) = (epoch, Some(first + header.record_count));
+            self.epoch = epoch;
+            self.next = Some(first + header.record_count);
         }
         for record in &batch.records().unwrap() {
             let value = record.unwrap().value.unwrap();
@@ -157,7 +160,8 @@ impl Brokers {
         let mut answer = metadata("events", self.topic_id());
         answer.topics[0].error =
             self.is_missing.then(|| ApiError::new(ErrorCode::UnknownTopic, "test"));
-        let (broker, partition) = (answer.brokers.remove(0), answer.topics[0].partitions.remove(0));
+        let broker = answer.brokers.remove(0);
+        let partition = answer.topics[0].partitions.remove(0);
         answer.brokers.extend((1..=BROKERS).map(|id| BrokerEndpoint {
             id: BrokerId::new(id),
             port: u16::try_from(id).unwrap(),
@@ -180,7 +184,8 @@ impl Brokers {
     }
 
     pub(super) fn connect(&mut self, broker: i32) -> Connection {
-        let (requests, bytes) = (2 * self.requests_max, self.bytes_max);
+        let requests = 2 * self.requests_max;
+        let bytes = self.bytes_max;
         let hello = HandshakeResponse {
             requests_in_flight_max: requests,
             bytes_in_flight_max: bytes,
@@ -318,6 +323,7 @@ impl Brokers {
 }
 
 fn lost(broker: i32) -> CallError {
-    let (address, reason) = (address(broker).to_string(), "lost by the test".to_owned());
+    let address = address(broker).to_string();
+    let reason = "lost by the test".to_owned();
     CallError::Lost { address, api: "Produce", reason, sent: true }
 }

@@ -19,7 +19,9 @@ impl World {
     /// Checks that nothing sendable is left over and that the sender wakes when the next batch is
     /// due.
     pub(super) fn check(&self) {
-        let (sender, now, image) = (&self.sender, now(), self.sender.router.image());
+        let sender = &self.sender;
+        let now = now();
+        let image = self.sender.router.image();
         for (number, queue) in &sender.queues {
             let known = image.topics.get(&queue.buffer.topic);
             if queue.is_idle() || known.is_some_and(|topic| topic.id != queue.buffer.topic_id) {
@@ -84,7 +86,8 @@ impl World {
 
     /// When the queue's next batch is due.
     fn has_at(&self, queue: &PartitionQueue, broker: &Broker) -> Option<Instant> {
-        let (sender, now) = (&self.sender, now());
+        let sender = &self.sender;
+        let now = now();
         if queue.inflight.next_resend().is_some() {
             return Some(now);
         }

@@ -62,7 +62,8 @@ fn live(seed: u64) -> (Vec<String>, Counts) {
         world.settle().await;
         world.check_logs();
         world.check_rest();
-        let (acknowledged, absent) = (world.acknowledged.len(), world.absent.len());
+        let acknowledged = world.acknowledged.len();
+        let absent = world.absent.len();
         let journal = &mut world.brokers.journal;
         let mut counts = std::mem::take(&mut journal.counts);
         counts.insert("acknowledged", acknowledged.try_into().unwrap());
@@ -78,7 +79,8 @@ fn from_environment(name: &str, default: u64) -> u64 {
 #[test]
 #[ignore = "slow: tries many cases"]
 fn random_faults_leave_no_batch_unsent_or_misreported() {
-    let (first, lives) = (from_environment("SEED", 0), from_environment("N", 200));
+    let first = from_environment("SEED", 0);
+    let lives = from_environment("N", 200);
     let mut happened = Counts::new();
     for seed in first..first + lives {
         for (what, count) in live(seed).1 {

@@ -144,7 +144,8 @@ impl World {
         };
         let waits = self.sender.brokers.get(&address(broker)).is_some_and(|one| one.connecting);
         if waits && self.brokers.random.u8(..4) == 0 {
-            let (address, reason) = (address(broker), "refused by the test".to_owned());
+            let address = address(broker);
+            let reason = "refused by the test".to_owned();
             let error = CallError::Connect { address: address.to_string(), reason };
             self.sender.connected(&address, Some(error));
             assert!(!self.sender.brokers[&address].connecting, "the attempt has ended");
@@ -161,7 +162,8 @@ impl World {
             let accumulator = self.sender.accumulator.clone();
             let deadline = now() + IDLE * 1000;
             let mut waiting: BoxFuture<'static, ()> = Box::pin(async move {
-                let (memory, wake) = (&accumulator.memory, &accumulator.wake);
+                let memory = &accumulator.memory;
+                let wake = &accumulator.wake;
                 memory.wait_for(deadline, || wake.notify_one(), || None::<()>).await;
             });
             assert!(unconstrained(&mut waiting).now_or_never().is_none());
@@ -178,11 +180,14 @@ impl World {
         let operation = "get a producer id".to_owned();
         let failure = match self.brokers.random.u8(..10) {
             0 => {
-                let (attempts, waited_ms, last) = (1, 1, CallError::NoLeader);
+                let attempts = 1;
+                let waited_ms = 1;
+                let last = CallError::NoLeader;
                 AdminError::Unreachable { operation, attempts, waited_ms, last }
             }
             1 => {
-                let (code, message) = (ErrorCode::UnknownProducer, "another cluster".to_owned());
+                let code = ErrorCode::UnknownProducer;
+                let message = "another cluster".to_owned();
                 AdminError::Refused { operation, code, message }
             }
             _ => {
@@ -244,7 +249,8 @@ impl World {
     /// Stops all faults and gives every partition a live leader.
     pub(super) fn mend(&mut self) {
         self.waiting = None;
-        (self.brokers.is_faulty, self.brokers.is_missing) = (false, false);
+        self.brokers.is_faulty = false;
+        self.brokers.is_missing = false;
         let brokers = (1..=BROKERS).cycle();
         (0..PARTITIONS).zip(brokers).for_each(|(partition, broker)| {
             self.brokers.lead(partition, broker);

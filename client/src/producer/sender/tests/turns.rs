@@ -106,7 +106,9 @@ async fn sender_sleeps_during_metadata_refresh() {
     assert!(image.refreshed.is_some());
     world.sender.work();
     assert!(world.sender.refresh.is_in_flight());
-    let (mut turns, events, end) = (0, world.sender.events.len(), now() + 50 * MS);
+    let mut turns = 0;
+    let events = world.sender.events.len();
+    let end = now() + 50 * MS;
     while now() < end {
         world.sender.work();
         turns += 1;

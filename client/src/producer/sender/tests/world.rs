@@ -53,7 +53,8 @@ impl World {
         router.metadata().update(&brokers.metadata(), now());
         let accumulator = Arc::new(Accumulator::new(&options));
         let (_, commands) = mpsc::channel(1);
-        let (failures, stop) = (Arc::default(), CancellationToken::new());
+        let failures = Arc::default();
+        let stop = CancellationToken::new();
         let world = Self {
             sender: Sender::new(router, options, accumulator, failures, commands, stop),
             brokers,
@@ -88,13 +89,15 @@ impl World {
     /// Assigns the producer's next epoch.
     pub(super) fn identify(&mut self) {
         self.epoch += 1;
-        let (producer, epoch) = (ProducerId::new(7), ProducerEpoch::new(self.epoch));
+        let producer = ProducerId::new(7);
+        let epoch = ProducerEpoch::new(self.epoch);
         self.sender.identified(Ok(InitProducerResponse { producer, epoch }));
     }
 
     /// Adds a connection to the broker; true if the sender waits for it.
     pub(super) fn connect(&mut self, broker: i32) -> bool {
-        let (address, connection) = (address(broker), self.brokers.connect(broker));
+        let address = address(broker);
+        let connection = self.brokers.connect(broker);
         self.sender.router.pool().put(&address, Lane::Produce, connection);
         let waits = self.sender.brokers.get(&address).is_some_and(|broker| broker.connecting);
         if waits {

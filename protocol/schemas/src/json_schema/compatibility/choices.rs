@@ -87,8 +87,8 @@ impl Comparison<'_> {
     pub(super) fn choice(&mut self, choice: &Choice, written: &Set) {
         let mut failures = Vec::new();
         // Most branches keep their position, so the search begins there.
-        let (start, branches) =
-            (written.latest_branch().unwrap_or(0), choice.branches.iter().enumerate());
+        let start = written.latest_branch().unwrap_or(0);
+        let branches = choice.branches.iter().enumerate();
         for (index, branch) in branches.clone().skip(start).chain(branches.take(start)) {
             let read = Set::of(self.reader, [*branch], &mut self.walk.budget);
             if !read.types.meets(written.types) {

@@ -9,7 +9,8 @@ use crate::json_schema::relations::Set;
 
 impl<'a> Comparison<'a> {
     pub(super) fn array(&mut self, node: &Node, written: &Set) {
-        let (writer, limits) = (self.writer, &node.limits);
+        let writer = self.writer;
+        let limits = &node.limits;
         let mut count = written.count(writer, |it| it.item_count);
         let closed = written.nodes(writer).filter(|it| it.items == Some(NodeId::NOTHING));
         count.max = closed.map(|it| it.prefix_items.len()).fold(count.max, usize::min);
@@ -41,7 +42,8 @@ impl<'a> Comparison<'a> {
 
     fn contains(&mut self, node: &Node, written: &Set) {
         let Some(id) = node.contains else { return };
-        let (needed, budget) = (node.limits.contained_count, &mut self.walk.budget);
+        let needed = node.limits.contained_count;
+        let budget = &mut self.walk.budget;
         let is_implied = |other: &Node| {
             needed.and(other.limits.contained_count) == other.limits.contained_count
                 && other.contains.is_some_and(|other| self.relations.is_equal(id, other, budget))

@@ -32,7 +32,8 @@ fn key_file(name: &str) -> String {
 /// Loads `client.properties` with this content, and perhaps a token file.
 fn load_with(content: &[u8], token: Option<&[u8]>) -> Result<SourceOptions, OptionsError> {
     let folder = TempDir::new().unwrap();
-    let (path, token_file) = (folder.path().join("client.properties"), folder.path().join("token"));
+    let path = folder.path().join("client.properties");
+    let token_file = folder.path().join("token");
     fs::write(&path, content).unwrap();
     fs::write(&token_file, token.unwrap_or_default()).unwrap();
     fs::copy(key_file("root.pem"), folder.path().join("beside.pem")).unwrap();
@@ -160,7 +161,9 @@ sasl.jaas.config=software.amazon.msk.auth.iam.IAMLoginModule required;";
 #[test]
 fn keys_are_read_under_the_names_of_both_clients() {
     let pem = |name| fs::read_to_string(key_file(name)).unwrap().replace('\n', " \\\n");
-    let (root, certificate, key) = (pem("root.pem"), pem("ec.pem"), pem("ec.key"));
+    let root = pem("root.pem");
+    let certificate = pem("ec.pem");
+    let key = pem("ec.key");
     for lines in [
         format!("ssl.truststore.location={}\nssl.truststore.type=JKS", key_file("trust.jks")),
         format!(

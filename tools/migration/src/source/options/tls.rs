@@ -45,7 +45,8 @@ enum Material {
 
 impl Material {
     fn take(properties: &mut Properties, files: &[&str], inline: &[&str]) -> Option<Self> {
-        let (file, inline) = (properties.take(files), properties.take(inline));
+        let file = properties.take(files);
+        let inline = properties.take(inline);
         // With `probe`, librdkafka looks for the system's CAs.
         let file = file.filter(|it| it.text() != "probe").map(|it| Self::File(it.path()));
         file.or(inline.map(|it| Self::Inline(KeyFile::new(it.label(), it.text()))))

@@ -18,7 +18,8 @@ use crate::source::SourceErrorKind::{Connection, OtherCluster, Unexpected};
 
 #[tokio::test]
 async fn unreachable_address_is_skipped_or_named() {
-    let (closed, broker) = (ClosedPort::reserve(), Fixture::start());
+    let closed = ClosedPort::reserve();
+    let broker = Fixture::start();
     let closed_address = closed.socket_address().to_string();
     check_error(Source::connect(options(&closed_address)).await, Connection, &closed_address);
     let both = format!("{closed_address},{}", broker.address());

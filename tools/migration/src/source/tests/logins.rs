@@ -95,10 +95,9 @@ async fn certificates_of_both_sides_are_checked() {
     let pem = broker.authority.issue_client("alice", always()).unwrap();
     broker.write("alice.pem", &(pem.key + &pem.certificate));
 
-    let (tls, any_name) = (
-        "security.protocol=SSL\nssl.truststore.location=ca.pem\nssl.keystore.location=alice.pem\n",
-        "ssl.endpoint.identification.algorithm=",
-    );
+    let tls =
+        "security.protocol=SSL\nssl.truststore.location=ca.pem\nssl.keystore.location=alice.pem\n";
+    let any_name = "ssl.endpoint.identification.algorithm=";
     check_error(connect(&broker, tls).await, Login, "only for localhost; use one of these names");
     let unchecked = options(&broker, &format!("{tls}{any_name}"));
     assert!(unchecked.warnings()[0].contains("turns off the check of host names"));
@@ -155,8 +154,8 @@ async fn fetcher_keeps_within_its_quota() {
 
 #[tokio::test]
 async fn login_is_renewed_with_the_present_token() {
-    let (mut broker, signer) =
-        (Secured::new(TlsMode::Required, AccessMode::Report), TokenSigner::new("a"));
+    let mut broker = Secured::new(TlsMode::Required, AccessMode::Report);
+    let signer = TokenSigner::new("a");
     broker.config.oidc.jwks_file = Some(broker.write("keys.json", &signer.key_set()));
     broker.config.oidc.issuer = Some(Text("https://issuer.test".into()));
     broker.config.oidc.audience = vec![Text("thalweg".into())];
@@ -171,7 +170,8 @@ async fn login_is_renewed_with_the_present_token() {
         broker.write("token", &signer.sign(&claims))
     };
     let issue = |lifetime| issue_to("a", lifetime);
-    let (file, token) = (broker.write("a", "ssl.ca.location=ca.pem"), issue(Duration::ZERO));
+    let file = broker.write("a", "ssl.ca.location=ca.pem");
+    let token = issue(Duration::ZERO);
     let options = SourceOptions::load(Some(&broker.address()), Some(&file), Some(&token)).unwrap();
     check_error(Source::connect(options.clone()).await, Login, "the token has not expired");
 

@@ -116,7 +116,8 @@ async fn kafka_2_0_has_no_ids_epochs_or_quotas() {
 #[tokio::test]
 async fn groups_have_kinds_offsets_and_members() {
     let broker = Fixture::start();
-    let (client, admin) = (broker.client(), broker.client().admin());
+    let client = broker.client();
+    let admin = broker.client().admin();
     create(&client, "orders", 1, &[]).await;
     publish(&client.producer().build().await.unwrap(), "orders", 0, &numbered("a", 5)).await;
     let commit = CommitOffset::new("orders", 0, 3).metadata("third");
@@ -129,14 +130,16 @@ async fn groups_have_kinds_offsets_and_members() {
     let [new, old] = in_both_versions(&broker.address()).await;
     let groups = new.groups().await.unwrap();
     let kinds: Vec<_> = groups.iter().map(|group| (group.name.as_str(), group.kind)).collect();
-    let (consumer, share) = (GroupKind::Consumer, GroupKind::Share);
+    let consumer = GroupKind::Consumer;
+    let share = GroupKind::Share;
     assert_eq!(kinds, [("audit", consumer), ("billing", consumer), ("jobs", share)]);
     assert_eq!(old.groups().await.unwrap(), groups);
     assert_eq!(new.has_members(&groups).await, [Ok(false), Ok(true), Ok(false)]);
     assert_eq!(old.has_members(&groups[..1]).await, [Ok(false)]);
 
     let at = |offset, metadata: &str| {
-        let (topic, offset) = ("orders".to_owned(), Offset::new(offset));
+        let topic = "orders".to_owned();
+        let offset = Offset::new(offset);
         vec![GroupOffset {
             topic,
             partition: FIRST,

@@ -28,7 +28,8 @@ fn group(partitions: &[(i64, i64)]) -> Group {
 }
 
 fn held(age_ms: u64) -> Findings {
-    let (transactional_id, transaction_age_ms) = (Some("batch-job".to_owned()), Some(age_ms));
+    let transactional_id = Some("batch-job".to_owned());
+    let transaction_age_ms = Some(age_ms);
     Findings { is_held: true, transactional_id, transaction_age_ms, ..Findings::default() }
 }
 
@@ -98,7 +99,8 @@ fn only_partition_is_not_hot() {
 fn member_is_not_blamed_for_a_transaction() {
     let waiting = |findings| {
         let mut group = group(&[(100, 0)]);
-        (group.partitions[0].findings, group.partitions[0].stalled_ms) = (findings, Some(90_000));
+        group.partitions[0].findings = findings;
+        group.partitions[0].stalled_ms = Some(90_000);
         Diagnosed::of(group).diagnosis
     };
     assert_eq!(waiting(held(200)), "The group keeps up");
@@ -132,7 +134,8 @@ fn queue([ready, locked, delayed, waiting, dead]: [u64; 5]) -> Group {
     let records = QueueRecords { ready, locked, delayed, waiting, dead };
     let mut group = group(&[(0, 0), (records.counts().iter().sum::<u64>().cast_signed(), 0)]);
     group.queue = Some(records);
-    (group.partitions[1].queue, group.partitions[1].behind_keys) = (Some(records), waiting);
+    group.partitions[1].queue = Some(records);
+    group.partitions[1].behind_keys = waiting;
     group
 }
 

@@ -70,7 +70,8 @@ impl Line {
         broker.set_nodelay(true)?;
         let (mut from_caller, mut to_caller) = caller.split();
         // In both protocols the caller begins, with at least as many bytes as the preface has.
-        let (mut first, mut closed) = ([0; PREFACE.len()], [0]);
+        let mut first = [0; PREFACE.len()];
+        let mut closed = [0];
         tokio::select! {
             read = from_caller.read_exact(&mut first) => read?,
             _ = broker.read(&mut closed) => return Ok(()),
@@ -163,7 +164,8 @@ impl Line {
     fn caller(&self, state: &State) -> Peer {
         *self.caller.get_or_init(|| {
             let pids: Vec<u32> = state.brokers.iter().flatten().map(|it| it.pid).collect();
-            let (from, to) = (self.from.port(), self.port.reserved.socket_address().port());
+            let from = self.from.port();
+            let to = self.port.reserved.socket_address().port();
             // The lookup can take 100 ms, and must not hold up the connections between healthy
             // brokers.
             let pid = block_in_place(|| process_of_connection(from, to, &pids));

@@ -80,8 +80,11 @@ impl Bucket {
         let prefix = request.query.get("prefix").cloned().unwrap_or_default();
         let start = request.query.get("continuation-token").unwrap_or(&prefix);
         let escaped = |text: &str| text.replace('&', "&amp;").replace('<', "&lt;");
-        let (mut objects, mut folders, mut token) = (String::new(), String::new(), String::new());
-        let (mut entries, mut last_folder) = (0, None);
+        let mut objects = String::new();
+        let mut folders = String::new();
+        let mut token = String::new();
+        let mut entries = 0;
+        let mut last_folder = None;
         for (key, (bytes, _)) in self.objects.range(start.clone()..) {
             let Some(name) = key.strip_prefix(&prefix) else { break };
             let folder = name.split_once('/').map(|(folder, _)| folder);
@@ -92,7 +95,8 @@ impl Bucket {
                 token = format!("<NextContinuationToken>{}</NextContinuationToken>", escaped(key));
                 break;
             }
-            (entries, last_folder) = (entries + 1, folder);
+            entries = entries + 1;
+            last_folder = folder;
             let _ = match folder.map(|folder| escaped(&format!("{prefix}{folder}/"))) {
                 Some(folder) => {
                     write!(folders, "<CommonPrefixes><Prefix>{folder}</Prefix></CommonPrefixes>")

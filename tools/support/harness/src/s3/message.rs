@@ -27,7 +27,8 @@ impl Request {
             headers.insert(name.to_ascii_lowercase(), value.trim().to_owned());
         }
         let mut words = first.split(' ');
-        let (method, target) = (words.next().unwrap_or_default(), words.next().unwrap_or_default());
+        let method = words.next().unwrap_or_default();
+        let target = words.next().unwrap_or_default();
         let after_scheme = target.strip_prefix("http://");
         let target = after_scheme.and_then(|rest| rest.get(rest.find('/')?..)).unwrap_or(target);
         let is_for_proxy = after_scheme.is_some();

@@ -66,7 +66,8 @@ impl Broker {
         settings: &[&str],
         variables: &[(&str, &str)],
     ) -> Self {
-        let (mut command, settings) = (thalweg(), [&[FREE_BYTES_MIN], settings].concat());
+        let mut command = thalweg();
+        let settings = [&[FREE_BYTES_MIN], settings].concat();
         process::serve(&mut command, data, &ports[0].address, &ports[1].address, &settings);
         let started = Self::spawn(command.envs(variables.iter().copied()), data);
         let defect = variables.iter().find(|(name, _)| *name == VARIABLE);
@@ -92,7 +93,8 @@ impl Broker {
     pub fn launch(command: &mut Command, data: &Path) -> Self {
         let (process, announcement) =
             process::launch(command, &data.with_extension("broker.log")).unwrap();
-        let (announcement, data) = (Some(announcement), data.to_owned());
+        let announcement = Some(announcement);
+        let data = data.to_owned();
         let (address, addresses, http) = Default::default();
         Self { process, announcement, data, defect: None, address, addresses, http, ports: None }
     }
@@ -102,7 +104,8 @@ impl Broker {
         let ready = self.announcement.take().unwrap().wait(DEADLINE).unwrap_or_else(|line| {
             panic!("the broker printed {line:?} instead of its addresses; its log: {}", self.log())
         });
-        (self.address, self.http) = (ready.listen[0].clone(), ready.http.unwrap_or_default());
+        self.address = ready.listen[0].clone();
+        self.http = ready.http.unwrap_or_default();
         self.addresses = ready.listen;
     }
 

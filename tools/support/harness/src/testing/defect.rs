@@ -85,7 +85,8 @@ pub fn assert_caught_by_any<D: Plant, C: Copy + Debug, V: IntoVerdict>(
         assert!(test.contains("defect"), "`make defects` omits {test}; add `defect` to its path");
     }
     let cases = cases.into_iter();
-    let (mut controls, mut complaints) = (BTreeMap::new(), Vec::new());
+    let mut controls = BTreeMap::new();
+    let mut complaints = Vec::new();
     for &(defect, guarantee) in defects {
         assert!(!guarantee.trim().is_empty(), "name the guarantee that {defect:?} breaks");
         let run = |case| defect.while_planted(|| verdict(|| scenario(case, Some(defect))));

@@ -89,7 +89,8 @@ mod tests {
     #[test]
     fn statement_that_another_thread_reached_first_is_captured() {
         let warn = |caller: &str| tracing::warn!(caller, "something is wrong");
-        let (own, all) = (Log::of_thread(), Log::of_process());
+        let own = Log::of_thread();
+        let all = Log::of_process();
         thread::spawn(move || warn("other")).join().unwrap();
         warn("own");
         assert!(own.has_line(&["something is wrong", "own"]), "{}", own.text());

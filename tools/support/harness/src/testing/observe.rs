@@ -35,9 +35,11 @@ pub struct Watch {
 
 impl Watch {
     pub fn start(broker: &Broker) -> Self {
-        let (pid, largest_kib) = (broker.pid(), Arc::new(AtomicU64::new(0)));
+        let pid = broker.pid();
+        let largest_kib = Arc::new(AtomicU64::new(0));
         let (stop, stopped) = channel();
-        let (largest, ended) = (Arc::clone(&largest_kib), Arc::new(AtomicBool::new(false)));
+        let largest = Arc::clone(&largest_kib);
+        let ended = Arc::new(AtomicBool::new(false));
         let gone = Arc::clone(&ended);
         let thread = std::thread::spawn(move || {
             loop {

@@ -77,7 +77,8 @@ impl Drop for Registry {
 }
 
 fn serve(mut socket: &TcpStream, state: &Mutex<State>) -> io::Result<()> {
-    let (mut reader, mut head) = (BufReader::new(socket), String::new());
+    let mut reader = BufReader::new(socket);
+    let mut head = String::new();
     while reader.read_line(&mut head)? > "\r\n".len() {}
     let mut state = state.lock().unwrap();
     state.requests += 1;

@@ -28,7 +28,8 @@ fn cycles(files: &[Source]) -> BTreeSet<Files<'_>> {
 }
 
 fn reachable<'a>(imports: &BTreeMap<&'a str, Files<'a>>, from: &'a str) -> Files<'a> {
-    let (mut reached, mut next) = (Files::new(), vec![from]);
+    let mut reached = Files::new();
+    let mut next = vec![from];
     while let Some(file) = next.pop() {
         next.extend(imports.get(file).into_iter().flatten().filter(|used| reached.insert(used)));
     }

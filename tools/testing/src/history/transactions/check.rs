@@ -29,7 +29,8 @@ pub fn check_transactions(
         Evidence::Lost { record, .. } => !writers.contains_key(record),
         _ => true,
     };
-    let (mut found, mut partitions) = (Vec::new(), BTreeMap::new());
+    let mut found = Vec::new();
+    let mut partitions = BTreeMap::new();
     for (partition, operations) in by_partition(history) {
         let (log, evidence) = check_partition(&operations);
         let anomaly = |evidence| TransactionAnomaly::Anomaly(Anomaly { partition, evidence });

@@ -27,7 +27,8 @@ pub(super) fn check(
     let mut groups = BTreeMap::new();
     for (index, (transaction, effect)) in transactions.iter().zip(effects).enumerate() {
         for input in &transaction.inputs {
-            let (group, partition) = (input.group, input.partition);
+            let group = input.group;
+            let partition = input.partition;
             let new = || Progress { group, partition, processed: Vec::new() };
             let progress = groups.entry((partition, group)).or_insert_with(new);
             if *effect != Effect::Aborted {
@@ -48,7 +49,8 @@ pub(super) fn check(
 impl Progress {
     /// Returns the end of the input that was certainly processed.
     fn check_overlaps(&self, found: &mut Vec<TransactionAnomaly>) -> i64 {
-        let (mut end, mut last) = (0, 0);
+        let mut end = 0;
+        let mut last = 0;
         for (offsets, index, _) in self.processed.iter().filter(|it| it.2 == Effect::Committed) {
             if offsets.start < end {
                 found.push(TransactionAnomaly::ProcessedTwice {
@@ -59,7 +61,8 @@ impl Progress {
                 });
             }
             if offsets.end > end {
-                (end, last) = (offsets.end, *index);
+                end = offsets.end;
+                last = *index;
             }
         }
         end

@@ -26,7 +26,8 @@ impl History {
         let mut history = Self::default();
         let reader = Reader { group: Some(GROUP), number: 0 };
         for &number in offsets {
-            let (record, offset) = (RecordId { producer: 0, number }, i64::from(number));
+            let record = RecordId { producer: 0, number };
+            let offset = i64::from(number);
             history.add(INPUT, Action::Send { record, outcome: Outcome::Ok(Some(offset)) });
             history.add(INPUT, Action::Poll { reader, records: vec![(offset, record)] });
         }

@@ -39,8 +39,8 @@ fn fields(encoded: &str) -> Fields {
 
 impl StandIn {
     pub fn start() -> Self {
-        let (authority, folder) =
-            (Authority::new("provider", always()).unwrap(), tempfile::tempdir().unwrap());
+        let authority = Authority::new("provider", always()).unwrap();
+        let folder = tempfile::tempdir().unwrap();
         std::fs::write(folder.path().join("ca.pem"), &authority.pem().certificate).unwrap();
         std::fs::write(folder.path().join("secret"), "a:secret\n").unwrap();
         let identity =
@@ -134,7 +134,8 @@ impl State {
                 "token_endpoint": format!("{issuer}/token"),
             }),
         };
-        let (status, body) = (if body["error"].is_null() { 200 } else { 400 }, body.to_string());
+        let status = if body["error"].is_null() { 200 } else { 400 };
+        let body = body.to_string();
         let response =
             format!("HTTP/1.1 {status} X\r\ncontent-length: {}\r\n\r\n{body}", body.len());
         stream.write_all(response.as_bytes()).await?;

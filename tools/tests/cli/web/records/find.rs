@@ -43,7 +43,8 @@ fn hits_are_those_of_thalweg_find() {
     }
 
     let all = parts(find(&api, "contains=Alaska&count=2000&no_groups").good().json_lines()).0;
-    let (mut paged, mut resume) = (Vec::new(), String::new());
+    let mut paged = Vec::new();
+    let mut resume = String::new();
     loop {
         let query = format!("contains=Alaska&no_groups{resume}");
         let (hits, end) = parts(find(&api, &query).good().json_lines());

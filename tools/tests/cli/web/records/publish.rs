@@ -87,7 +87,8 @@ fn line_ends_and_byte_order_marks_change_no_record() {
             assert_eq!(api.values(&from), expected, "{query} {media_type} {body:?}");
         }
     };
-    let (one, two) = (r#"{"id":"größe\r\n"}"#, r#"{"id":2}"#);
+    let one = r#"{"id":"größe\r\n"}"#;
+    let two = r#"{"id":2}"#;
     check("", LINES, &format!("{one}\n\n \n{two}\n"), &[one, two]);
     check("key_field=id", LINES, &format!("{one}\n{two}"), &[one, two]);
     check("format=json", BYTES, "{\"value\":\"a\"}\n\n{\"value\":\"b\"}\n", &["a", "b"]);
@@ -236,7 +237,8 @@ fn copies_keep_their_partitions_on_request() {
     let line = |partition: i32| {
         format!("{{\"partition\":{partition},\"key\":\"k\",\"value\":\"{partition}\"}}\n")
     };
-    let (lines, query) = ([0, 1, 2].map(line).concat(), "format=json&keep_partitions=true");
+    let lines = [0, 1, 2].map(line).concat();
+    let query = "format=json&keep_partitions=true";
     let produce = ["produce", "events", "--format", "json", "--keep-partitions"];
     let missing = "topic events has no partition 3, only 0 to 2";
     api.publish(query, LINES, [0, 3].map(line).concat())

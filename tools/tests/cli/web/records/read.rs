@@ -220,11 +220,13 @@ fn a_slow_reader_holds_bounded_memory() {
     let before = watch.largest_kib();
 
     let mut streams = [0; 4].map(|_| api.http.open("GET", "/v1/topics/events/records", b""));
-    let (mut largest, mut since) = (0, Started::now());
+    let mut largest = 0;
+    let mut since = Started::now();
     until_blocking("the memory has stopped growing", || {
         let current = watch.largest_kib();
         if current > largest {
-            (largest, since) = (current, Started::now());
+            largest = current;
+            since = Started::now();
         }
         since.elapsed() > Duration::from_secs(2)
     });

@@ -32,7 +32,8 @@ fn commit(http: &Http, group: &str, offset: i64) {
 /// Kafka's protocol accepts an offset beyond the end of the log.
 fn commit_beyond_end(broker: &Broker, group: &str, offset: i64) {
     let partition = CommitPartition { committed_offset: Offset::new(offset), ..Default::default() };
-    let (name, partitions) = ("events".to_owned(), vec![partition]);
+    let name = "events".to_owned();
+    let partitions = vec![partition];
     let topics = vec![CommitTopic { name, partitions, ..Default::default() }];
     let request = OffsetCommitRequest { group_id: group.to_owned(), topics, ..Default::default() };
     runtime().block_on(async {

@@ -96,9 +96,11 @@ fn deletion_inside_a_segment_says_that_it_frees_nothing() {
 fn full_disk_without_the_topic_hides_no_note() {
     let (folder, broker, _) = started();
     super::publish_numbers(&broker, 3);
-    let (data, join) = (folder.path().join("second"), format!("join={}", broker.address));
+    let data = folder.path().join("second");
+    let join = format!("join={}", broker.address);
     assert_eq!(Broker::start_set(&data, &[&join], &[]).stop(), 0);
-    let (mut command, settings) = (thalweg(), [&join, "storage.free_bytes_min=1000TiB"]);
+    let mut command = thalweg();
+    let settings = [&join, "storage.free_bytes_min=1000TiB"];
     process::serve(&mut command, &data, ANY_PORT, ANY_PORT, &settings);
     let _full = Broker::launch(&mut command, &data);
     until_blocking("the second disk is full", || {

@@ -96,7 +96,8 @@ fn hostile_names_survive_links_commands_and_deletion() {
     }
     let record = http.get("/topics/events/0/1").good().text();
     let groups = element(&record, "record-groups");
-    let (links, names_shown) = (attributes(groups, "href"), attributes(groups, "data-group"));
+    let links = attributes(groups, "href");
+    let names_shown = attributes(groups, "data-group");
     assert_eq!(names_shown.len(), names.len());
     for (name, links) in names_shown.iter().zip(links.chunks(2)) {
         let [page, preview] = [0, 1].map(|index| http.get(&links[index]).good().text());

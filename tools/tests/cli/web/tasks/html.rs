@@ -15,7 +15,8 @@ pub fn element_with<'a>(html: &'a str, attribute: &str) -> &'a str {
     let found = html.find(attribute).unwrap_or_else(|| panic!("no {attribute} in {html}"));
     let html = &html[html[..found].rfind('<').unwrap()..];
     let tag = html[1..].split(' ').next().unwrap();
-    let (open, close) = (format!("<{tag}"), format!("</{tag}>"));
+    let open = format!("<{tag}");
+    let close = format!("</{tag}>");
     let is_closed =
         |end: &usize| html[..*end].matches(&open).count() == html[..*end].matches(&close).count();
     let end = html.match_indices(&close).map(|(at, _)| at + close.len()).find(is_closed);

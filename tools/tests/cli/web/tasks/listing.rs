@@ -31,7 +31,8 @@ fn publish_orders(broker: &Broker) {
 
 /// The numbers of the orders on this page and on all that follow it.
 fn follow_pages(http: &Http, query: &str) -> Vec<i64> {
-    let (mut path, mut numbers) = (format!("/topics/orders?{query}"), Vec::new());
+    let mut path = format!("/topics/orders?{query}");
+    let mut numbers = Vec::new();
     loop {
         let page = http.get(&path).good().text();
         let times = attributes(&page, "data-timestamp");
@@ -49,7 +50,8 @@ fn follow_pages(http: &Http, query: &str) -> Vec<i64> {
 fn pages_show_each_record_of_a_range_once() {
     let (_folder, broker, http) = started();
     publish_orders(&broker);
-    let (from, until) = (format!("from=@{}", START_MS + 7), format!("until=@{}", START_MS + 160));
+    let from = format!("from=@{}", START_MS + 7);
+    let until = format!("until=@{}", START_MS + 160);
     assert_eq!(follow_pages(&http, ""), (0..170).rev().collect::<Vec<_>>());
     assert_eq!(follow_pages(&http, &until), (0..160).rev().collect::<Vec<_>>());
     assert_eq!(follow_pages(&http, "from=beginning"), (0..170).collect::<Vec<_>>());

@@ -234,7 +234,8 @@ fn full_disk_of_the_coordinator_is_reported() {
     let (folder, mut broker, worker) = started(&[]);
     worker.publish("events", &["a1"]);
     assert_eq!(broker.stop(), 0);
-    let (mut command, data) = (thalweg(), folder.path().join("data"));
+    let mut command = thalweg();
+    let data = folder.path().join("data");
     process::serve(&mut command, &data, ANY_PORT, ANY_PORT, &["storage.free_bytes_min=1000TiB"]);
     let broker = Broker::spawn(&mut command, &data);
     let described = await_status(&broker, "full-disk", [1, 0, 0, 0, 0]);
@@ -274,7 +275,8 @@ fn queue_with_members_is_neither_reset_nor_deleted() {
 
 /// Sends a request in its first version, as the client of release 0.2.0 does.
 fn call_as_released<R: Request>(stream: &mut TcpStream, request: &R) -> R::Response {
-    let (api, tags) = (R::API.number(), Tags::default());
+    let api = R::API.number();
+    let tags = Tags::default();
     let header = RequestHeader { api, version: 0, correlation: 1, timeout_ms: 30_000, tags };
     for chunk in &request_frame(&header, request) {
         stream.write_all(chunk).unwrap();

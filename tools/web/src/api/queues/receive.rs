@@ -104,7 +104,8 @@ async fn lines(
     encoding: Encoding,
 ) -> Result<Bytes, Failure> {
     let mut body = Budgeted { bytes: Vec::new(), memory: web.records_budget().reservation() };
-    let (decoder, started) = (web.decoder(caller), clock::now());
+    let decoder = web.decoder(caller);
+    let started = clock::now();
     for delivery in deliveries {
         let lock = delivery.lock;
         let (record, receipt) = delivery.into_parts();

@@ -46,7 +46,8 @@ pub(super) fn parse(id: &str) -> Result<Positions, String> {
 
 fn unpack(packed: &str) -> Option<Positions> {
     let bytes = URL_SAFE_NO_PAD.decode(packed).ok().filter(|bytes| !bytes.is_empty())?;
-    let (mut rest, mut positions) = (bytes.as_slice(), Positions::default());
+    let mut rest = bytes.as_slice();
+    let mut positions = Positions::default();
     while !rest.is_empty() {
         let partition = PartitionIndex::new(i32::try_from(positions.0.len()).ok()?);
         let offset = i64::try_from(varint::take_u64(&mut rest)?).ok()?;

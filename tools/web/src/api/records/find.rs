@@ -94,7 +94,8 @@ impl FindQuery {
         let limit = optional("bytes_max", self.bytes_max.as_deref(), bytes_max)?;
         let mut default = FindRequest::new(topic);
         if self.download.is_some() {
-            (default.hits_max, default.bytes_max) = (u64::MAX, u64::MAX);
+            default.hits_max = u64::MAX;
+            default.bytes_max = u64::MAX;
         }
         Ok(FindRequest {
             key,

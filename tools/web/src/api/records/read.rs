@@ -132,7 +132,8 @@ pub(super) async fn read(
     let file = Download::requested(&topic, query.download, query.columns.as_deref(), encoding)?;
     let reader = Reader::open(&caller.own_client()?, &request).await?;
     let framing = if file.is_some() { Framing::Lines } else { Framing::accepted(&headers) };
-    let (positions, left_out) = (reader.positions(), left_out(reader.gaps()));
+    let positions = reader.positions();
+    let left_out = left_out(reader.gaps());
     if framing == Framing::Events && positions.0.len() > EVENT_PARTITIONS_MAX {
         return Err(HttpError::invalid(format!(
             "topic {topic} has {} partitions, but the ids of events hold at most {EVENT_PARTITIONS_MAX}: choose a partition, or \
@@ -194,7 +195,8 @@ struct Records {
 impl Source for Records {
     /// Waits for one record, and adds those that have arrived with it.
     async fn fill(&mut self, chunk: &mut Chunk) -> Result<bool, Failure> {
-        let (left_before, mut has_more) = (self.left, true);
+        let left_before = self.left;
+        let mut has_more = true;
         while self.left > 0 && has_more && !chunk.is_full() {
             let next = if self.left == left_before {
                 self.reader.next().await

@@ -171,7 +171,8 @@ fn steps<S: Source>(
     interruption: Interruption,
 ) -> BoxStream<'static, Step> {
     let step = move |state: Option<(S, Interruption)>| async move {
-        let ((mut source, mut interruption), mut chunk) = (state?, Chunk::new(framing));
+        let (mut source, mut interruption) = state?;
+        let mut chunk = Chunk::new(framing);
         let filled = tokio::select! {
             biased;
             error = &mut interruption => Err(error),

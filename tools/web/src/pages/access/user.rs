@@ -59,7 +59,8 @@ async fn change_roles(
 }
 
 async fn grant_or_revoke(viewer: &Viewer, name: &str, typed: &RoleForm) -> Report {
-    let (admin, roles) = (viewer.client.admin(), typed.roles()?);
+    let admin = viewer.client.admin();
+    let roles = typed.roles()?;
     Ok(if typed.revoke {
         frame::acl_report("Removed", access::revoke(&admin, name, &roles).await?)
     } else {
@@ -108,7 +109,8 @@ async fn page(
     acl_page: Option<usize>,
 ) -> Result<Response, HttpError> {
     let user = access::users(&viewer.client.admin()).await?.into_iter().find(|it| it.user == name);
-    let (href, user) = (links::user(name), user.as_ref());
+    let href = links::user(name);
+    let user = user.as_ref();
     let own: Vec<_> = user.iter().flat_map(|user| &user.acls).collect();
     let refusal = access::check_changeable(name).err().map(HttpError::from);
     let body = html! {
@@ -157,7 +159,8 @@ fn role_form(viewer: &Viewer, name: &str, typed: &RoleForm) -> Markup {
 }
 
 fn login_forms(viewer: &Viewer, user: &ListedUser) -> Markup {
-    let (name, href) = (user.user.as_str(), links::user(&user.user));
+    let name = user.user.as_str();
+    let href = links::user(&user.user);
     let action = |path: &str, subcommand: &'static str, effect: &str, button: &str| {
         html! {
             form.form method="post" action={ (href) "/" (path) } {

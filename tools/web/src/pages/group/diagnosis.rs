@@ -158,7 +158,8 @@ fn stuck(partition: &Followed) -> Markup {
 }
 
 fn slow(group: &Group) -> Markup {
-    let (members, partitions) = (group.members.len(), group.partitions.len());
+    let members = group.members.len();
+    let partitions = group.partitions.len();
     html! {
         "Producers write " (ui::rate(group.written_per_second)) " records a second, and the group reads "
         (ui::rate(group.read_per_second)) ". "

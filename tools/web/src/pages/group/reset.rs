@@ -100,7 +100,8 @@ impl Wanted {
     ) -> Result<Option<(ResetTo, Warned<ResetPlan>)>, HttpError> {
         let Some(to) = form::optional("position", &self.to, position)? else { return Ok(None) };
         let scope = form::optional("partitions", &self.topic, str::parse::<TopicScope>)?;
-        let (admin, target) = (viewer.client.admin(), ResetTarget::Everywhere(to));
+        let admin = viewer.client.admin();
+        let target = ResetTarget::Everywhere(to);
         Ok(Some((to, groups::plan_reset(&admin, group, scope.as_slice(), target).await?)))
     }
 

@@ -227,7 +227,8 @@ fn dump(bytes: &[u8]) -> String {
     for (index, line) in bytes.chunks(DUMP_LINE_BYTES).enumerate() {
         let letter = |byte: &u8| if matches!(byte, b' '..=b'~') { char::from(*byte) } else { '.' };
         let letters: String = line.iter().map(letter).collect();
-        let (position, width) = (index * DUMP_LINE_BYTES, 3 * DUMP_LINE_BYTES);
+        let position = index * DUMP_LINE_BYTES;
+        let width = 3 * DUMP_LINE_BYTES;
         _ = writeln!(dump, "{position:04x}  {:width$} {letters}", hex(line));
     }
     dump

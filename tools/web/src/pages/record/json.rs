@@ -33,8 +33,10 @@ pub(super) fn tree(text: &str) -> Option<Markup> {
 
 /// Marks the names of fields. The text may end anywhere, and need not be valid.
 pub(super) fn line(text: &str) -> Markup {
-    let (mut parts, mut done) = (Vec::new(), 0);
-    let (mut string_start, mut is_escaped) = (None, false);
+    let mut parts = Vec::new();
+    let mut done = 0;
+    let mut string_start = None;
+    let mut is_escaped = false;
     for (position, char) in text.char_indices() {
         match (string_start, char) {
             (Some(_), _) if is_escaped => is_escaped = false,

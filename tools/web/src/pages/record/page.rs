@@ -73,7 +73,8 @@ async fn fetch(
 }
 
 fn actions(viewer: &Viewer, record: &ConsumedRecord, has_previous: bool, has_next: bool) -> Markup {
-    let (topic, partition) = (record.topic.as_str(), record.partition.get());
+    let topic = record.topic.as_str();
+    let partition = record.partition.get();
     let offset = record.offset.get();
     html! {
         @if has_previous {
@@ -198,7 +199,8 @@ fn readers(record: &ConsumedRecord, groups: &GroupOffsets) -> Markup {
 
 fn reader(record: &ConsumedRecord, position: &GroupPosition) -> Markup {
     let href = links::group(&position.group);
-    let (to, scope) = (record.offset.to_string(), format!("{}:{}", record.topic, record.partition));
+    let to = record.offset.to_string();
+    let scope = format!("{}:{}", record.topic, record.partition);
     let reset = links::with_query(&format!("{href}/reset"), &[("to", &to), ("topic", &scope)]);
     let (tone, word) = match position {
         GroupPosition { passed: true, .. } => (Tone::Good, "passed"),

@@ -53,10 +53,12 @@ impl Table {
         record: &ConsumedRecord,
         groups: Option<&[GroupPosition]>,
     ) -> Markup {
-        let (key, value) = (record.key.as_deref(), record.value.as_deref());
+        let key = record.key.as_deref();
+        let value = record.value.as_deref();
         let decoded = Encoding::Text.decode(&self.decoder, record).await;
         let document = decoded.value_json().map(str::as_bytes).or(value).unwrap_or_default();
-        let (partition, offset) = (record.partition.get(), record.offset.get());
+        let partition = record.partition.get();
+        let offset = record.offset.get();
         let place = Place { partition, offset };
         let time = timestamp::print(record.timestamp);
         let (date, clock) = time.split_once('T').unwrap_or(("", &time));

@@ -120,7 +120,8 @@ async fn register(viewer: Viewer, Form(fields): Form<Fields>) -> Response {
 
 /// Returns the address of the version.
 async fn add(registry: &Registry, fields: &Fields) -> Result<String, HttpError> {
-    let (schema, mut href) = (fields.checked(registry).await?, String::new());
+    let schema = fields.checked(registry).await?;
+    let mut href = String::new();
     schemas::add(registry, &schema, |added| href = links::version(&added.subject, added.version))
         .await?;
     Ok(href)

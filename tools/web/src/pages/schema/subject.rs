@@ -33,7 +33,8 @@ async fn page(
     Path(subject): Path<String>,
     Query(query): Query<Parameters>,
 ) -> Result<Response, HttpError> {
-    let (registry, name) = (viewer.registry(), VersionName::new(&subject, query.version));
+    let registry = viewer.registry();
+    let name = VersionName::new(&subject, query.version);
     let shown = schemas::show(&registry, &name).await?;
     if viewer.is_refresh {
         // Only the head is live.

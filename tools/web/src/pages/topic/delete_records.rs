@@ -102,7 +102,8 @@ impl Wanted {
         let Some(before) = form::optional("offset", &self.before, topics::before)? else {
             return Ok(None);
         };
-        let (admin, partition) = (viewer.client.admin(), form::partition(&self.partition)?);
+        let admin = viewer.client.admin();
+        let partition = form::partition(&self.partition)?;
         let plan = topics::plan_deletion(&admin, topic, partition, before).await?;
         Ok(Some(DeletionPreview::of(&admin, topic, &plan).await?))
     }

@@ -76,8 +76,10 @@ impl Fields {
     /// Names the record's partition, because its producer may assign keys in another way than this
     /// form would.
     pub(super) fn of(record: &ConsumedRecord) -> Self {
-        let (key, value) = (record.key.as_deref(), record.value.as_deref());
-        let (key_encoding, encoding) = (encoding_for(key, ""), encoding_for(value, "\n\t"));
+        let key = record.key.as_deref();
+        let value = record.value.as_deref();
+        let key_encoding = encoding_for(key, "");
+        let encoding = encoding_for(value, "\n\t");
         let headers_encoding = encoding_for(record.headers.iter().filter_map(|it| it.value), "");
         let headers = record.headers.iter().map(|header| match header.value {
             Some(value) => format!("{}={}", header.key_text(), encode(value, headers_encoding)),

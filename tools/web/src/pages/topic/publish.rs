@@ -99,7 +99,8 @@ async fn send(
     topic: &str,
     fields: &Fields,
 ) -> Result<Delivered, HttpError> {
-    let (partition, mut draft) = (form::partition(&fields.partition)?, fields.draft()?);
+    let partition = form::partition(&fields.partition)?;
+    let mut draft = fields.draft()?;
     let encoders = caller.cached::<EncoderCache>().get(caller.client(), &fields.schemas()?).await?;
     // The page of the record has no place for a warning.
     if let Some(warning) = encoders.context_warnings(caller.client(), topic).await.first() {

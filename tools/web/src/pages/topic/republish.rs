@@ -81,8 +81,9 @@ async fn publish(
     Path(topic): Path<String>,
     Form(selected): Form<Selected>,
 ) -> Result<Response, HttpError> {
-    let (places, target, publisher) =
-        (selected.places()?, selected.to.trim(), caller.cached::<Publisher>());
+    let places = selected.places()?;
+    let target = selected.to.trim();
+    let publisher = caller.cached::<Publisher>();
     let copies = republish(caller.client(), &publisher, &topic, &places, target).await;
     let copies = copies.map_err(HttpError::from);
     let body = html! {

@@ -116,7 +116,9 @@ impl Search {
     }
 
     fn command<'a>(&self, topic: &'a str) -> CommandLine<'a> {
-        let (from, until, columns) = (self.from.trim(), self.until.trim(), self.columns.trim());
+        let from = self.from.trim();
+        let until = self.until.trim();
+        let columns = self.columns.trim();
         let command = match (self.q.is_empty(), from.is_empty() && until.is_empty()) {
             (true, true) => CommandLine::new("consume", topic).flag("--last 50"),
             (true, false) => CommandLine::new("consume", topic),

@@ -143,8 +143,8 @@ impl Setting {
         if let Some(typed) = &self.confirm {
             return Confirmation::typed(typed).check("topic", topic).map(|()| Vec::new());
         }
-        let (admin, trial) =
-            (viewer.client.admin(), TopicChange { validate: true, ..self.change()? });
+        let admin = viewer.client.admin();
+        let trial = TopicChange { validate: true, ..self.change()? };
         topics::alter(&admin, topic, &trial).await?;
         Ok(topics::losses(&admin, &[topic.to_owned()], &trial).await?)
     }

@@ -63,7 +63,8 @@ async fn follow(
     Path(topic): Path<String>,
     Query(query): Query<Parameters>,
 ) -> Result<Response, HttpError> {
-    let (client, decoder) = (caller.own_client()?, web.decoder(&caller));
+    let client = caller.own_client()?;
+    let decoder = web.decoder(&caller);
     let table = record::Table { decoder, columns: form::columns(&query.columns)? };
     let request =
         ReadRequest { partition: form::partition(&query.partition)?, ..web.read_request(&topic) };
@@ -98,7 +99,9 @@ impl Tail {
         let mut next = timeout(SILENCE_MAX, self.reader.next()).await.ok().flatten();
         self.count.allow(clock::now() - waiting_since + INTERVAL);
         let deadline = clock::now() + INTERVAL;
-        let (mut kept, mut bytes, skipped_before) = (VecDeque::new(), 0, self.count.skipped);
+        let mut kept = VecDeque::new();
+        let mut bytes = 0;
+        let skipped_before = self.count.skipped;
         while let Some(record) = next.take() {
             let record = match record {
                 Err(error @ ConsumeError::Unreachable { .. }) => {

@@ -100,7 +100,8 @@ pub(super) fn respond(
         Some((update, updates))
     });
     let lines = updates.map(|update| {
-        let (state, rows) = (update.state.name(), update.joined_rows().into_string());
+        let state = update.state.name();
+        let rows = update.joined_rows().into_string();
         let line = json!({ "state": state, "status": update.status.into_string(), "rows": rows });
         Ok::<_, Infallible>(format!("{line}\n"))
     });

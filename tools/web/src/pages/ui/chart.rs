@@ -19,7 +19,8 @@ type Points = Vec<(i64, Option<i64>)>;
 /// from `data-values`.
 pub(crate) fn chart(title: &str, lines: &[(&str, Series)]) -> Markup {
     let Some((_, first)) = lines.first() else { return html! {} };
-    let (period, unit) = (Period::of(first), first.unit);
+    let period = Period::of(first);
+    let unit = first.unit;
     let points: Vec<Points> = lines.iter().map(|it| period.thin(&it.1, CHART_POINTS_MAX)).collect();
     let highest = points.iter().flatten().filter_map(|it| it.1).max();
     let scale = Scale::reaching(highest.unwrap_or(0).max(0), unit);

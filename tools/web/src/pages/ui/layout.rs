@@ -54,7 +54,8 @@ pub(crate) struct Page {
 
 impl Page {
     pub(crate) fn new(section: impl Into<Option<Section>>, title: &str) -> Self {
-        let (section, title) = (section.into(), title.to_owned());
+        let section = section.into();
+        let title = title.to_owned();
         Self { section, title, crumbs: Vec::new(), summary: None, actions: None, tabs: Vec::new() }
     }
 

@@ -36,7 +36,8 @@ impl Period {
     /// A period without labels, which begins with the first sample.
     pub(super) fn tight(series: &Series) -> Self {
         let time = |point: Option<&(i64, _)>| point.map_or(0, |it| it.0);
-        let (start_ms, end_ms) = (time(series.points.first()), time(series.points.last()));
+        let start_ms = time(series.points.first());
+        let end_ms = time(series.points.last());
         Self { end_ms, span_ms: (end_ms - start_ms).max(10 * SECOND_MS), parts: 1 }
     }
 

@@ -168,12 +168,14 @@ pub(super) fn translate_ssl(
         own.tls = Some(ssl.mode).filter(|mode| *mode != common_mode);
         if let Some(keys) = ssl.keys.filter(|it| Some(it) != common.keys.as_ref()) {
             own.cert_file = Some(keys.file);
-            (own.key_password_file, own.key_password) = (keys.password_file, keys.password);
+            own.key_password_file = keys.password_file;
+            own.key_password = keys.password;
         }
         if let Some(trust) = ssl.client_trust.filter(|it| Some(it) != common.client_trust.as_ref())
         {
             own.client_ca_file = Some(trust.file);
-            (own.ca_password_file, own.ca_password) = (trust.password_file, trust.password);
+            own.ca_password_file = trust.password_file;
+            own.ca_password = trust.password;
         }
     }
     // The controller listener admits no more than the listener between brokers: unlike Kafka's, it

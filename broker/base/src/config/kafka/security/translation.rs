@@ -205,7 +205,8 @@ fn warn_of_replaced_modes(lookup: &mut Lookup<'_>) {
         if let Some((translated, own)) = translated.zip(own)
             && translated.raw.text() != own.raw.text()
         {
-            let (origin, mode) = (&own.origin, translated.raw.format_value());
+            let origin = &own.origin;
+            let mode = translated.raw.format_value();
             let warning =
                 format!("{origin}: {key} replaces {mode}, which follows from Kafka's settings");
             lookup.collected.warnings.push(warning);

@@ -158,7 +158,8 @@ impl Client {
         if self.connection.0 == 0 || matches!(step, Step::Recommit(_)) {
             self.connection = ConnectionNumber(network.next_number());
         }
-        let (pair, connection) = (self.pair, self.connection);
+        let pair = self.pair;
+        let connection = self.connection;
         let end = |marker, raises_epoch| {
             let raise = EndMode::RaiseEpoch { fresh_id: None };
             let mode = if raises_epoch { raise } else { EndMode::KeepEpoch(connection) };
@@ -179,8 +180,8 @@ impl Client {
                 fresh_id: None,
             },
             Step::Enlist(to) => {
-                let (participants, mode) =
-                    (vec![to.participant()], Enlistment::Explicit(connection));
+                let participants = vec![to.participant()];
+                let mode = Enlistment::Explicit(connection);
                 TransactionRequest::Enlist { pair, participants, mode }
             }
             Step::End(marker) => end(marker, self.is_implicit()),

@@ -27,7 +27,8 @@ pub struct Coordinator {
 
 impl Coordinator {
     pub fn load(log: Log, network: &mut Network) -> Self {
-        let (mut state, loaded) = (log.replay(), log.entries.len());
+        let mut state = log.replay();
+        let loaded = log.entries.len();
         let round = state.loaded(&context(network.now));
         let pending = BTreeMap::new();
         let mut this = Self { log, state, is_deaf: false, loaded, pending, is_ticking: false };
@@ -82,7 +83,8 @@ impl Coordinator {
         }
         for markers in round.markers {
             for participant in markers.participants {
-                let (from, body) = (Node::Leader(self.log.leader), Body::Marker(markers.outcome));
+                let from = Node::Leader(self.log.leader);
+                let body = Body::Marker(markers.outcome);
                 let message = network.request(from, None, Place::of(participant), body);
                 if network.omits(Omission::DecisionFirst) {
                     network.send(message);

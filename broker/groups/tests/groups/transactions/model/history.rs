@@ -75,7 +75,8 @@ impl History {
             .chain((0..weather.expiries).map(|_| Event::ExpireId))
             .chain((0..weather.pauses).map(|_| Event::Pause));
         faults.for_each(|fault| network.within(FAULTS_BEGIN, fault));
-        let (checker, participants) = (Checker::default(), participants.into());
+        let checker = Checker::default();
+        let participants = participants.into();
         Self { network, checker, coordinators, participants, clients }
     }
 
@@ -114,7 +115,8 @@ impl History {
         let offsets = &self.participants[&self.newest(Place::Offsets)];
         for (state, log) in [(&coordinator.state, &coordinator.log), (&offsets.state, &offsets.log)]
         {
-            let (live, replayed) = (state.stored(), log.replay().stored());
+            let live = state.stored();
+            let replayed = log.replay().stored();
             if live != replayed {
                 return Err(format!("replay: {replayed:?} instead of {live:?}"));
             }
@@ -205,7 +207,8 @@ impl History {
 
     /// Replaces the leader of a log. The new leader has at most `tail` uncommitted entries.
     pub fn fail_over(&mut self, place: Place, tail: usize) {
-        let (newest, network) = (self.newest(place), &mut self.network);
+        let newest = self.newest(place);
+        let network = &mut self.network;
         if let Some(deposed) = self.participants.get_mut(&newest) {
             let log = deposed.log.fail_over(tail, network);
             self.participants.insert(log.leader, Participant::load(log, network));

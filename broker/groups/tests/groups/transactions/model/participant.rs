@@ -57,7 +57,8 @@ pub fn item_of(offset: Offset) -> Item {
 
 impl Participant {
     pub fn load(mut log: Log, network: &mut Network) -> Self {
-        let (mut state, mut table) = (log.replay(), ProducerTable::new());
+        let mut state = log.replay();
+        let mut table = ProducerTable::new();
         let mut round = state.loaded(&context(network.now));
         log.append_round(&state, &mut round, network);
         for (index, entry) in log.entries.iter().enumerate() {
@@ -213,7 +214,8 @@ impl Participant {
         if self.log.entries.len() == before && network.omits(Omission::ConfirmRepeated) {
             return;
         }
-        let (id, participant) = (ID.into(), self.place().participant());
+        let id = ID.into();
+        let participant = self.place().participant();
         let body =
             Body::Confirm(Confirmation { id, outcome, participant, last_number, last_epoch });
         let end = if network.omits(Omission::ConfirmCommitted) { 0 } else { end };

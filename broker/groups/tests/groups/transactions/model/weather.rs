@@ -101,7 +101,8 @@ impl Weather {
     pub fn random(rng: &mut Rng) -> Self {
         use Kind::{Confirm, End, Enlist, Marker, Permit, Write};
         use Style::{Explicit, Flink, Implicit, Kafkajs};
-        let (often, seldom) = ([0, 0, 1, 2, 5], [0, 0, 0, 1, 2]);
+        let often = [0, 0, 1, 2, 5];
+        let seldom = [0, 0, 0, 1, 2];
         let styles = [Implicit, Implicit, Explicit, Explicit, Kafkajs, Flink];
         let parked: [&[Kind]; 8] =
             [&[], &[], &[End], &[Enlist, End], &[Write], &[Marker], &[Confirm], &[Permit]];

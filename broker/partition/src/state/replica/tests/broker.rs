@@ -31,7 +31,8 @@ pub(super) struct Broker {
 impl Broker {
     pub(super) fn new(broker: BrokerId, durability: Durability) -> Self {
         let me = Member { broker, broker_epoch: BrokerEpoch::new(0) };
-        let (replica, log) = (Replica::new(me, durability), Vec::new());
+        let replica = Replica::new(me, durability);
+        let log = Vec::new();
         Self { me, replica, log, synced: 0, high_watermark: Offset::ZERO, proposed: None }
     }
 
@@ -73,7 +74,9 @@ impl Broker {
     }
 
     pub(super) fn compare(&self, follower: &ReplicaPosition) -> HistoryCheck {
-        let (log_start, log_end, epochs) = (Offset::ZERO, self.ends().log_end, self.epochs());
+        let log_start = Offset::ZERO;
+        let log_end = self.ends().log_end;
+        let epochs = self.epochs();
         LeaderLog { log_start, log_end, epochs: &epochs }.compare(follower)
     }
 }

@@ -95,7 +95,8 @@ impl Cluster {
         let ids: Vec<_> = (1..).map(BrokerId::new).take(BROKERS).collect();
         let brokers = ids.iter().map(|id| Broker::new(*id, durability)).collect();
         let controller = Controller::new(&ids, insync_replicas_min);
-        let (now, appended) = (Monotonic::ZERO, 0);
+        let now = Monotonic::ZERO;
+        let appended = 0;
         let (fetches, reports, requests, committed) = Default::default();
         Self {
             durability,
@@ -211,7 +212,8 @@ impl Cluster {
         let Some(following) = broker.replica.follower().map(|it| *it.following()) else {
             return Ok(());
         };
-        let (follower, epoch) = (broker.follower(), following.epoch);
+        let follower = broker.follower();
+        let epoch = following.epoch;
         let is_waiting = |(_, it): &(_, Progress)| it.follower == follower && it.epoch == epoch;
         if following.leader == BrokerId::NONE || self.fetches.iter().any(is_waiting) {
             return Ok(());
@@ -222,7 +224,9 @@ impl Cluster {
         }
         match leader.compare(&broker.position(epoch)) {
             HistoryCheck::Matches => {
-                let (log_start, ends, now) = (Offset::ZERO, broker.ends(), self.now);
+                let log_start = Offset::ZERO;
+                let ends = broker.ends();
+                let now = self.now;
                 let progress = Progress { follower, epoch, log_start, ends, now };
                 self.fetches.push((following.leader, progress));
                 Ok(())
@@ -273,12 +277,15 @@ impl Cluster {
 
     fn image(&mut self, at: usize) -> Verdict {
         let broker = &self.brokers[at];
-        let (high_watermark, now) = (broker.high_watermark, self.now);
+        let high_watermark = broker.high_watermark;
+        let now = self.now;
         if self.controller.leader == broker.me.broker {
-            let (leadership, log) = (self.controller.leadership(), broker.log_state());
+            let leadership = self.controller.leadership();
+            let log = broker.log_state();
             self.step(at, &Input::Lead { leadership: &leadership, log, high_watermark, now })
         } else {
-            let (following, log) = (self.controller.following(), broker.log_state());
+            let following = self.controller.following();
+            let log = broker.log_state();
             self.step(at, &Input::Follow { following, log, high_watermark })
         }
     }

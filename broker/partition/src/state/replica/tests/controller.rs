@@ -59,7 +59,8 @@ impl Controller {
     }
 
     pub(super) const fn following(&self) -> Following {
-        let (leader, epoch) = (self.leader, self.epoch);
+        let leader = self.leader;
+        let epoch = self.epoch;
         Following { leader, epoch, unclean_epoch: LeaderEpoch::UNCHECKED }
     }
 
@@ -91,7 +92,8 @@ impl Controller {
         let living = |set: &BTreeSet<BrokerId>| -> Vec<_> {
             set.difference(&self.fenced).copied().collect()
         };
-        let (in_sync, eligible) = (living(&self.isr), living(&self.eligible));
+        let in_sync = living(&self.isr);
+        let eligible = living(&self.eligible);
         let candidates = if in_sync.is_empty() { &eligible } else { &in_sync };
         if self.leader != BrokerId::NONE || candidates.is_empty() {
             return;

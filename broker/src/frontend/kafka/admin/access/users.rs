@@ -101,7 +101,8 @@ impl Translate for AlterUserScramCredentialsRequest {
 }
 
 fn edits(user: &str, changes: Changes) -> Result<Vec<AccessEdit>, Failure> {
-    let (mut hashes, mut edits) = (Vec::new(), Vec::new());
+    let mut hashes = Vec::new();
+    let mut edits = Vec::new();
     for (mechanism, upsertion) in changes {
         let hash = ScramHash::from_number(mechanism.cast_unsigned()).ok_or_else(|| {
             let message =

@@ -79,7 +79,8 @@ impl Translate for UpdateFeaturesRequest {
 
 /// Accepts the cluster's `level`, and an upgrade to a level that this release supports.
 fn check(update: &FeatureUpdate, level: i16) -> Result<(), Failure> {
-    let (wanted, highest) = (update.max_version_level, METADATA_VERSION.cast_signed());
+    let wanted = update.max_version_level;
+    let highest = METADATA_VERSION.cast_signed();
     let message = if update.feature != FEATURE {
         format!("this cluster can change only its feature {FEATURE}")
     } else if wanted == level
@@ -118,7 +119,8 @@ mod tests {
     fn only_an_upgrade_raises_the_level() {
         let highest = METADATA_VERSION.cast_signed();
         let accepts = |max_version_level, upgrade_type| {
-            let (feature, allow_downgrade) = (FEATURE.to_owned(), false);
+            let feature = FEATURE.to_owned();
+            let allow_downgrade = false;
             let update =
                 FeatureUpdate { feature, max_version_level, allow_downgrade, upgrade_type };
             check(&update, highest - 2).is_ok()

@@ -92,11 +92,13 @@ fn shows_aborted_record_during_compaction() -> bool {
     pair.leader.roll();
     pair.end(2, Abort);
     pair.leader.roll();
-    let (end, index) = (Offset::new(2), pair.leader.path(1, FileKind::AbortedIndex));
+    let end = Offset::new(2);
+    let index = pair.leader.path(1, FileKind::AbortedIndex);
     // A start would rebuild the indexes above the high watermark.
     pair.leader.reader().dir().write_high_watermarks([(partition(), end)]).unwrap();
     pair.leader.restart(|disk| disk.remove(&index).unwrap());
-    let (disk, reader) = (pair.leader.machine.disk.clone(), pair.leader.reader());
+    let disk = pair.leader.machine.disk.clone();
+    let reader = pair.leader.reader();
     disk.set_cold(true);
     assert!(reader.read(Offset::ZERO, 1 << 20, end, true).unwrap().was_cold());
     let waiting = Mutex::new(Some(pair));
@@ -281,7 +283,8 @@ fn damaged(batch: usize) -> Pair {
 }
 
 fn lose_aborted_index(replica: &mut Replica) {
-    let (disk, reader) = (&replica.machine.disk, replica.reader());
+    let disk = &replica.machine.disk;
+    let reader = replica.reader();
     disk.remove(&replica.path(0, FileKind::AbortedIndex)).unwrap();
     disk.sync_folder(reader.folder()).unwrap();
     let dir = replica.machine.dir.as_ref().unwrap();
@@ -319,9 +322,11 @@ fn skipping_damage_drops_no_intact_record() {
         for orphan in pair.leader.reader().open_transactions() {
             pair.leader.log().abort_orphan(orphan, LeaderEpoch::FIRST, pair.now).unwrap();
         }
-        let (reader, end) = (pair.leader.reader(), pair.leader.last_stable_offset());
+        let reader = pair.leader.reader();
+        let end = pair.leader.last_stable_offset();
         reader.scrub(None, u64::MAX).unwrap();
-        let (mut at, mut skipped) = (Offset::ZERO, Vec::new());
+        let mut at = Offset::ZERO;
+        let mut skipped = Vec::new();
         while at < end {
             match reader.read_committed(at, 1 << 20, end, true) {
                 Ok(read) => at = read.next(),

@@ -34,7 +34,8 @@ pub(super) struct Pair {
 
 impl Pair {
     pub(super) fn new(seed: u64) -> Self {
-        let (leader, follower) = (Replica::new(seed), Replica::new(seed + 1));
+        let leader = Replica::new(seed);
+        let follower = Replica::new(seed + 1);
         let now = leader.machine.clock();
         Self { leader, follower, now, model: Model::default(), writers: BTreeMap::new() }
     }
@@ -56,8 +57,8 @@ impl Pair {
             None => checked(builder.build_unsequenced()),
             Some(id) => {
                 let writer = self.writers.entry(id).or_default();
-                let (epoch, first) =
-                    (ProducerEpoch::new(writer.epoch), Sequence::new(writer.sequence));
+                let epoch = ProducerEpoch::new(writer.epoch);
+                let first = Sequence::new(writer.sequence);
                 writer.sequence += i32::try_from(records.len()).unwrap();
                 let bytes = builder.build_transactional(ProducerId::new(id), epoch, first);
                 checked(bytes).permitted(TransactionNumber::new(writer.ended + 1))
@@ -73,7 +74,8 @@ impl Pair {
         let writer = self.writers.entry(producer).or_default();
         writer.ended += 1;
         if producer % 2 == 0 {
-            (writer.epoch, writer.sequence) = (writer.epoch + 1, 0);
+            writer.epoch = writer.epoch + 1;
+            writer.sequence = 0;
         }
         let pair =
             ProducerPair { id: ProducerId::new(producer), epoch: ProducerEpoch::new(writer.epoch) };
@@ -106,7 +108,8 @@ impl Pair {
 
     /// Lets the follower fetch once. Returns whether it had to start over.
     pub(super) fn fetch(&mut self, bytes_max: usize) -> bool {
-        let (leader, follower) = (self.leader.log(), self.follower.log());
+        let leader = self.leader.log();
+        let follower = self.follower.log();
         let end = follower.log_end();
         let starts_over = end > Offset::ZERO && end < leader.reader().removed_tombstones_end();
         if starts_over {
@@ -135,7 +138,8 @@ impl Pair {
 
     /// Lets the follower copy the rest of the log as a mirror does.
     pub(super) fn mirror(&mut self) {
-        let (leader, mirror) = (self.leader.reader(), self.follower.log());
+        let leader = self.leader.reader();
+        let mirror = self.follower.log();
         while mirror.log_end() < leader.log_end() {
             let read = leader.read(mirror.log_end(), 1 << 20, leader.log_end(), true).unwrap();
             let batches = MirroredBatches::check(read.bytes(), Some(read.next())).unwrap();

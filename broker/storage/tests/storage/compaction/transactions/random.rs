@@ -80,7 +80,8 @@ fn compact(
     rng: &mut Rng,
     seen: &mut Seen,
 ) -> Result<(), String> {
-    let (memory, crashes) = (if rng.bool() { 256 } else { 1 << 20 }, rng.u8(0..4) == 0);
+    let memory = if rng.bool() { 256 } else { 1 << 20 };
+    let crashes = rng.u8(0..4) == 0;
     replica.roll();
     if crashes {
         replica.machine.disk.crash_at_sync(rng.u64(1..12));
@@ -102,7 +103,8 @@ fn compact(
 }
 
 fn life(seed: u64, seen: &mut Seen) -> Result<(), String> {
-    let (pair, rng) = (Pair::new(seed), Rng::with_seed(seed));
+    let pair = Pair::new(seed);
+    let rng = Rng::with_seed(seed);
     let mut life = Life { pair, rng, is_away: false, seen };
     (0..STEPS).try_for_each(|_| life.step()).and_then(|()| life.compact_follower())
 }

@@ -43,7 +43,8 @@ fn check_repair(others: u8, (our_runs, their_runs): (i64, i64), byte: usize) -> 
     let mut pair = with_deleted_keys(others);
     compact_times(&mut pair.leader, our_runs, pair.now);
     compact_times(&mut pair.follower, their_runs, pair.now);
-    let (ours, theirs) = (second_batch(&pair.leader), second_batch(&pair.follower));
+    let ours = second_batch(&pair.leader);
+    let theirs = second_batch(&pair.follower);
     let leader = &mut pair.leader;
     let position = leader.batches()[0].header.total_bytes() + byte;
     leader.machine.disk.flip_bit(&leader.path(0, FileKind::Log), position, 0).unwrap();
@@ -113,9 +114,12 @@ fn repair_during_a_pass_brings_back_no_deleted_key() {
     pair.catch_up();
     let theirs = Bytes::copy_from_slice(pair.follower.batches()[0].bytes());
     let leader = &mut pair.leader;
-    let (reader, disk) = (leader.reader(), leader.machine.disk.clone());
-    let (path, bytes_before) = (leader.path(0, FileKind::Log), reader.bytes_on_disk());
-    let (high_watermark, now) = (reader.log_end(), pair.now);
+    let reader = leader.reader();
+    let disk = leader.machine.disk.clone();
+    let path = leader.path(0, FileKind::Log);
+    let bytes_before = reader.bytes_on_disk();
+    let high_watermark = reader.log_end();
+    let now = pair.now;
     let request =
         CompactionRequest { high_watermark, now, memory_bytes_max: 1 << 20, is_asked: true };
     let mut repaired = None;

@@ -50,14 +50,16 @@ impl Replica {
     /// Cuts the power and starts again. Only synced records are certain to survive.
     pub(super) fn crash(&mut self, seed: u64) {
         self.machine.disk.crash(Crash::seeded(seed));
-        (self.log, self.machine.dir) = (None, None);
+        self.log = None;
+        self.machine.dir = None;
         self.start();
     }
 
     /// Kills the process, lets `change` alter the files, and starts again.
     pub(super) fn restart(&mut self, change: impl FnOnce(&SimDisk)) {
         self.machine.disk.kill();
-        (self.log, self.machine.dir) = (None, None);
+        self.log = None;
+        self.machine.dir = None;
         change(&self.machine.disk);
         self.start();
     }
@@ -99,7 +101,8 @@ impl Replica {
 
     /// Repairs the first damaged range with the batches of `other`.
     pub(super) fn repair_from(&mut self, other: &Self) -> Result<u64, RepairError> {
-        let (reader, other) = (self.reader(), other.reader());
+        let reader = self.reader();
+        let other = other.reader();
         let mut find = |range: BadRange| {
             Some(other.read_replica(range.from, 1 << 20, true).ok()?.into_bytes())
         };
@@ -122,7 +125,8 @@ impl Replica {
     /// All batches as they are stored.
     pub(super) fn batches(&self) -> Vec<Batch> {
         let reader = self.reader();
-        let (mut at, mut batches) = (reader.local_start(), Vec::new());
+        let mut at = reader.local_start();
+        let mut batches = Vec::new();
         while at < reader.log_end() {
             let read = reader.read(at, 1 << 20, reader.log_end(), true).unwrap();
             at = read.next();
@@ -133,8 +137,10 @@ impl Replica {
 
     /// The records that a consumer gets with `read_committed`, in several fetches.
     pub(super) fn consumed(&self) -> Vec<Record> {
-        let (reader, end) = (self.reader(), self.last_stable_offset());
-        let (mut at, mut consumed) = (reader.local_start(), Vec::new());
+        let reader = self.reader();
+        let end = self.last_stable_offset();
+        let mut at = reader.local_start();
+        let mut consumed = Vec::new();
         while at < end {
             let read = reader.read_committed(at, READ_BYTES, end, true).unwrap();
             at = read.next();
@@ -149,7 +155,8 @@ impl Replica {
     /// The valid records below the last stable offset according to the markers alone, and that
     /// offset.
     pub(super) fn replayed(&self) -> (Vec<Record>, Offset) {
-        let (mut valid, mut open) = (Vec::new(), HashMap::new());
+        let mut valid = Vec::new();
+        let mut open = HashMap::new();
         for batch in self.batches() {
             let header = &batch.header;
             if let Some(control) = ControlRecord::from_batch(&batch).unwrap() {

@@ -139,7 +139,8 @@ impl Coordinator {
     }
 
     fn expire(&mut self, now: Instant) {
-        let (session, drain) = (self.session, self.drain);
+        let session = self.session;
+        let drain = self.drain;
         let before = self.members.len();
         self.members.retain(|_, known| {
             let is_heard =

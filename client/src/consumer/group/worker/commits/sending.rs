@@ -54,7 +54,8 @@ impl Worker {
             topics: topics(&sent.items),
             transaction: sent.transaction().cloned(),
         };
-        let (router, deadline) = (self.router.clone(), sent.deadline);
+        let router = self.router.clone();
+        let deadline = sent.deadline;
         let timeout = self.router.options().request_timeout.min(deadline - now);
         self.outcomes.push(Box::pin(async move {
             let role = Role::Coordinator(CoordinatorKey::Group(&request.group));
@@ -136,8 +137,9 @@ impl Worker {
                 match failure(error) {
                     Failure::Fenced(message) => self.fenced_by_commit(sent, message, now),
                     Failure::Final(error) => {
-                        let (group, code, message) =
-                            (self.group.clone(), error.code, error.message);
+                        let group = self.group.clone();
+                        let code = error.code;
+                        let message = error.message;
                         self.finish(sent, Err(CommitError::Refused { group, code, message }));
                     }
                     _ => {

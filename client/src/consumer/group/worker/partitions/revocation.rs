@@ -14,7 +14,9 @@ impl Worker {
     /// application can finish its work.
     pub(in super::super) fn revoke(&mut self, partitions: &[TopicPartition], until: Instant) {
         let asked = now();
-        let (mut slots, mut names, mut at_once) = (Vec::new(), Vec::new(), Vec::new());
+        let mut slots = Vec::new();
+        let mut names = Vec::new();
+        let mut at_once = Vec::new();
         for at in partitions {
             let Some(owned) = self.owned.get_mut(at) else {
                 at_once.push(*at);
@@ -46,7 +48,8 @@ impl Worker {
     /// Commits and releases the revoked partitions that the application has finished or that are
     /// overdue.
     pub(in super::super) fn release_finished(&mut self, now: Instant) {
-        let (mut in_time, mut late) = (Vec::new(), Vec::new());
+        let mut in_time = Vec::new();
+        let mut late = Vec::new();
         {
             let buffer = self.shared.buffer();
             for (at, owned) in &self.owned {
@@ -83,7 +86,8 @@ impl Worker {
         in_time: bool,
         now: Instant,
     ) {
-        let (mut ats, mut names) = (Vec::new(), Vec::new());
+        let mut ats = Vec::new();
+        let mut names = Vec::new();
         let until = now + self.options.group.close_timeout;
         for (at, _) in partitions {
             if let Some(owned) = self.owned.get_mut(at) {
@@ -125,7 +129,8 @@ impl Worker {
         partitions: &[TopicPartition],
         reason: String,
     ) {
-        let (mut slots, mut names) = (Vec::new(), Vec::new());
+        let mut slots = Vec::new();
+        let mut names = Vec::new();
         for at in partitions {
             if let Some(owned) = self.owned.remove(at) {
                 slots.extend(owned.slot());
