@@ -236,46 +236,46 @@ audit: ## licences and advisories; needs cargo-deny
 	$(CARGO) deny check
 
 dump-tool: ## have Kafka's own tool read segments that we wrote, and our tool those that Kafka wrote; needs Java and Maven
-	@scripts/kafka/dump-tool.sh
+	@tools/support/interop/dump-tool.sh
 
 kafka-oracle: ## compare our codecs of Kafka's protocol with Kafka's classes, and our topic settings with its brokers; needs Java and Maven
-	@scripts/kafka/oracle.sh
-	@scripts/kafka/oracle/settings.sh
+	@tools/support/interop/oracle.sh
+	@tools/support/interop/oracle/settings.sh
 
 kafka-clients: ## twelve Kafka clients against a broker, which is also killed: make kafka-clients KILLS=20; see docs/internals/testing.md
-	@KILLS=$(KILLS) scripts/kafka/clients.sh
+	@KILLS=$(KILLS) tools/support/interop/clients.sh
 
 kafka-record: ## record real clients and a real Kafka, for the tests that compare our responses; needs `make kafka-clients` first
-	@scripts/kafka/record.sh
+	@tools/support/interop/record.sh
 
 kafka-tools: ## Kafka's own command-line tools against a broker of ours; needs Java and Maven
-	@scripts/kafka/tools.sh
+	@tools/support/interop/tools.sh
 
 kafka-suite: ## librdkafka's own tests against brokers of ours; needs a C++ compiler: make kafka-suite TESTS='0030 0081'
-	@TESTS="$(TESTS)" scripts/kafka/suite.sh
+	@TESTS="$(TESTS)" tools/support/interop/suite.sh
 
 franz-go: ## franz-go's own tests of transactions and share groups against three brokers of ours; needs Go
-	@scripts/kafka/suite/franz-go.sh
+	@tools/support/interop/suite/franz-go.sh
 
 migrate: ## thalweg migrate moves topics, groups and Kafka Streams from Kafka 2.8, 3.9 and 4.3, under faults, and back; needs what kafka-clients needs
 	@$(BUILD)
-	@NO_BUILD=1 scripts/kafka/migrate.sh
+	@NO_BUILD=1 tools/support/interop/migrate.sh
 
 mirror-maker: ## MirrorMaker 2 moves topics with unusual settings from Kafka 3.9 and 4.3 to a broker of ours; needs Java and Maven
-	@scripts/kafka/mirror-maker.sh
+	@tools/support/interop/mirror-maker.sh
 
 schema-registry: ## four clients with our schema registry, an import from Apicurio, and the oracles; needs Java, Maven, Python, Node and Go; STEPS=clients selects one
 	@$(BUILD)
-	@scripts/kafka/schema-registry.sh $(STEPS)
+	@tools/support/interop/schema-registry.sh $(STEPS)
 
 exactly-once: ## Streams, Connect, Flink and our example copy records through kills; needs Java and Maven: make exactly-once KILLS=3
-	@KILLS=$(KILLS) scripts/kafka/exactly-once.sh
+	@KILLS=$(KILLS) tools/support/interop/exactly-once.sh
 
 queue-kills: ## Java, librdkafka, franz-go, our worker and curl share an ordered queue through kills; needs Java, Maven and Go: make queue-kills KILLS=3
-	@KILLS=$(KILLS) scripts/kafka/queue.sh
+	@KILLS=$(KILLS) tools/support/interop/queue.sh
 
 tiering-kills: ## four clients read ten times what three brokers' disks hold, after kills; needs Java, Maven, Go and SeaweedFS
-	@KILLS=$(KILLS) scripts/kafka/tiering.sh
+	@KILLS=$(KILLS) tools/support/interop/tiering.sh
 
 real-stores: ## the drill and each way back of tiered storage against MinIO and Azurite; needs micromamba, Node and OpenSSL
 	@scripts/real-stores.sh

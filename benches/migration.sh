@@ -16,7 +16,7 @@ set -euo pipefail
 shopt -s inherit_errexit
 cd "$(dirname "$0")/.."
 source benches/shared/run.sh
-source scripts/kafka/dump-tool/kafka.sh
+source tools/support/interop/dump-tool/kafka.sh
 # shellcheck source=/dev/null # lint/exempt.txt lists it
 source benches/peers/kafka-broker.sh
 source benches/peers/thalweg-broker.sh

@@ -39,8 +39,8 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 source benches/shared/run.sh
-source scripts/kafka/dump-tool/kafka.sh
-source scripts/kafka/librdkafka/build.sh
+source tools/support/interop/dump-tool/kafka.sh
+source tools/support/interop/librdkafka/build.sh
 source benches/peers/kafka-broker.sh
 source benches/peers/thalweg-broker.sh
 source benches/peers/nats-broker.sh

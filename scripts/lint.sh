@@ -178,7 +178,7 @@ check_go() {
     for folder in "${!folders[@]}"; do
         module=$folder sources=(.)
         # A program without a module of its own is built with the module of Kafka's clients.
-        [ -e "$folder/go.mod" ] || module=scripts/kafka/clients/go sources=("$PWD/${folder#./}"/*.go)
+        [ -e "$folder/go.mod" ] || module=tools/support/interop/clients/go sources=("$PWD/${folder#./}"/*.go)
         if go -C "$module" list -deps "${sources[@]}" >/dev/null 2>&1; then
             check "go vet" go -C "$module" vet "${sources[@]}"
         else

@@ -13,7 +13,7 @@
 # generated values, and our validator must have the same verdicts. docs/reference/schema-compatibility.md names the exceptions.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
-source scripts/kafka/dump-tool/kafka.sh
+source tools/support/interop/dump-tool/kafka.sh
 
 here=scripts/schema-oracles
 installed=$PWD/target/schema-oracles

@@ -1,5 +1,5 @@
 //! Writes logs of every kind, together with the output that Kafka's dump tool must print for them.
-//! Input for `scripts/kafka/dump-tool.sh`.
+//! Input for `tools/support/interop/dump-tool.sh`.
 //!
 //! ```text
 //! cargo run -p thalweg-storage --example write_segments -- <empty folder>

@@ -3,8 +3,8 @@
 //! indexes, producer snapshots and epochs are used without changes.
 //!
 //! `tests/golden/kafka/<topic>-0/` is a folder of Kafka's broker after a clean stop; `VERSION`
-//! contains the release. `scripts/kafka/dump-tool/WriteSegments.java` created it, and [`sent`]
-//! implements the same formula.
+//! contains the release. `tools/support/interop/dump-tool/WriteSegments.java` created it, and
+//! [`sent`] implements the same formula.
 
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -38,10 +38,14 @@ pub(crate) fn workspace() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().nth(3).expect("a workspace").to_owned()
 }
 
+/// Folders with programs that are no members of the workspace.
+const OUTSIDE: [&str; 2] = ["tools/support/fuzz/", "tools/support/interop/"];
+
 /// The packages' Rust files.
 pub(crate) fn all() -> Vec<Source> {
     let packages = ["protocol", "broker", "client", "tools", "benches"];
-    packages.iter().flat_map(|package| files(&workspace().join(package))).collect()
+    let found = packages.iter().flat_map(|package| files(&workspace().join(package)));
+    found.filter(|file| !OUTSIDE.iter().any(|folder| file.path.starts_with(folder))).collect()
 }
 
 /// The Rust files in a folder.
