@@ -1,13 +1,15 @@
 //! Checks coding rules that the compiler does not check, by searching the source text.
 //!
 //! The rules concern the order of dependencies between packages, modules and files, the content of
-//! `mod.rs` files, the length of test names, the first words of comments, the place of `unsafe`,
-//! and the lints of packages with unsafe code. Each rule is a function that returns a list of
-//! complaints. A test for each rule checks that it finds a violation.
+//! `mod.rs` files, the length of test names, packed statements, the width and first words of
+//! comments, the place of `unsafe`, and the lints of packages with unsafe code. Each rule is a
+//! function that returns a list of complaints. A test for each rule checks that it finds a
+//! violation.
 #![allow(clippy::expect_used, clippy::indexing_slicing, reason = "tests fail by panicking")]
 
 mod cycles;
 mod defects;
+mod density;
 mod feature_pairs;
 mod ignored_tests;
 mod imports;
@@ -78,6 +80,16 @@ fn slow_tier_knows_each_reason_to_ignore_a_test() {
 #[test]
 fn comments_begin_with_a_noun() {
     demand_none(&words::comments_without_noun(&source::all()));
+}
+
+#[test]
+fn comments_are_no_wider_than_the_code() {
+    demand_none(&density::wide_comments(&source::all()));
+}
+
+#[test]
+fn each_value_has_a_statement_of_its_own() {
+    demand_none(&density::packed_statements(&source::all()));
 }
 
 #[test]
