@@ -54,7 +54,7 @@ impl Groups {
             return Err(error);
         }
         self.check_start(commit, QueueStart::Create, context)?;
-        let checked = commit.items.iter().map(|it| self.check_item(None, commit, it, context));
+        let checked = commit.items.iter().map(|item| self.check_item(None, commit, item, context));
         Ok(commit.items.iter().map(|it| it.partition).zip(checked).collect())
     }
 

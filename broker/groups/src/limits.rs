@@ -93,7 +93,7 @@ pub(crate) fn check_offset_limit(
     commit: &Commit,
 ) -> Result<(), GroupError> {
     let max = STORED_NAME_BYTES_MAX / commit.group.len().max(1);
-    let added = || commit.items.iter().filter(|it| !group.offsets.contains_key(&it.partition));
+    let added = || commit.items.iter().filter(|item| !group.offsets.contains_key(&item.partition));
     let room = max.saturating_sub(group.offsets.len() + pending);
     if commit.items.len() <= room || added().count() <= room {
         return Ok(());

@@ -66,7 +66,7 @@ impl Groups {
         };
         self.note_viewer(beat, context.topics);
         let group = self.groups.get_mut(beat.group.as_str());
-        if let Some(member) = group.and_then(|it| it.members.get_mut(beat.member.as_str())) {
+        if let Some(member) = group.and_then(|group| group.members.get_mut(beat.member.as_str())) {
             member.is_share_consumer = role == Role::ShareConsumer;
         }
         Ok(Entered::Member(claim))

@@ -375,7 +375,7 @@ impl Group {
     /// may have an entry without a commit.
     fn last_commit(&self, at: TopicPartition) -> Option<CommittedOffset> {
         let stored =
-            self.offsets.get(&at).filter(|it| !is_empty_entry(it.offset, it.leader_epoch))?;
+            self.offsets.get(&at).filter(|stored| !is_empty_entry(stored.offset, stored.leader_epoch))?;
         let leader_epoch = stored.leader_epoch.max(LeaderEpoch::UNCHECKED);
         Some(CommittedOffset { leader_epoch, ..stored.clone() })
     }

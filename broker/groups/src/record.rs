@@ -242,7 +242,7 @@ impl Record {
                 Self::Save(group, at, slot, take(value, |it| Save::decode(it, "save"))?)
             }
             QUEUE_TOPIC => {
-                let id = take(value, |it| it.array("topic").map(TopicId::from_bytes))?;
+                let id = take(value, |reader| reader.array("topic").map(TopicId::from_bytes))?;
                 Self::QueueTopic(group, key.text("key.topic")?.into(), id)
             }
             PENDING_OFFSETS => {

@@ -176,11 +176,11 @@ pub struct CopiedItem {
 impl CopyOffsets {
     /// The commit without a member that is checked in its place.
     pub fn as_commit(&self) -> Commit {
-        let item = |it: &CopiedItem| CommitItem {
-            partition: it.partition,
-            offset: it.offset,
+        let item = |item: &CopiedItem| CommitItem {
+            partition: item.partition,
+            offset: item.offset,
             leader_epoch: LeaderEpoch::UNCHECKED,
-            metadata: it.metadata.clone(),
+            metadata: item.metadata.clone(),
         };
         Commit {
             group: self.group.clone(),

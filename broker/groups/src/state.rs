@@ -496,7 +496,7 @@ impl Groups {
                 records.push(Record::QueueTopic(name(), Arc::clone(topic), Some(*id)));
             }
             for (at, chain) in &group.saves {
-                let record = |it: &Save| Record::Save(name(), *at, it.slot, Some(it.clone()));
+                let record = |save: &Save| Record::Save(name(), *at, save.slot, Some(save.clone()));
                 records.extend(chain.saves().iter().map(record));
             }
         }

@@ -72,7 +72,7 @@ impl KeyLists {
 
     /// The number of listed records behind a key's entry, and whether further records may wait.
     pub(crate) fn behind(&self, hash: u64) -> (usize, bool) {
-        self.by_hash.get(&hash).map_or((0, false), |it| (it.waiting.len(), it.end.is_some()))
+        self.by_hash.get(&hash).map_or((0, false), |key| (key.waiting.len(), key.end.is_some()))
     }
 
     /// The lowest end among the incomplete lists with fewer than `length` offsets.
@@ -191,7 +191,7 @@ impl KeyLists {
         while self.listed > enough {
             let lists = self.by_hash.iter().filter(|(_, list)| !list.waiting.is_empty());
             let mut longest: Vec<_> =
-                lists.map(|(hash, it)| (Reverse(it.waiting.len()), *hash)).collect();
+                lists.map(|(hash, key)| (Reverse(key.waiting.len()), *hash)).collect();
             longest.sort_unstable();
             // Shorter lists wait for the next pass, so that a stuck key loses its offsets first.
             let half = longest.first().map_or(0, |(length, _)| length.0 / 2);

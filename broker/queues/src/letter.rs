@@ -89,13 +89,13 @@ impl Letters {
             ("__dlq.errors.delivery.count", letter.attempts.to_string()),
             ("__dlq.errors.message", format!("{}{note}", letter.message)),
         ];
-        let copied = record.iter().flat_map(|it| &it.headers).map(|it| (it.key_text(), it.value));
+        let copied = record.iter().flat_map(|it| &it.headers).map(|header| (header.key_text(), header.value));
         // The record may itself be a letter, or a letter that was published again.
         let copied = copied.filter(|(key, _)| !key.starts_with(OWN_HEADERS));
         let own = own.iter().map(|(key, value)| (Cow::Borrowed(*key), Some(value.as_bytes())));
         let headers: Vec<_> = copied.chain(own).collect();
         let (key, value) =
-            record.map_or((None, None), |it| (it.key.as_deref(), it.value.as_deref()));
+            record.map_or((None, None), |record| (record.key.as_deref(), record.value.as_deref()));
         let mut builder = BatchBuilder::new(compression, 0);
         builder.try_append_with(now, key, value, &headers);
         builder.build_unsequenced()

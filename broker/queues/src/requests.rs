@@ -160,7 +160,7 @@ impl Requests {
     /// The members whose fetches wait for a partition.
     pub(crate) fn members_fetching(&self, at: TopicPartition) -> impl Iterator<Item = &Member> {
         let fetching = self.fetching.iter().filter_map(|id| self.pending.get(id));
-        let waiting = fetching.filter(move |it| it.partitions().binary_search(&at).is_ok());
+        let waiting = fetching.filter(move |pending| pending.partitions().binary_search(&at).is_ok());
         waiting.filter_map(|pending| pending.member.as_ref())
     }
 

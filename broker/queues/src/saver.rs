@@ -72,7 +72,7 @@ impl Saver {
         let changed = backlog.entries.take_changes();
         let end_epoch = context.logs.epoch_at(share.at, end.plus(-1));
         let is_same_epoch = std::mem::replace(&mut self.end_epoch, end_epoch) == end_epoch;
-        let before = self.newest.filter(|it| is_same_epoch && it.0 < context.limits.deltas_max);
+        let before = self.newest.filter(|newest| is_same_epoch && newest.0 < context.limits.deltas_max);
         let mut slot = before.map_or(0, |it| it.0 + 1);
         let mut entries = begin_entries(preamble, &history.take_unsaved());
         let mut epochs = Vec::new();

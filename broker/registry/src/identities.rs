@@ -21,7 +21,7 @@ pub(crate) struct Family(u64);
 
 impl Family {
     pub(crate) fn of(context: &str, content: &Content) -> Self {
-        let references = content.references.iter().map(|it| (&it.name, &it.subject, it.version));
+        let references = content.references.iter().map(|reference| (&reference.name, &reference.subject, reference.version));
         let parts = (context, content.format.name(), references.collect::<BTreeSet<_>>());
         Self(BuildHasherDefault::<DefaultHasher>::new().hash_one(parts))
     }
@@ -57,7 +57,7 @@ impl Identities {
     pub(crate) fn find(&self, family: Family, identity: Option<Identity>) -> Vec<VersionKey> {
         let index = self.0.locked();
         let from_first = index.range((family, identity, VersionKey::default())..);
-        let found = from_first.take_while(|it| (it.0, it.1) == (family, identity));
+        let found = from_first.take_while(|entry| (entry.0, entry.1) == (family, identity));
         found.map(|(_, _, key)| key.clone()).collect()
     }
 }

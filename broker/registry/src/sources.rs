@@ -80,7 +80,7 @@ pub(crate) fn with_identity<'a>(
     let versions = |identity: Option<Identity>| {
         index.find(family, identity).into_iter().filter_map(|key| registry.version(&key))
     };
-    for version in versions(None).filter(|it| identity(registry, it).is_some()) {
+    for version in versions(None).filter(|version| identity(registry, version).is_some()) {
         index.update(version);
     }
     versions(Some(wanted)).filter(|it| it.context() == context).collect()

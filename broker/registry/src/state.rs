@@ -146,7 +146,7 @@ impl Registry {
         let holder = self.with_id(version.context(), version.id).next();
         let mut known = holder.into_iter().chain(self.version(&key)).map(|it| &it.schema);
         let own = &version.schema;
-        if let Some(shared) = known.find(|it| it.guid == own.guid && it.content == own.content) {
+        if let Some(shared) = known.find(|schema| schema.guid == own.guid && schema.content == own.content) {
             version.schema = Arc::clone(shared);
         }
         let replaced = self.remove(&key);
@@ -439,7 +439,7 @@ impl Registry {
 
     pub(crate) fn mode(&self, scope: &Subject) -> Mode {
         let mut global = scope.scopes_and_registry().filter(Subject::is_global);
-        if global.any(|it| self.own_mode(&it) == Some(Mode::ReadOnlyOverride)) {
+        if global.any(|scope| self.own_mode(&scope) == Some(Mode::ReadOnlyOverride)) {
             return Mode::ReadOnlyOverride;
         }
         scope.scopes_and_registry().find_map(|it| self.own_mode(&it)).unwrap_or_default()

@@ -43,7 +43,7 @@ impl Classic {
         }
         absent.retain(|client, members| successors.get(client) >= Some(&members.len()));
         let is_late =
-            |it: &ClassicMember| it.last_heartbeat.plus(it.session_timeout() * 2 / 3) <= now;
+            |member: &ClassicMember| member.last_heartbeat.plus(member.session_timeout() * 2 / 3) <= now;
         let late = absent.into_values().flatten().filter(|(_, member)| is_late(member));
         late.map(|(id, _)| Arc::clone(id)).collect()
     }

@@ -85,7 +85,7 @@ impl Classic {
             records.push(Record::ClassicMember(group, id, member.stored.clone()));
             let (group, id) = names();
             let assignment = member.assignment.clone();
-            records.extend(assignment.map(|it| Record::Assignment(group, id, Some(it))));
+            records.extend(assignment.map(|assignment| Record::Assignment(group, id, Some(assignment))));
         }
         records
     }

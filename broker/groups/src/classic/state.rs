@@ -229,7 +229,7 @@ impl Classic {
     /// Whether all stored members and all pending joins support the protocol.
     pub(super) fn all_support(&self, protocol: &str) -> bool {
         self.support.is_unanimous(protocol)
-            && self.rebalance.as_ref().is_none_or(|it| it.support.is_unanimous(protocol))
+            && self.rebalance.as_ref().is_none_or(|rebalance| rebalance.support.is_unanimous(protocol))
     }
 
     /// Whether the running rebalance has outlasted the timeouts of all members.

@@ -130,7 +130,7 @@ impl Groups {
     ) {
         let mut list = self.pending_offsets.list(group, at).to_vec();
         let is_ended =
-            |it: &PendingOffset| it.producer == outcome.pair.id && it.number <= outcome.number;
+            |pending: &PendingOffset| pending.producer == outcome.pair.id && pending.number <= outcome.number;
         let Some(index) = list.iter().position(is_ended) else { return };
         let own = list.remove(index);
         // An entry with a lower number is an orphan.
@@ -168,8 +168,8 @@ impl Groups {
         time: Duration,
         wall: TimestampMs,
     ) -> Vec<(ProducerId, TransactionNumber)> {
-        let old = self.pending_offsets.all().filter(|it| age(it.offset.commit_time, wall) >= time);
-        let suspects: BTreeSet<_> = old.map(|it| (it.producer, it.number)).collect();
+        let old = self.pending_offsets.all().filter(|pending| age(pending.offset.commit_time, wall) >= time);
+        let suspects: BTreeSet<_> = old.map(|pending| (pending.producer, pending.number)).collect();
         suspects.into_iter().collect()
     }
 
@@ -179,7 +179,7 @@ impl Groups {
         let mut was_pending = false;
         for (group, at) in self.pending_offsets.keys_of(producer) {
             let mut list = self.pending_offsets.list(&group, at).to_vec();
-            let orphans = list.extract_if(.., |it| it.producer == producer && it.number == number);
+            let orphans = list.extract_if(.., |pending| pending.producer == producer && pending.number == number);
             was_pending |= orphans.count() > 0;
             self.write_pending(&group, at, list);
         }

@@ -102,7 +102,7 @@ impl PendingOffsets {
         let lists = self.lists.iter().flat_map(|(group, lists)| {
             lists
                 .iter()
-                .map(|(at, it)| Record::PendingOffsets(Arc::clone(group), *at, Some(it.clone())))
+                .map(|(at, list)| Record::PendingOffsets(Arc::clone(group), *at, Some(list.clone())))
         });
         lists.chain(self.last_markers.iter().map(|(id, last)| Record::LastMarker(*id, Some(*last))))
     }

@@ -60,7 +60,7 @@ impl Groups {
         context: &GroupContext<'_>,
     ) -> Result<Each<()>, GroupError> {
         self.check_start(commit, start, context)?;
-        let checked = commit.items.iter().map(|it| self.check_item(None, commit, it, context));
+        let checked = commit.items.iter().map(|item| self.check_item(None, commit, item, context));
         let each: Each<()> = commit.items.iter().map(|it| it.partition).zip(checked).collect();
         if !each.is_empty() && each.iter().all(|(_, checked)| checked.is_err()) {
             return Ok(each);
@@ -152,12 +152,12 @@ impl Groups {
         };
         let count = context.topics.with_id(at.topic).map_or(0, |facts| facts.partitions);
         let all =
-            (0..).take(count).map(|it| TopicPartition::new(at.topic, PartitionIndex::new(it)));
+            (0..).take(count).map(|index| TopicPartition::new(at.topic, PartitionIndex::new(index)));
         let none = CommittedOffset { commit_time: context.wall, ..CommittedOffset::NONE };
         if all.clone().any(|other| group.offsets.contains_key(&other)) {
             // A queue that follows its source must not count as begun here before its first save.
             let mut others = all.filter_map(|other| group.offsets.get(&other));
-            let is_copy = others.all(|it| it.leader_epoch == LeaderEpoch::COPIED);
+            let is_copy = others.all(|other| other.leader_epoch == LeaderEpoch::COPIED);
             let leader_epoch = if is_copy { LeaderEpoch::COPIED } else { none.leader_epoch };
             let first = CommittedOffset { offset: Offset::ZERO, leader_epoch, ..none };
             return self.write(Record::Offset(Arc::clone(name), at, Some(first)));
@@ -231,7 +231,7 @@ impl Groups {
         at: TopicPartition,
         context: &GroupContext<'_>,
     ) -> StepOutcome {
-        let hurries = self.groups.get(name).is_some_and(|it| it.spread.needs_hurry(at, context));
+        let hurries = self.groups.get(name).is_some_and(|group| group.spread.needs_hurry(at, context));
         if hurries { StepOutcome::Hurry } else { StepOutcome::Confirmed }
     }
 
@@ -270,7 +270,7 @@ impl Groups {
         let basis = self.basis(name, at);
         let before = self.groups.get(name).and_then(|group| group.progress(at));
         let has_finished_records =
-            before.is_some_and(|it| finished(save.progress) > finished(it.counts));
+            before.is_some_and(|before| finished(save.progress) > finished(before.counts));
         let is_busy = has_finished_records && save.summary().is_some_and(|it| it.has_backlog);
         if basis != Some(Basis::Save { id: save.id }) {
             let mut follows = basis == Some(save.follows);
@@ -319,7 +319,7 @@ impl Groups {
     fn basis(&self, name: &Name, at: TopicPartition) -> Option<Basis> {
         let group = self.groups.get(name)?;
         let commit =
-            |it: &CommittedOffset| Basis::Commit { offset: it.offset, time: it.commit_time };
+            |committed: &CommittedOffset| Basis::Commit { offset: committed.offset, time: committed.commit_time };
         let saved = group.newest_save(at).map(|save| Basis::Save { id: save.id });
         saved.or_else(|| group.offsets.get(&at).map(commit))
     }
@@ -374,7 +374,7 @@ impl Group {
 
     /// Whether a copier has committed the offset, and may replace it.
     pub(crate) fn is_copied(&self, at: TopicPartition) -> bool {
-        self.committed(at).is_some_and(|it| it.leader_epoch == LeaderEpoch::COPIED)
+        self.committed(at).is_some_and(|committed| committed.leader_epoch == LeaderEpoch::COPIED)
             && !self.has_own_save(at)
     }
 

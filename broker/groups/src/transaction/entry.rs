@@ -62,7 +62,7 @@ impl Entry {
 
     /// The decided transaction, unless all its markers are confirmed.
     pub(super) fn ending(&self) -> Option<&Ending> {
-        self.stored.ending.as_ref().filter(|it| it.unconfirmed.len() > self.confirmed.len())
+        self.stored.ending.as_ref().filter(|ending| ending.unconfirmed.len() > self.confirmed.len())
     }
 
     /// The participants that have not confirmed their marker.

@@ -71,7 +71,7 @@ impl Transactions {
         let time = self.options.id_expiration;
         let wall = context.wall;
         let expired =
-            self.ids.iter().filter(|(_, it)| it.is_idle() && age(it.stored.updated, wall) >= time);
+            self.ids.iter().filter(|(_, entry)| entry.is_idle() && age(entry.stored.updated, wall) >= time);
         let mut expired: Vec<Name> = expired.map(|(id, _)| Arc::clone(id)).collect();
         // Sort them, so that equal histories write equal records.
         expired.sort();

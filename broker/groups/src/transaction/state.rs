@@ -161,7 +161,7 @@ impl Transactions {
         let by_id: BTreeMap<_, _> = self.ids.iter().collect();
         by_id
             .into_iter()
-            .map(|(id, it)| Record::Transaction(Arc::clone(id), Some(it.stored.clone())))
+            .map(|(id, entry)| Record::Transaction(Arc::clone(id), Some(entry.stored.clone())))
             .chain(
                 self.creators.iter().map(|(id, user)| Record::TransactionCreator(id, Some(user))),
             )

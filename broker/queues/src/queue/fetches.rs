@@ -105,7 +105,7 @@ impl Queue {
         tracked.fetches = Fetches::default();
         for id in self.requests.fetching.clone() {
             if let Some(pending) =
-                self.requests.get_mut(id).filter(|it| it.partitions().binary_search(&at).is_ok())
+                self.requests.get_mut(id).filter(|pending| pending.partitions().binary_search(&at).is_ok())
             {
                 pending.fail_partitions(vec![(at, QueueError::Log(error.clone()))]);
                 self.requests.impatient.insert(id);

@@ -49,11 +49,11 @@ impl Queue {
         self.remove_orphans();
         let mut ids = self.requests.ids();
         ids.retain(|id| {
-            self.requests.get(*id).is_some_and(|it| it.member.as_ref() == Some(member))
+            self.requests.get(*id).is_some_and(|pending| pending.member.as_ref() == Some(member))
         });
         for id in &ids {
             self.end_wait(*id);
-            let granted = self.requests.get_mut(*id).map(|it| std::mem::take(&mut it.granted));
+            let granted = self.requests.get_mut(*id).map(|pending| std::mem::take(&mut pending.granted));
             self.take_back(granted.unwrap_or_default());
         }
         let is_void = |ticket: &Ticket| {

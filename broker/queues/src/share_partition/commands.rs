@@ -265,7 +265,7 @@ impl SharePartition {
             .cache
             .find(record.offset)
             .and_then(|(batch, index)| only_record(&batch.only(index)));
-        copy.is_some_and(|it| job_checksum(it.key.as_deref(), it.value.as_deref()) == checksum)
+        copy.is_some_and(|copy| job_checksum(copy.key.as_deref(), copy.value.as_deref()) == checksum)
     }
 
     /// The count of attempts goes on, so that no receipt from before the death becomes valid again.

@@ -107,7 +107,7 @@ impl SharePartition {
         let ready = index.available.iter().chain(&index.suspects);
         let ready = ready.filter_map(|offset| entries.get(*offset)).map(|entry| entry.since);
         let unscanned =
-            self.ahead.first().and_then(|it| it.records_from(self.backlog.end()).first());
+            self.ahead.first().and_then(|chunk| chunk.records_from(self.backlog.end()).first());
         let unscanned =
             unscanned.map(RecordFacts::due_since).filter(|since| *since <= context.wall);
         let known = ready.chain(unscanned).filter(|since| *since != TimestampMs::NONE);

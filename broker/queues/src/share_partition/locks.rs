@@ -108,7 +108,7 @@ impl SharePartition {
     /// Whether the lowest available record must come from a store that is late.
     fn awaits_store(&self) -> bool {
         let is_remote =
-            |it: &Offset| *it < self.log.local_start && self.cache.epoch_at(*it).is_none();
+            |offset: &Offset| *offset < self.log.local_start && self.cache.epoch_at(*offset).is_none();
         self.store_resumes.is_some()
             && self.backlog.entries.index().available.first().is_some_and(is_remote)
     }
@@ -454,7 +454,7 @@ impl SharePartition {
         let is_held = |entry: &Entry| {
             entry
                 .lock()
-                .is_some_and(|it| matches!(&it.holder, Holder::Member(holder) if holder == member))
+                .is_some_and(|lock| matches!(&lock.holder, Holder::Member(holder) if holder == member))
         };
         let locks = self.backlog.entries.by_offset().iter().filter(|(_, entry)| is_held(entry));
         locks.take(count).map(|(offset, entry)| (*offset, entry.hash.is_some())).collect()

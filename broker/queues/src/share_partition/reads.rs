@@ -222,7 +222,7 @@ impl SharePartition {
             index.available.first().copied(),
             self.first_available(),
         ];
-        next.map(|it| it.filter(|offset| is_wanted && self.cache.find(*offset).is_none()))
+        next.map(|next| next.filter(|offset| is_wanted && self.cache.find(*offset).is_none()))
     }
 
     /// The end of a list whose records must be counted or freed, in the form of
@@ -248,7 +248,7 @@ impl SharePartition {
         let Some((purpose, Read { from, isolation, .. })) = self.reading.take() else { return };
         if (self.log.log_start..self.log.local_start).contains(&from) {
             let is_late =
-                |it: &ApiError| matches!(it.code, ErrorCode::TimedOut | ErrorCode::StorageOffline);
+                |error: &ApiError| matches!(error.code, ErrorCode::TimedOut | ErrorCode::StorageOffline);
             self.store_resumes =
                 result.as_ref().is_err_and(is_late).then(|| context.now.plus(READ_PAUSE));
             self.store_late_since =
@@ -260,7 +260,7 @@ impl SharePartition {
         let nothing =
             || ApiError::new(ErrorCode::OffsetOutOfRange, "the read has returned no batch");
         let chunk =
-            match result.and_then(|it| if it.range.is_empty() { Err(nothing()) } else { Ok(it) }) {
+            match result.and_then(|chunk| if chunk.range.is_empty() { Err(nothing()) } else { Ok(chunk) }) {
                 Ok(chunk) if isolation == self.scan.isolation => chunk,
                 Ok(_) => return,
                 Err(error) => return self.on_failed_read(purpose, from, error, context.now),

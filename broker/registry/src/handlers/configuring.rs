@@ -171,7 +171,7 @@ fn reset_mode(request: &Request<'_>, with_subjects: bool, response: Response) ->
     let scopes = registry.all_modes().map(|(other, _)| other);
     let scopes = scopes
         .filter(|other| *other == scope || (with_subjects && other.context() == scope.context()));
-    let records = scopes.flat_map(|it| registry.tombstones(&Key::Mode(it.clone()))).collect();
+    let records = scopes.flat_map(|scope| registry.tombstones(&Key::Mode(scope.clone()))).collect();
     let old = registry.own_mode(scope).unwrap_or_else(|| registry.mode(scope));
     let others = if with_subjects { " and of its subjects" } else { "" };
     Decision {

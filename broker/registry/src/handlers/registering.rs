@@ -123,7 +123,7 @@ fn new_id(request: &Request<'_>) -> Result<i32, Error> {
     let highest = request.next_mark().highest.of(subject.context());
     let namesakes = request.registry.namesakes(subject);
     let taken: BTreeSet<_> =
-        namesakes.flat_map(|it| request.registry.versions_of(&it)).map(|it| it.id).collect();
+        namesakes.flat_map(|namesake| request.registry.versions_of(&namesake)).map(|it| it.id).collect();
     (highest..i32::MAX).map(|before| before + 1).find(|id| !taken.contains(id)).ok_or_else(|| {
         Code::NotPermitted.because(format!("the context of {subject} has no ids left; use another"))
     })
@@ -156,7 +156,7 @@ fn import(request: &Request<'_>, submitted: &Submitted<'_>, id: i32) -> Result<D
         return show_registered(request, same).map(Decision::from);
     }
     let holder = registry.with_id(subject.context(), id).next();
-    if holder.is_some_and(|it| registry.is_ambiguous(it) || submitted.find_equal([it]).is_none()) {
+    if holder.is_some_and(|holder| registry.is_ambiguous(holder) || submitted.find_equal([holder]).is_none()) {
         return Err(in_use(format!("the id {id} has another schema")));
     }
     if let Some(Version { key, id, .. }) = existing {
@@ -167,7 +167,7 @@ fn import(request: &Request<'_>, submitted: &Submitted<'_>, id: i32) -> Result<D
         None => new_schema(request, submitted)?,
     };
     let namesake = registry.with_guid(schema.guid).next();
-    if namesake.is_some_and(|it| it.schema.content.text != schema.content.text)
+    if namesake.is_some_and(|namesake| namesake.schema.content.text != schema.content.text)
         && submitted.find_equal(namesake).is_none()
     {
         return Err(in_use(format!("the guid {} has another schema", schema.guid)));
@@ -188,8 +188,8 @@ fn new_schema(request: &Request<'_>, submitted: &Submitted<'_>) -> Result<Arc<Sc
 /// Different schemas can have the same hash: it leaves out the format, the context of references,
 /// and the borders between the parts of a contract.
 fn free_guid(request: &Request<'_>, content: &Content) -> Uuid {
-    let targets = || content.references.iter().map(|it| it.target(request.subject.context()));
-    let is_other = |it: &Version| it.schema.content != *content || !it.targets().eq(targets());
+    let targets = || content.references.iter().map(|reference| reference.target(request.subject.context()));
+    let is_other = |version: &Version| version.schema.content != *content || !version.targets().eq(targets());
     let mut guid = guid_of(content);
     while request.registry.with_guid(guid).next().is_some_and(is_other) {
         guid = next_guid(guid);

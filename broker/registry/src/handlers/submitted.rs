@@ -282,7 +282,7 @@ impl<'a> Submitted<'a> {
         let Request { registry, subject, .. } = self.request;
         let identity = self.definition()?.identity();
         let same = sources::with_identity(registry, subject.context(), &self.content, identity);
-        let usable = same.into_iter().filter(|it| !registry.has_doubtful_id(it) && is_allowed(it));
+        let usable = same.into_iter().filter(|version| !registry.has_doubtful_id(version) && is_allowed(version));
         Ok(self.find_equal(usable))
     }
 
@@ -315,14 +315,14 @@ impl<'a> Submitted<'a> {
         identity: fn(&Registry, &Version) -> Option<Identity>,
     ) -> Option<&'v Version> {
         let versions: Vec<_> =
-            versions.filter(|it| it.schema.content.format == self.content.format).collect();
+            versions.filter(|version| version.schema.content.format == self.content.format).collect();
         let with_text = |text: &str| versions.iter().find(|it| it.schema.content.text == text);
         let exact = with_text(&self.content.text);
         if exact.is_some() || versions.is_empty() {
             return exact.copied();
         }
         let with_identity = |wanted: Identity| {
-            versions.iter().find(|it| identity(self.request.registry, it) == Some(wanted))
+            versions.iter().find(|version| identity(self.request.registry, version) == Some(wanted))
         };
         let mut forms = self.definition().into_iter().chain(&self.other_forms);
         let found = forms
