@@ -11,7 +11,7 @@ use crate::error::GroupError;
 use crate::options::GroupContext;
 use crate::record::{Name, Record};
 use crate::request::{Commit, CommittedOffset, CopiedItem, CopyOffsets, Each};
-use crate::share::{QueueStart, Save};
+use crate::queue::{QueueStart, Save};
 use crate::state::Groups;
 
 impl Groups {

@@ -10,7 +10,7 @@ pub enum GroupKind {
     /// The members assign partitions among themselves, by Kafka's classic protocol.
     Classic,
     /// A queue: all members get single records of all partitions.
-    Share,
+    Queue,
 }
 
 /// The kind of member that sends a heartbeat.
@@ -28,7 +28,7 @@ impl fmt::Display for GroupKind {
         f.write_str(match self {
             Self::Consumer => "consumer",
             Self::Classic => "classic",
-            Self::Share => "share",
+            Self::Queue => "share",
         })
     }
 }

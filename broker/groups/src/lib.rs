@@ -10,7 +10,7 @@
 //! Invariants: a partition has at most one owner in a group, and gets a new one only after the old
 //! one has released it or was fenced; a commit is accepted only in its member's current epoch;
 //! loading restores exactly the stored state. The modules `transaction`, `pending_offsets` and
-//! `share` state their own invariants.
+//! `queue` state their own invariants.
 
 pub mod assignor;
 mod classic;
@@ -39,7 +39,7 @@ mod round;
 mod sessions;
 mod shard_state;
 mod shards;
-mod share;
+mod queue;
 mod shares;
 mod state;
 mod stored;
@@ -71,9 +71,9 @@ pub use round::Round;
 pub use sessions::{Fenced, SESSION_CHECK};
 pub use shard_state::ShardState;
 pub use shards::shard_of;
-pub use share::{
+pub use queue::{
     Basis, ENTRIES_BYTES_MAX, ExportedSaves, Opened, QueueCall, QueueReply, QueueStart,
-    SUMMARY_MARK, Save, ScannedEpoch, ShareStep, StepOutcome,
+    SUMMARY_MARK, Save, ScannedEpoch, QueueStep, StepOutcome,
 };
 pub use shares::{OtherShards, ShareKind, UserCounts};
 pub use state::Groups;

@@ -179,7 +179,7 @@ impl Groups {
         context: &GroupContext<'_>,
     ) -> Option<HeartbeatAnswer> {
         let group = self.groups.get_mut(beat.group.as_str())?;
-        let shared = if group.is_queue() { group.share_of(&beat.member, context) } else { None };
+        let shared = if group.is_queue() { group.queue_assignment(&beat.member, context) } else { None };
         let member = group.members.get(beat.member.as_str())?;
         let assigned = shared.as_ref().unwrap_or(&member.current.assigned);
         let is_known = member.reported.as_ref() == Some(assigned);

@@ -4,7 +4,7 @@
 //! would therefore show no lag in it. So each offset in the old topic is replaced with an empty
 //! entry for the same partition of the new one: the group reads that partition, and has committed
 //! nothing. Its next member starts as in any new topic. Queues follow the names that they store, in
-//! `share/topic_names.rs`.
+//! `queue/topic_names.rs`.
 
 use std::collections::HashMap;
 use std::sync::Arc;

@@ -14,7 +14,7 @@ use crate::classic::{ClassicHeartbeat, JoinGroup, Joined, LeaveGroup, SyncGroup,
 use crate::client_info::ClientInfo;
 use crate::error::GroupError;
 use crate::kind::{GroupKind, Role};
-use crate::share::{ExportedSaves, QueueCall, QueueReply, QueueStart, Save};
+use crate::queue::{ExportedSaves, QueueCall, QueueReply, QueueStart, Save};
 use crate::transaction::{
     Confirmation, ConnectionNumber, DescribedTransaction, Outcome, TransactionFilter,
     TransactionRequest,

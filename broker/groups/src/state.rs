@@ -31,7 +31,7 @@ use crate::pending::PendingRequests;
 use crate::pending_offsets::PendingOffsets;
 use crate::record::{Name, Record};
 use crate::request::{CommittedOffset, GroupState};
-use crate::share::{Save, SaveChain, Spread};
+use crate::queue::{Save, SaveChain, Spread};
 use crate::shares::{Creators, ShareKind};
 use crate::stored::{StoredGroup, StoredMember};
 use crate::subscribed::Subscribed;
@@ -144,7 +144,7 @@ impl Group {
 
     /// The number of subscribed partitions without an owner.
     pub(crate) fn unowned(&self) -> usize {
-        if self.kind() == GroupKind::Share {
+        if self.kind() == GroupKind::Queue {
             return 0;
         }
         let owned = |topic: &TopicId| self.owned_counts.get(topic).copied().unwrap_or(0);

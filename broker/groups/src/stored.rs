@@ -26,7 +26,7 @@ pub struct StoredGroup {
 impl StoredGroup {
     /// A queue without members.
     pub const fn queue(epoch: GroupEpoch, now: TimestampMs) -> Self {
-        Self { kind: GroupKind::Share, epoch, assignor: String::new(), empty_since: Some(now) }
+        Self { kind: GroupKind::Queue, epoch, assignor: String::new(), empty_since: Some(now) }
     }
 }
 
@@ -149,7 +149,7 @@ pub(crate) fn put_group(writer: &mut Writer, group: &StoredGroup) {
     writer.u8(match group.kind {
         GroupKind::Consumer => 0,
         GroupKind::Classic => 1,
-        GroupKind::Share => 2,
+        GroupKind::Queue => 2,
     });
     put_i32(writer, group.epoch.get());
     writer.text(&group.assignor);
@@ -160,7 +160,7 @@ pub(crate) fn take_group(reader: &mut Reader) -> Result<StoredGroup, DecodeError
     let kind = match reader.u8("group.kind")? {
         0 => GroupKind::Consumer,
         1 => GroupKind::Classic,
-        2 => GroupKind::Share,
+        2 => GroupKind::Queue,
         found => return Err(DecodeError::Value { what: "group.kind", found: i64::from(found) }),
     };
     Ok(StoredGroup {

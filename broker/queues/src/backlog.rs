@@ -1,4 +1,4 @@
-//! The unfinished records of a share partition below its scanned end, and their order by key.
+//! The unfinished records of a queue partition below its scanned end, and their order by key.
 //!
 //! Within a key, the finished records are always a prefix. So only the first unfinished record of a
 //! key has an entry, and a stuck key costs one entry, whatever waits behind it. Keys with the same

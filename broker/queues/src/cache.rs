@@ -1,4 +1,4 @@
-//! The decoded batches of one share partition. A full cache first keeps only the next records of
+//! The decoded batches of one queue partition. A full cache first keeps only the next records of
 //! each batch, and then evicts the least recently used batches.
 
 use std::collections::BTreeMap;

@@ -9,7 +9,7 @@ use crate::stored::ENTRIES_MAX;
 
 const MIB: usize = 1024 * 1024;
 
-/// The entries that a share partition may always have.
+/// The entries that a queue partition may always have.
 pub(crate) const ENTRIES_MIN: usize = 100;
 
 #[derive(Clone, Copy)]
@@ -60,7 +60,7 @@ pub struct LogFacts {
     pub is_mirror: bool,
 }
 
-/// The limits of one share partition. The broker's [`Memory`](crate::Memory) may lower them.
+/// The limits of one queue partition. The broker's [`Memory`](crate::Memory) may lower them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limits {
     /// The number of entries at which the scan pauses.

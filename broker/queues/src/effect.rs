@@ -8,9 +8,9 @@ use thalweg_protocol::{Isolation, LeaderEpoch, Offset, TimestampMs, TopicName, T
 use crate::letter::Letter;
 use crate::request::{RequestId, Response};
 
-/// A share partition from one open until the next. Results for an earlier one are ignored.
+/// A queue partition from one open until the next. Results for an earlier one are ignored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct ShareId {
+pub struct QueuePartitionId {
     pub at: TopicPartition,
     pub leader_epoch: LeaderEpoch,
     pub(crate) number: u64,
@@ -31,11 +31,11 @@ pub enum Effect {
     /// Calls the group's shard; see [`Queue::on_reply`](crate::Queue::on_reply).
     Call(QueueCall),
     /// See [`Queue::on_read`](crate::Queue::on_read).
-    Read(ShareId, Read),
+    Read(QueuePartitionId, Read),
     /// Finds the first record with this time or a later one; see
     /// [`Queue::on_found`](crate::Queue::on_found).
-    Find(ShareId, TimestampMs),
+    Find(QueuePartitionId, TimestampMs),
     /// Appends letters to this topic, and waits for their commit; see
     /// [`Queue::on_letters`](crate::Queue::on_letters).
-    AppendLetters(ShareId, TopicName, Vec<Letter>),
+    AppendLetters(QueuePartitionId, TopicName, Vec<Letter>),
 }

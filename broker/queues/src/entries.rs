@@ -1,4 +1,4 @@
-//! The entries of the unfinished records of a share partition, with an index for each state.
+//! The entries of the unfinished records of a queue partition, with an index for each state.
 //!
 //! ```text
 //! scan      -> Available, or Delayed if its time of delivery is in the future

@@ -1,4 +1,4 @@
-//! The state of a share partition for a backup or a standby: one snapshot without locks and leader
+//! The state of a queue partition for a backup or a standby: one snapshot without locks and leader
 //! epochs.
 //!
 //! ```text

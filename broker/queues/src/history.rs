@@ -1,4 +1,4 @@
-//! The memory of a share partition about finished records: recent deaths, and the letters that were
+//! The memory of a queue partition about finished records: recent deaths, and the letters that were
 //! redriven.
 //!
 //! Both lists are bounded. The history knows where it has forgotten something, so that a missing

@@ -2,7 +2,7 @@
 //! again.
 //!
 //! A key's list holds all its waiting records below its *list end*. A list is *complete* if that is
-//! the scanned end of the share partition, and the scan then advances both.
+//! the scanned end of the queue partition, and the scan then advances both.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeSet, HashMap, VecDeque};

@@ -18,7 +18,7 @@ pub(crate) const REMOVED: &str = " (the record is no longer in its topic)";
 /// The start of the names of a letter's own headers.
 const OWN_HEADERS: &str = "__dlq.errors.";
 
-/// The letters of one share partition.
+/// The letters of one queue partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Letters {
     pub group: String,

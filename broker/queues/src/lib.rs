@@ -34,13 +34,13 @@ mod read_ahead;
 mod request;
 mod requests;
 mod saver;
-mod share_partition;
+mod queue_partition;
 mod stored;
 mod tally;
 
 pub use chunk::Chunk;
 pub use context::{Limits, LogFacts, Logs, QueueContext};
-pub use effect::{Effect, Read, ShareId};
+pub use effect::{Effect, Read, QueuePartitionId};
 pub use export::{export_saves, import_save};
 pub use letter::{Letter, Letters};
 pub use memory::Memory;

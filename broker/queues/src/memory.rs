@@ -1,4 +1,4 @@
-//! The memory that all share partitions of a broker draw from. A share partition takes only what it
+//! The memory that all queue partitions of a broker draw from. A queue partition takes only what it
 //! needs.
 //!
 //! They have about 256 MiB, besides the records of waiting responses and one batch for each
@@ -16,7 +16,7 @@ use crate::context::{ENTRIES_MIN, Limits};
 /// An estimate of the memory for an entry with its indexes and its key.
 const ENTRY_MEMORY_BYTES: usize = 192;
 
-/// The size of a read when other share partitions have all the memory for batches.
+/// The size of a read when other queue partitions have all the memory for batches.
 const READ_BYTES_MIN: usize = 16 * 1024;
 
 /// Half of it is for entries, and a quarter each for the lists of keys and for batches.
@@ -31,11 +31,11 @@ pub struct Memory {
 struct Pool {
     size: usize,
     used: AtomicUsize,
-    /// The number of share partitions that use any of it.
+    /// The number of queue partitions that use any of it.
     users: AtomicUsize,
 }
 
-/// The use of each pool by one share partition.
+/// The use of each pool by one queue partition.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Usage {
     pub(crate) entries: usize,
@@ -43,7 +43,7 @@ pub(crate) struct Usage {
     pub(crate) batch_bytes: usize,
 }
 
-/// The part of one share partition, which is free again when the claim is dropped.
+/// The part of one queue partition, which is free again when the claim is dropped.
 #[derive(Debug)]
 pub(crate) struct Claim {
     memory: Arc<Memory>,
@@ -75,12 +75,12 @@ impl Pool {
         }
     }
 
-    /// The part that the other share partitions leave.
+    /// The part that the other queue partitions leave.
     fn left_for(&self, own: usize) -> usize {
         (own + self.size).saturating_sub(self.used.load(Relaxed))
     }
 
-    /// For a cache, at least an equal part. The share partitions above that part shrink in turn.
+    /// For a cache, at least an equal part. The queue partitions above that part shrink in turn.
     fn fair_part(&self, own: usize) -> usize {
         let users = self.users.load(Relaxed) + usize::from(own == 0);
         self.left_for(own).max(self.size / users.max(1))
@@ -99,7 +99,7 @@ impl Claim {
         self.memory.batch_bytes.change(before.batch_bytes, usage.batch_bytes);
     }
 
-    /// Lowers the limits to the memory that this share partition may have now.
+    /// Lowers the limits to the memory that this queue partition may have now.
     pub(crate) fn narrow(&self, limits: Limits) -> Limits {
         let Memory { entries, waiting, batch_bytes } = &*self.memory;
         // The cache and the batches that are read ahead have one half each.

@@ -1,8 +1,8 @@
-//! One queue on one broker: its requests, its share partitions, and the one call to its shard that
+//! One queue on one broker: its requests, its queue partitions, and the one call to its shard that
 //! is in flight.
 //!
 //! The driver passes any number of events, and then calls [`Queue::step`]. `calls` opens and saves
-//! the share partitions; `fetches` serves the waiting fetches; `unsent` returns the records that no
+//! the queue partitions; `fetches` serves the waiting fetches; `unsent` returns the records that no
 //! worker will see; `commands` runs the commands of operators.
 //!
 //! ```text
@@ -11,7 +11,7 @@
 //! Locating -> Open:      the state has an offset, or share.auto.offset.reset has given one; without a save, the settings
 //!                        are known to be at least as new as the state
 //! any      -> Closed:    the shard refuses, or the leader epoch changes
-//! any      -> gone:      this broker no longer leads, or the share partition has been idle for a minute
+//! any      -> gone:      this broker no longer leads, or the queue partition has been idle for a minute
 //! ```
 
 mod calls;
@@ -31,17 +31,17 @@ use thalweg_protocol::{Offset, TopicPartition};
 
 use crate::chunk::Chunk;
 use crate::context::QueueContext;
-use crate::effect::{Effect, ShareId};
+use crate::effect::{Effect, QueuePartitionId};
 use crate::memory::Memory;
 use crate::request::{Acknowledgement, Delivery, Member, QueueError, Request, RequestId};
 use crate::requests::{Granted, Pending, Requests};
-use crate::share_partition::SharePartition;
+use crate::queue_partition::QueuePartition;
 use crate::tally::Tally;
 
 /// The longest time between two steps while a request waits for something that no event announces.
 const TICK: Duration = Duration::from_millis(100);
 
-/// The time without a request after which an idle share partition is dropped.
+/// The time without a request after which an idle queue partition is dropped.
 const IDLE_MAX: Duration = Duration::from_mins(1);
 
 #[derive(Debug)]
@@ -50,14 +50,14 @@ pub struct Queue {
     tracked: BTreeMap<TopicPartition, Tracked>,
     requests: Requests,
     call: Option<Call>,
-    /// The number of share partitions that were begun.
+    /// The number of queue partitions that were begun.
     shares: u64,
     random: fastrand::Rng,
     memory: Arc<Memory>,
     /// The time until which the fetches of members end at once, because another leader has a
     /// backlog.
     hurries_until: Monotonic,
-    /// The events of share partitions that are gone.
+    /// The events of queue partitions that are gone.
     tally: Tally,
     effects: Vec<Effect>,
 }
@@ -66,11 +66,11 @@ pub struct Queue {
 #[derive(Debug)]
 #[expect(clippy::struct_excessive_bools, reason = "independent facts about its requests")]
 struct Tracked {
-    id: ShareId,
+    id: QueuePartitionId,
     stage: Stage,
     fetches: Fetches,
     /// Whether a fetch has named the partition, or got records from it, since the last step. The
-    /// share partition then opens and reads ahead although no fetch waits. Otherwise it would
+    /// queue partition then opens and reads ahead although no fetch waits. Otherwise it would
     /// starve while other partitions serve each fetch at once.
     expects_fetch: bool,
     /// Whether the latest request may add the topic to the queue.
@@ -105,7 +105,7 @@ enum Stage {
     Opening,
     /// With the time at which the stored state has arrived.
     Locating(Opened, Monotonic, Location),
-    Open(Box<SharePartition>),
+    Open(Box<QueuePartition>),
 }
 
 /// The search for the offset at which the scan continues: by time for a new queue, or backwards in
@@ -134,19 +134,19 @@ enum Location {
 #[derive(Debug)]
 struct Call {
     message: QueueCall,
-    /// The share partition of each step.
-    shares: Vec<ShareId>,
+    /// The queue partition of each step.
+    shares: Vec<QueuePartitionId>,
     /// The time of the next attempt; `None` while an attempt is in flight.
     repeats: Option<Monotonic>,
 }
 
 impl Tracked {
-    /// Whether a request waits for the share partition.
+    /// Whether a request waits for the queue partition.
     const fn is_wanted(&self) -> bool {
         self.fetches.waiting > 0 || !self.deferred.is_empty()
     }
 
-    /// Whether the share partition must be opened, if it is closed.
+    /// Whether the queue partition must be opened, if it is closed.
     const fn needs_open(&self) -> bool {
         self.is_wanted() || self.expects_fetch || self.is_woken
     }
@@ -166,7 +166,7 @@ impl Tracked {
         }
     }
 
-    fn share(&mut self) -> Option<&mut SharePartition> {
+    fn share(&mut self) -> Option<&mut QueuePartition> {
         if let Stage::Open(share) = &mut self.stage { Some(share) } else { None }
     }
 }
@@ -252,7 +252,7 @@ impl Queue {
     /// The result of an [`Effect::Read`].
     pub fn on_read(
         &mut self,
-        id: ShareId,
+        id: QueuePartitionId,
         result: Result<Chunk, ApiError>,
         context: &QueueContext<'_>,
     ) {
@@ -268,7 +268,7 @@ impl Queue {
     }
 
     /// The result of an [`Effect::Find`]: the offset of the record, if there is one.
-    pub fn on_found(&mut self, id: ShareId, result: Result<Option<Offset>, ApiError>) {
+    pub fn on_found(&mut self, id: QueuePartitionId, result: Result<Option<Offset>, ApiError>) {
         let Some(Tracked { stage: Stage::Locating(.., location), .. }) = self.tracked_as(id) else {
             return;
         };
@@ -279,7 +279,7 @@ impl Queue {
     }
 
     /// The result of an [`Effect::AppendLetters`].
-    pub fn on_letters(&mut self, id: ShareId, is_committed: bool, context: &QueueContext<'_>) {
+    pub fn on_letters(&mut self, id: QueuePartitionId, is_committed: bool, context: &QueueContext<'_>) {
         if let Some(share) = self.tracked_as(id).and_then(Tracked::share) {
             share.on_letters(is_committed, context);
         }
@@ -331,11 +331,11 @@ impl Queue {
         tally
     }
 
-    fn open_shares(&mut self) -> impl Iterator<Item = &mut SharePartition> {
+    fn open_shares(&mut self) -> impl Iterator<Item = &mut QueuePartition> {
         self.tracked.values_mut().filter_map(Tracked::share)
     }
 
-    fn tracked_as(&mut self, id: ShareId) -> Option<&mut Tracked> {
+    fn tracked_as(&mut self, id: QueuePartitionId) -> Option<&mut Tracked> {
         self.tracked.get_mut(&id.at).filter(|tracked| tracked.id == id)
     }
 
@@ -349,7 +349,7 @@ impl Queue {
         let leader_epoch = context.logs.facts(at).map_err(QueueError::Log)?.leader_epoch;
         self.shares += 1;
         let tracked = Tracked {
-            id: ShareId { at, leader_epoch, number: self.shares },
+            id: QueuePartitionId { at, leader_epoch, number: self.shares },
             stage: Stage::Closed(now),
             fetches: Fetches::default(),
             may_add_topic: false,
@@ -364,7 +364,7 @@ impl Queue {
         Ok(())
     }
 
-    /// Applies one acknowledgement of a request, or defers it until its share partition is open. A
+    /// Applies one acknowledgement of a request, or defers it until its queue partition is open. A
     /// command is always deferred.
     fn acknowledge(&mut self, id: RequestId, index: usize, context: &QueueContext<'_>) {
         let Some(at) = self.requests.get(id).map(|it| it.acknowledgements[index].0) else { return };
@@ -429,7 +429,7 @@ impl Queue {
         self.run_commands(at, context);
     }
 
-    /// Drops the state of a share partition, which is opened again from `reopens` on. Its
+    /// Drops the state of a queue partition, which is opened again from `reopens` on. Its
     /// acknowledgements stay unconfirmed.
     fn close(&mut self, at: TopicPartition, reopens: Monotonic) {
         let Some(tracked) = self.tracked.get_mut(&at) else { return };

@@ -18,7 +18,7 @@ use std::time::Duration;
 
 use thalweg_base::{Monotonic, QueueSummary};
 use thalweg_foundation::invariants::Violation;
-use thalweg_groups::{Opened, Save, ShareStep};
+use thalweg_groups::{Opened, Save, QueueStep};
 use thalweg_protocol::codec::DecodeError;
 use thalweg_protocol::native::ApiError;
 use thalweg_protocol::{Offset, TimestampMs};
@@ -29,7 +29,7 @@ use self::locks::IdleCall;
 use crate::backlog::Backlog;
 use crate::cache::BatchCache;
 use crate::context::{LogFacts, QueueContext};
-use crate::effect::{Read, ShareId};
+use crate::effect::{Read, QueuePartitionId};
 use crate::entries::State;
 use crate::history::History;
 use crate::memory::{Claim, Memory};
@@ -48,8 +48,8 @@ const SAVE_INTERVAL: Duration = Duration::from_secs(1);
 
 #[derive(Debug)]
 #[expect(clippy::struct_excessive_bools, reason = "independent facts about its scan and its saves")]
-pub(crate) struct SharePartition {
-    id: ShareId,
+pub(crate) struct QueuePartition {
+    id: QueuePartitionId,
     log: LogFacts,
     backlog: Backlog,
     history: History,
@@ -153,10 +153,10 @@ pub(crate) struct LockTerm {
     duration: Duration,
 }
 
-impl SharePartition {
+impl QueuePartition {
     /// Continues from the stored state. Its scan holds up to `end`.
     pub(crate) fn open(
-        id: ShareId,
+        id: QueuePartitionId,
         opened: &Opened,
         end: Offset,
         log: LogFacts,
@@ -357,11 +357,11 @@ impl SharePartition {
         &mut self,
         is_wanted: bool,
         context: &QueueContext<'_>,
-    ) -> Option<ShareStep> {
+    ) -> Option<QueueStep> {
         let step = if self.has_changes() {
-            ShareStep::Save { save: self.save(context) }
+            QueueStep::Save { save: self.save(context) }
         } else if self.needs_call(is_wanted, context.now) {
-            ShareStep::Compare { basis: self.saver.basis() }
+            QueueStep::Compare { basis: self.saver.basis() }
         } else {
             return None;
         };

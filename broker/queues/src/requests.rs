@@ -1,7 +1,7 @@
 //! The requests of a queue that have no response yet.
 //!
 //! A request first *fetches*: it waits for records. Its response then waits for all its *parts*:
-//! acknowledgements whose share partition is still opening, and tickets.
+//! acknowledgements whose queue partition is still opening, and tickets.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -9,7 +9,7 @@ use std::time::Duration;
 use thalweg_base::Monotonic;
 use thalweg_protocol::TopicPartition;
 
-use crate::effect::ShareId;
+use crate::effect::QueuePartitionId;
 use crate::request::{
     Acknowledgement, Delivery, Fetch, Member, QueueError, Request, RequestId, Response,
 };
@@ -39,7 +39,7 @@ pub(crate) struct Pending {
 
 #[derive(Debug)]
 pub(crate) struct Granted {
-    pub(crate) share: ShareId,
+    pub(crate) share: QueuePartitionId,
     pub(crate) delivery: Delivery,
     pub(crate) expires: Monotonic,
 }

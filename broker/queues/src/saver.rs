@@ -1,4 +1,4 @@
-//! Makes the saves of one share partition: a snapshot, then deltas until a new snapshot is cheaper
+//! Makes the saves of one queue partition: a snapshot, then deltas until a new snapshot is cheaper
 //! to read.
 
 use std::time::Duration;
@@ -8,7 +8,7 @@ use thalweg_protocol::{LeaderEpoch, Offset};
 
 use crate::backlog::Backlog;
 use crate::context::QueueContext;
-use crate::effect::ShareId;
+use crate::effect::QueuePartitionId;
 use crate::epochs::epochs_below;
 use crate::history::History;
 use crate::stored::{Format, Preamble, begin_entries, put_entry};
@@ -60,7 +60,7 @@ impl Saver {
 
     pub(crate) fn save(
         &mut self,
-        share: ShareId,
+        share: QueuePartitionId,
         id: u64,
         Content { backlog, history, preamble, lock }: Content<'_>,
         context: &QueueContext<'_>,

@@ -13,7 +13,7 @@ use thalweg_protocol::{Isolation, Offset, TimestampMs, encode_struct};
 use crate::entries::{Death, Entry, Holder, Lock, State};
 use crate::history::{Events, History};
 
-/// The most entries of a share partition, so that a snapshot fits into a save.
+/// The most entries of a queue partition, so that a snapshot fits into a save.
 pub(crate) const ENTRIES_MAX: usize = 40_000;
 
 /// The latest due time that six bytes hold, in the year 10889.

@@ -1,4 +1,4 @@
-//! The saves of one share partition that count: the newest snapshot, and the deltas that follow it.
+//! The saves of one queue partition that count: the newest snapshot, and the deltas that follow it.
 
 use std::collections::BTreeSet;
 

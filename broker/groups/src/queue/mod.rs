@@ -16,6 +16,6 @@ mod topic_names;
 pub(crate) use chain::SaveChain;
 pub use save::{
     Basis, ENTRIES_BYTES_MAX, ExportedSaves, Opened, QueueCall, QueueReply, QueueStart,
-    SUMMARY_MARK, Save, ScannedEpoch, ShareStep, StepOutcome,
+    SUMMARY_MARK, Save, ScannedEpoch, QueueStep, StepOutcome,
 };
 pub(crate) use spread::Spread;

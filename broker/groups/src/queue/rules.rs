@@ -1,4 +1,4 @@
-//! Creates and resets queues, and opens and saves their share partitions.
+//! Creates and resets queues, and opens and saves their queue partitions.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -12,7 +12,7 @@ use thalweg_protocol::{
 use super::chain::SaveChain;
 use super::save::{
     Basis, ENTRIES_BYTES_MAX, ExportedSaves, Opened, QueueCall, QueueReply, QueueStart, Save,
-    ShareStep, StepOutcome,
+    QueueStep, StepOutcome,
 };
 use crate::error::GroupError;
 use crate::kind::GroupKind;
@@ -167,7 +167,7 @@ impl Groups {
         }
     }
 
-    /// Deletes the saves of a share partition. The tombstone of the snapshot comes first, and ends
+    /// Deletes the saves of a queue partition. The tombstone of the snapshot comes first, and ends
     /// them all.
     pub(crate) fn forget_saves(&mut self, name: &Name, at: TopicPartition) {
         let chain = self.groups.get(name).and_then(|group| group.saves.get(&at));
@@ -176,7 +176,7 @@ impl Groups {
         }
     }
 
-    /// Opens, compares and saves share partitions for their leader.
+    /// Opens, compares and saves queue partitions for their leader.
     pub(crate) fn answer_leader(
         &mut self,
         call: QueueCall,
@@ -196,22 +196,22 @@ impl Groups {
         let mut opened_bytes = 0;
         for (at, step) in call.steps {
             let outcome = match step {
-                ShareStep::Open { .. } if opened_bytes >= OPENED_BYTES_MAX => {
+                QueueStep::Open { .. } if opened_bytes >= OPENED_BYTES_MAX => {
                     Some(StepOutcome::Postponed)
                 }
-                ShareStep::Open { may_add_topic: false, .. } if !self.has_topic(&name, at) => {
+                QueueStep::Open { may_add_topic: false, .. } if !self.has_topic(&name, at) => {
                     self.needs_barrier = true;
                     Some(StepOutcome::ForeignTopic)
                 }
-                ShareStep::Open { leader_epoch, .. } => {
+                QueueStep::Open { leader_epoch, .. } => {
                     self.open(&name, at, leader_epoch, context).map(|state| {
                         opened_bytes += state.saves.iter().map(Save::bytes).sum::<usize>();
                         StepOutcome::Opened { state }
                     })
                 }
-                ShareStep::Compare { basis } => (self.basis(&name, at) == Some(basis))
+                QueueStep::Compare { basis } => (self.basis(&name, at) == Some(basis))
                     .then(|| self.confirmation(&name, at, context)),
-                ShareStep::Save { save } => self
+                QueueStep::Save { save } => self
                     .save(&name, at, save, context)
                     .then(|| self.confirmation(&name, at, context)),
             };
@@ -360,7 +360,7 @@ fn finished(progress: QueueProgress) -> i64 {
 
 impl Group {
     pub(crate) fn is_queue(&self) -> bool {
-        self.kind() == GroupKind::Share
+        self.kind() == GroupKind::Queue
     }
 
     pub(crate) fn newest_save(&self, at: TopicPartition) -> Option<&Save> {

@@ -1,4 +1,4 @@
-//! The saves of share partitions, and the calls that carry them. `docs/formats/disk-format.md`
+//! The saves of queue partitions, and the calls that carry them. `docs/formats/disk-format.md`
 //! describes a save.
 
 use bytes::Bytes;
@@ -20,7 +20,7 @@ pub const SUMMARY_MARK: [u8; 8] = [0xff; 8];
 pub enum Basis {
     /// The save with this id.
     Save { id: u64 },
-    /// The commit of a share partition without saves. Its time tells two resets to the same offset
+    /// The commit of a queue partition without saves. Its time tells two resets to the same offset
     /// apart.
     Commit { offset: Offset, time: TimestampMs },
 }
@@ -32,7 +32,7 @@ pub struct ScannedEpoch {
     pub start: Offset,
 }
 
-/// The state of a share partition, or its changes since the previous save.
+/// The state of a queue partition, or its changes since the previous save.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Save {
     /// A random number.
@@ -56,7 +56,7 @@ pub struct Save {
     pub entries: Bytes,
 }
 
-/// The stored state of a share partition.
+/// The stored state of a queue partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Opened {
     pub basis: Basis,
@@ -66,9 +66,9 @@ pub struct Opened {
     pub saves: Vec<Save>,
 }
 
-/// The request of a leader about one share partition.
+/// The request of a leader about one queue partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum ShareStep {
+pub enum QueueStep {
     Open {
         leader_epoch: LeaderEpoch,
         /// Whether a topic that is new to the queue becomes one of its topics.
@@ -84,7 +84,7 @@ pub enum ShareStep {
     },
 }
 
-/// The result of a [`ShareStep`].
+/// The result of a [`QueueStep`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum StepOutcome {
     Opened {
@@ -108,7 +108,7 @@ pub enum StepOutcome {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct QueueCall {
     pub group: String,
-    pub steps: Vec<(TopicPartition, ShareStep)>,
+    pub steps: Vec<(TopicPartition, QueueStep)>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -143,7 +143,7 @@ pub enum QueueStart {
 encode_enum! { Wire: Basis as u8 { 0 => Save { id }, 1 => Commit { offset, time } } }
 
 encode_enum! {
-    Wire: ShareStep as u8 {
+    Wire: QueueStep as u8 {
         0 => Open { leader_epoch, may_add_topic },
         1 => Compare { basis },
         2 => Save { save }
@@ -173,7 +173,7 @@ encode_struct! {
         entries: Bytes,
     }
     Opened { basis: Basis, commit_epoch: LeaderEpoch, saves: Vec<Save> }
-    QueueCall { group: String, steps: Vec<(TopicPartition, ShareStep)> }
+    QueueCall { group: String, steps: Vec<(TopicPartition, QueueStep)> }
     QueueReply { outcomes: Vec<StepOutcome>, is_full: bool }
 }
 

@@ -1,11 +1,11 @@
-//! Opens and saves the share partitions of a queue. One call to the shard is in flight, with the
-//! steps of all share partitions.
+//! Opens and saves the queue partitions of a queue. One call to the shard is in flight, with the
+//! steps of all queue partitions.
 
 use std::time::Duration;
 
 use thalweg_base::config::OffsetReset;
 use thalweg_foundation::defects::{Defect, planted};
-use thalweg_groups::{Basis, Opened, QueueCall, QueueReply, Save, ShareStep, StepOutcome};
+use thalweg_groups::{Basis, Opened, QueueCall, QueueReply, Save, QueueStep, StepOutcome};
 use thalweg_protocol::native::ApiError;
 use thalweg_protocol::{ErrorCode, Isolation, Offset, TimestampMs, TopicPartition};
 
@@ -16,7 +16,7 @@ use crate::effect::{Effect, Read};
 use crate::epochs::Scanned;
 use crate::request::{Acknowledgement, QueueError};
 use crate::requests::Granted;
-use crate::share_partition::{LockTerm, Part, SharePartition, Ticket};
+use crate::queue_partition::{LockTerm, Part, QueuePartition, Ticket};
 
 /// The size of the saves in a call from which further saves wait for the next call.
 const CALL_BYTES_MAX: usize = 2 * 1024 * 1024;
@@ -28,7 +28,7 @@ const STEPS_MAX: usize = 4_096;
 const PAUSE: Duration = Duration::from_millis(50);
 
 impl Queue {
-    /// Repeats the failed call, or makes the next call if a share partition needs one.
+    /// Repeats the failed call, or makes the next call if a queue partition needs one.
     pub(super) fn call_shard(&mut self, context: &QueueContext<'_>) {
         let now = context.now;
         if planted(Defect::RespondBeforeSave) {
@@ -57,7 +57,7 @@ impl Queue {
         if !self.tracked.values().any(needs_call) {
             return;
         }
-        // Share partitions that did not fit into the last call come first.
+        // Queue partitions that did not fit into the last call come first.
         let mut by_turn: Vec<_> = self.tracked.values_mut().collect();
         by_turn.sort_by_key(|tracked| tracked.called);
         let mut steps = Vec::new();
@@ -70,12 +70,12 @@ impl Queue {
                 tracked.expects_fetch = false;
                 let leader_epoch = tracked.id.leader_epoch;
                 let may_add_topic = tracked.may_add_topic;
-                Some(ShareStep::Open { leader_epoch, may_add_topic })
+                Some(QueueStep::Open { leader_epoch, may_add_topic })
             } else {
                 tracked.share().and_then(|share| share.begin_step(is_wanted, context))
             };
             let Some(step) = step else { continue };
-            if let ShareStep::Save { save } = &step {
+            if let QueueStep::Save { save } = &step {
                 bytes += save.bytes();
             }
             tracked.called = now;
@@ -194,7 +194,7 @@ impl Queue {
         self.tracked.clear();
     }
 
-    /// Opens a share partition whose stored state has arrived, once its settings and its first
+    /// Opens a queue partition whose stored state has arrived, once its settings and its first
     /// offset are known.
     pub(super) fn locate(&mut self, at: TopicPartition, log: LogFacts, context: &QueueContext<'_>) {
         let Some(tracked) = self.tracked.get_mut(&at) else { return };
@@ -243,7 +243,7 @@ impl Queue {
                 Read { from: end.plus(-step), bytes_max: 1, isolation: Isolation::ReadUncommitted };
             return self.effects.push(Effect::Read(tracked.id, read));
         }
-        match SharePartition::open(
+        match QueuePartition::open(
             tracked.id,
             opened,
             end,

@@ -10,7 +10,7 @@ use crate::context::QueueContext;
 use crate::request::{Acknowledgement, QueueError, Report};
 
 impl Queue {
-    /// Runs the commands of an open share partition. A pending change holds back the later changes.
+    /// Runs the commands of an open queue partition. A pending change holds back the later changes.
     pub(super) fn run_commands(&mut self, at: TopicPartition, context: &QueueContext<'_>) {
         let Some(tracked) = self.tracked.get_mut(&at) else { return };
         let Stage::Open(share) = &mut tracked.stage else { return };

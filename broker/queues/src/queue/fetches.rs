@@ -12,7 +12,7 @@ use crate::context::QueueContext;
 use crate::delivery::Room;
 use crate::request::{QueueError, RequestId};
 use crate::requests::Pending;
-use crate::share_partition::Demand;
+use crate::queue_partition::Demand;
 
 /// Kafka's clients acknowledge only between fetches. So their fetch waits no longer while records
 /// wait for their locks.
@@ -182,7 +182,7 @@ impl Queue {
         }
     }
 
-    /// Begins the reads and sends the letters of all share partitions. One rescan is in flight, and
+    /// Begins the reads and sends the letters of all queue partitions. One rescan is in flight, and
     /// they take turns.
     pub(super) fn begin_work(&mut self, context: &QueueContext<'_>) {
         let mut may_rescan = !self.open_shares().any(|share| share.is_rescanning());

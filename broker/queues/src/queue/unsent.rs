@@ -8,7 +8,7 @@ use super::{Queue, Tracked};
 use crate::context::QueueContext;
 use crate::request::Member;
 use crate::requests::Granted;
-use crate::share_partition::{Part, Ticket};
+use crate::queue_partition::{Part, Ticket};
 
 impl Queue {
     pub(super) fn take_back(&mut self, granted: Vec<Granted>) {

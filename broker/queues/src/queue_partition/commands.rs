@@ -21,7 +21,7 @@ use thalweg_protocol::native::{
 };
 use thalweg_protocol::{Offset, TimestampMs};
 
-use super::{Part, SharePartition, Ticket};
+use super::{Part, QueuePartition, Ticket};
 use crate::chunk::RecordFacts;
 use crate::context::QueueContext;
 use crate::entries::{ATTEMPTS_MAX, Entry, State};
@@ -54,7 +54,7 @@ impl Needs {
     }
 }
 
-impl SharePartition {
+impl QueuePartition {
     /// Applies the change with this index in its request. After a success, a ticket waits for the
     /// next save.
     pub(crate) fn change(

@@ -11,7 +11,7 @@ use thalweg_base::{Monotonic, QUEUE_LOOK_AHEAD, QueueSummary};
 use thalweg_protocol::TimestampMs;
 use thalweg_protocol::native::QueueLimit;
 
-use super::{Purpose, SharePartition};
+use super::{Purpose, QueuePartition};
 use crate::chunk::RecordFacts;
 use crate::context::QueueContext;
 
@@ -24,7 +24,7 @@ pub(super) const EMPTY_SUMMARY: QueueSummary = QueueSummary {
     due_since: TimestampMs::NONE,
 };
 
-/// The time for which a woken share partition reads without a worker.
+/// The time for which a woken queue partition reads without a worker.
 const LOOK_AHEAD: Duration = Duration::from_secs(1);
 
 /// The time from which a slow store counts as a limit.
@@ -35,7 +35,7 @@ const STORE_WAIT_MAX: Duration = Duration::from_secs(5);
 const SEARCHED_MAX: usize = 32;
 const SEARCH_INTERVAL: Duration = Duration::from_millis(500);
 
-impl SharePartition {
+impl QueuePartition {
     pub(crate) fn begin_look_ahead(&mut self, now: Monotonic) {
         self.look_ahead_end = now.plus(LOOK_AHEAD);
     }

@@ -22,7 +22,7 @@ use thalweg_base::config::GroupSettings;
 use thalweg_protocol::Offset;
 use thalweg_protocol::native::Verdict;
 
-use super::{LockTerm, Part, SharePartition, Ticket};
+use super::{LockTerm, Part, QueuePartition, Ticket};
 use crate::context::QueueContext;
 use crate::delivery::{DeliveryBuilder, Room};
 use crate::entries::{ATTEMPTS_MAX, Death, Entry, Holder, Lock, State, offsets_of};
@@ -63,7 +63,7 @@ struct Failure<'a> {
     reason: &'a str,
 }
 
-impl SharePartition {
+impl QueuePartition {
     /// The number of further records that may be locked.
     pub(super) fn lock_room(&self, settings: &GroupSettings) -> usize {
         let locks_max = if settings.is_paused { 0 } else { settings.locks_max };

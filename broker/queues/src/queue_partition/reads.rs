@@ -1,5 +1,5 @@
 //! Reads the log: the scan finds new records, a rescan finds the next records of keys, and a load
-//! gets the record of an entry again. A share partition has one read in flight. Dead letters are
+//! gets the record of an entry again. A queue partition has one read in flight. Dead letters are
 //! made here, because they copy their records.
 //!
 //! A read from the store that misses or fails is repeated after a pause, during which the records
@@ -13,7 +13,7 @@ use thalweg_protocol::native::ApiError;
 use thalweg_protocol::{ErrorCode, Offset};
 
 use super::commands::{COUNTED_MAX, SKIPPED};
-use super::{Purpose, SharePartition};
+use super::{Purpose, QueuePartition};
 use crate::chunk::Chunk;
 use crate::context::{ENTRIES_MIN, Limits, QueueContext};
 use crate::effect::{Effect, Read};
@@ -29,7 +29,7 @@ const LETTERS_PAUSE: Duration = Duration::from_secs(1);
 const LETTERS_MAX: usize = 256;
 const LETTERS_BYTES_MAX: usize = 512 * 1024;
 
-/// The fetches that want records from a share partition.
+/// The fetches that want records from a queue partition.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Demand {
     /// Whether a fetch waits, or is expected.
@@ -40,7 +40,7 @@ pub(crate) struct Demand {
     pub(crate) loads_suspects: bool,
 }
 
-impl SharePartition {
+impl QueuePartition {
     /// Reports the memory in use, and returns the limits that apply now.
     pub(super) fn limits(&mut self, context: &QueueContext<'_>) -> Limits {
         let reading = self.reading.map_or(0, |(_, read)| read.bytes_max);
@@ -187,7 +187,7 @@ impl SharePartition {
         };
         let read = Read { from, bytes_max: limits.read_bytes_max, isolation: self.scan.isolation };
         self.reading = Some((purpose, read));
-        // Other share partitions must count this read.
+        // Other queue partitions must count this read.
         self.limits(context);
         effects.push(Effect::Read(self.id, read));
     }

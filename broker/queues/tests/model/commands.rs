@@ -151,7 +151,7 @@ fn letter_is_redriven_once_and_only_for_its_own_job() {
     assert_eq!(dead_jobs(&script), 1);
 }
 
-/// More dead jobs than a share partition remembers, and their receipts.
+/// More dead jobs than a queue partition remembers, and their receipts.
 fn with_many_letters() -> (Script, Vec<Receipt>) {
     let mut script = Script::ordered(&[1; 1_800]);
     script.settings.orders_by_key = false;

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use thalweg_base::Monotonic;
 use thalweg_base::config::GroupSettings;
-use thalweg_groups::{QueueCall, QueueReply, Save, ShareStep};
+use thalweg_groups::{QueueCall, QueueReply, Save, QueueStep};
 use thalweg_protocol::native::{
     AcquiredRange, ChangedJob, JobAction, JobOutcome, ListJobsResponse, Verdict,
 };
@@ -239,7 +239,7 @@ impl Script {
             for effect in self.with(Queue::step).unwrap() {
                 match effect {
                     Effect::Call(call) => {
-                        if let [(_, ShareStep::Save { save })] = &call.steps[..] {
+                        if let [(_, QueueStep::Save { save })] = &call.steps[..] {
                             self.save = Some(save.clone());
                         }
                         self.call = Some(call);

@@ -31,7 +31,7 @@ fn batches_beyond_the_limit_are_read_again() {
     {
         let mut script = Script::new();
         (0..10).for_each(|_| script.append(10));
-        // The limits fall after the first read, as they do when the broker opens further share
+        // The limits fall after the first read, as they do when the broker opens further queue
         // partitions.
         script.fetch(None, 1, 1 << 20);
         while script.reads.is_empty() {

@@ -1,4 +1,4 @@
-//! Random histories of one share partition, with the real [`thalweg_queues::Queue`] and the real
+//! Random histories of one queue partition, with the real [`thalweg_queues::Queue`] and the real
 //! shard.
 //!
 //! A history has a tiny cache, few entries and few slots. Reads, calls and letters are late, lost

@@ -11,7 +11,7 @@ use thalweg_protocol::native::{ApiError, JobAction, JobOutcome, Verdict};
 use thalweg_protocol::{ErrorCode, LeaderEpoch, Offset, TimestampMs, TopicPartition};
 use thalweg_queues::{
     Acknowledgement, Chunk, Delivery, Effect, Fetch, JobFilter, Letter, Limits, Logs, Queue,
-    QueueContext, Receipt, Report, Request, RequestId, Response, ShareId,
+    QueueContext, Receipt, Report, Request, RequestId, Response, QueuePartitionId,
 };
 
 use crate::judge::{Job, Judge};
@@ -44,8 +44,8 @@ enum Message {
     /// A call whose sender no longer waits for the reply.
     Stray(QueueCall),
     Reply(Option<QueueReply>),
-    Read(ShareId, Result<Chunk, ApiError>),
-    Letters(ShareId, Vec<DeadLetter>),
+    Read(QueuePartitionId, Result<Chunk, ApiError>),
+    Letters(QueuePartitionId, Vec<DeadLetter>),
 }
 
 /// A request without a response: a fetch, an acknowledgement, or a command.

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use thalweg_base::QueueProgress;
 use thalweg_groups::{
     Answer, Basis, Commit, CommitItem, DeleteOffsets, GroupContext, GroupOptions, QueueCall,
-    QueueReply, QueueStart, Record, Request, Save, ShareStep, StepOutcome,
+    QueueReply, QueueStart, Record, Request, Save, QueueStep, StepOutcome,
 };
 use thalweg_protocol::{LeaderEpoch, MemberEpoch, Offset, TopicId, TopicPartition};
 
@@ -12,7 +12,7 @@ use super::rules::Tester;
 use super::sim::with_context;
 use super::world::at;
 
-const OPEN: ShareStep = ShareStep::Open { leader_epoch: LeaderEpoch::FIRST, may_add_topic: false };
+const OPEN: QueueStep = QueueStep::Open { leader_epoch: LeaderEpoch::FIRST, may_add_topic: false };
 
 type Event = (&'static str, fn(&mut Tester));
 
@@ -54,7 +54,7 @@ fn create_queue(tester: &mut Tester) -> TopicId {
     topic
 }
 
-fn call(partition: TopicPartition, step: ShareStep) -> Request {
+fn call(partition: TopicPartition, step: QueueStep) -> Request {
     Request::Queue(QueueCall { group: "g".to_owned(), steps: vec![(partition, step)] })
 }
 
@@ -155,7 +155,7 @@ fn saves_of_all_shards_share_their_memory() {
             progress: QueueProgress::at(Offset::new(5)),
             entries: Bytes::from(vec![0; bytes]),
         };
-        let requests = vec![call(partition, ShareStep::Save { save })];
+        let requests = vec![call(partition, QueueStep::Save { save })];
         let mut round = with_context(&tester.world, tester.now, |context| {
             tester.state.round(requests, &GroupContext { save_bytes_elsewhere, ..*context })
         });
