@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use thalweg_base::config::BrokerConfig;
-use thalweg_base::metrics::SecurityMetrics;
 use thalweg_base::{Clock, Tasks};
+use thalweg_metrics::SecurityMetrics;
 use tokio::runtime::Handle;
 use tokio_util::sync::CancellationToken;
 

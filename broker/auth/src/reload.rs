@@ -15,9 +15,9 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use ring::digest::{SHA256, digest};
-use thalweg_base::metrics::{SecurityMetrics, amount};
 use thalweg_base::run_blocking;
 use thalweg_foundation::MutexExt;
+use thalweg_metrics::{SecurityMetrics, amount};
 use tokio::sync::watch;
 
 use crate::audit::{Audit, AuditEvent, AuditOutcome};
@@ -111,7 +111,8 @@ impl Reloader {
         }
         let failing = all.iter().filter(|watched| watched.error.is_some()).count();
         self.metrics.reloads_failing.set(amount(failing as u64));
-        let describe = |it: &Watched| Some(format!("{}: {}", it.subject, it.error.as_ref()?));
+        let describe =
+            |watched: &Watched| Some(format!("{}: {}", watched.subject, watched.error.as_ref()?));
         *self.failure.locked() = all.iter().find_map(describe);
     }
 
@@ -171,7 +172,7 @@ fn hash(path: &Path) -> io::Result<Vec<u8>> {
 #[cfg(test)]
 mod tests {
     use thalweg_base::config::BrokerConfig;
-    use thalweg_base::metrics::Metrics;
+    use thalweg_metrics::Metrics;
 
     use super::*;
 

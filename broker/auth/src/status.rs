@@ -9,8 +9,8 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 
 use thalweg_base::Clock;
-use thalweg_base::metrics::SecurityMetrics;
 use thalweg_foundation::MutexExt;
+use thalweg_metrics::SecurityMetrics;
 use thalweg_protocol::TimestampMs;
 
 use crate::text::shortened;
@@ -149,8 +149,14 @@ impl<K: Ord + Clone> Table<K> {
     }
 
     fn list(&self, now: TimestampMs) -> (Vec<(K, Sightings)>, u64) {
-        let current = |(key, it): (&K, &Sightings)| {
-            (key.clone(), Sightings { last: if it.open > 0 { now } else { it.last }, ..*it })
+        let current = |(key, sightings): (&K, &Sightings)| {
+            (
+                key.clone(),
+                Sightings {
+                    last: if sightings.open > 0 { now } else { sightings.last },
+                    ..*sightings
+                },
+            )
         };
         (self.entries.iter().map(current).collect(), self.omitted)
     }
@@ -160,7 +166,7 @@ impl<K: Ord + Clone> Table<K> {
 mod tests {
     use thalweg_base::ManualClock;
     use thalweg_base::config::BrokerConfig;
-    use thalweg_base::metrics::Metrics;
+    use thalweg_metrics::Metrics;
 
     use super::*;
 

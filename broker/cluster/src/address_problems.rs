@@ -53,7 +53,8 @@ pub fn address_problems(image: &Image, me: BrokerId) -> Vec<AddressProblem> {
     let Some(own) = image.broker(me) else { return Vec::new() };
     let others = image.live_brokers().filter(|other| other.id != me && !other.stopping);
     let others: Vec<&Broker> = others.map(AsRef::as_ref).collect();
-    let is_unspecified = |it: &Advertised| it.address.is_unspecified() || it.address.port == 0;
+    let is_unspecified =
+        |endpoint: &Advertised| endpoint.address.is_unspecified() || endpoint.address.port == 0;
     let problems = [
         advertised(own).find(is_unspecified).map(AddressProblem::Unspecified),
         others.iter().chain([&own.as_ref()]).find_map(|other| shared(own, other)),
@@ -73,7 +74,8 @@ fn advertised(broker: &Broker) -> impl Iterator<Item = Advertised> {
 
 fn shared(own: &Broker, other: &Broker) -> Option<AddressProblem> {
     advertised(own).find_map(|ours| {
-        let theirs = advertised(other).find(|it| it.address == ours.address && *it != ours)?;
+        let theirs =
+            advertised(other).find(|theirs| theirs.address == ours.address && *theirs != ours)?;
         Some(AddressProblem::Shared(ours, theirs))
     })
 }
@@ -105,7 +107,8 @@ fn are_exchanged<'a, K: Ord>(
     theirs: &'a [Endpoint],
     key: impl Fn(&'a Endpoint) -> K,
 ) -> bool {
-    let [mut ours, mut theirs] = [ours, theirs].map(|it| it.iter().map(&key).collect::<Vec<_>>());
+    let [mut ours, mut theirs] =
+        [ours, theirs].map(|list| list.iter().map(&key).collect::<Vec<_>>());
     let have_same_order = ours == theirs;
     ours.sort_unstable();
     theirs.sort_unstable();

@@ -192,7 +192,8 @@ impl Check<'_> {
         }
         partitions.add_unnamed(own.unlisted);
         let is_hidden = |topic: &Topic| !topic.internal && !(self.shows)(topic.name.as_str());
-        let mut named = self.image.topics().filter(|it| own.detail.contains(it.name.as_str()));
+        let mut named =
+            self.image.topics().filter(|topic| own.detail.contains(topic.name.as_str()));
         let detail = if named.any(|topic| is_hidden(topic)) { "" } else { own.detail.as_str() };
         let message = match (partitions.is_empty(), detail) {
             (true, "") => own.summary.clone(),
@@ -267,7 +268,8 @@ impl Check<'_> {
     /// disk.
     fn has_offline_replica(&self, broker: &Broker) -> bool {
         let mut replicas = self.image.partitions().filter_map(|(_, it)| it.replica(broker.id));
-        !broker.offline.is_empty() && replicas.any(|it| broker.offline.contains(&it.directory))
+        !broker.offline.is_empty()
+            && replicas.any(|replica| broker.offline.contains(&replica.directory))
     }
 
     fn remains(&self, broker: BrokerId) -> bool {
@@ -277,7 +279,10 @@ impl Check<'_> {
     fn voter_counts(&self, voter: BrokerId) -> bool {
         self.remains(voter)
             && !self.contact.without_vote.contains(&voter)
-            && self.image.broker(voter).is_some_and(|it| is_well(it) && it.troubled.is_empty())
+            && self
+                .image
+                .broker(voter)
+                .is_some_and(|broker| is_well(broker) && broker.troubled.is_empty())
     }
 
     fn voters(&self, result: &mut CheckResult) {
@@ -342,10 +347,12 @@ impl Check<'_> {
         // A replica that a move is still copying is not missing.
         let is_expected = |one: &BrokerId| !partition.is_added(*one) || partition.isr.contains(one);
         let others = partition.brokers().filter(|one| *one != stop).filter(is_expected).count();
-        let counted = || partition.replicas.iter().filter(|it| self.replica_counts(partition, it));
+        let counted =
+            || partition.replicas.iter().filter(|replica| self.replica_counts(partition, replica));
         let at = TopicPartition::new(topic.id, partition.index);
         let may_repair = partition.isr.contains(&stop) && is_healthy(self.image, stopped);
-        let is_last_intact = may_repair && counted().all(|it| self.awaits_repair(it.broker, at));
+        let is_last_intact =
+            may_repair && counted().all(|replica| self.awaits_repair(replica.broker, at));
         match counted().count() {
             1.. if is_last_intact => Some(Shortage::LastIntactCopy),
             counted if counted >= minimum => None,

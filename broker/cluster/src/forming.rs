@@ -170,18 +170,29 @@ pub struct Forming {
     /// The cluster in the configuration. The broker then forms none: its disk may only be
     /// unmounted.
     configured: Option<ClusterId>,
-    /// The sets of brokers found by another broker and by this one, if they differ, and since when.
-    difference: Option<(BTreeSet<u64>, BTreeSet<u64>, Monotonic)>,
+    disagreement: Option<Disagreement>,
+}
+
+/// The incarnations that another broker and this one have found in their lists, while they differ.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+struct Disagreement {
+    theirs: BTreeSet<u64>,
+    ours: BTreeSet<u64>,
+    since: Monotonic,
 }
 
 impl Forming {
     /// A broker that has not asked yet.
     pub fn new(incarnation: u64, list: impl IntoIterator<Item = String>) -> Self {
         let list = list.into_iter().map(|address| (address, None)).collect();
-        let plan = BlankBroker::Waits { list };
-        let configured = None;
-        let difference = None;
-        Self { incarnation, plan, is_listed: false, has_shared_name: false, configured, difference }
+        Self {
+            incarnation,
+            plan: BlankBroker::Waits { list },
+            is_listed: false,
+            has_shared_name: false,
+            configured: None,
+            disagreement: None,
+        }
     }
 
     /// The same broker if its list is one name for all brokers.
@@ -209,7 +220,10 @@ impl Forming {
 
     /// Decides on the next step once all addresses were asked.
     pub fn step(&mut self, list: &[(String, ListedBroker)], now: Monotonic) -> FormingStep {
-        let is_configured = |(_, found): &(String, ListedBroker)| matches!(found, ListedBroker::Member { cluster, .. } if Some(*cluster) == self.configured);
+        let is_configured = |(_, found): &(String, ListedBroker)| match found {
+            ListedBroker::Member { cluster, .. } => Some(*cluster) == self.configured,
+            _ => false,
+        };
         let joins = list.iter().position(is_configured).map(FormingStep::Join);
         let step = joins.or_else(|| join(list)).unwrap_or_else(|| self.form(list, now));
         if matches!(step, FormingStep::Join(_) | FormingStep::Form) {
@@ -236,14 +250,16 @@ impl Forming {
         } else {
             BlankBroker::Waits { list: ours }
         };
-        let since = self.difference.take();
+        let earlier = self.disagreement.take();
         if let Some(waiting) = waiting {
             return FormingStep::Wait(waiting);
         }
         if let Some((theirs, difference)) = difference {
-            let is_same = |(a, b, _): &(_, _, Monotonic)| (a, b) == (&theirs, &found);
-            let since = since.filter(is_same).map_or(now, |(.., since)| since);
-            self.difference = Some((theirs, found, since));
+            let since = match earlier {
+                Some(earlier) if earlier.theirs == theirs && earlier.ours == found => earlier.since,
+                _ => now,
+            };
+            self.disagreement = Some(Disagreement { theirs, ours: found, since });
             // Brokers learn of new addresses of a name at different times.
             return if self.has_shared_name || now.since(since) < DIFFERENCE_MAX {
                 FormingStep::Wait(Waiting::Different(difference))
@@ -277,18 +293,19 @@ impl Forming {
 
 /// Joins the cluster of the list if there is one.
 fn join(list: &[(String, ListedBroker)]) -> Option<FormingStep> {
-    let cluster = |(_, found): &(String, ListedBroker)| match found {
+    let cluster = |found: &ListedBroker| match found {
         ListedBroker::Member { cluster, .. } => Some(*cluster),
         _ => None,
     };
-    let Some(place) = list.iter().position(|found| cluster(found).is_some()) else {
+    let Some(place) = list.iter().position(|(_, found)| cluster(found).is_some()) else {
         let reason = list.iter().find_map(|(_, found)| match found {
             ListedBroker::Unaccepting(reason) => Some(reason.clone()),
             _ => None,
         });
         return reason.map(|reason| FormingStep::Refuse(FormingError::NotAccepted(reason)));
     };
-    let mut members = list.iter().filter_map(|it| Some((it.0.clone(), cluster(it)?)));
+    let mut members =
+        list.iter().filter_map(|(address, found)| Some((address.clone(), cluster(found)?)));
     let first = members.next()?;
     Some(match members.find(|(_, other)| *other != first.1) {
         None => FormingStep::Join(place),
@@ -301,7 +318,10 @@ fn join(list: &[(String, ListedBroker)]) -> Option<FormingStep> {
 /// The first obstacle that the brokers may overcome by waiting.
 fn obstacle(list: &[(String, ListedBroker)], is_listed: bool) -> Option<Waiting> {
     let plan_is = |wanted: &BlankBroker| {
-        let has_plan = |(_, found): &&(String, ListedBroker)| matches!(found, ListedBroker::Blank { plan, .. } if plan == wanted);
+        let has_plan = |(_, found): &&(String, ListedBroker)| match found {
+            ListedBroker::Blank { plan, .. } => plan == wanted,
+            _ => false,
+        };
         list.iter().find(has_plan).map(|(address, _)| address.clone())
     };
     if let Some(address) = plan_is(&BlankBroker::Decided) {

@@ -120,10 +120,18 @@ struct Session {
     is_dead: bool,
     /// Whether it has answered the last periodic probe.
     answers_probes: bool,
-    /// Offline and troubled directories according to the last heartbeat; `None` before the first.
-    directories: Option<(Vec<DirectoryId>, Vec<DirectoryId>)>,
-    /// The last requests about this broker, and the value of `counted` at that time.
-    requested: (Vec<ControllerRequest>, Duration),
+    /// According to the last heartbeat; `None` before the first.
+    directories: Option<FailingDirectories>,
+    /// The last requests about this broker.
+    requested: Vec<ControllerRequest>,
+    /// The value of `counted` at the time of those requests.
+    requested_at: Duration,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct FailingDirectories {
+    offline: Vec<DirectoryId>,
+    troubled: Vec<DirectoryId>,
 }
 
 impl Liveness {
@@ -164,7 +172,10 @@ impl Liveness {
             session.silence = Duration::ZERO;
             session.witnessed_silence = Duration::ZERO;
             session.is_dead = false;
-            let directories = Some((heartbeat.offline.clone(), heartbeat.troubled.clone()));
+            let directories = Some(FailingDirectories {
+                offline: heartbeat.offline.clone(),
+                troubled: heartbeat.troubled.clone(),
+            });
             if session.directories != directories {
                 session.directories = directories;
                 self.followed = None;
@@ -255,10 +266,10 @@ impl Liveness {
             let is_over = session.witnessed_silence >= silence_max;
             session.is_dead = *broker != self.controller && (session.is_dead || is_over);
             let requests = session.requests(image, known, self.sick.get(broker).copied());
-            let (last, at) = &session.requested;
-            if *last != requests || self.counted >= *at + REPEAT {
+            if session.requested != requests || self.counted >= session.requested_at + REPEAT {
                 due.extend(requests.iter().cloned());
-                session.requested = (requests, self.counted);
+                session.requested = requests;
+                session.requested_at = self.counted;
             }
         }
         due
@@ -282,7 +293,9 @@ impl Liveness {
         let sickness = image.broker(self.controller)?.sickness?;
         let is_fit = |voter: &BrokerId| {
             let known = image.broker(*voter);
-            known.is_some_and(|it| !it.fenced && !it.stopping && it.troubled.is_empty())
+            known.is_some_and(|broker| {
+                !broker.fenced && !broker.stopping && broker.troubled.is_empty()
+            })
         };
         let heirs = image.voting_brokers().into_iter().filter(is_fit).count();
         (2 * heirs > image.voting_brokers().len()).then(|| sickness.to_string())
@@ -347,7 +360,8 @@ impl Session {
             is_dead: false,
             answers_probes: false,
             directories: None,
-            requested: (Vec::new(), Duration::ZERO),
+            requested: Vec::new(),
+            requested_at: Duration::ZERO,
         }
     }
 
@@ -362,7 +376,8 @@ impl Session {
 
     fn has_trouble(&self) -> bool {
         let directories = self.directories.as_ref();
-        directories.is_some_and(|(offline, troubled)| !offline.is_empty() || !troubled.is_empty())
+        directories
+            .is_some_and(|failing| !failing.offline.is_empty() || !failing.troubled.is_empty())
     }
 
     /// The requests for a state that the image does not show yet.
@@ -385,8 +400,12 @@ impl Session {
         if sickness != known.sickness && image.metadata_version() >= OPERATIONS_SINCE {
             requests.push(ControllerRequest::ReportSickness { broker, broker_epoch, sickness });
         }
-        let (offline, mut troubled) =
-            self.directories.clone().unwrap_or((known.offline.clone(), known.troubled.clone()));
+        let in_image = || FailingDirectories {
+            offline: known.offline.clone(),
+            troubled: known.troubled.clone(),
+        };
+        let FailingDirectories { offline, mut troubled } =
+            self.directories.clone().unwrap_or_else(in_image);
         if sickness.is_some() {
             troubled.clone_from(&known.directories);
         }

@@ -476,7 +476,8 @@ impl ControllerRequest {
         let done = |records| (records, ControllerResponse::Done);
         match self {
             Self::Register { registration } | Self::RegisterOlderCopy { registration, .. } => {
-                let (records, broker, epoch) = controller::register(image, registration, rules)?;
+                let controller::PlannedRegistration { records, broker, epoch } =
+                    controller::register(image, registration, rules)?;
                 Ok((records, ControllerResponse::Registered { broker, epoch }))
             }
             Self::ChangeFence { broker, broker_epoch, fenced, replicas } => {

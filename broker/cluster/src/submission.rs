@@ -47,7 +47,7 @@ impl Submission {
         image: &Image,
         here: Option<&MetadataError>,
     ) -> Self {
-        let may_have_happened = here.is_some_and(|it| it.code() == ErrorCode::OutcomeUnknown);
+        let may_have_happened = here.is_some_and(|error| error.code() == ErrorCode::OutcomeUnknown);
         let body = request.encode(image.metadata_version());
         Self { id, what: request.name(), body, asked: None, may_have_happened }
     }

@@ -7,9 +7,9 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use thalweg_base::config::BrokerConfig;
-use thalweg_base::metrics::{Metrics, SecurityMetrics};
 use thalweg_base::{Clock, SystemClock, run_blocking};
 use thalweg_foundation::MutexExt;
+use thalweg_metrics::{Metrics, SecurityMetrics};
 use tokio::sync::Notify;
 use tokio::time::{Instant, interval_at};
 

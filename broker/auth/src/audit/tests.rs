@@ -6,9 +6,9 @@ use std::sync::Arc;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use thalweg_base::config::BrokerConfig;
-use thalweg_base::metrics::Metrics;
 use thalweg_base::{Clock, ManualClock};
 use thalweg_harness::Log;
+use thalweg_metrics::Metrics;
 use thalweg_protocol::TimestampMs;
 
 use super::handle::QUEUE_LINES_MAX;

@@ -9,7 +9,7 @@
 
 use std::sync::Arc;
 
-use thalweg_base::metrics::LoginOutcome;
+use thalweg_metrics::LoginOutcome;
 use thalweg_protocol::access::{ScramCredential, ScramHash};
 use thalweg_sasl::{BearerLogin, Mechanism, PlainLogin, SaslError, ScramServer, ScramStart};
 

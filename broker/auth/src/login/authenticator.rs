@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use thalweg_base::Clock;
 use thalweg_base::config::Login;
-use thalweg_base::metrics::{LoginOutcome, SecurityMetrics};
 use thalweg_cluster::{Image, ImageWatches};
+use thalweg_metrics::{LoginOutcome, SecurityMetrics};
 use thalweg_protocol::access::TOKEN_GROUP_PREFIX;
 
 use super::applicant::Applicant;
@@ -65,7 +65,8 @@ impl Authenticator {
     /// anonymous.
     pub fn without_mechanism(&self, applicant: &Applicant) -> Result<Session, LoginError> {
         let principal = applicant.implicit_principal();
-        let principal = principal.and_then(|it| self.refuse_group_name(&it).map(|()| it));
+        let principal =
+            principal.and_then(|principal| self.refuse_group_name(&principal).map(|()| principal));
         let principal = principal.inspect_err(|error| {
             let is_certificate = *error != LoginError::Required;
             let login = if is_certificate { Login::Certificate } else { Login::Anonymous };

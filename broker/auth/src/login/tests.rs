@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use futures_util::FutureExt;
 use thalweg_base::config::{BrokerConfig, Login, Logins};
-use thalweg_base::metrics::Metrics;
 use thalweg_base::{SystemClock, Tasks};
 use thalweg_cluster::{AccessEdit, Image};
+use thalweg_metrics::Metrics;
 use thalweg_protocol::access::ScramHash;
 use thalweg_sasl::{ClientLogin, Mechanism, derive_credential};
 use tokio::runtime::Handle;

@@ -191,7 +191,7 @@ fn encode(pairs: &[(&str, &str)]) -> String {
 /// Unlike other users of Basic, OAuth first encodes both parts as in a form (RFC 6749, section
 /// 2.3.1).
 fn basic(id: &str, secret: &str) -> String {
-    let [id, secret] = [id, secret].map(|it| byte_serialize(it.as_bytes()).collect::<String>());
+    let [id, secret] = [id, secret].map(|text| byte_serialize(text.as_bytes()).collect::<String>());
     format!("Basic {}", BASE64_STANDARD.encode(format!("{id}:{secret}")))
 }
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use thalweg_base::Clock;
 use thalweg_base::config::OidcConfig;
-use thalweg_base::metrics::SecurityMetrics;
+use thalweg_metrics::SecurityMetrics;
 use thalweg_tls::{KeyFile, Trust};
 use tokio::sync::{Notify, watch};
 use tokio::time::sleep;

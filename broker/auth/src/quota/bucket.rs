@@ -37,8 +37,9 @@ impl Bucket {
     pub(super) fn refill(&mut self, rate: f64, now: Monotonic) -> f64 {
         let earned = rate * now.since(self.refilled).as_secs_f64();
         self.tokens = (self.tokens + earned).min(rate * BURST.as_secs_f64());
+        self.rate = rate;
         // Another connection may have read the clock later, and got the lock first.
-        (self.rate, self.refilled) = (rate, self.refilled.max(now));
+        self.refilled = self.refilled.max(now);
         self.tokens
     }
 

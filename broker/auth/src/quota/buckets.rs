@@ -4,10 +4,10 @@ use std::collections::HashMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use thalweg_base::metrics::SecurityMetrics;
 use thalweg_base::{Clock, Monotonic};
 use thalweg_cluster::QuotaInForce;
 use thalweg_foundation::MutexExt;
+use thalweg_metrics::SecurityMetrics;
 use thalweg_protocol::access::{NAME_BYTES_MAX, QuotaKey};
 
 use super::bucket::Bucket;
@@ -86,7 +86,8 @@ impl Table {
     fn sweep(&mut self, now: Monotonic) {
         if now.since(self.swept) >= SWEEP_PERIOD {
             self.swept = now;
-            self.buckets.retain(|_, it| Arc::strong_count(it) > 1 || !it.locked().is_full(now));
+            self.buckets
+                .retain(|_, bucket| Arc::strong_count(bucket) > 1 || !bucket.locked().is_full(now));
         }
     }
 }

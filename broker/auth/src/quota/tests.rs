@@ -5,9 +5,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use thalweg_base::config::BrokerConfig;
-use thalweg_base::metrics::Metrics;
 use thalweg_base::{Clock, ManualClock, Monotonic};
 use thalweg_cluster::{AccessEdit, Image};
+use thalweg_metrics::Metrics;
 use thalweg_protocol::TimestampMs;
 use thalweg_protocol::access::QuotaKey::{ConsumerByteRate, ProducerByteRate, RequestPercentage};
 use thalweg_protocol::access::{Quota, QuotaEntity, QuotaKey, QuotaName, QuotaValue};

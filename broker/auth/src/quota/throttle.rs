@@ -3,9 +3,9 @@
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use thalweg_base::metrics::QuotaKind;
 use thalweg_cluster::{Image, Quotas};
 use thalweg_foundation::MutexExt;
+use thalweg_metrics::QuotaKind;
 use thalweg_protocol::access::{QuotaKey, QuotaValue};
 use tokio::sync::watch;
 

@@ -18,7 +18,13 @@ use thalweg_protocol::access::{
 use super::shared_map::SharedMap;
 use super::subject::Subject;
 
-type PatternKey = (ResourceKind, PatternKind, String);
+/// A pattern in the index. The searches below rely on the order of the fields.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct PatternKey {
+    resource: ResourceKind,
+    kind: PatternKind,
+    name: String,
+}
 
 /// `None` is every host.
 type HostKey = Option<IpAddr>;
@@ -116,7 +122,7 @@ impl Acls {
         };
         let patterns = self.of_user(user).flat_map(SharedMap::iter);
         patterns
-            .filter(|((resource, ..), _)| *resource == kind)
+            .filter(|(key, _)| key.resource == kind)
             .filter_map(|(_, hosts)| for_host(hosts, address).find(|acl| allows(acl, operation)))
             .find(|acl| match (acl.pattern.kind, acl.pattern.name.as_str()) {
                 (PatternKind::Prefixed, name) => !denies_all_from(name),
@@ -200,7 +206,11 @@ impl Acls {
             }
             (!list.is_empty()).then_some(list)
         };
-        let pattern = (acl.pattern.resource, acl.pattern.kind, acl.pattern.name.clone());
+        let pattern = PatternKey {
+            resource: acl.pattern.resource,
+            kind: acl.pattern.kind,
+            name: acl.pattern.name.clone(),
+        };
         update_nested(by_user, acl.user.clone(), |patterns| {
             update_nested(patterns, pattern, |hosts| hosts.update(acl.address(), change));
             if acl.user == WILDCARD {
@@ -233,7 +243,7 @@ fn index_keys(filter: &AclFilter) -> (Option<PatternKey>, Option<HostKey>) {
         PatternFilter::Any | PatternFilter::Match => None,
     };
     let pattern = filter.resource.zip(kind).zip(filter.name.clone());
-    let pattern = pattern.map(|((resource, kind), name)| (resource, kind, name));
+    let pattern = pattern.map(|((resource, kind), name)| PatternKey { resource, kind, name });
     let host =
         filter.host.as_ref().map(|host| host.parse().ok().as_ref().map(IpAddr::to_canonical));
     (pattern, host)
@@ -255,7 +265,7 @@ fn for_host(hosts: &ByHost, address: Option<IpAddr>) -> impl Iterator<Item = &Ac
 
 fn literal<'a>(patterns: &'a ByPattern, kind: ResourceKind, name: &str) -> Option<&'a ByHost> {
     let wanted = (kind, PatternKind::Literal, name);
-    patterns.find(|(resource, pattern, name)| (*resource, *pattern, name.as_str()).cmp(&wanted))
+    patterns.find(|key| (key.resource, key.kind, key.name.as_str()).cmp(&wanted))
 }
 
 /// The patterns that match every name that starts with `name`: its prefixes, the longest first, and
@@ -273,11 +283,12 @@ fn wider<'a>(
         loop {
             let rest = unvisited.take()?;
             let bound = (kind, PatternKind::Prefixed, rest);
-            let ((resource, pattern, prefix), hosts) =
-                patterns.last_within(|key| (key.0, key.1, key.2.as_bytes()) <= bound)?;
-            if (*resource, *pattern) != (kind, PatternKind::Prefixed) {
+            let (found, hosts) = patterns
+                .last_within(|key| (key.resource, key.kind, key.name.as_bytes()) <= bound)?;
+            if found.resource != kind || found.kind != PatternKind::Prefixed {
                 return None;
             }
+            let prefix = &found.name;
             let common = prefix.bytes().zip(rest).take_while(|(one, other)| one == *other).count();
             if common == prefix.len() {
                 unvisited = common.checked_sub(1).and_then(|shorter| rest.get(..shorter));

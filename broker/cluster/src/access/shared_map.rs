@@ -203,7 +203,8 @@ impl<K: Ord + Clone, V: Clone> SharedMap<K, V> {
         }
         let side = smaller < larger;
         let higher = root.child_mut(side);
-        let leans_inward = |it: &Node<K, V>| it.child(!side).height() > it.child(side).height();
+        let leans_inward =
+            |node: &Node<K, V>| node.child(!side).height() > node.child(side).height();
         if higher.0.as_deref().is_some_and(leans_inward) {
             higher.rotate(!side);
         }

@@ -68,8 +68,8 @@ impl Elections {
         }
         let image = layout.image;
         let sole_controller = layout.image.sole_controller();
-        let misled = layout.entries().filter(|it| {
-            is_misled(image, it.partition, sole_controller) && !layout.is_touched(*it)
+        let misled = layout.entries().filter(|entry| {
+            is_misled(image, entry.partition, sole_controller) && !layout.is_touched(*entry)
         });
         let mut misled: Vec<Entry<'_>> = misled.collect();
         layout.decisions.queued += misled.len();

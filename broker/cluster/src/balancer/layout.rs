@@ -216,7 +216,8 @@ impl<'a> Layout<'a> {
             }
         }
         // The target takes the place of the source, so that the preferred leaders remain spread.
-        let replaced = partition.target().map(|it| if Some(it) == source { target } else { it });
+        let replaced =
+            partition.target().map(|broker| if Some(broker) == source { target } else { broker });
         let to = replaced.chain(source.is_none().then_some(target)).collect();
         self.order(entry, MoveAction::Start { to, reason, keeps_factor: false });
         Ok(())
@@ -251,7 +252,9 @@ impl<'a> Layout<'a> {
             None => true,
         };
         let receivers = self.roster.receivers.iter().copied();
-        let mut open = receivers.filter(|it| is_free(*it) && is_better(self, *it)).peekable();
+        let mut open = receivers
+            .filter(|receiver| is_free(*receiver) && is_better(self, *receiver))
+            .peekable();
         open.peek().ok_or(Setback::Blocked(Hindrance::NoBroker))?;
         let cost = |broker: &BrokerId| {
             let is_busy = !self.capacity.can_receive(*broker, reason);

@@ -6,7 +6,8 @@
 //! loses one:
 //!
 //! ```text
-//!     broker 1 (5 leaders) -- partition a --> broker 2 (4 leaders) -- partition b --> broker 3 (3 leaders)
+//!     broker 1  -- partition a -->  broker 2  -- partition b -->  broker 3
+//!     5 leaders                     4 leaders                     3 leaders
 //! ```
 //!
 //! These are the augmenting paths of a flow problem, so the rule stops only at the most even result
@@ -165,7 +166,7 @@ impl<'l, 'a> Leaders<'l, 'a> {
                 }
                 for (end, rest) in self.chains_from(position, broker) {
                     let is_new = |next: &Handover<'_>| {
-                        start.iter().all(|it| it.entry.at() != next.entry.at())
+                        start.iter().all(|earlier| earlier.entry.at() != next.entry.at())
                     };
                     if self.in_topic[position].of(end) >= count
                         || reached.contains_key(&end)
@@ -233,7 +234,9 @@ fn links<'a>(
     let mut links = Links::new();
     for entry in layout.entries_of(position).filter(|entry| layout.is_adjustable(*entry)) {
         let leader = preferred_leader(entry.partition, sole_controller);
-        for target in entry.partition.brokers().filter(|it| *it != leader && brokers.contains(it)) {
+        for target in
+            entry.partition.brokers().filter(|broker| *broker != leader && brokers.contains(broker))
+        {
             links.entry(leader).or_default().entry(target).or_default().push(entry);
         }
     }

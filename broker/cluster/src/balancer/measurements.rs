@@ -73,8 +73,8 @@ impl Measurements {
 
     /// The bytes of all logs of each broker.
     pub(super) fn log_bytes(&self) -> Vec<(BrokerId, u64)> {
-        let sum = |it: &Measurement| {
-            it.disks.iter().map(|disk| disk.log_bytes).fold(0, u64::saturating_add)
+        let sum = |measurement: &Measurement| {
+            measurement.disks.iter().map(|disk| disk.log_bytes).fold(0, u64::saturating_add)
         };
         self.brokers.iter().map(|(broker, report)| (*broker, sum(report))).collect()
     }
@@ -94,7 +94,7 @@ impl Measurements {
             let missing = self.missing(at, entry, replica.broker);
             let Some(report) = self.brokers.get_mut(&replica.broker) else { continue };
             *report.replicas.entry(at).or_default() += missing;
-            for disk in report.disks.iter_mut().filter(|it| it.directory == replica.directory) {
+            for disk in report.disks.iter_mut().filter(|disk| disk.directory == replica.directory) {
                 disk.log_bytes = disk.log_bytes.saturating_add(missing);
                 disk.free_bytes = disk.free_bytes.saturating_sub(missing);
             }

@@ -46,7 +46,9 @@ impl Obstacles {
 
     /// Whether more free space could remove one of them.
     pub(super) fn depend_on_space(&self) -> bool {
-        self.0.keys().any(|(_, it)| matches!(it, Hindrance::NoRoom | Hindrance::FullDisk(_)))
+        self.0
+            .keys()
+            .any(|(_, hindrance)| matches!(hindrance, Hindrance::NoRoom | Hindrance::FullDisk(_)))
     }
 
     pub(super) fn describe(&self) -> Vec<Obstacle> {

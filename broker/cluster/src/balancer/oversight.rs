@@ -39,8 +39,10 @@ impl Oversight {
                 layout.touch(entry);
                 continue;
             }
-            let own =
-                partition.moving.as_ref().filter(|it| !it.reason.is_manual() && !it.is_cancelled());
+            let own = partition
+                .moving
+                .as_ref()
+                .filter(|moving| !moving.reason.is_manual() && !moving.is_cancelled());
             let Some(moving) = own else { continue };
             let mut is_given_up = false;
             if stalled_target(image, partition).is_some() {

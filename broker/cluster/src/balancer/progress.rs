@@ -66,7 +66,8 @@ impl Progress {
                     Sample::new(reported_at, bytes_left, copied.fold(0, u64::saturating_add));
                 *sample = Some(sample.map_or(next, |last| last.followed_by(next)));
             }
-            let is_idle = sample.is_some_and(|it| it.at.since(it.copied_at) >= IDLE_MAX);
+            let is_idle =
+                sample.is_some_and(|sample| sample.at.since(sample.copied_at) >= IDLE_MAX);
             let waits_for = waits_for(image, topic, partition, is_idle);
             let rate = sample.filter(|_| waits_for.is_none()).map(|it| it.bytes_per_second);
             *counts.entry(reason).or_default() += 1;
@@ -80,7 +81,7 @@ impl Progress {
             });
         }
         report.moving = counts.into_iter().collect();
-        report.waiting = moves.iter().map(|it| u32::from(it.waits_for.is_some())).sum();
+        report.waiting = moves.iter().map(|progress| u32::from(progress.waits_for.is_some())).sum();
         report.bytes_left = moves.iter().map(|it| it.bytes_left).fold(0, u64::saturating_add);
         moves.truncate(BalanceReport::MOVES_MAX);
         report.moves = moves;

@@ -68,11 +68,14 @@ fn needs<'a>(layout: &Layout<'a>, rules: &Rules) -> Vec<Need<'a>> {
             if partition.target().count() < factor {
                 need(MoveReason::Grow, None);
             }
-            let staying =
-                || partition.replicas.iter().filter(|it| !partition.is_leaving(it.broker));
+            let staying = || {
+                partition.replicas.iter().filter(|replica| !partition.is_leaving(replica.broker))
+            };
             // A drain needs no permission, and does not pause.
             let is_draining = |replica: &&Replica| image.is_draining(replica.broker);
-            if let Some(lost) = staying().find(|it| roster.is_lost(it) && !is_draining(it)) {
+            if let Some(lost) =
+                staying().find(|replica| roster.is_lost(replica) && !is_draining(replica))
+            {
                 need(MoveReason::Heal, Some(lost.broker));
             }
             if let Some(draining) = staying().find(is_draining) {
@@ -103,7 +106,8 @@ fn is_stuck(image: &Image, entry: Entry<'_>) -> bool {
 fn reserve_rebuild(layout: &mut Layout<'_>, entry: Entry<'_>, broker: BrokerId) -> bool {
     let image = layout.image;
     let partition = entry.partition;
-    let is_copy = |it: &&Replica| partition.isr.contains(&it.broker) && is_healthy(image, it);
+    let is_copy =
+        |replica: &&Replica| partition.isr.contains(&replica.broker) && is_healthy(image, replica);
     let copies = partition.replicas.iter().filter(is_copy).count();
     let bytes = layout.measurements.size(entry.at(), partition).unwrap_or(0);
     let is_possible = copies >= entry.topic.insync_replicas_min().max(1)

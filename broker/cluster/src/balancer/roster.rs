@@ -54,20 +54,28 @@ pub(super) struct Roster {
 /// times.
 #[derive(Debug, Default)]
 pub(super) struct Timers {
-    /// Whether each broker is fenced, and since when that is so.
-    fences: BTreeMap<BrokerId, (bool, Monotonic)>,
+    fences: BTreeMap<BrokerId, FenceState>,
     offline_since: BTreeMap<(BrokerId, DirectoryId), Monotonic>,
+}
+
+/// Whether a broker is fenced, and since when that is so.
+#[derive(Debug)]
+struct FenceState {
+    fenced: bool,
+    since: Monotonic,
 }
 
 impl Timers {
     pub(super) fn observe(&mut self, image: &Image, now: Monotonic) {
         self.fences
-            .retain(|id, (fenced, _)| image.broker(*id).is_some_and(|it| it.fenced == *fenced));
+            .retain(|id, state| image.broker(*id).is_some_and(|it| it.fenced == state.fenced));
         self.offline_since.retain(|(id, directory), _| {
             image.broker(*id).is_some_and(|it| it.offline.contains(directory))
         });
         for broker in image.brokers() {
-            self.fences.entry(broker.id).or_insert((broker.fenced, now));
+            self.fences
+                .entry(broker.id)
+                .or_insert(FenceState { fenced: broker.fenced, since: now });
             for directory in &broker.offline {
                 self.offline_since.entry((broker.id, *directory)).or_insert(now);
             }
@@ -76,7 +84,7 @@ impl Timers {
 
     /// The time for which the broker has been fenced, or unfenced.
     fn age(&self, broker: BrokerId, now: Monotonic) -> Duration {
-        self.fences.get(&broker).map_or(Duration::ZERO, |(_, since)| now.since(*since))
+        self.fences.get(&broker).map_or(Duration::ZERO, |state| now.since(state.since))
     }
 }
 
@@ -130,7 +138,8 @@ impl Roster {
                 self.receivers.push(broker.id);
             }
         }
-        let first_of_rack = image.brokers().find(|it| it.rack.is_some() && it.rack == broker.rack);
+        let first_of_rack =
+            image.brokers().find(|other| other.rack.is_some() && other.rack == broker.rack);
         let rack = first_of_rack.map_or(broker.id, |first| first.id);
         let has_overfull_disk = disks.iter().any(DiskUsage::is_overfull);
         let member = Member { standing, rack, is_draining, is_measured, has_overfull_disk };
@@ -150,16 +159,19 @@ impl Roster {
     /// A broker that is down and has no `replicas` counts as removed. Otherwise the first failure
     /// that was healed would prevent the healing of the second.
     pub(super) fn has_outage(&self, replicas: &Tally) -> bool {
-        let is_down = |it: &(_, &Member)| matches!(it.1.standing, Standing::Down | Standing::Lost);
-        let running = self.staying().filter(|it| !is_down(it)).count();
-        let down = self.staying().filter(|it| is_down(it) && replicas.of(*it.0) > 0).count();
+        let is_down = |member: &Member| matches!(member.standing, Standing::Down | Standing::Lost);
+        let running = self.staying().filter(|(_, member)| !is_down(member)).count();
+        let down =
+            self.staying().filter(|(id, member)| is_down(member) && replicas.of(**id) > 0).count();
         down >= 2 && 3 * down >= running + down
     }
 
     /// Whether the first report of a broker is about to arrive. A choice without that broker would
     /// soon be regretted.
     pub(super) fn awaits_report(&self) -> bool {
-        self.members.values().any(|it| it.standing == Standing::Arriving && !it.is_measured)
+        self.members
+            .values()
+            .any(|member| member.standing == Standing::Arriving && !member.is_measured)
     }
 
     pub(super) fn has_overfull_disk(&self) -> bool {

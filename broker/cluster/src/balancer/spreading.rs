@@ -22,15 +22,17 @@ pub(super) fn spread_over_racks(layout: &mut Layout<'_>) {
     for entry in layout.entries() {
         let brokers = || entry.partition.brokers();
         // Each replica but the first of its rack.
-        let repeated =
-            brokers().enumerate().filter(|(at, it)| roster.shares_rack(*it, brokers().take(*at)));
+        let repeated = brokers()
+            .enumerate()
+            .filter(|(at, broker)| roster.shares_rack(*broker, brokers().take(*at)));
         let used = entry.partition.replicas.len() - repeated.count();
         if used >= racks.min(entry.partition.replicas.len()) || !layout.is_adjustable(entry) {
             continue;
         }
-        let is_crowded = |it: &BrokerId| roster.shares_rack(*it, entry.staying(Some(*it)));
-        let load = |it: &BrokerId| {
-            (layout.topics[entry.position].replicas.of(*it), layout.replicas.of(*it))
+        let is_crowded =
+            |broker: &BrokerId| roster.shares_rack(*broker, entry.staying(Some(*broker)));
+        let load = |broker: &BrokerId| {
+            (layout.topics[entry.position].replicas.of(*broker), layout.replicas.of(*broker))
         };
         let Some(source) = brokers().filter(is_crowded).max_by_key(load) else { continue };
         let adds_rack = |_: &Layout<'_>, target| !roster.shares_rack(target, brokers());
@@ -148,7 +150,8 @@ fn even_out(layout: &mut Layout<'_>, scope: Scope) -> Evened {
     // place.
     let mut count_min = 0;
     loop {
-        let load = |it: &BrokerId| (scope.tally(layout).of(*it), layout.replicas.of(*it));
+        let load =
+            |broker: &BrokerId| (scope.tally(layout).of(*broker), layout.replicas.of(*broker));
         let Some(source) = candidates.keys().copied().max_by_key(load) else { return evened };
         let tally = scope.tally(layout);
         let count = tally.of(source);
@@ -168,7 +171,10 @@ fn even_out(layout: &mut Layout<'_>, scope: Scope) -> Evened {
         };
         match layout.start_move(entry, Some(source), MoveReason::Balance, improves) {
             Err(Setback::Busy) if is_emptiest_busy(layout, scope) => return Evened::Busy,
-            Err(Setback::Busy) => (evened, count_min) = (Evened::Busy, count),
+            Err(Setback::Busy) => {
+                evened = Evened::Busy;
+                count_min = count;
+            }
             Err(Setback::Blocked(Hindrance::NoRoom)) => evened = evened.max(Evened::NoRoom),
             Ok(()) | Err(Setback::Blocked(_)) => {}
         }
@@ -177,8 +183,11 @@ fn even_out(layout: &mut Layout<'_>, scope: Scope) -> Evened {
 
 fn is_emptiest_busy(layout: &Layout<'_>, scope: Scope) -> bool {
     let is_busy = |broker| !layout.capacity.can_receive(broker, MoveReason::Balance);
-    let loads =
-        layout.roster.receivers.iter().map(|it| (scope.tally(layout).of(*it), is_busy(*it)));
+    let loads = layout
+        .roster
+        .receivers
+        .iter()
+        .map(|broker| (scope.tally(layout).of(*broker), is_busy(*broker)));
     loads.min().is_some_and(|(_, is_busy)| is_busy)
 }
 
@@ -209,7 +218,9 @@ fn candidates<'a>(layout: &Layout<'a>, scope: Scope) -> BTreeMap<BrokerId, Vec<E
         }
     }
     for entries in candidates.values_mut() {
-        entries.sort_by_cached_key(|it| Reverse(layout.measurements.size(it.at(), it.partition)));
+        entries.sort_by_cached_key(|entry| {
+            Reverse(layout.measurements.size(entry.at(), entry.partition))
+        });
     }
     candidates
 }

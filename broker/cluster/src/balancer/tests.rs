@@ -170,7 +170,9 @@ impl World {
     }
 
     fn set_fenced(&mut self, broker: i32, fenced: bool) {
-        let (broker, broker_epoch, replicas) = (id(broker), self.broker(broker).epoch, Vec::new());
+        let broker_epoch = self.broker(broker).epoch;
+        let broker = id(broker);
+        let replicas = Vec::new();
         self.submit(&ControllerRequest::ChangeFence { broker, broker_epoch, fenced, replicas });
     }
 
@@ -184,7 +186,8 @@ impl World {
 
     /// Reports which of the broker's two directories are offline, and which are full.
     fn set_disks(&mut self, broker: i32, offline: &[u8], troubled: &[u8]) {
-        let (broker, broker_epoch) = (id(broker), self.broker(broker).epoch);
+        let broker_epoch = self.broker(broker).epoch;
+        let broker = id(broker);
         let [offline, troubled] =
             [offline, troubled].map(|it| it.iter().map(|disk| directory(broker, *disk)).collect());
         self.submit(&ControllerRequest::ReportDirectories {
@@ -265,7 +268,8 @@ impl World {
             }
         }
         if !replicas.is_empty() {
-            let (broker, broker_epoch) = (broker.id, broker.epoch);
+            let broker_epoch = broker.epoch;
+            let broker = broker.id;
             self.submit(&ControllerRequest::AssignDirectories { broker, broker_epoch, replicas });
         }
     }
@@ -295,7 +299,8 @@ impl World {
             }
         }
         if !changes.is_empty() {
-            let (leader, broker_epoch) = (leader.id, leader.epoch);
+            let broker_epoch = leader.epoch;
+            let leader = leader.id;
             self.submit(&ControllerRequest::ChangeIsr { leader, broker_epoch, changes });
         }
     }

@@ -241,8 +241,9 @@ fn check_none_is_replaced(replaced: &[ReplacedRange]) -> Result<(), Refusal> {
     if replaced.is_empty() {
         return Ok(());
     }
-    let name =
-        |it: &ReplacedRange| format!("{}:{} from offset {}", it.topic, it.partition, it.start);
+    let name = |range: &ReplacedRange| {
+        format!("{}:{} from offset {}", range.topic, range.partition, range.start)
+    };
     let mut named: Vec<_> = replaced.iter().take(NAMED_MAX).map(name).collect();
     if replaced.len() > NAMED_MAX {
         named.push(format!(

@@ -23,7 +23,9 @@ pub(super) fn spread(plan: &mut Plan) -> Result<(), Refusal> {
         *preferred.entry(leader).or_default() += 1;
     }
     let mut records = Vec::new();
-    for partition in topic.partitions.iter().filter(|it| !it.pinned && it.moving.is_none()) {
+    for partition in
+        topic.partitions.iter().filter(|partition| !partition.pinned && partition.moving.is_none())
+    {
         let count = |broker: BrokerId| preferred.get(&broker).copied().unwrap_or(0);
         let least = partition.brokers().enumerate().min_by_key(|(_, broker)| count(*broker));
         let Some((former, (position, next))) = partition.brokers().next().zip(least) else {

@@ -91,13 +91,14 @@ fn best(
 ) -> Option<BrokerId> {
     let sole_controller = image.sole_controller();
     let candidates = partition.replicas.iter().enumerate();
-    let candidates = candidates.filter(|(_, it)| may_lead(it.broker) && is_live(image, it));
-    let best = candidates.min_by_key(|(place, it)| {
+    let candidates =
+        candidates.filter(|(_, replica)| may_lead(replica.broker) && is_live(image, replica));
+    let best = candidates.min_by_key(|(place, replica)| {
         (
-            Reverse(partition.reported_end(it.broker)),
-            !partition.isr.contains(&it.broker),
-            !is_healthy(image, it),
-            it.broker == sole_controller,
+            Reverse(partition.reported_end(replica.broker)),
+            !partition.isr.contains(&replica.broker),
+            !is_healthy(image, replica),
+            replica.broker == sole_controller,
             *place,
         )
     });

@@ -98,7 +98,7 @@ pub(super) fn store(
     factor: Option<Factor>,
     rules: &Rules,
 ) -> Result<(), Refusal> {
-    plan.add(Vec::from_iter(factor.and_then(|it| replicas::factor_record(before, it))))?;
+    plan.add(Vec::from_iter(factor.and_then(|factor| replicas::factor_record(before, factor))))?;
     let Some(topic) = plan.image().topic(before.id) else { return Ok(()) };
     let mut settings = TopicSettings::of(before, &rules.topic_defaults);
     // During a move, even a topic with the factor 1 has several replicas, which must agree on its

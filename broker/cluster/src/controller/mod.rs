@@ -84,7 +84,7 @@ pub(crate) use mirrors::promote;
 pub(crate) use move_requests::{finish_moves, move_replicas};
 pub(crate) use plan::Plan;
 pub(crate) use producer_ids::{grant, reserve};
-pub(crate) use registration::{is_older_copy, predecessor, register};
+pub(crate) use registration::{PlannedRegistration, is_older_copy, predecessor, register};
 pub(crate) use removal::remove_broker;
 pub(crate) use replicas::{elect, elect_leaders, rebuild, rebuild_in_place, replace_lost};
 pub(crate) use topics::{FactorChange, alter, create, delete};

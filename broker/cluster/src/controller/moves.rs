@@ -76,8 +76,9 @@ pub fn check_finish(image: &Image, topic: &Topic, partition: &Partition) -> Resu
     if partition.leader == BrokerId::NONE {
         return Err(MoveWait::NoLeader);
     }
-    let is_healthy =
-        |broker| partition.replica(broker).is_some_and(|it| election::is_healthy(image, it));
+    let is_healthy = |broker| {
+        partition.replica(broker).is_some_and(|replica| election::is_healthy(image, replica))
+    };
     for broker in partition.adding() {
         if planted(Defect::FinishBeforeInSync) {
             break;

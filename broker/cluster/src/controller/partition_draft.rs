@@ -3,10 +3,12 @@
 //! All rules for the lists are here, so that every request follows them:
 //!
 //! ```text
-//! ISR      -> eligible : leaves while the ISR falls below min.insync.replicas, or nobody leads; lacks no committed record
+//! ISR      -> eligible : leaves while the ISR falls below min.insync.replicas, or nobody leads;
+//!                        lacks no committed record
 //! new      -> eligible : is on a fenced broker, while the first ISR is below min.insync.replicas
 //! ISR      -> none     : leaves while enough members remain, or may lack committed records
-//! eligible -> none     : the ISR has min.insync.replicas members again, so more may be committed without it
+//! eligible -> none     : the ISR has min.insync.replicas members again, so more may be
+//!                        committed without it
 //! any      -> unclean  : stopped uncleanly, and the topic does not wait for syncs
 //! unclean  -> none     : another ISR of a leader was accepted
 //! any      -> unclean  : the cluster was recovered from a copy of its metadata

@@ -66,8 +66,14 @@ impl RegisteredDirectory {
     }
 }
 
-/// Registers a broker's start, and creates the cluster if there is none. Returns the broker's
-/// number and new epoch.
+/// The records of a registration, and the number and new epoch that they give the broker.
+pub(crate) struct PlannedRegistration {
+    pub(crate) records: Vec<Record>,
+    pub(crate) broker: BrokerId,
+    pub(crate) epoch: BrokerEpoch,
+}
+
+/// Registers a broker's start, and creates the cluster if there is none.
 ///
 /// In a cluster with other brokers, the broker is fenced until it has opened its logs, and leads
 /// nothing, because its replicas may have lost records. A single broker leads again immediately:
@@ -76,7 +82,7 @@ pub(crate) fn register(
     image: &Image,
     asked: &Registration,
     rules: &Rules,
-) -> Result<(Vec<Record>, BrokerId, BrokerEpoch), Refusal> {
+) -> Result<PlannedRegistration, Refusal> {
     let broker = broker_id(image, asked)?;
     check(image, broker, asked)?;
     let known = image.broker(broker);
@@ -85,7 +91,7 @@ pub(crate) fn register(
         && asked.incarnation != 0
     {
         // The response to the first request was lost.
-        return Ok((Vec::new(), broker, known.epoch));
+        return Ok(PlannedRegistration { records: Vec::new(), broker, epoch: known.epoch });
     }
     let mut plan = Plan::on(image);
     if image.is_empty() {
@@ -123,7 +129,7 @@ pub(crate) fn register(
             },
         )?;
     }
-    Ok((plan.into_records(), broker, epoch))
+    Ok(PlannedRegistration { records: plan.into_records(), broker, epoch })
 }
 
 /// The number that the broker requests, or that of the owner of its directories, or that of the
@@ -160,8 +166,9 @@ fn broker_id(image: &Image, asked: &Registration) -> Result<BrokerId, Refusal> {
 /// A broker that was lost before a recovery has no successor. Its partitions wait for its logs
 /// until an operator removes it, which is possible only while no process has its id.
 pub(crate) fn predecessor<'a>(image: &'a Image, asked: &Registration) -> Option<&'a Arc<Broker>> {
-    let owns_directory =
-        |known: &Arc<Broker>| asked.directories.iter().any(|it| known.directories.contains(&it.id));
+    let owns_directory = |known: &Arc<Broker>| {
+        asked.directories.iter().any(|directory| known.directories.contains(&directory.id))
+    };
     let has_id = asked.broker != BrokerId::NONE;
     if has_id || asked.endpoints.is_empty() || image.brokers().any(owns_directory) {
         return None;

@@ -78,7 +78,8 @@ pub(super) fn grow_internal_topics(plan: &mut Plan, rules: &Rules) -> Result<(),
     let Some(topic) = plan.image().topic_named(OFFSETS_TOPIC).cloned() else { return Ok(()) };
     let brokers = plan.image().staying_brokers().count();
     let factor = rules.replication_factor(brokers);
-    let is_short = |it: &Partition| it.moving.is_none() && it.replicas.len() < factor;
+    let is_short =
+        |partition: &Partition| partition.moving.is_none() && partition.replicas.len() < factor;
     if !topic.partitions.iter().any(|partition| is_short(partition)) {
         return Ok(());
     }
@@ -98,7 +99,7 @@ pub(super) fn grow_internal_topics(plan: &mut Plan, rules: &Rules) -> Result<(),
 /// partition has in-sync replicas. Earlier, writes would be refused. The default of an internal or
 /// automatic topic rises with its replicas.
 pub(super) fn raise_minimum(plan: &mut Plan, id: TopicId, rules: &Rules) -> Result<(), Refusal> {
-    let may_rise = |it: &&Arc<Topic>| it.internal || it.factor.is_some();
+    let may_rise = |topic: &&Arc<Topic>| topic.internal || topic.factor.is_some();
     let Some(topic) = plan.image().topic(id).filter(may_rise) else { return Ok(()) };
     let in_force = topic.insync_replicas_min();
     let factor = topic.replication_factor();
@@ -197,7 +198,7 @@ pub(crate) fn rebuild(
 ) -> Result<(Vec<Record>, Each<TopicPartition>), Refusal> {
     let known = image.broker(broker).ok_or(Refusal::UnknownBroker { broker })?;
     let is_lost = |partition: &Partition| {
-        partition.replica(broker).is_some_and(|it| known.offline.contains(&it.directory))
+        partition.replica(broker).is_some_and(|replica| known.offline.contains(&replica.directory))
     };
     let lost = image.partitions().filter(|(_, partition)| is_lost(partition));
     let lost = lost.map(|(topic, partition)| TopicPartition::new(topic.id, partition.index));
@@ -240,8 +241,10 @@ pub(crate) fn rebuild_in_place(
         if found != current {
             return Err(Refusal::StalePartition { partition, found, current });
         }
-        let is_copy = |it: &&Replica| {
-            it.broker != broker && entry.isr.contains(&it.broker) && election::is_healthy(now, it)
+        let is_copy = |replica: &&Replica| {
+            replica.broker != broker
+                && entry.isr.contains(&replica.broker)
+                && election::is_healthy(now, replica)
         };
         let has = entry.replicas.iter().filter(is_copy).count();
         let needed = topic.insync_replicas_min();

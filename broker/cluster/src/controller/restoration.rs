@@ -149,7 +149,7 @@ pub fn plan_restoration(
     let producer_id_first = producer_ids::first_producer_id(now).max(producer_max);
     let rules = Rules { producer_id_first, ..Rules::default() };
     let mut plan = Plan::on(&Image::default());
-    plan.add(register(plan.image(), &registration, &rules)?.0)?;
+    plan.add(register(plan.image(), &registration, &rules)?.records)?;
     plan.add(vec![producer_ids::skip_lost(plan.image())])?;
     let edit = |(name, value)| SettingEdit { broker: BrokerId::NONE, name, value: Some(value) };
     let edits: Vec<_> = settings.clone().into_iter().map(edit).collect();
@@ -168,7 +168,8 @@ pub fn plan_restoration(
     attachment::await_store(&mut plan, false)?;
     plan.add(access.records.clone())?;
     for (group, configs) in groups {
-        let changes: Vec<_> = configs.clone().into_iter().map(|it| (it.0, Some(it.1))).collect();
+        let changes: Vec<_> =
+            configs.clone().into_iter().map(|(name, value)| (name, Some(value))).collect();
         plan.add(change_group_configs(plan.image(), group, &changes)?)?;
     }
     Ok(plan.into_records())

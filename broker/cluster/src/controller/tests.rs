@@ -163,7 +163,8 @@ impl Cluster {
     }
 
     fn change_fence(&mut self, broker: i32, fenced: bool, replicas: &[ReplicaReport]) {
-        let (broker, broker_epoch) = (id(broker), self.epoch(broker));
+        let broker_epoch = self.epoch(broker);
+        let broker = id(broker);
         let replicas = replicas.to_vec();
         self.submit(&ControllerRequest::ChangeFence { broker, broker_epoch, fenced, replicas })
             .unwrap();
@@ -173,7 +174,8 @@ impl Cluster {
     pub(super) fn assign(&mut self, broker: i32, partitions: &[i32]) {
         let replicas =
             partitions.iter().map(|index| self.created(*index, directory(broker))).collect();
-        let (broker, broker_epoch) = (id(broker), self.epoch(broker));
+        let broker_epoch = self.epoch(broker);
+        let broker = id(broker);
         self.submit(&ControllerRequest::AssignDirectories { broker, broker_epoch, replicas })
             .unwrap();
     }

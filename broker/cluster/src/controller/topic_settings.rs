@@ -9,7 +9,8 @@
 //! min.insync.replicas          1        in force: at most the number of replicas
 //! min.insync.replicas:set      2        as it was set
 //! durability                   synced   in force
-//! durability:default           synced   the default when the topic was created, or when the setting was reset
+//! durability:default           synced   the default when the topic was created, or when the
+//!                                       setting was reset
 //! ```
 //!
 //! Before [`OPERATIONS_SINCE`] there is no second entry, and values are stored in normal form. A

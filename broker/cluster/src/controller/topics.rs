@@ -106,8 +106,9 @@ impl Image {
         let mut words = name.as_str().split(['.', '_']);
         let mut starts = vec![words.next()?.to_owned()];
         for word in words {
-            let longer =
-                starts.iter().flat_map(|it| [format!("{it}.{word}"), format!("{it}_{word}")]);
+            let longer = starts
+                .iter()
+                .flat_map(|start| [format!("{start}.{word}"), format!("{start}_{word}")]);
             let is_used =
                 |start: &String| first_from(start).is_some_and(|it| it.as_str().starts_with(start));
             starts = longer.filter(is_used).collect();
@@ -147,7 +148,7 @@ pub(crate) fn alter(
             plan.add(replicas::set_factor(image, topic, factor, |it| it.replicas.len() != factor))?;
         }
         let stored = topic.factor.map(|_| Factor::new(factor, false));
-        plan.add(Vec::from_iter(stored.and_then(|it| replicas::factor_record(topic, it))))?;
+        plan.add(Vec::from_iter(stored.and_then(|factor| replicas::factor_record(topic, factor))))?;
     } else if how == FactorChange::ByMoves {
         let automatic = Factor::new(topic.replication_factor(), true);
         plan.add(Vec::from_iter(replicas::factor_record(topic, automatic)))?;

@@ -28,8 +28,9 @@ pub(super) fn shed_troubled(image: &Image, topic: &Topic, draft: &mut PartitionD
     if !has_enough(image, topic, partition) {
         return;
     }
-    let is_troubled =
-        |it: &&Replica| it.broker != partition.leader && !election::is_healthy(image, it);
+    let is_troubled = |replica: &&Replica| {
+        replica.broker != partition.leader && !election::is_healthy(image, replica)
+    };
     let troubled: Vec<BrokerId> =
         members(partition).filter(is_troubled).map(|it| it.broker).collect();
     for broker in troubled {
@@ -52,7 +53,7 @@ pub(crate) fn report_sickness(
 
 /// Whether the ISR has `min.insync.replicas` healthy members.
 pub(super) fn has_enough(image: &Image, topic: &Topic, partition: &Partition) -> bool {
-    let healthy = members(partition).filter(|it| election::is_healthy(image, it));
+    let healthy = members(partition).filter(|replica| election::is_healthy(image, replica));
     healthy.count() >= topic.insync_replicas_min().max(1)
 }
 

@@ -52,6 +52,18 @@ pub struct VoterSelection {
     voting: BTreeMap<BrokerId, BrokerEpoch>,
 }
 
+/// How well a broker suits as a voter, the best first.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum Suitability {
+    Controller,
+    Good,
+    /// It does not vote yet, and has a troubled directory.
+    Troubled,
+    /// It votes, but has been fenced for so long that it is to be replaced.
+    Lost,
+    Draining,
+}
+
 impl VoterSelection {
     /// The brokers to make voters, in ascending order, or `None` if nothing is to be done. Call
     /// this with each new image and at least once a minute. It returns the same set until that is
@@ -72,7 +84,8 @@ impl VoterSelection {
         let count = |is_good: &dyn Fn(&Broker) -> bool| {
             wanted.iter().filter(|one| image.broker(**one).is_some_and(|it| is_good(it))).count()
         };
-        let may_vote = count(&|it| current.contains(&it.id) || is_available(it)) == wanted.len();
+        let may_vote =
+            count(&|broker| current.contains(&broker.id) || is_available(broker)) == wanted.len();
         let has_majority = 2 * count(&|it| !it.fenced) > wanted.len();
         (!is_settled && may_vote && has_majority).then_some(wanted)
     }
@@ -106,21 +119,22 @@ impl VoterSelection {
         let may_join = |broker: &Broker| is_available(broker) && !image.is_draining(broker.id);
         let live = image.brokers().filter(|it| may_join(it)).count();
         let mut open: Vec<&Arc<Broker>> =
-            image.brokers().filter(|it| is_voter(it) || may_join(it)).collect();
+            image.brokers().filter(|broker| is_voter(broker) || may_join(broker)).collect();
         let count_max = VOTERS_MAX.min(open.len()).min(image.staying_brokers().count());
         let count = voter_count(live).max(current.len()).min(count_max);
         let mut chosen: Vec<&Arc<Broker>> = Vec::new();
         while chosen.len() < odd(count) {
             let cost = |(_, one): &(usize, &&Arc<Broker>)| {
                 let rank = match (is_voter(one), is_lost(one)) {
-                    _ if image.is_draining(one.id) => 4,
-                    _ if one.id == image.controller() => 0,
-                    (true, false) => 1,
-                    (false, _) if one.troubled.is_empty() => 1,
-                    (false, _) => 2,
-                    (true, true) => 3,
+                    _ if image.is_draining(one.id) => Suitability::Draining,
+                    _ if one.id == image.controller() => Suitability::Controller,
+                    (true, false) => Suitability::Good,
+                    (false, _) if one.troubled.is_empty() => Suitability::Good,
+                    (false, _) => Suitability::Troubled,
+                    (true, true) => Suitability::Lost,
                 };
-                let same_rack = chosen.iter().filter(|it| it.rack.is_some() && it.rack == one.rack);
+                let same_rack =
+                    chosen.iter().filter(|other| other.rack.is_some() && other.rack == one.rack);
                 (rank, same_rack.count(), !is_voter(one), one.fenced, one.id)
             };
             let Some((place, _)) = open.iter().enumerate().min_by_key(cost) else { break };
@@ -138,7 +152,7 @@ fn live_starts(
     voters: &[BrokerId],
 ) -> impl Iterator<Item = (BrokerId, BrokerEpoch)> {
     let known = voters.iter().filter_map(|one| image.broker(*one));
-    known.filter(|it| !it.fenced).map(|it| (it.id, it.epoch))
+    known.filter(|it| !it.fenced).map(|broker| (broker.id, broker.epoch))
 }
 
 /// The brokers that vote once a change that has begun is complete.

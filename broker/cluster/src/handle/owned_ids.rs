@@ -26,14 +26,21 @@ const USERS_MAX: usize = 10_000;
 const BLOCK_AGE_MAX: Duration = Duration::from_mins(4);
 
 /// The unused ids of a block, and the time of its reservation.
-type DatedBlock = Option<(ProducerIdBlock, Instant)>;
+#[derive(Debug)]
+struct DatedBlock {
+    ids: ProducerIdBlock,
+    reserved: Instant,
+}
+
+/// `None` until the first block of the user is reserved.
+type CurrentBlock = Arc<Mutex<Option<DatedBlock>>>;
 
 /// The current block of each user. A block is locked while its successor is reserved.
 #[derive(Debug, Default)]
-pub(super) struct UserBlocks(Mutex<HashMap<String, Arc<Mutex<DatedBlock>>>>);
+pub(super) struct UserBlocks(Mutex<HashMap<String, CurrentBlock>>);
 
 impl UserBlocks {
-    async fn of(&self, user: &str) -> Arc<Mutex<DatedBlock>> {
+    async fn of(&self, user: &str) -> CurrentBlock {
         let mut blocks = self.0.lock().await;
         if blocks.len() >= USERS_MAX && !blocks.contains_key(user) {
             blocks.clear();
@@ -69,7 +76,7 @@ impl MetadataHandle {
         }
         let request = GrantProducerIds { broker: self.broker, user: user.to_owned() };
         let granted = self.execute(request, timeout).await.ok()?;
-        block.insert((granted, Instant::now())).0.take()
+        block.insert(DatedBlock { ids: granted, reserved: Instant::now() }).ids.take()
     }
 
     /// Whether the id belongs to another user. An image that knows an id also knows its owner.
@@ -78,9 +85,9 @@ impl MetadataHandle {
     }
 }
 
-fn take_fresh(block: &mut DatedBlock, now: Instant) -> Option<ProducerId> {
-    let (ids, _) = block.as_mut().filter(|(_, reserved)| now - *reserved < BLOCK_AGE_MAX)?;
-    ids.take()
+fn take_fresh(block: &mut Option<DatedBlock>, now: Instant) -> Option<ProducerId> {
+    let fresh = block.as_mut().filter(|block| now - block.reserved < BLOCK_AGE_MAX)?;
+    fresh.ids.take()
 }
 
 #[cfg(test)]
@@ -90,7 +97,7 @@ mod tests {
     #[test]
     fn old_block_assigns_no_id() {
         let reserved = Instant::now();
-        let mut block = Some((ProducerIdBlock::of(7..9), reserved));
+        let mut block = Some(DatedBlock { ids: ProducerIdBlock::of(7..9), reserved });
         assert_eq!(take_fresh(&mut block, reserved), Some(ProducerId::new(7)));
         assert_eq!(take_fresh(&mut block, reserved + BLOCK_AGE_MAX), None);
     }

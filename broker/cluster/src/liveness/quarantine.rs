@@ -68,6 +68,13 @@ pub(super) struct Quarantine {
     histories: BTreeMap<BrokerId, History>,
 }
 
+/// The median duration of a broker's syncs, as it has reported it.
+#[derive(Clone, Copy, Debug)]
+struct SyncReport {
+    median: Duration,
+    received: Duration,
+}
+
 /// The health of one broker, across its starts.
 #[derive(Debug, Default)]
 struct History {
@@ -83,8 +90,7 @@ struct History {
     /// For each other broker, the number of its reports in a row that name this broker as
     /// unreachable.
     complaints: BTreeMap<BrokerId, usize>,
-    /// Its median sync, and the time of that report.
-    syncs: Option<(Duration, Duration)>,
+    syncs: Option<SyncReport>,
     slow_since: Option<Duration>,
     /// Its sign at the last decision.
     sign: Option<Sickness>,
@@ -138,8 +144,9 @@ impl Quarantine {
         let Some(began) = history.trouble_began.filter(|_| had_trouble && !has_trouble) else {
             return;
         };
-        let shares =
-            |it: &&History| it.trouble_began.is_some_and(|theirs| theirs + COMMON_WITHIN >= began);
+        let shares = |other: &&History| {
+            other.trouble_began.is_some_and(|theirs| theirs + COMMON_WITHIN >= began)
+        };
         if self.histories.values().filter(shares).count() == 1 {
             self.histories.entry(broker).and_modify(|history| history.count_outage(now));
         }
@@ -162,7 +169,8 @@ impl Quarantine {
     ) {
         for (broker, history) in &mut self.histories {
             if *broker == usage.broker {
-                history.syncs = usage.sync_median.map(|median| (median, now));
+                history.syncs =
+                    usage.sync_median.map(|median| SyncReport { median, received: now });
             } else if usage.unreachable.contains(broker) && counts(*broker) {
                 *history.complaints.entry(usage.broker).or_default() += 1;
             } else {
@@ -256,7 +264,8 @@ impl History {
     }
 
     fn median(&self, now: Duration) -> Option<Duration> {
-        self.syncs.filter(|(_, at)| now < *at + REPORT_AGE_MAX).map(|(median, _)| median)
+        let report = self.syncs?;
+        (now < report.received + REPORT_AGE_MAX).then_some(report.median)
     }
 
     /// Begins or extends a quarantine. `first` is the duration without a relapse.

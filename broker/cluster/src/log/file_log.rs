@@ -3,7 +3,8 @@
 //!
 //! ```text
 //!     metadata/00000000000000000412.snapshot    the image as of entry 412
-//!     metadata/00000000000000000412.log         entries 413, 414, … each synced before the next is written
+//!     metadata/00000000000000000412.log         entries 413, 414, … each synced before the next
+//!                                               is written
 //! ```
 //! A new folder starts with `00000000000000000000.log` only. Once the log is large, the next pair
 //! is written under temporary names, synced and renamed, and the folder is synced; only then the

@@ -31,7 +31,8 @@ pub(super) struct BalancerMailbox {
 
 impl BalancerMailbox {
     pub(super) fn post_usage(&self, image: &Image, usage: Usage, now: Monotonic) {
-        if image.broker(usage.broker).is_some_and(|it| it.incarnation == usage.incarnation) {
+        if image.broker(usage.broker).is_some_and(|broker| broker.incarnation == usage.incarnation)
+        {
             self.usage.locked().insert(usage.broker, (usage, now));
         }
     }

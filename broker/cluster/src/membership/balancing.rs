@@ -4,8 +4,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use thalweg_base::metrics::{BalanceMetrics, amount};
 use thalweg_base::run_blocking;
+use thalweg_metrics::{BalanceMetrics, amount};
 use tokio_util::sync::CancellationToken;
 
 use super::service::ControllerService;

@@ -75,7 +75,8 @@ impl ClusterChecker {
         let asked: Vec<_> =
             before.brokers().filter(is_relied_on).map(|it| self.ask(&before, it)).collect();
         let confirmed = || tokio::time::timeout(ANSWER_MAX, self.heartbeats.current());
-        let is_sick = |it: &&Arc<Broker>| !it.fenced && !it.stopping && !is_well(it);
+        let is_sick =
+            |broker: &&Arc<Broker>| !broker.fenced && !broker.stopping && !is_well(broker);
         let sick = before.brokers().filter(|it| stop.is_none() && is_sick(it));
         let sick: Vec<_> = sick.map(|it| self.ask_sick(it)).collect();
         let (answers, of_sick, first) = join3(join_all(asked), join_all(sick), confirmed()).await;
@@ -85,7 +86,8 @@ impl ClusterChecker {
         let mut contact = Contact { is_current, ..Contact::default() };
         contact.problems.extend(of_sick.into_iter().flatten());
         for broker in image.brokers().filter(is_relied_on) {
-            let answer = answers.iter().flatten().find(|it| it.incarnation == broker.incarnation);
+            let answer =
+                answers.iter().flatten().find(|answer| answer.incarnation == broker.incarnation);
             let Some(answer) = answer else {
                 contact.silent.push(broker.id);
                 continue;

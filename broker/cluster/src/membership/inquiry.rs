@@ -64,7 +64,9 @@ pub async fn read_clocks(
     let image = service.image();
     let mut times = PeerTimes { is_alone: true, ..PeerTimes::default() };
     let mut calls = FuturesUnordered::new();
-    for broker in image.brokers().filter(|it| it.id != service.broker() && is_asked(it.id)) {
+    for broker in
+        image.brokers().filter(|broker| broker.id != service.broker() && is_asked(broker.id))
+    {
         if broker.metadata_version_max >= WITNESSES_SINCE {
             times.is_alone = false;
             times.silent += usize::from(!broker.fenced);

@@ -81,9 +81,7 @@ pub async fn join_cluster(
     if registration.cluster == ClusterId::NONE {
         registration.cluster = image.cluster();
     } else if registration.cluster != image.cluster() {
-        let own = registration.cluster;
-        let found = image.cluster();
-        return Err(JoinError::OtherCluster { own, found });
+        return Err(JoinError::OtherCluster { own: registration.cluster, found: image.cluster() });
     }
     let incarnation = registration.incarnation;
     let registering = Registering::new(registration, &image);

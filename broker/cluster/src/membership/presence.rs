@@ -72,11 +72,9 @@ impl Presence {
 
 impl fmt::Debug for Presence {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let broker = self.broker;
-        let epoch = self.epoch;
         f.debug_struct("Presence")
-            .field("broker", &broker)
-            .field("epoch", &epoch)
+            .field("broker", &self.broker)
+            .field("epoch", &self.epoch)
             .finish_non_exhaustive()
     }
 }

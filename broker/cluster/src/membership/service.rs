@@ -101,7 +101,7 @@ impl ControllerService {
     fn describe_controller(&self) -> ControllerView {
         let image = self.image();
         let status = self.status.get();
-        let answers = status.is_some_and(|it| *it.borrow() != BrokerStatus::NoResponse);
+        let answers = status.is_some_and(|status| *status.borrow() != BrokerStatus::NoResponse);
         ControllerView {
             controller: image.controller(),
             is_reachable: self.is_controller() || answers,

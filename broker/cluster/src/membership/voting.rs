@@ -116,10 +116,13 @@ async fn tend_voters(service: &ControllerService) {
 async fn elect_coordinators(service: &ControllerService) {
     let image = service.image();
     let Some(topic) = image.topic_named(OFFSETS_TOPIC) else { return };
-    let partitions = topic.partitions.iter().map(|it| TopicPartition::new(topic.id, it.index));
-    let partitions = partitions.collect();
-    let leader = BrokerId::NONE;
-    let request = ControllerRequest::Elect { partitions, leader, unclean: false };
+    let partitions =
+        topic.partitions.iter().map(|partition| TopicPartition::new(topic.id, partition.index));
+    let request = ControllerRequest::Elect {
+        partitions: partitions.collect(),
+        leader: BrokerId::NONE,
+        unclean: false,
+    };
     if let Err(error) = service.metadata().submit(request, REQUEST_TIMEOUT).await {
         tracing::warn!(%error, "cannot spread the coordinators of groups over the brokers");
     }

@@ -43,6 +43,7 @@ impl Delta {
                 .partition(partition.index)
                 .is_none_or(|old| !Arc::ptr_eq(old, partition) && old != *partition)
         });
-        self.partitions_changed.extend(changed.map(|it| TopicPartition::new(topic.id, it.index)));
+        self.partitions_changed
+            .extend(changed.map(|partition| TopicPartition::new(topic.id, partition.index)));
     }
 }

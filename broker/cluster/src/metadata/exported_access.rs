@@ -38,16 +38,19 @@ impl ExportedAccess {
     }
 
     pub fn user_count(&self) -> usize {
-        self.records.iter().filter(|it| matches!(it, Record::CredentialsChanged(_))).count()
+        self.records.iter().filter(|record| matches!(record, Record::CredentialsChanged(_))).count()
     }
 
     pub fn acl_count(&self) -> usize {
-        let added = |it: &Record| if let Record::AclsChanged(it) = it { it.added.len() } else { 0 };
+        let added = |record: &Record| match record {
+            Record::AclsChanged(change) => change.added.len(),
+            _ => 0,
+        };
         self.records.iter().map(added).sum()
     }
 
     pub fn quota_count(&self) -> usize {
-        self.records.iter().filter(|it| matches!(it, Record::QuotaChanged(_))).count()
+        self.records.iter().filter(|record| matches!(record, Record::QuotaChanged(_))).count()
     }
 }
 

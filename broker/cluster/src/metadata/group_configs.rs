@@ -33,7 +33,7 @@ impl GroupConfigs {
 
     /// The groups whose settings differ in `old`.
     pub(super) fn changed_since<'a>(&'a self, old: &'a Self) -> impl Iterator<Item = Arc<str>> {
-        self.by_group.differences(&old.by_group).map(|(group, ..)| Arc::clone(group))
+        self.by_group.differences(&old.by_group).map(|changed| Arc::clone(changed.key))
     }
 
     pub(super) fn change(&mut self, group: &str, changes: &BTreeMap<String, Option<String>>) {

@@ -55,7 +55,7 @@ pub(crate) const MIN_INSYNC_REPLICAS: &str = "min.insync.replicas";
 pub type Configs = BTreeMap<String, String>;
 
 pub(crate) fn is_switched_on(configs: &Configs, setting: &str) -> bool {
-    configs.get(setting).is_some_and(|it| it.trim().eq_ignore_ascii_case("true"))
+    configs.get(setting).is_some_and(|value| value.trim().eq_ignore_ascii_case("true"))
 }
 
 fields! {
@@ -395,7 +395,10 @@ impl Topic {
     /// The number of replicas that every partition has for certain, whether its move finishes or is
     /// cancelled.
     pub(crate) fn replicas_min(&self) -> usize {
-        let counts = self.partitions.iter().map(|it| it.settled_count().min(it.target().count()));
+        let counts = self
+            .partitions
+            .iter()
+            .map(|partition| partition.settled_count().min(partition.target().count()));
         counts.min().unwrap_or(1)
     }
 
@@ -651,7 +654,9 @@ impl Image {
 
     /// Every move with its topic and partition.
     pub fn moves(&self) -> impl Iterator<Item = (&Arc<Topic>, &Arc<Partition>, &Move)> {
-        self.topics.moving().filter_map(|(topic, it)| Some((topic, it, it.moving.as_ref()?)))
+        self.topics
+            .moving()
+            .filter_map(|(topic, partition)| Some((topic, partition, partition.moving.as_ref()?)))
     }
 
     /// The first producer id that is not reserved yet.

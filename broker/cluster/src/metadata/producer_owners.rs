@@ -23,11 +23,11 @@ pub(crate) struct ProducerOwners {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-struct OwnedRange {
-    first: ProducerId,
+pub(super) struct OwnedRange {
+    pub(super) first: ProducerId,
     /// The first id after the range.
-    end: ProducerId,
-    user: Arc<str>,
+    pub(super) end: ProducerId,
+    pub(super) user: Arc<str>,
 }
 
 impl ProducerOwners {
@@ -55,9 +55,8 @@ impl ProducerOwners {
         }
     }
 
-    /// The user, the first id and the end of each range.
-    pub(super) fn ranges(&self) -> impl Iterator<Item = (&str, ProducerId, ProducerId)> {
-        self.ranges.iter().map(|range| (&*range.user, range.first, range.end))
+    pub(super) fn ranges(&self) -> impl Iterator<Item = &OwnedRange> {
+        self.ranges.iter()
     }
 }
 

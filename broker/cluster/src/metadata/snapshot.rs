@@ -65,8 +65,9 @@ impl Image {
             let next = self.producer_next;
             records.push(ProducerIdsReserved { broker, next }.into());
         }
-        records.extend(self.producer_owners.ranges().map(|(user, first, end)| {
-            ProducerIdsGranted { user: user.to_owned(), first, end }.into()
+        records.extend(self.producer_owners.ranges().map(|range| {
+            let user = range.user.to_string();
+            ProducerIdsGranted { user, first: range.first, end: range.end }.into()
         }));
         records.extend(access_records(&self.access));
         records.extend(self.group_configs.iter().map(|(group, configs)| {
@@ -141,8 +142,8 @@ fn tiering_records(tiering: &Tiering) -> impl Iterator<Item = Record> {
 fn access_records(access: &Access) -> impl Iterator<Item = Record> {
     let salt_key = access.salt_key.clone().map(|key| Record::from(SaltKeyChosen { key }));
     let users = access.users().map(|(name, user)| {
-        let (user, credentials) = (name.to_owned(), user.credentials().to_vec());
-        Record::from(CredentialsChanged { user, credentials })
+        let credentials = user.credentials().to_vec();
+        Record::from(CredentialsChanged { user: name.to_owned(), credentials })
     });
     let added: Vec<_> = access.acls().iter().cloned().collect();
     let acls = (!added.is_empty()).then(|| AclsChanged { removed: Vec::new(), added }.into());

@@ -4,8 +4,10 @@
 //! Heads are a map of their own, so that an upload changes no partition's entry.
 //!
 //! ```text
-//!     owner       -> reader      : another cluster writes a catalog, or the metadata returns to an older state
-//!     any         -> awaiting    : the cluster is recovered or restored; its tiered partitions get no leaders
+//!     owner       -> reader      : another cluster writes a catalog, or the metadata returns to
+//!                                  an older state
+//!     any         -> awaiting    : the cluster is recovered or restored; its tiered partitions
+//!                                  get no leaders
 //!     not owner   -> reader      : the store is attached; the cluster forgets its catalogs
 //!     not owner   -> taking over : the store is attached in order to write to it
 //!     taking over -> owner       : a catalog is written; the partitions get leaders
@@ -227,7 +229,7 @@ impl Tiering {
     /// The heads that differ from those of `old`; `None` for a head that was removed.
     pub fn heads_since(&self, old: &Self) -> Vec<(TopicPartition, Option<Head>)> {
         let differences = self.heads.differences(&old.heads);
-        differences.map(|(at, _, head)| (*at, head.copied())).collect()
+        differences.map(|changed| (*changed.key, changed.new.copied())).collect()
     }
 
     pub fn claim(&self) -> &StoreClaim {

@@ -48,7 +48,7 @@ pub(super) struct Leadership {
     followed: BTreeMap<VoterId, Monotonic>,
     /// The times that each other voter took for its last two answers that needed a sync. The
     /// shorter counts, so that one outlier does not excuse a hang hours later.
-    stored_in: BTreeMap<VoterId, (Duration, Duration)>,
+    stored_in: BTreeMap<VoterId, StoreTimes>,
     /// The last message of another leader, unless it has resigned or may have been replaced since.
     last_message: Option<Monotonic>,
     /// The value of `last_message` at this voter's last election.
@@ -59,6 +59,12 @@ pub(super) struct Leadership {
 struct Pause {
     began: Monotonic,
     until: Monotonic,
+}
+
+#[derive(Debug)]
+struct StoreTimes {
+    earlier: Duration,
+    last: Duration,
 }
 
 impl Leadership {
@@ -98,9 +104,9 @@ impl Leadership {
     pub(super) fn review_disk(&mut self, writing_for: Duration, voters: &Voters) -> bool {
         let all = voters.all();
         let times = all.iter().filter_map(|voter| self.stored_in.get(voter));
-        let mut times: Vec<_> = times.map(|(earlier, last)| earlier.min(last)).collect();
+        let mut times: Vec<_> = times.map(|times| times.earlier.min(times.last)).collect();
         times.sort_unstable();
-        let others = times.get(all.len() / 2).or(times.last()).map_or(Duration::ZERO, |it| **it);
+        let others = times.get(all.len() / 2).or(times.last()).copied().unwrap_or_default();
         let hangs = all.len() > 1 && writing_for > WRITE_MAX.max(others * SLOWER_MAX);
         !std::mem::replace(&mut self.hangs, hangs) && hangs
     }
@@ -110,8 +116,9 @@ impl Leadership {
     pub(super) fn followed(&mut self, voter: VoterId, now: Monotonic, stored_in: Option<Duration>) {
         self.followed.insert(voter, now);
         if let Some(time) = stored_in {
-            let times = self.stored_in.entry(voter).or_insert((time, time));
-            *times = (times.1, time);
+            let times =
+                self.stored_in.entry(voter).or_insert(StoreTimes { earlier: time, last: time });
+            *times = StoreTimes { earlier: times.last, last: time };
         }
     }
 

@@ -156,13 +156,19 @@ impl Quorum {
                 // An earlier attempt has failed after this step.
                 return Ok(image.voters().only().filter(|voter| voter.broker == broker));
             }
-            let named_by = image.index().next();
-            let term = Term::FIRST;
-            let voters = Voters { named_by, term, groups: vec![vec![voter]], learners: Vec::new() };
-            let planned_on = image.changed();
-            let time = TimestampMs::NONE;
+            let voters = Voters {
+                named_by: image.index().next(),
+                term: Term::FIRST,
+                groups: vec![vec![voter]],
+                learners: Vec::new(),
+            };
             let records = [VotersChanged { voters }.into()];
-            copy.propose(Proposal { planned_on, time, records: &records }).map(|_| Some(voter))
+            let proposal = Proposal {
+                planned_on: image.changed(),
+                time: TimestampMs::NONE,
+                records: &records,
+            };
+            copy.propose(proposal).map(|_| Some(voter))
         });
         match voter.await? {
             Some(voter) => self.create(voter).await,
@@ -197,8 +203,8 @@ impl Quorum {
             }
             // A voter that lacks entries, or cannot be reached, would count towards the majority.
             let last = node.raft.metrics().borrow().last_log_index;
-            let has_all = |it: &RaftMetrics<VoterId, EmptyNode>| {
-                let sent = it.replication.as_ref().and_then(|all| all.get(voter));
+            let has_all = |metrics: &RaftMetrics<VoterId, EmptyNode>| {
+                let sent = metrics.replication.as_ref().and_then(|all| all.get(voter));
                 sent.is_some_and(|id| id.as_ref().map(|id| id.index) >= last)
             };
             let copied = node.raft.wait(None).metrics(has_all, "a new voter has all entries").await;

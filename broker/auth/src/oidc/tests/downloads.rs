@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 use thalweg_base::config::BrokerConfig;
-use thalweg_base::metrics::Metrics;
 use thalweg_harness::TokenSigner;
+use thalweg_metrics::Metrics;
 use thalweg_tls::issuing::{Authority, always};
 use thalweg_tls::{ClientCertificates, Stream, server_config};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};

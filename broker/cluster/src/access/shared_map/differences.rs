@@ -5,6 +5,13 @@ use std::{iter, ptr};
 
 use super::{LARGER, Node, SMALLER, SharedMap};
 
+/// A key whose value differs between two versions of a map. At least one of them has the key.
+pub(crate) struct ChangedKey<'a, K, V> {
+    pub(crate) key: &'a K,
+    pub(crate) old: Option<&'a V>,
+    pub(crate) new: Option<&'a V>,
+}
+
 /// The parts of a map that are not compared yet. The part with the smallest keys is the last.
 struct Remainder<'a, K, V>(Vec<Part<'a, K, V>>);
 
@@ -19,7 +26,7 @@ impl<K: Ord, V: PartialEq> SharedMap<K, V> {
     pub(crate) fn differences<'a>(
         &'a self,
         old: &'a Self,
-    ) -> impl Iterator<Item = (&'a K, Option<&'a V>, Option<&'a V>)> {
+    ) -> impl Iterator<Item = ChangedKey<'a, K, V>> {
         let mut old = Remainder::of(old);
         let mut new = Remainder::of(self);
         let unshared = iter::from_fn(move || {
@@ -27,9 +34,13 @@ impl<K: Ord, V: PartialEq> SharedMap<K, V> {
             let before = old.0.pop_if(|_| order.is_le()).map(|part| part.node);
             let after = new.0.pop_if(|_| order.is_ge()).map(|part| part.node);
             let key = &before.or(after)?.key;
-            Some((key, before.map(|node| &node.value), after.map(|node| &node.value)))
+            Some(ChangedKey {
+                key,
+                old: before.map(|node| &node.value),
+                new: after.map(|node| &node.value),
+            })
         });
-        unshared.filter(|(_, before, after)| before != after)
+        unshared.filter(|changed| changed.old != changed.new)
     }
 }
 
@@ -99,7 +110,8 @@ mod tests {
             let old = &versions[versions.len() - 1 - age];
             let all = (0..60_u8).map(|key| (key, old.get(&key), map.get(&key)));
             let expected = all.filter(|(_, before, after)| before != after);
-            let found = map.differences(old).map(|(key, before, after)| (*key, before, after));
+            let found =
+                map.differences(old).map(|changed| (*changed.key, changed.old, changed.new));
             assert!(found.eq(expected), "{old:?} {map:?}");
             versions.push(map.clone());
         }

@@ -172,7 +172,8 @@ fn directory_is_assigned_once() {
 fn stopping_broker_hands_over() {
     let mut cluster = Cluster::with_partition(&[]);
     let stop = |cluster: &mut Cluster, broker: i32| {
-        let (broker, broker_epoch) = (id(broker), cluster.epoch(broker));
+        let broker_epoch = cluster.epoch(broker);
+        let broker = id(broker);
         cluster.submit(&ControllerRequest::StopBroker { broker, broker_epoch }).unwrap()
     };
     assert_eq!(stop(&mut cluster, 2), ControllerResponse::Stopping { leaderships: 0 });

@@ -105,9 +105,9 @@ fn read_snapshot(
     let path = log_folder::path(folder, found.base, Extension::Snapshot);
     let bytes = Bytes::from(io(&path, "read", files.read_small(&path, FILE_BYTES_MAX))?);
     let snapshot = stored::decode_snapshot(&bytes).map_err(|error| refuse(&path, error))?;
-    let (found, expected) = (snapshot.last.index, found.base);
-    if found != expected {
-        let reason = format!("its last index is {found}, but its name says {expected}");
+    let last = snapshot.last.index;
+    if last != found.base {
+        let reason = format!("its last index is {last}, but its name says {}", found.base);
         return Err(MetadataLogError::Corrupt { path, position: 0, reason });
     }
     Ok(snapshot)

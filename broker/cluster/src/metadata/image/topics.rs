@@ -97,7 +97,11 @@ impl Topics {
         &'a self,
         old: &'a Self,
     ) -> impl Iterator<Item = ChangedTopic<'a>> {
-        self.by_id.differences(&old.by_id).map(|(id, old, new)| ChangedTopic { id: *id, old, new })
+        self.by_id.differences(&old.by_id).map(|changed| ChangedTopic {
+            id: *changed.key,
+            old: changed.old,
+            new: changed.new,
+        })
     }
 
     /// Adds a topic whose id and name are unused.
