@@ -11,20 +11,15 @@
 //! Holds no ACL. Each check reads the image that it is given, so a revocation applies to open
 //! connections, too.
 
-mod denied;
-mod resource;
-
 use std::collections::HashSet;
+use std::fmt;
 use std::net::IpAddr;
 use std::sync::Arc;
 
 use thalweg_base::config::{AccessMode, BrokerConfig};
 use thalweg_cluster::{Decision, Image, OFFSETS_TOPIC, Subject};
-use thalweg_protocol::access::{ADMIN, Operation, ResourceKind};
+use thalweg_protocol::access::{ADMIN, CLUSTER_NAME, NAME_BYTES_MAX, Operation, ResourceKind};
 
-pub use self::denied::Denied;
-use self::denied::Remedy;
-pub use self::resource::Resource;
 use crate::audit::{Audit, AuditEvent, AuditOutcome, Counting};
 use crate::identity::{Identity, Principal};
 
@@ -297,6 +292,104 @@ fn decide<'a>(
 /// The records of the internal topic describe all groups, so no right on topics covers them.
 fn reads_internal(operation: Operation, kind: ResourceKind, name: &str) -> bool {
     (operation, kind, name) == (Operation::Read, ResourceKind::Topic, OFFSETS_TOPIC)
+}
+
+/// A resource, as a request names it. It need not exist.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Resource<'a> {
+    Cluster,
+    Topic(&'a str),
+    Group(&'a str),
+    TransactionalId(&'a str),
+}
+
+impl<'a> Resource<'a> {
+    pub const fn kind(self) -> ResourceKind {
+        match self {
+            Self::Cluster => ResourceKind::Cluster,
+            Self::Topic(_) => ResourceKind::Topic,
+            Self::Group(_) => ResourceKind::Group,
+            Self::TransactionalId(_) => ResourceKind::TransactionalId,
+        }
+    }
+
+    /// The name by which ACLs refer to the resource.
+    pub const fn name(self) -> &'a str {
+        match self {
+            Self::Cluster => CLUSTER_NAME,
+            Self::Topic(name) | Self::Group(name) | Self::TransactionalId(name) => name,
+        }
+    }
+
+    /// Such as `topic:orders`, for the audit log.
+    pub fn label(self) -> String {
+        format!("{}:{}", self.kind(), self.short_name())
+    }
+
+    /// The name for errors and the audit log. Requests may contain names of 32 KiB.
+    fn short_name(self) -> &'a str {
+        let name = self.name();
+        &name[..name.floor_char_boundary(NAME_BYTES_MAX)]
+    }
+}
+
+impl fmt::Display for Resource<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Cluster => f.write_str("the cluster"),
+            named => write!(f, "{} {:?}", named.kind(), named.short_name()),
+        }
+    }
+}
+
+/// A refused operation. Its text is the same whether the resource exists or not, and whether an ACL
+/// denies the operation or none allows it.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{principal} lacks the right {operation} on {resource}; {remedy}")]
+pub struct Denied {
+    principal: Principal,
+    operation: Operation,
+    kind: ResourceKind,
+    resource: String,
+    remedy: Remedy,
+}
+
+/// The way to get a missing right.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+enum Remedy {
+    #[error("an admin grants rights with `thalweg user grant` or `thalweg acl add`")]
+    Grant,
+    #[error("log in as a user that has this right")]
+    LogIn,
+    #[error("only `admin` and the users in `access.super_users` read internal topics")]
+    SuperUser,
+    #[error("only `admin` and the users in `access.super_users` copy the keys of passwords")]
+    SuperUserForKeys,
+    #[error("only `admin` and the users in `access.super_users` attach the store")]
+    SuperUserForStore,
+}
+
+impl Denied {
+    fn new(
+        principal: &Principal,
+        operation: Operation,
+        resource: Resource<'_>,
+        remedy: Remedy,
+    ) -> Self {
+        let kind = resource.kind();
+        let resource = resource.to_string();
+        Self { principal: principal.clone(), operation, kind, resource, remedy }
+    }
+
+    pub const fn kind(&self) -> ResourceKind {
+        self.kind
+    }
+
+    /// Replaces the name of the resource, which the caller does not know and must not learn.
+    #[must_use]
+    pub fn concealed_as(self, description: impl fmt::Display) -> Self {
+        Self { resource: description.to_string(), ..self }
+    }
 }
 
 #[cfg(test)]

@@ -1,7 +1,5 @@
 //! Gives other modules access to the metadata: the current image, and requests to change it.
 
-mod balance;
-mod forwarding;
 mod owned_ids;
 
 use std::pin::Pin;
@@ -13,8 +11,10 @@ use arc_swap::ArcSwap;
 use thalweg_protocol::access::Acl;
 use thalweg_protocol::{BrokerEpoch, BrokerId, ErrorCode, ProducerId};
 use tokio::sync::{Mutex, mpsc, oneshot, watch};
+use tokio::time::Instant;
 
 use self::owned_ids::UserBlocks;
+use crate::balancer::BalanceReport;
 use crate::controller::{
     AccessEdit, CreatedTopic, Each, NewTopic, ProducerIdBlock, Refusal, Registration,
     check_edit_count,
@@ -22,13 +22,15 @@ use crate::controller::{
 use crate::job::{Answer, Job, JobState, Work};
 use crate::log::metadata_log::{MetadataPart, MetadataPosition};
 use crate::metadata::image::Image;
+use crate::metadata::record::OPERATIONS_SINCE;
 use crate::metadata::request_id::RequestId;
 use crate::metadata_error::MetadataError;
-use crate::peers::ControllerLink;
+use crate::peers::{ClusterCall, ClusterReply, ControllerLink};
 use crate::request::{
     AlterAccess, ControllerRequest, ControllerResponse, CreateTopics, Register, Request,
     ReserveProducerIds,
 };
+use crate::submission::Submission;
 
 /// Access to the metadata for other modules. Cheap to clone.
 ///
@@ -139,6 +141,56 @@ impl MetadataHandle {
         self.call("copy the metadata log", timeout, work).await
     }
 
+    /// Sends a request to the controller. The response arrives once [`MetadataHandle::image`]
+    /// includes the change.
+    pub async fn submit(
+        &self,
+        request: ControllerRequest,
+        timeout: Duration,
+    ) -> Result<ControllerResponse, MetadataError> {
+        request.check_version(&self.image())?;
+        let id = self.next_request();
+        let Some(link) = &self.controller else {
+            return self.submit_as(id, request, timeout).await;
+        };
+        let deadline = Instant::now() + timeout;
+        let here = match link.execute_here(id, &request, timeout).await {
+            Some(Err(error)) if error.is_lost_lead() => Some(error),
+            Some(result) => return result,
+            None => None,
+        };
+        let left = deadline.saturating_duration_since(Instant::now());
+        let submission = Submission::new(id, &request, &self.image(), here.as_ref());
+        self.forward(link.as_ref(), submission, left).await
+    }
+
+    /// Sends a request to the controller, and returns once the image here includes its effect.
+    async fn forward(
+        &self,
+        controller: &dyn ControllerLink,
+        mut submission: Submission,
+        timeout: Duration,
+    ) -> Result<ControllerResponse, MetadataError> {
+        let mut newest = self.subscribe();
+        let send = async {
+            loop {
+                let (call, timeout) = submission.call(&self.image());
+                let answer = tokio::select! {
+                    answer = controller.call(call, timeout) => answer,
+                    _ = newest.wait_for(|image| submission.is_misdirected(image)) => continue,
+                };
+                if let Some((result, index)) = submission.answered(answer) {
+                    // The channel closes only when the broker shuts down.
+                    drop(newest.wait_for(|image| image.index() >= index).await);
+                    return result;
+                }
+                tokio::time::sleep(Submission::PAUSE).await;
+            }
+        };
+        let sent = tokio::time::timeout(timeout, send).await;
+        sent.unwrap_or_else(|_| Err(submission.timed_out(timeout)))
+    }
+
     /// Like [`submit`](Self::submit), and returns the response that the request names.
     pub async fn execute<R: Request>(
         &self,
@@ -189,6 +241,39 @@ impl MetadataHandle {
         // A request that is too large for a frame would only time out.
         check_edit_count(&lists)?;
         self.execute(AlterAccess { lists, validate_only }, timeout).await
+    }
+
+    /// The state of the balancer. The response arrives once [`MetadataHandle::image`] includes all
+    /// changes that the controller had made by then. Below metadata version 4 there is no balancer,
+    /// and the report is empty.
+    pub async fn describe_balance(
+        &self,
+        timeout: Duration,
+    ) -> Result<BalanceReport, MetadataError> {
+        let has_balancer = self.image().metadata_version() >= OPERATIONS_SINCE;
+        let Some(controller) = self.controller.as_ref().filter(|_| has_balancer) else {
+            return Ok(BalanceReport::default());
+        };
+        let what = ClusterCall::DescribeBalance.name();
+        let describe = async {
+            let problem = match controller.call(ClusterCall::DescribeBalance, timeout).await {
+                Ok(ClusterReply::Balance { report, last }) => {
+                    // The channel closes only when the broker shuts down.
+                    drop(self.subscribe().wait_for(|image| image.index() >= last).await);
+                    return Ok(report);
+                }
+                Ok(ClusterReply::Failed(failure)) => failure.message,
+                Ok(_) => "there is no controller at the moment".to_owned(),
+                Err(error) => error.to_string(),
+            };
+            let message = format!("cannot {what}: {problem}");
+            Err(MetadataError::Refused(Refusal::Forwarded {
+                code: ErrorCode::NotController,
+                message,
+            }))
+        };
+        let described = tokio::time::timeout(timeout, describe).await;
+        described.unwrap_or(Err(MetadataError::TimedOut { what, timeout_ms: timeout.as_millis() }))
     }
 
     /// Reserves a block of producer ids for the caller.

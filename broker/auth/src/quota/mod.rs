@@ -8,7 +8,6 @@
 //! A debt survives a reconnect, but the first produce of a new connection is always served. Brokers
 //! and heartbeats are not charged. A connection keeps the client id of its first request.
 
-mod bucket;
 mod buckets;
 #[cfg(test)]
 mod tests;

@@ -9,8 +9,7 @@ use thalweg_metrics::QuotaKind;
 use thalweg_protocol::access::{QuotaKey, QuotaValue};
 use tokio::sync::watch;
 
-use super::bucket::Bucket;
-use super::buckets::QuotaBuckets;
+use super::buckets::{Bucket, QuotaBuckets};
 use crate::identity::{Identity, Principal};
 
 /// The longest pause, which is well below the timeouts of clients. The rest of a debt causes

@@ -16,7 +16,6 @@ use thalweg_protocol::access::{
 };
 
 use super::shared_map::SharedMap;
-use super::subject::Subject;
 
 /// A pattern in the index. The searches below rely on the order of the fields.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -43,6 +42,28 @@ pub struct Acls {
     /// The entry of `*` in `by_user`, which every decision needs.
     everybody: ByPattern,
     count: usize,
+}
+
+/// A user, with the groups of its token.
+#[derive(Clone, Copy, Debug)]
+pub struct Subject<'a> {
+    pub user: &'a str,
+    /// As ACLs name them: `Group:NAME`.
+    pub groups: &'a [String],
+}
+
+impl<'a> Subject<'a> {
+    /// The user's name, and then those of its groups.
+    pub fn names(self) -> impl Iterator<Item = &'a str> {
+        iter::once(self.user).chain(self.groups.iter().map(String::as_str))
+    }
+}
+
+/// A user without groups.
+impl<'a, T: AsRef<str> + ?Sized> From<&'a T> for Subject<'a> {
+    fn from(user: &'a T) -> Self {
+        Self { user: user.as_ref(), groups: &[] }
+    }
 }
 
 /// Whether an operation is allowed, with the deciding ACL.

@@ -8,10 +8,8 @@ mod acls;
 mod quotas;
 mod shared_map;
 mod state;
-mod subject;
 
-pub use acls::{Acls, Decision};
+pub use acls::{Acls, Decision, Subject};
 pub use quotas::{QuotaInForce, Quotas};
 pub(crate) use shared_map::SharedMap;
 pub use state::{Access, User};
-pub use subject::Subject;

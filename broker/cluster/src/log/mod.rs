@@ -6,7 +6,6 @@ pub(crate) mod frames;
 pub(crate) mod log_folder;
 pub(crate) mod metadata_log;
 pub(crate) mod observer;
-pub(crate) mod proposal;
 pub(crate) mod publisher;
 pub(crate) mod stored;
 pub(crate) mod stored_error;

@@ -12,7 +12,7 @@ use super::frames::{
     FRAME_HEAD_BYTES, LOG_HEAD_BYTES, checked, checksum, damaged, frame, read_frame, refuse_damage,
     with_checksum,
 };
-use super::metadata_log::Proposal;
+use super::metadata_log::{MetadataLogError, Proposal};
 use super::stored_error::StoredError;
 use crate::metadata::entry_id::{EntryId, MetadataIndex, Term};
 use crate::metadata::field::Field;
@@ -172,6 +172,33 @@ impl Entry {
         old.put(&body.slice(..ENTRY_PLACE_BYTES));
         old.put(&body.slice(ENTRY_PLACE_BYTES + ENTRY_PLAN_BYTES..));
         frame(&old.into_bytes())
+    }
+}
+
+impl Proposal<'_> {
+    /// The entry that follows `image`, and the next image. Brokers skip entries that do not fit, so
+    /// such a proposal is refused before it is written.
+    pub(crate) fn plan(
+        &self,
+        image: &Image,
+        term: Term,
+    ) -> Result<(Entry, Image), MetadataLogError> {
+        if self.planned_on != image.changed() {
+            return Err(MetadataLogError::Superseded);
+        }
+        let entry = Entry::planned(image, term, self);
+        let index = entry.id.index;
+        let bytes = entry.bytes.len();
+        if bytes > ENTRY_BYTES_MAX {
+            return Err(MetadataLogError::TooLarge { bytes, bytes_max: ENTRY_BYTES_MAX });
+        }
+        match entry.apply(image) {
+            Ok((next, Effect::Changed)) => Ok((entry, next)),
+            Ok((_, Effect::Superseded)) => Err(MetadataLogError::Superseded),
+            Ok((_, Effect::Misfit(source))) | Err(source) => {
+                Err(MetadataLogError::Replay { index, source })
+            }
+        }
     }
 }
 
