@@ -2,12 +2,12 @@
 
 mod owned_ids;
 
-use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
+use futures_util::future::BoxFuture;
 use thalweg_protocol::access::Acl;
 use thalweg_protocol::{BrokerEpoch, BrokerId, ErrorCode, ProducerId};
 use tokio::sync::{Mutex, mpsc, oneshot, watch};
@@ -143,25 +143,27 @@ impl MetadataHandle {
 
     /// Sends a request to the controller. The response arrives once [`MetadataHandle::image`]
     /// includes the change.
-    pub async fn submit(
+    pub fn submit(
         &self,
         request: ControllerRequest,
         timeout: Duration,
-    ) -> Result<ControllerResponse, MetadataError> {
-        request.check_version(&self.image())?;
-        let id = self.next_request();
-        let Some(link) = &self.controller else {
-            return self.submit_as(id, request, timeout).await;
-        };
-        let deadline = Instant::now() + timeout;
-        let here = match link.execute_here(id, &request, timeout).await {
-            Some(Err(error)) if error.is_lost_lead() => Some(error),
-            Some(result) => return result,
-            None => None,
-        };
-        let left = deadline.saturating_duration_since(Instant::now());
-        let submission = Submission::new(id, &request, &self.image(), here.as_ref());
-        self.forward(link.as_ref(), submission, left).await
+    ) -> BoxFuture<'_, Result<ControllerResponse, MetadataError>> {
+        Box::pin(async move {
+            request.check_version(&self.image())?;
+            let id = self.next_request();
+            let Some(link) = &self.controller else {
+                return self.submit_as(id, request, timeout).await;
+            };
+            let deadline = Instant::now() + timeout;
+            let here = match link.execute_here(id, &request, timeout).await {
+                Some(Err(error)) if error.is_lost_lead() => Some(error),
+                Some(result) => return result,
+                None => None,
+            };
+            let left = deadline.saturating_duration_since(Instant::now());
+            let submission = Submission::new(id, &request, &self.image(), here.as_ref());
+            self.forward(link.as_ref(), submission, left).await
+        })
     }
 
     /// Sends a request to the controller, and returns once the image here includes its effect.
@@ -197,17 +199,8 @@ impl MetadataHandle {
         request: R,
         timeout: Duration,
     ) -> Result<R::Response, MetadataError> {
-        let response = self.submit_boxed(request.into(), timeout).await?;
+        let response = self.submit(request.into(), timeout).await?;
         R::take(response).map_err(|other| unexpected(&other))
-    }
-
-    /// Keeps the large future of a submission from being compiled into each caller.
-    fn submit_boxed(
-        &self,
-        request: ControllerRequest,
-        timeout: Duration,
-    ) -> Pin<Box<dyn Future<Output = Result<ControllerResponse, MetadataError>> + Send + '_>> {
-        Box::pin(self.submit(request, timeout))
     }
 
     /// Registers this broker's start: returns its new epoch, and starts a new leader epoch for
@@ -246,34 +239,37 @@ impl MetadataHandle {
     /// The state of the balancer. The response arrives once [`MetadataHandle::image`] includes all
     /// changes that the controller had made by then. Below metadata version 4 there is no balancer,
     /// and the report is empty.
-    pub async fn describe_balance(
+    pub fn describe_balance(
         &self,
         timeout: Duration,
-    ) -> Result<BalanceReport, MetadataError> {
-        let has_balancer = self.image().metadata_version() >= OPERATIONS_SINCE;
-        let Some(controller) = self.controller.as_ref().filter(|_| has_balancer) else {
-            return Ok(BalanceReport::default());
-        };
-        let what = ClusterCall::DescribeBalance.name();
-        let describe = async {
-            let problem = match controller.call(ClusterCall::DescribeBalance, timeout).await {
-                Ok(ClusterReply::Balance { report, last }) => {
-                    // The channel closes only when the broker shuts down.
-                    drop(self.subscribe().wait_for(|image| image.index() >= last).await);
-                    return Ok(report);
-                }
-                Ok(ClusterReply::Failed(failure)) => failure.message,
-                Ok(_) => "there is no controller at the moment".to_owned(),
-                Err(error) => error.to_string(),
+    ) -> BoxFuture<'_, Result<BalanceReport, MetadataError>> {
+        Box::pin(async move {
+            let has_balancer = self.image().metadata_version() >= OPERATIONS_SINCE;
+            let Some(controller) = self.controller.as_ref().filter(|_| has_balancer) else {
+                return Ok(BalanceReport::default());
             };
-            let message = format!("cannot {what}: {problem}");
-            Err(MetadataError::Refused(Refusal::Forwarded {
-                code: ErrorCode::NotController,
-                message,
-            }))
-        };
-        let described = tokio::time::timeout(timeout, describe).await;
-        described.unwrap_or(Err(MetadataError::TimedOut { what, timeout_ms: timeout.as_millis() }))
+            let what = ClusterCall::DescribeBalance.name();
+            let describe = async {
+                let problem = match controller.call(ClusterCall::DescribeBalance, timeout).await {
+                    Ok(ClusterReply::Balance { report, last }) => {
+                        // The channel closes only when the broker shuts down.
+                        drop(self.subscribe().wait_for(|image| image.index() >= last).await);
+                        return Ok(report);
+                    }
+                    Ok(ClusterReply::Failed(failure)) => failure.message,
+                    Ok(_) => "there is no controller at the moment".to_owned(),
+                    Err(error) => error.to_string(),
+                };
+                let message = format!("cannot {what}: {problem}");
+                Err(MetadataError::Refused(Refusal::Forwarded {
+                    code: ErrorCode::NotController,
+                    message,
+                }))
+            };
+            let described = tokio::time::timeout(timeout, describe).await;
+            described
+                .unwrap_or(Err(MetadataError::TimedOut { what, timeout_ms: timeout.as_millis() }))
+        })
     }
 
     /// Reserves a block of producer ids for the caller.

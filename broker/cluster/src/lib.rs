@@ -19,6 +19,9 @@
 //! quorum of voters does, and elects it (`raft`). The other brokers copy its log (`observer`). All
 //! send it heartbeats, from which `liveness` decides which brokers are dead. `balancer` decides
 //! which replicas move. `membership` runs this.
+//!
+//! The entry points with large futures return a `BoxFuture`. An `async fn` is compiled anew in each
+//! package that polls it, with all that it awaits: for [`Quorum::resume`], most of `openraft`.
 
 mod access;
 mod address_problems;

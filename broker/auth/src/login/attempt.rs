@@ -7,6 +7,7 @@
 //! any   -> Ended: an error
 //! ```
 
+use std::pin::Pin;
 use std::sync::Arc;
 
 use thalweg_metrics::LoginOutcome;
@@ -87,24 +88,29 @@ impl Attempt {
     }
 
     /// Answers the client's next token. May wait: for a turn of the address, for a thread, or for
-    /// the issuer's keys.
-    pub async fn step(&mut self, token: &[u8]) -> Result<Step, LoginError> {
-        let state = std::mem::replace(&mut self.state, State::Checking);
-        let step = match (state, self.mechanism) {
-            (State::First, Mechanism::ScramSha256) => self.challenge(ScramHash::Sha256, token),
-            (State::First, Mechanism::ScramSha512) => self.challenge(ScramHash::Sha512, token),
-            (state, _) => self.check_in_turn(state, token).await,
-        };
-        match &step {
-            Ok(Step { session: None, .. }) => return step,
-            Ok(Step { session: Some(session), .. }) => {
-                let login = login_of(self.mechanism);
-                self.authenticator.succeeded(&self.applicant, login, session);
+    /// the issuer's keys. The future is boxed, so that its code is compiled only in this package.
+    pub fn step<'a>(
+        &'a mut self,
+        token: &'a [u8],
+    ) -> Pin<Box<dyn Future<Output = Result<Step, LoginError>> + Send + 'a>> {
+        Box::pin(async move {
+            let state = std::mem::replace(&mut self.state, State::Checking);
+            let step = match (state, self.mechanism) {
+                (State::First, Mechanism::ScramSha256) => self.challenge(ScramHash::Sha256, token),
+                (State::First, Mechanism::ScramSha512) => self.challenge(ScramHash::Sha512, token),
+                (state, _) => self.check_in_turn(state, token).await,
+            };
+            match &step {
+                Ok(Step { session: None, .. }) => return step,
+                Ok(Step { session: Some(session), .. }) => {
+                    let login = login_of(self.mechanism);
+                    self.authenticator.succeeded(&self.applicant, login, session);
+                }
+                Err(error) => self.record_failure(error),
             }
-            Err(error) => self.record_failure(error),
-        }
-        self.state = State::Ended;
-        step
+            self.state = State::Ended;
+            step
+        })
     }
 
     fn challenge(&mut self, hash: ScramHash, token: &[u8]) -> Result<Step, LoginError> {

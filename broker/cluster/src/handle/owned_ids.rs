@@ -4,6 +4,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use thalweg_protocol::ProducerId;
 use tokio::sync::Mutex;
 use tokio::time::Instant;
@@ -53,19 +54,22 @@ impl MetadataHandle {
     /// Like [`producer_id`](Self::producer_id), but the id belongs to the user, if there is one. If
     /// the controller grants no block in time, the id belongs to nobody: producers must be able to
     /// start while the controller is away.
-    pub async fn producer_id_for(
-        &self,
-        user: Option<&str>,
+    pub fn producer_id_for<'a>(
+        &'a self,
+        user: Option<&'a str>,
         timeout: Duration,
-    ) -> Result<ProducerId, MetadataError> {
-        let Some(user) = user.filter(|_| self.image().metadata_version() >= OWNERS_SINCE) else {
-            return self.producer_id(timeout).await;
-        };
-        let wait = GRANT_WAIT_MAX.min(timeout / 2);
-        match tokio::time::timeout(wait, self.owned_id(user, wait)).await {
-            Ok(Some(id)) => Ok(id),
-            Ok(None) | Err(_) => self.producer_id(timeout.saturating_sub(wait)).await,
-        }
+    ) -> BoxFuture<'a, Result<ProducerId, MetadataError>> {
+        Box::pin(async move {
+            let Some(user) = user.filter(|_| self.image().metadata_version() >= OWNERS_SINCE)
+            else {
+                return self.producer_id(timeout).await;
+            };
+            let wait = GRANT_WAIT_MAX.min(timeout / 2);
+            match tokio::time::timeout(wait, self.owned_id(user, wait)).await {
+                Ok(Some(id)) => Ok(id),
+                Ok(None) | Err(_) => self.producer_id(timeout.saturating_sub(wait)).await,
+            }
+        })
     }
 
     async fn owned_id(&self, user: &str, timeout: Duration) -> Option<ProducerId> {

@@ -4,6 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use thalweg_base::run_blocking;
 use thalweg_metrics::{BalanceMetrics, amount};
 use tokio_util::sync::CancellationToken;
@@ -29,26 +30,32 @@ const PAUSE_FACTOR: u32 = 4;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Runs a balancer whenever this broker is the controller, until `stop`.
-pub async fn balance_cluster(
-    service: &ControllerService,
-    rules: &Rules,
-    metrics: &BalanceMetrics,
-    stop: &CancellationToken,
-) {
-    let run = async {
-        let mut newest = service.metadata().subscribe();
-        let has_work = |image: &Arc<Image>| {
-            service.controls(image) && image.metadata_version() >= OPERATIONS_SINCE
-        };
-        // The metadata outlives this task, unless the broker shuts down.
-        while newest.wait_for(has_work).await.is_ok() {
-            run_term(service, Balancer::new(rules.clone(), BalancerOptions::default()), metrics)
+pub fn balance_cluster<'a>(
+    service: &'a ControllerService,
+    rules: &'a Rules,
+    metrics: &'a BalanceMetrics,
+    stop: &'a CancellationToken,
+) -> BoxFuture<'a, ()> {
+    Box::pin(async move {
+        let run = async {
+            let mut newest = service.metadata().subscribe();
+            let has_work = |image: &Arc<Image>| {
+                service.controls(image) && image.metadata_version() >= OPERATIONS_SINCE
+            };
+            // The metadata outlives this task, unless the broker shuts down.
+            while newest.wait_for(has_work).await.is_ok() {
+                run_term(
+                    service,
+                    Balancer::new(rules.clone(), BalancerOptions::default()),
+                    metrics,
+                )
                 .await;
-            show(&BalanceReport::default(), metrics);
-            service.balancer.publish(MetadataIndex::ZERO, BalanceReport::default());
-        }
-    };
-    stop.run_until_cancelled(run).await;
+                show(&BalanceReport::default(), metrics);
+                service.balancer.publish(MetadataIndex::ZERO, BalanceReport::default());
+            }
+        };
+        stop.run_until_cancelled(run).await;
+    })
 }
 
 /// Returns when another broker is the controller.

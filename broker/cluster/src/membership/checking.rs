@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::{join_all, join3};
+use futures_util::future::{BoxFuture, join_all, join3};
 use thalweg_protocol::BrokerId;
 use tokio::sync::Semaphore;
 
@@ -68,36 +68,45 @@ impl ClusterChecker {
     /// Checks that `stop` may be stopped, or without a broker, that nothing is wrong at all. Asks
     /// each broker that the check relies on, because the metadata shows a failure only seconds
     /// later.
-    pub async fn check(&self, stop: Option<BrokerId>, shows: Shows<'_>) -> CheckResult {
-        let _running = self.running.acquire().await;
-        let is_relied_on = |broker: &&Arc<Broker>| Some(broker.id) != stop && is_well(broker);
-        let before = self.service.image();
-        let asked: Vec<_> =
-            before.brokers().filter(is_relied_on).map(|it| self.ask(&before, it)).collect();
-        let confirmed = || tokio::time::timeout(ANSWER_MAX, self.heartbeats.current());
-        let is_sick =
-            |broker: &&Arc<Broker>| !broker.fenced && !broker.stopping && !is_well(broker);
-        let sick = before.brokers().filter(|it| stop.is_none() && is_sick(it));
-        let sick: Vec<_> = sick.map(|it| self.ask_sick(it)).collect();
-        let (answers, of_sick, first) = join3(join_all(asked), join_all(sick), confirmed()).await;
-        // The confirmation may have expired while a broker did not answer.
-        let is_current = first.is_ok() && confirmed().await.is_ok();
-        let image = self.service.image();
-        let mut contact = Contact { is_current, ..Contact::default() };
-        contact.problems.extend(of_sick.into_iter().flatten());
-        for broker in image.brokers().filter(is_relied_on) {
-            let answer =
-                answers.iter().flatten().find(|answer| answer.incarnation == broker.incarnation);
-            let Some(answer) = answer else {
-                contact.silent.push(broker.id);
-                continue;
-            };
-            if !has_its_votes(&image, broker, answer) {
-                contact.without_vote.push(broker.id);
+    pub fn check<'a>(
+        &'a self,
+        stop: Option<BrokerId>,
+        shows: Shows<'a>,
+    ) -> BoxFuture<'a, CheckResult> {
+        Box::pin(async move {
+            let _running = self.running.acquire().await;
+            let is_relied_on = |broker: &&Arc<Broker>| Some(broker.id) != stop && is_well(broker);
+            let before = self.service.image();
+            let asked: Vec<_> =
+                before.brokers().filter(is_relied_on).map(|it| self.ask(&before, it)).collect();
+            let confirmed = || tokio::time::timeout(ANSWER_MAX, self.heartbeats.current());
+            let is_sick =
+                |broker: &&Arc<Broker>| !broker.fenced && !broker.stopping && !is_well(broker);
+            let sick = before.brokers().filter(|it| stop.is_none() && is_sick(it));
+            let sick: Vec<_> = sick.map(|it| self.ask_sick(it)).collect();
+            let (answers, of_sick, first) =
+                join3(join_all(asked), join_all(sick), confirmed()).await;
+            // The confirmation may have expired while a broker did not answer.
+            let is_current = first.is_ok() && confirmed().await.is_ok();
+            let image = self.service.image();
+            let mut contact = Contact { is_current, ..Contact::default() };
+            contact.problems.extend(of_sick.into_iter().flatten());
+            for broker in image.brokers().filter(is_relied_on) {
+                let answer = answers
+                    .iter()
+                    .flatten()
+                    .find(|answer| answer.incarnation == broker.incarnation);
+                let Some(answer) = answer else {
+                    contact.silent.push(broker.id);
+                    continue;
+                };
+                if !has_its_votes(&image, broker, answer) {
+                    contact.without_vote.push(broker.id);
+                }
+                contact.problems.insert(broker.id, answer.problems.clone());
             }
-            contact.problems.insert(broker.id, answer.problems.clone());
-        }
-        check(&image, &contact, stop, shows)
+            check(&image, &contact, stop, shows)
+        })
     }
 
     /// Like [`Self::check`], but only by the metadata, without waiting for anything.
@@ -108,13 +117,17 @@ impl ClusterChecker {
 
     /// The current metadata, and the last entry that each broker has applied since, unless it is
     /// fenced or does not answer. `None` if no controller confirms the metadata.
-    pub async fn applied_entries(&self) -> Option<(Arc<Image>, BTreeMap<BrokerId, MetadataIndex>)> {
-        let _running = self.running.acquire().await;
-        tokio::time::timeout(ANSWER_MAX, self.heartbeats.current()).await.ok()?;
-        let image = self.service.image();
-        let asked: Vec<_> = image.live_brokers().map(|it| self.ask_applied(it.id)).collect();
-        let applied = join_all(asked).await.into_iter().flatten().collect();
-        Some((image, applied))
+    pub fn applied_entries(
+        &self,
+    ) -> BoxFuture<'_, Option<(Arc<Image>, BTreeMap<BrokerId, MetadataIndex>)>> {
+        Box::pin(async move {
+            let _running = self.running.acquire().await;
+            tokio::time::timeout(ANSWER_MAX, self.heartbeats.current()).await.ok()?;
+            let image = self.service.image();
+            let asked: Vec<_> = image.live_brokers().map(|it| self.ask_applied(it.id)).collect();
+            let applied = join_all(asked).await.into_iter().flatten().collect();
+            Some((image, applied))
+        })
     }
 
     async fn ask_applied(&self, broker: BrokerId) -> Option<(BrokerId, MetadataIndex)> {

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use tokio_util::sync::CancellationToken;
 
 use crate::handle::MetadataHandle;
@@ -22,20 +23,22 @@ const STORE_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// Copies the controller's metadata until `stop`, while `is_observer` is true. Returns an error if
 /// this copy cannot continue, because its history differs or its disk has failed.
-pub async fn copy_metadata(
-    metadata: &MetadataHandle,
-    controller: &dyn ControllerLink,
-    is_observer: impl Fn(&Image) -> bool + Send,
-    stop: &CancellationToken,
-) -> Result<(), MetadataError> {
-    let copied = stop.run_until_cancelled(copy(metadata, controller, is_observer)).await;
-    copied.unwrap_or(Ok(()))
+pub fn copy_metadata<'a>(
+    metadata: &'a MetadataHandle,
+    controller: &'a dyn ControllerLink,
+    is_observer: &'a (dyn Fn(&Image) -> bool + Sync),
+    stop: &'a CancellationToken,
+) -> BoxFuture<'a, Result<(), MetadataError>> {
+    Box::pin(async move {
+        let copied = stop.run_until_cancelled(copy(metadata, controller, is_observer)).await;
+        copied.unwrap_or(Ok(()))
+    })
 }
 
 async fn copy(
     metadata: &MetadataHandle,
     controller: &dyn ControllerLink,
-    is_observer: impl Fn(&Image) -> bool + Send,
+    is_observer: &(dyn Fn(&Image) -> bool + Sync),
 ) -> Result<(), MetadataError> {
     let mut newest = metadata.subscribe();
     let mut observer = Observer::new(metadata.take_over(None, STORE_TIMEOUT).await?);

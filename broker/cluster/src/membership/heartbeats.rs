@@ -5,6 +5,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use futures_util::StreamExt;
+use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
 use thalweg_base::{Clock, Monotonic};
 use thalweg_foundation::MutexExt;
@@ -55,28 +56,30 @@ impl Heartbeats {
     }
 
     /// Sends heartbeats until `stop`. A single broker sends none.
-    pub async fn run(&self, stop: &CancellationToken) {
-        let beat = async {
-            let mut newest = self.options.metadata.subscribe();
-            let mut ticks = tokio::time::interval(HEARTBEAT_INTERVAL);
-            ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-            // Heartbeats overlap, so that slow responses leave no gaps in the session or the lease.
-            // Their timeout bounds their number.
-            let mut sent = FuturesUnordered::new();
-            loop {
-                let due = async {
-                    let has_others =
-                        newest.wait_for(|image| image.brokers().len() > 1).await.is_ok();
-                    ticks.tick().await;
-                    has_others
-                };
-                tokio::select! {
-                    has_others = due => if has_others { sent.push(self.beat()) } else { return },
-                    Some(()) = sent.next() => {}
+    pub fn run<'a>(&'a self, stop: &'a CancellationToken) -> BoxFuture<'a, ()> {
+        Box::pin(async move {
+            let beat = async {
+                let mut newest = self.options.metadata.subscribe();
+                let mut ticks = tokio::time::interval(HEARTBEAT_INTERVAL);
+                ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+                // Heartbeats overlap, so that slow responses leave no gaps in the session or the lease.
+                // Their timeout bounds their number.
+                let mut sent = FuturesUnordered::new();
+                loop {
+                    let due = async {
+                        let has_others =
+                            newest.wait_for(|image| image.brokers().len() > 1).await.is_ok();
+                        ticks.tick().await;
+                        has_others
+                    };
+                    tokio::select! {
+                        has_others = due => if has_others { sent.push(self.beat()) } else { return },
+                        Some(()) = sent.next() => {}
+                    }
                 }
-            }
-        };
-        stop.run_until_cancelled(beat).await;
+            };
+            stop.run_until_cancelled(beat).await;
+        })
     }
 
     /// The state of this broker according to the controller; notifies about changes.

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::StreamExt;
-use futures_util::future::join_all;
+use futures_util::future::{BoxFuture, join_all};
 use futures_util::stream::FuturesUnordered;
 use thalweg_base::{PeerTime, PeerTimes};
 use thalweg_protocol::BrokerId;
@@ -32,24 +32,26 @@ pub enum OtherController {
 }
 
 /// Runs one round of probes. Returns the brokers to which this broker cannot open a new connection.
-pub async fn find_unreachable(
-    service: &ControllerService,
-    turns: &mut ProbeTurns,
-) -> Vec<BrokerId> {
-    let image = service.image();
-    let me = service.broker();
-    let others: Vec<_> = image.live_brokers().map(|it| it.id).filter(|id| *id != me).collect();
-    let due =
-        turns.next_round(&others, |other| image.follows(me, other) || image.follows(other, me));
-    let probe = async |broker: Arc<Broker>| {
-        let found = service.probe(&broker).await;
-        (!found.contains(&Probed::Incarnation(broker.incarnation))).then_some(broker.id)
-    };
-    let probes: Vec<_> =
-        due.iter().filter_map(|id| image.broker(*id)).cloned().map(probe).collect();
-    let unreachable: Vec<_> = join_all(probes).await.into_iter().flatten().collect();
-    turns.end_round(&unreachable);
-    unreachable
+pub fn find_unreachable<'a>(
+    service: &'a ControllerService,
+    turns: &'a mut ProbeTurns,
+) -> BoxFuture<'a, Vec<BrokerId>> {
+    Box::pin(async move {
+        let image = service.image();
+        let me = service.broker();
+        let others: Vec<_> = image.live_brokers().map(|it| it.id).filter(|id| *id != me).collect();
+        let due =
+            turns.next_round(&others, |other| image.follows(me, other) || image.follows(other, me));
+        let probe = async |broker: Arc<Broker>| {
+            let found = service.probe(&broker).await;
+            (!found.contains(&Probed::Incarnation(broker.incarnation))).then_some(broker.id)
+        };
+        let probes: Vec<_> =
+            due.iter().filter_map(|id| image.broker(*id)).cloned().map(probe).collect();
+        let unreachable: Vec<_> = join_all(probes).await.into_iter().flatten().collect();
+        turns.end_round(&unreachable);
+        unreachable
+    })
 }
 
 /// Reads the wall clocks of the unfenced brokers and voters that `is_asked` selects, until the
@@ -102,27 +104,29 @@ async fn read_clock<'a>(
 }
 
 /// Asks all other brokers for their controller, on a broker whose heartbeats get no response.
-pub async fn find_other_controller(service: &ControllerService) -> OtherController {
-    let image = service.image();
-    let others = image.brokers().filter(|broker| broker.id != service.broker());
-    let mut answers = FuturesUnordered::new();
-    for broker in others {
-        answers.push(async move { (broker.id, ask(service, broker).await) });
-    }
-    let mut silent = BTreeSet::new();
-    while let Some((broker, answer)) = answers.next().await {
-        match answer {
-            OtherController::Exists => return OtherController::Exists,
-            OtherController::Unknown => drop(silent.insert(broker)),
-            OtherController::Impossible => {}
+pub fn find_other_controller(service: &ControllerService) -> BoxFuture<'_, OtherController> {
+    Box::pin(async move {
+        let image = service.image();
+        let others = image.brokers().filter(|broker| broker.id != service.broker());
+        let mut answers = FuturesUnordered::new();
+        for broker in others {
+            answers.push(async move { (broker.id, ask(service, broker).await) });
         }
-    }
-    let may_exist = if image.voters().is_quorum() {
-        image.voters().is_majority(|voter| silent.contains(&voter.broker))
-    } else {
-        silent.contains(&image.controller())
-    };
-    if may_exist { OtherController::Unknown } else { OtherController::Impossible }
+        let mut silent = BTreeSet::new();
+        while let Some((broker, answer)) = answers.next().await {
+            match answer {
+                OtherController::Exists => return OtherController::Exists,
+                OtherController::Unknown => drop(silent.insert(broker)),
+                OtherController::Impossible => {}
+            }
+        }
+        let may_exist = if image.voters().is_quorum() {
+            image.voters().is_majority(|voter| silent.contains(&voter.broker))
+        } else {
+            silent.contains(&image.controller())
+        };
+        if may_exist { OtherController::Unknown } else { OtherController::Impossible }
+    })
 }
 
 /// Asks one broker. `Impossible` means that it supports no controller.

@@ -4,6 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use thalweg_base::transport::PeerError;
 use thalweg_base::{Clock, Monotonic, Readiness};
 use thalweg_protocol::{BrokerEpoch, BrokerId, ClusterId};
@@ -70,63 +71,72 @@ pub struct JoinOptions<'a> {
 /// and epoch.
 ///
 /// Blocks during syncs of `log`. `registration` contains the cluster of the disks, or none.
-pub async fn join_cluster(
-    log: &mut dyn MetadataLog,
+pub fn join_cluster<'a>(
+    log: &'a mut dyn MetadataLog,
     mut registration: Registration,
-    options: &JoinOptions<'_>,
-) -> Result<(BrokerId, BrokerEpoch), JoinError> {
-    let mut attempts = Attempts::new(options);
-    copy_until(log, options, &mut attempts, |log, last| log.last().index >= last).await?;
-    let image = log.image();
-    if registration.cluster == ClusterId::NONE {
-        registration.cluster = image.cluster();
-    } else if registration.cluster != image.cluster() {
-        return Err(JoinError::OtherCluster { own: registration.cluster, found: image.cluster() });
-    }
-    let incarnation = registration.incarnation;
-    let registering = Registering::new(registration, &image);
-    let (broker, epoch) = register(registering, options, &mut attempts).await?;
-    let includes = |log: &dyn MetadataLog, _| {
-        log.image().broker(broker).is_some_and(|known| known.incarnation == incarnation)
-    };
-    copy_until(log, options, &mut attempts, includes).await?;
-    Ok((broker, epoch))
+    options: &'a JoinOptions<'_>,
+) -> BoxFuture<'a, Result<(BrokerId, BrokerEpoch), JoinError>> {
+    Box::pin(async move {
+        let mut attempts = Attempts::new(options);
+        copy_until(log, options, &mut attempts, |log, last| log.last().index >= last).await?;
+        let image = log.image();
+        if registration.cluster == ClusterId::NONE {
+            registration.cluster = image.cluster();
+        } else if registration.cluster != image.cluster() {
+            return Err(JoinError::OtherCluster {
+                own: registration.cluster,
+                found: image.cluster(),
+            });
+        }
+        let incarnation = registration.incarnation;
+        let registering = Registering::new(registration, &image);
+        let (broker, epoch) = register(registering, options, &mut attempts).await?;
+        let includes = |log: &dyn MetadataLog, _| {
+            log.image().broker(broker).is_some_and(|known| known.incarnation == incarnation)
+        };
+        copy_until(log, options, &mut attempts, includes).await?;
+        Ok((broker, epoch))
+    })
 }
 
 /// Waits until a controller offers its metadata.
-pub async fn find_controller(options: &JoinOptions<'_>) -> Result<(), JoinError> {
-    let mut attempts = Attempts::new(options);
-    let mut observer = Observer::new(MetadataPosition::After { last: EntryId::NONE });
-    loop {
-        let (call, timeout) = observer.fetch(Duration::ZERO);
-        let answer = options.controller.call(call, timeout).await;
-        if let Err(error) = &answer {
-            refuse_final(error)?;
+pub fn find_controller<'a>(options: &'a JoinOptions<'_>) -> BoxFuture<'a, Result<(), JoinError>> {
+    Box::pin(async move {
+        let mut attempts = Attempts::new(options);
+        let mut observer = Observer::new(MetadataPosition::After { last: EntryId::NONE });
+        loop {
+            let (call, timeout) = observer.fetch(Duration::ZERO);
+            let answer = options.controller.call(call, timeout).await;
+            if let Err(error) = &answer {
+                refuse_final(error)?;
+            }
+            let ObserverStep::Retry { after, problem } = observer.answered(answer) else {
+                return Ok(());
+            };
+            attempts.failed(problem)?;
+            tokio::time::sleep(after).await;
         }
-        let ObserverStep::Retry { after, problem } = observer.answered(answer) else {
-            return Ok(());
-        };
-        attempts.failed(problem)?;
-        tokio::time::sleep(after).await;
-    }
+    })
 }
 
 /// Registers a voter, whose metadata thread runs already, with the controller that the voters
 /// elect: maybe itself. Returns once its image includes the registration.
-pub async fn register_voter(
-    metadata: &MetadataHandle,
+pub fn register_voter<'a>(
+    metadata: &'a MetadataHandle,
     registration: Registration,
-    options: &JoinOptions<'_>,
-) -> Result<(BrokerId, BrokerEpoch), JoinError> {
-    let incarnation = registration.incarnation;
-    let registering = Registering::new(registration, &metadata.image());
-    let (broker, epoch) = register(registering, options, &mut Attempts::new(options)).await?;
-    let is_registered = |image: &Arc<Image>| {
-        image.broker(broker).is_some_and(|known| known.incarnation == incarnation)
-    };
-    // The channel closes only when the broker shuts down.
-    drop(metadata.subscribe().wait_for(is_registered).await);
-    Ok((broker, epoch))
+    options: &'a JoinOptions<'_>,
+) -> BoxFuture<'a, Result<(BrokerId, BrokerEpoch), JoinError>> {
+    Box::pin(async move {
+        let incarnation = registration.incarnation;
+        let registering = Registering::new(registration, &metadata.image());
+        let (broker, epoch) = register(registering, options, &mut Attempts::new(options)).await?;
+        let is_registered = |image: &Arc<Image>| {
+            image.broker(broker).is_some_and(|known| known.incarnation == incarnation)
+        };
+        // The channel closes only when the broker shuts down.
+        drop(metadata.subscribe().wait_for(is_registered).await);
+        Ok((broker, epoch))
+    })
 }
 
 /// Copies the controller's log until `is_enough`, which gets the controller's last entry.

@@ -4,6 +4,7 @@
 use std::fmt;
 use std::sync::Arc;
 
+use futures_util::future::BoxFuture;
 use thalweg_protocol::{BrokerEpoch, BrokerId};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
@@ -32,8 +33,10 @@ pub struct Presence {
 impl Presence {
     /// Asks the controller to unfence this broker whenever it is fenced, until `stop`. Also ends
     /// when another start of this broker has registered, or the broker was removed.
-    pub async fn keep(&self, stop: &CancellationToken) {
-        stop.run_until_cancelled(self.keep_unfenced()).await;
+    pub fn keep<'a>(&'a self, stop: &'a CancellationToken) -> BoxFuture<'a, ()> {
+        Box::pin(async move {
+            stop.run_until_cancelled(self.keep_unfenced()).await;
+        })
     }
 
     async fn keep_unfenced(&self) {

@@ -208,8 +208,10 @@ impl ControllerService {
     }
 
     /// Ends this broker's part in the quorum, before it stops.
-    pub async fn leave_quorum(&self) {
-        self.quorum().stop().await;
+    pub fn leave_quorum(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            self.quorum().stop().await;
+        })
     }
 
     /// Whether this broker is a voter according to `image`.

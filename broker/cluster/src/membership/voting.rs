@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use thalweg_protocol::{BrokerId, TopicPartition};
 use tokio_util::sync::CancellationToken;
 
@@ -26,10 +27,15 @@ const CHOICE_INTERVAL: Duration = Duration::from_secs(30);
 
 /// Holds elections when they are due, and makes this broker the controller when it wins one, until
 /// `stop`.
-pub async fn take_part_in_elections(service: &ControllerService, stop: &CancellationToken) {
-    let elections = service.quorum().hold_elections();
-    let control = take_control(service);
-    stop.run_until_cancelled(async { tokio::join!(elections, control) }).await;
+pub fn take_part_in_elections<'a>(
+    service: &'a ControllerService,
+    stop: &'a CancellationToken,
+) -> BoxFuture<'a, ()> {
+    Box::pin(async move {
+        let elections = service.quorum().hold_elections();
+        let control = take_control(service);
+        stop.run_until_cancelled(async { tokio::join!(elections, control) }).await;
+    })
 }
 
 async fn take_control(service: &ControllerService) {
@@ -56,32 +62,39 @@ async fn take_control(service: &ControllerService) {
 
 /// Has the voters elect another controller if this broker is the current one, and waits for the
 /// result. Call this before the broker stops: its own vote may be needed.
-pub async fn hand_over_control(service: &ControllerService) {
-    let is_heir = |image: &Image, other: &Broker| {
-        other.id != service.broker() && !other.stopping && image.voters().of(other.id).is_some()
-    };
-    let has_heir = |image: &Image| image.live_brokers().any(|other| is_heir(image, other));
-    if !service.quorum().leads_majority() || !has_heir(&service.image()) {
-        return;
-    }
-    let mut newest = service.metadata().subscribe();
-    let resign = async {
-        // A message that was still on its way may have undone the notice.
-        loop {
-            service.quorum().resign().await;
-            tokio::time::sleep(PAUSE).await;
+pub fn hand_over_control(service: &ControllerService) -> BoxFuture<'_, ()> {
+    Box::pin(async move {
+        let is_heir = |image: &Image, other: &Broker| {
+            other.id != service.broker() && !other.stopping && image.voters().of(other.id).is_some()
+        };
+        let has_heir = |image: &Image| image.live_brokers().any(|other| is_heir(image, other));
+        if !service.quorum().leads_majority() || !has_heir(&service.image()) {
+            return;
         }
-    };
-    tokio::select! {
-        () = resign => {}
-        // The others may be stopping at the same time.
-        _ = newest.wait_for(|image| !service.controls(image) || !has_heir(image)) => {}
-    }
+        let mut newest = service.metadata().subscribe();
+        let resign = async {
+            // A message that was still on its way may have undone the notice.
+            loop {
+                service.quorum().resign().await;
+                tokio::time::sleep(PAUSE).await;
+            }
+        };
+        tokio::select! {
+            () = resign => {}
+            // The others may be stopping at the same time.
+            _ = newest.wait_for(|image| !service.controls(image) || !has_heir(image)) => {}
+        }
+    })
 }
 
 /// As the controller, changes the voters whenever others are better, until `stop`.
-pub async fn choose_voters(service: &ControllerService, stop: &CancellationToken) {
-    stop.run_until_cancelled(tend_voters(service)).await;
+pub fn choose_voters<'a>(
+    service: &'a ControllerService,
+    stop: &'a CancellationToken,
+) -> BoxFuture<'a, ()> {
+    Box::pin(async move {
+        stop.run_until_cancelled(tend_voters(service)).await;
+    })
 }
 
 async fn tend_voters(service: &ControllerService) {

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt, StreamExt};
 use thalweg_foundation::MutexExt;
@@ -28,26 +29,31 @@ const RESIGNED_PAUSE: Duration = Duration::from_secs(30);
 
 /// Fences dead brokers and puts sick brokers in quarantine, until `stop`. Does nothing while this
 /// is the only broker or not the controller.
-pub async fn watch_brokers(service: &ControllerService, stop: &CancellationToken) {
-    let watch = async {
-        let mut newest = service.metadata().subscribe();
-        loop {
-            let mut former = BrokerId::NONE;
-            let has_work = |image: &Arc<Image>| {
-                if !service.controls(image) {
-                    former = image.controller();
+pub fn watch_brokers<'a>(
+    service: &'a ControllerService,
+    stop: &'a CancellationToken,
+) -> BoxFuture<'a, ()> {
+    Box::pin(async move {
+        let watch = async {
+            let mut newest = service.metadata().subscribe();
+            loop {
+                let mut former = BrokerId::NONE;
+                let has_work = |image: &Arc<Image>| {
+                    if !service.controls(image) {
+                        former = image.controller();
+                    }
+                    image.brokers().len() > 1 && service.controls(image)
+                };
+                // The metadata outlives this task, unless the broker shuts down.
+                if newest.wait_for(has_work).await.is_err() {
+                    return;
                 }
-                image.brokers().len() > 1 && service.controls(image)
-            };
-            // The metadata outlives this task, unless the broker shuts down.
-            if newest.wait_for(has_work).await.is_err() {
-                return;
+                service.start_sessions(former);
+                check_sessions(service).await;
             }
-            service.start_sessions(former);
-            check_sessions(service).await;
-        }
-    };
-    stop.run_until_cancelled(watch).await;
+        };
+        stop.run_until_cancelled(watch).await;
+    })
 }
 
 /// Checks all sessions periodically while this is the controller and there are other brokers.

@@ -7,6 +7,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
 use openraft::{EmptyNode, RaftMetrics};
 use thalweg_base::{Clock, run_blocking};
 use thalweg_foundation::MutexExt;
@@ -92,26 +93,28 @@ impl Quorum {
     }
 
     /// Starts this broker's node if it had one.
-    pub async fn resume(&self) -> Result<(), QuorumError> {
-        let options = &self.shared.options;
-        let image = self.image();
-        let files = Arc::clone(&options.files);
-        let folder = options.folder.clone();
-        if let Some(log) = run_blocking(move || RaftLog::open(&files, &folder)).await? {
-            let raised = log.raise_term(image.term()).await;
-            raised.map_err(|error| QuorumError::Raft(error.to_string()))?;
-            return self.start(log).await;
-        }
-        let mut voter = image.voters().only();
-        if planted(Defect::BlankVoterVotes) {
-            voter = image.voters().of(options.broker).or(voter);
-        }
-        match voter {
-            // This broker stopped between the two steps of `become_first_voter`. Nobody has voted
-            // yet.
-            Some(voter) if voter.broker == options.broker => self.create(voter).await,
-            _ => Ok(()),
-        }
+    pub fn resume(&self) -> BoxFuture<'_, Result<(), QuorumError>> {
+        Box::pin(async move {
+            let options = &self.shared.options;
+            let image = self.image();
+            let files = Arc::clone(&options.files);
+            let folder = options.folder.clone();
+            if let Some(log) = run_blocking(move || RaftLog::open(&files, &folder)).await? {
+                let raised = log.raise_term(image.term()).await;
+                raised.map_err(|error| QuorumError::Raft(error.to_string()))?;
+                return self.start(log).await;
+            }
+            let mut voter = image.voters().only();
+            if planted(Defect::BlankVoterVotes) {
+                voter = image.voters().of(options.broker).or(voter);
+            }
+            match voter {
+                // This broker stopped between the two steps of `become_first_voter`. Nobody has voted
+                // yet.
+                Some(voter) if voter.broker == options.broker => self.create(voter).await,
+                _ => Ok(()),
+            }
+        })
     }
 
     /// Whether a majority of voters keeps the metadata, and not one broker alone.

@@ -176,7 +176,7 @@ impl Process {
         let is_observer = |image: &Image| !image.is_empty() && service.is_observer(image);
         tokio::select! {
             ended = take_part => ended,
-            copied = copy_metadata(&metadata, route.as_ref(), is_observer, &self.stop) => Ok(copied?),
+            copied = copy_metadata(&metadata, route.as_ref(), &is_observer, &self.stop) => Ok(copied?),
             () = take_part_in_elections(&service, &self.stop) => Ok(()),
         }
     }
