@@ -267,8 +267,8 @@ impl MetadataHandle {
                 }))
             };
             let described = tokio::time::timeout(timeout, describe).await;
-            described
-                .unwrap_or(Err(MetadataError::TimedOut { what, timeout_ms: timeout.as_millis() }))
+            let timed_out = MetadataError::TimedOut { what, timeout_ms: timeout.as_millis() };
+            described.unwrap_or(Err(timed_out))
         })
     }
 

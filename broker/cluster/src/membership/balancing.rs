@@ -44,12 +44,8 @@ pub fn balance_cluster<'a>(
             };
             // The metadata outlives this task, unless the broker shuts down.
             while newest.wait_for(has_work).await.is_ok() {
-                run_term(
-                    service,
-                    Balancer::new(rules.clone(), BalancerOptions::default()),
-                    metrics,
-                )
-                .await;
+                let balancer = Balancer::new(rules.clone(), BalancerOptions::default());
+                run_term(service, balancer, metrics).await;
                 show(&BalanceReport::default(), metrics);
                 service.balancer.publish(MetadataIndex::ZERO, BalanceReport::default());
             }

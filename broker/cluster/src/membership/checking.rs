@@ -117,17 +117,13 @@ impl ClusterChecker {
 
     /// The current metadata, and the last entry that each broker has applied since, unless it is
     /// fenced or does not answer. `None` if no controller confirms the metadata.
-    pub fn applied_entries(
-        &self,
-    ) -> BoxFuture<'_, Option<(Arc<Image>, BTreeMap<BrokerId, MetadataIndex>)>> {
-        Box::pin(async move {
-            let _running = self.running.acquire().await;
-            tokio::time::timeout(ANSWER_MAX, self.heartbeats.current()).await.ok()?;
-            let image = self.service.image();
-            let asked: Vec<_> = image.live_brokers().map(|it| self.ask_applied(it.id)).collect();
-            let applied = join_all(asked).await.into_iter().flatten().collect();
-            Some((image, applied))
-        })
+    pub async fn applied_entries(&self) -> Option<(Arc<Image>, BTreeMap<BrokerId, MetadataIndex>)> {
+        let _running = self.running.acquire().await;
+        tokio::time::timeout(ANSWER_MAX, self.heartbeats.current()).await.ok()?;
+        let image = self.service.image();
+        let asked: Vec<_> = image.live_brokers().map(|it| self.ask_applied(it.id)).collect();
+        let applied = join_all(asked).await.into_iter().flatten().collect();
+        Some((image, applied))
     }
 
     async fn ask_applied(&self, broker: BrokerId) -> Option<(BrokerId, MetadataIndex)> {

@@ -62,8 +62,8 @@ impl Heartbeats {
                 let mut newest = self.options.metadata.subscribe();
                 let mut ticks = tokio::time::interval(HEARTBEAT_INTERVAL);
                 ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-                // Heartbeats overlap, so that slow responses leave no gaps in the session or the lease.
-                // Their timeout bounds their number.
+                // Heartbeats overlap, so that slow responses leave no gaps in the session or the
+                // lease. Their timeout bounds their number.
                 let mut sent = FuturesUnordered::new();
                 loop {
                     let due = async {

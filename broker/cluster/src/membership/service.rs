@@ -209,9 +209,7 @@ impl ControllerService {
 
     /// Ends this broker's part in the quorum, before it stops.
     pub fn leave_quorum(&self) -> BoxFuture<'_, ()> {
-        Box::pin(async move {
-            self.quorum().stop().await;
-        })
+        Box::pin(self.quorum().stop())
     }
 
     /// Whether this broker is a voter according to `image`.

@@ -109,8 +109,8 @@ impl Quorum {
                 voter = image.voters().of(options.broker).or(voter);
             }
             match voter {
-                // This broker stopped between the two steps of `become_first_voter`. Nobody has voted
-                // yet.
+                // This broker stopped between the two steps of `become_first_voter`. Nobody has
+                // voted yet.
                 Some(voter) if voter.broker == options.broker => self.create(voter).await,
                 _ => Ok(()),
             }

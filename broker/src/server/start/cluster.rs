@@ -179,7 +179,7 @@ impl Parts {
         let service = Arc::clone(&self.membership.service);
         let copy = async move {
             let is_observer = |image: &Image| service.is_observer(image);
-            let copied = copy_metadata(&metadata, controller.as_ref(), is_observer, &stop).await;
+            let copied = copy_metadata(&metadata, controller.as_ref(), &is_observer, &stop).await;
             let Err(error) = copied else { return };
             tracing::error!(%error, "this broker's copy of the metadata has ended");
             readiness.not_ready("metadata", error.to_string());

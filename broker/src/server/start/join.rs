@@ -202,10 +202,11 @@ impl Joining<'_> {
         let options = self.join_options(running.controller.as_ref(), None);
         let register = register_voter(&running.metadata, registration, &options);
         // Until it is a member, a voter receives the entries like every other broker.
+        let is_observer = |image: &Image| running.service.is_observer(image);
         let copy = copy_metadata(
             &running.metadata,
             running.controller.as_ref(),
-            |image| running.service.is_observer(image),
+            &is_observer,
             &self.listening.stop,
         );
         let (broker, epoch) = self.listening.control.block_on(async {
