@@ -217,9 +217,9 @@ impl Admin {
             .await?;
         let image = self.router.image();
         let cached = TopicName::new(name).ok().and_then(|name| image.topics.get(&name).cloned());
-        if cached
-            .is_some_and(|it| it.id != topic.id || it.partitions.len() < topic.partitions.len())
-        {
+        if cached.is_some_and(|cached| {
+            cached.id != topic.id || cached.partitions.len() < topic.partitions.len()
+        }) {
             // If the refresh fails, the periodic refresh follows.
             let _ = self.router.refresh(image.version).await;
         }
@@ -265,7 +265,8 @@ impl Admin {
             .await?;
         for topic in topics {
             // The topic may have been deleted meanwhile.
-            if let Some(found) = described.iter().find(|it| it.id == topic.id && it.error.is_none())
+            if let Some(found) =
+                described.iter().find(|found| found.id == topic.id && found.error.is_none())
             {
                 topic.replication_factor = topic.replication_factor.min(found.replication_factor());
             }
@@ -437,7 +438,7 @@ fn refused(operation: &str, error: ApiError) -> AdminError {
 /// Whether every partition may list the replicas that a move adds. A move ends once all replicas
 /// are in sync.
 fn may_all_move(topic: &TopicMetadata) -> bool {
-    topic.partitions.iter().all(|it| it.replicas.len() > it.isr.len().max(1))
+    topic.partitions.iter().all(|partition| partition.replicas.len() > partition.isr.len().max(1))
 }
 
 fn listing(topic: TopicMetadata) -> TopicListing {

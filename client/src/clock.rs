@@ -46,7 +46,9 @@ mod tests {
         // attempt proves nothing: repeat.
         let deadline = now() + Duration::from_secs(10);
         loop {
-            let (before, told, after) = (exact(), wall_clock().get(), exact());
+            let before = exact();
+            let told = wall_clock().get();
+            let after = exact();
             if after - before < 2 && (before - 20..=after).contains(&told) {
                 return;
             }

@@ -163,8 +163,8 @@ mod tests {
         while waited < SHORT_DELAYS {
             let pause = backoff.soon(1.0);
             assert_eq!(pause, if count == 0 { 20 * MS } else { 40 * MS });
-            waited = waited + pause;
-            count = count + 1;
+            waited += pause;
+            count += 1;
         }
         assert_eq!(count, 26);
         let later: Vec<_> = (0..5).map(|_| backoff.soon(1.0).as_millis()).collect();

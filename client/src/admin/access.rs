@@ -112,7 +112,7 @@ impl Admin {
                 .await?
                 .brokers
                 .iter()
-                .find(|it| it.metadata_version_max < GROUPS_SINCE)
+                .find(|broker| broker.metadata_version_max < GROUPS_SINCE)
         {
             return Err(AdminError::Refused {
                 operation: operation_name.to_owned(),
@@ -139,7 +139,8 @@ impl Admin {
     /// such as with `UserExists`.
     ///
     /// ```no_run
-    /// # async fn example(admin: thalweg_client::Admin, password: &str) -> Result<(), thalweg_client::AdminError> {
+    /// # async fn example(admin: thalweg_client::Admin, password: &str)
+    /// #     -> Result<(), thalweg_client::AdminError> {
     /// use thalweg_client::AccessChange;
     /// use thalweg_client::access::{Acl, Operation, Pattern, ResourceKind};
     ///
@@ -182,8 +183,8 @@ impl Admin {
         changes: &[AccessChange],
     ) -> Result<Option<Vec<Arc<str>>>, CallError> {
         let options = self.router.options();
-        let has_password = changes.iter().any(|it| {
-            matches!(it, AccessChange::AddUser { .. } | AccessChange::SetPassword { .. })
+        let has_password = changes.iter().any(|change| {
+            matches!(change, AccessChange::AddUser { .. } | AccessChange::SetPassword { .. })
         });
         if !has_password || options.tls.is_some() || options.allows_cleartext {
             return Ok(None);
@@ -226,7 +227,8 @@ impl Admin {
         let limit = self.router.options().api_timeout.min(self.router.options().request_timeout);
         let limit =
             |broker: &DescribedBroker| if broker.is_fenced { limit.min(ANSWER_MAX) } else { limit };
-        let asked: Vec<_> = brokers.iter().map(|it| self.status_of(it, limit(it))).collect();
+        let asked: Vec<_> =
+            brokers.iter().map(|broker| self.status_of(broker, limit(broker))).collect();
         Ok(join_all(asked).await)
     }
 
@@ -269,7 +271,9 @@ mod tests {
         let brokers = |bootstrap: &str, allow, changes: &[AccessChange]| {
             let client = Client::builder().bootstrap(bootstrap).allow_cleartext(allow).build();
             let brokers = client.unwrap().admin().private_brokers(changes);
-            brokers.map(|it| it.map(|it| it.join(","))).map_err(|error| error.security_problem())
+            brokers
+                .map(|private| private.map(|it| it.join(",")))
+                .map_err(|error| error.security_problem())
         };
         assert_eq!(brokers("b:1", false, &add), Err(Some(SecurityProblem::Cleartext)));
         let local = Some("[::1]:1,localhost:2".to_owned());

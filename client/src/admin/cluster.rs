@@ -196,10 +196,11 @@ impl Admin {
         for (broker, answer) in self.ask_all(&DescribeTopicsRequest { names }).await? {
             for topic in answer.map_or_else(|_| Vec::new(), |answer| answer.topics) {
                 let own = topic.partitions.into_iter().filter(|it| it.replicas.contains(&broker));
-                offline.extend(own.filter_map(|it| {
-                    let error = it.error.filter(|it| it.code == ErrorCode::StorageOffline)?;
+                offline.extend(own.filter_map(|replica| {
+                    let error =
+                        replica.error.filter(|error| error.code == ErrorCode::StorageOffline)?;
                     let topic = topic.name.clone();
-                    let partition = it.partition;
+                    let partition = replica.partition;
                     Some(OfflineReplica { broker, topic, partition, reason: error.message })
                 }));
             }
@@ -240,8 +241,9 @@ impl Admin {
         request: &DescribeTopicsRequest,
         topics: &mut [DescribedTopic],
     ) {
-        let is_elsewhere = |it: &DescribedPartition| {
-            it.replicas.len() > 1 || (it.log_end == Offset::NONE && it.leader != BrokerId::NONE)
+        let is_elsewhere = |partition: &DescribedPartition| {
+            partition.replicas.len() > 1
+                || (partition.log_end == Offset::NONE && partition.leader != BrokerId::NONE)
         };
         if !topics.iter().flat_map(|topic| &topic.partitions).any(is_elsewhere) {
             return;
@@ -252,7 +254,7 @@ impl Admin {
         for (broker, answer) in answers {
             for topic in answer.map_or_else(|_| Vec::new(), |answer| answer.topics) {
                 let own = topic.partitions.into_iter().filter(|it| it.leader == broker);
-                led.extend(own.map(|it| ((topic.id, it.partition), it)));
+                led.extend(own.map(|described| ((topic.id, described.partition), described)));
             }
         }
         for topic in topics {
@@ -281,7 +283,8 @@ impl Admin {
             let address = address(&broker.host, broker.port);
             (broker.id, self.router.pool().call_within(&address, request, timeout).await)
         };
-        let is_asked = |it: &BrokerEndpoint| self.any().includes(&address(&it.host, it.port));
+        let is_asked =
+            |broker: &BrokerEndpoint| self.any().includes(&address(&broker.host, broker.port));
         let answers = join_all(brokers.into_iter().filter(is_asked).map(ask)).await;
         // Callers take a broker with an error for silent, which would hide a missing right.
         for (_, answer) in &answers {

@@ -23,7 +23,12 @@ type EndQueries = BTreeMap<TopicId, Vec<ListOffsetsPartition>>;
 type Ends = HashMap<(TopicId, PartitionIndex), Offset>;
 
 /// A partition, with both names of its topic.
-type Place = (TopicName, TopicId, PartitionIndex);
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct NamedPartition {
+    name: TopicName,
+    topic: TopicId,
+    partition: PartitionIndex,
+}
 
 /// A partition in which an open transaction stops the readers of committed records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -44,21 +49,21 @@ impl Admin {
     /// Finds the partitions with an open transaction, among those in which these groups have a lag.
     /// Asks each leader once, and leaves out the partitions of a leader that does not respond.
     pub async fn stable_ends(&self, groups: &[DescribedGroup]) -> Vec<StableEnd> {
-        let mut places = self.locate(groups, |it| it.lag_records > 0).await;
+        let mut partitions = self.locate(groups, |it| it.lag_records > 0).await;
         let latest = OffsetQuery::Latest;
         let committed = Isolation::ReadCommitted;
-        let last_stable = self.ends(&places, latest, committed, false).await;
+        let last_stable = self.ends(&partitions, latest, committed, false).await;
         let mut open = BTreeSet::new();
         for topic in groups.iter().flat_map(|group| &group.offsets) {
-            for it in &topic.partitions {
-                let at = (topic.topic, it.partition);
-                if last_stable.get(&at).is_some_and(|end| *end < it.high_watermark) {
+            for offset in &topic.partitions {
+                let at = (topic.topic, offset.partition);
+                if last_stable.get(&at).is_some_and(|end| *end < offset.high_watermark) {
                     open.insert(at);
                 }
             }
         }
-        places.retain(|(_, topic, partition)| open.contains(&(*topic, *partition)));
-        let records_ends = self.ends(&places, latest, committed, true).await;
+        partitions.retain(|named| open.contains(&(named.topic, named.partition)));
+        let records_ends = self.ends(&partitions, latest, committed, true).await;
         let stable_end = |at @ (topic, partition): (TopicId, PartitionIndex)| {
             let last_stable = *last_stable.get(&at)?;
             // A broker of release 0.2.0 returns the end of all records.
@@ -81,12 +86,12 @@ impl Admin {
             self.ends(&unknown, OffsetQuery::Latest, all, false)
         );
         for topic in groups.iter_mut().flat_map(|group| &mut group.offsets) {
-            for it in topic.partitions.iter_mut().filter(|it| is_unknown(it)) {
-                let at = (topic.topic, it.partition);
+            for offset in topic.partitions.iter_mut().filter(|it| is_unknown(it)) {
+                let at = (topic.topic, offset.partition);
                 if let [Some(start), Some(records_end), Some(high_watermark)] =
                     [&starts, &records_ends, &high_watermarks].map(|ends| ends.get(&at))
                 {
-                    complete(it, *start, *records_end, *high_watermark);
+                    complete(offset, *start, *records_end, *high_watermark);
                 }
             }
         }
@@ -97,32 +102,36 @@ impl Admin {
         &self,
         groups: &[impl Borrow<DescribedGroup>],
         is_wanted: fn(&DescribedOffset) -> bool,
-    ) -> BTreeSet<Place> {
-        let mut places = BTreeSet::new();
+    ) -> BTreeSet<NamedPartition> {
+        let mut partitions = BTreeSet::new();
         for topic in groups.iter().flat_map(|group| &group.borrow().offsets) {
             let Ok(name) = TopicName::new(&topic.name) else { continue };
-            for it in topic.partitions.iter().filter(|it| is_wanted(it)) {
+            for offset in topic.partitions.iter().filter(|it| is_wanted(it)) {
                 self.router.metadata().want(&name);
-                places.insert((name.clone(), topic.topic, it.partition));
+                partitions.insert(NamedPartition {
+                    name: name.clone(),
+                    topic: topic.topic,
+                    partition: offset.partition,
+                });
             }
         }
-        if !places.is_empty() {
+        if !partitions.is_empty() {
             // If the refresh fails, ask the leaders known so far.
             let _ = self.router.refresh(self.router.image().version).await;
         }
-        places
+        partitions
     }
 
     /// Looks up the offsets with one request to each leader.
     async fn ends(
         &self,
-        partitions: &BTreeSet<Place>,
+        partitions: &BTreeSet<NamedPartition>,
         query: OffsetQuery,
         isolation: Isolation,
         for_lag: bool,
     ) -> Ends {
         let mut by_leader: BTreeMap<Arc<str>, EndQueries> = BTreeMap::new();
-        for (name, topic, partition) in partitions {
+        for NamedPartition { name, topic, partition } in partitions {
             if let Some(leader) = self.router.leader(name, *partition)
                 && self.any().includes(&leader.address)
             {
@@ -146,7 +155,7 @@ impl Admin {
         for answer in join_all(by_leader.into_iter().map(ask)).await.into_iter().flatten() {
             for topic in answer.topics {
                 let listed = topic.partitions.into_iter().filter(|it| it.error.is_none());
-                ends.extend(listed.map(|it| ((topic.topic, it.partition), it.offset)));
+                ends.extend(listed.map(|end| ((topic.topic, end.partition), end.offset)));
             }
         }
         ends

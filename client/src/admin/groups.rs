@@ -272,12 +272,10 @@ impl Admin {
         if count == 0 {
             return Ok(());
         }
-        let member = String::new();
-        let epoch = MemberEpoch::NONE;
         let request = CommitOffsetsRequest {
             group: group.to_owned(),
-            member,
-            epoch,
+            member: String::new(),
+            epoch: MemberEpoch::NONE,
             topics,
             transaction: None,
         };
@@ -317,7 +315,8 @@ impl Admin {
     /// # async fn example(admin: thalweg_client::Admin) -> Result<(), Box<dyn std::error::Error>> {
     /// use thalweg_client::{CommitOffset, ResetTo, StartAt};
     ///
-    /// let planned = admin.plan_group_reset("alerts", "earthquakes", None, ResetTo::At(StartAt::Earliest)).await?;
+    /// let to = ResetTo::At(StartAt::Earliest);
+    /// let planned = admin.plan_group_reset("alerts", "earthquakes", None, to).await?;
     /// for one in &planned {
     ///     println!("{}: {:?} -> {}", one.partition, one.before, one.after);
     /// }

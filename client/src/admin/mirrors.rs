@@ -137,25 +137,25 @@ impl Admin {
         let mut by_leader: BTreeMap<Arc<str>, Vec<LeaderRequest>> = BTreeMap::new();
         for (place, append) in appends.iter().enumerate() {
             let leader = image.as_ref().map_err(Clone::clone).and_then(|it| leader_of(it, append));
-            results.push(Err(MirrorError::Failed(match leader {
+            let error = match leader {
                 Ok((address, epoch)) => {
-                    add(
-                        by_leader.entry(address.clone()).or_default(),
-                        address,
-                        place,
-                        append,
-                        epoch,
-                    );
+                    let requests = by_leader.entry(address.clone()).or_default();
+                    add(requests, address, place, append, epoch);
+                    // The result of the request replaces this error below.
                     CallError::NoLeader
                 }
                 Err(error) => error,
-            })));
+            };
+            results.push(Err(MirrorError::Failed(error)));
         }
         let sent = by_leader.into_values().flatten().map(|request| self.send(request));
         for (place, result) in join_all(sent).await.into_iter().flatten() {
             results[place] = result;
         }
-        let may_have_moved = |result: &Result<_, _>| matches!(result, Err(MirrorError::Failed(error)) if error.retry() != Retry::Never);
+        let may_have_moved = |result: &Result<_, _>| match result {
+            Err(MirrorError::Failed(error)) => error.retry() != Retry::Never,
+            _ => false,
+        };
         if let Ok(image) = image
             && results.iter().any(may_have_moved)
         {
@@ -184,10 +184,10 @@ impl Admin {
 
     async fn send(&self, request: LeaderRequest) -> Vec<(usize, Result<MirrorEnds, MirrorError>)> {
         let LeaderRequest { address, places, partitions, .. } = request;
-        let led = |it: &MirroredPartition| LedPartition {
-            topic: it.topic,
-            partition: it.partition,
-            epoch: it.leader_epoch,
+        let led = |mirrored: &MirroredPartition| LedPartition {
+            topic: mirrored.topic,
+            partition: mirrored.partition,
+            epoch: mirrored.leader_epoch,
         };
         let led: Vec<_> = partitions.iter().map(led).collect();
         let call = Call {
@@ -259,12 +259,16 @@ impl Admin {
         promoted: &[PromotedTopic],
     ) -> Result<Vec<TopicMetadata>, AdminError> {
         let promoted = promoted.iter().filter(|topic| topic.error.is_none());
-        let epochs: BTreeMap<_, _> = promoted.map(|it| (it.name.clone(), it.end_epoch)).collect();
+        let epochs: BTreeMap<_, _> =
+            promoted.map(|topic| (topic.name.clone(), topic.end_epoch)).collect();
         let request =
             MetadataRequest { names: Some(epochs.keys().cloned().collect()), ids: Vec::new() };
         let lacks = |answer: &MetadataResponse| {
             let is_late = |topic: &TopicMetadata| {
-                topic.partitions.iter().any(|it| Some(&it.leader_epoch) < epochs.get(&topic.name))
+                topic
+                    .partitions
+                    .iter()
+                    .any(|partition| Some(&partition.leader_epoch) < epochs.get(&topic.name))
             };
             let message = "the broker does not know the promotion yet";
             answer
@@ -289,7 +293,7 @@ impl Admin {
                 topic
                     .partitions
                     .iter()
-                    .map(|it| MirrorAppend::new(name.clone(), topic.id, it.partition)),
+                    .map(|listed| MirrorAppend::new(name.clone(), topic.id, listed.partition)),
             );
         }
         let started_at = now();
@@ -346,8 +350,8 @@ fn add(
     leader_epoch: LeaderEpoch,
 ) {
     let bytes = append.batches.len();
-    let has_room = |it: &mut LeaderRequest| {
-        it.places.len() < PARTITIONS_MAX && it.bytes + bytes <= REQUEST_BYTES_MAX
+    let has_room = |request: &mut LeaderRequest| {
+        request.places.len() < PARTITIONS_MAX && request.bytes + bytes <= REQUEST_BYTES_MAX
     };
     let empty = || LeaderRequest { address, places: Vec::new(), partitions: Vec::new(), bytes: 0 };
     let mut request = requests.pop_if(has_room).unwrap_or_else(empty);

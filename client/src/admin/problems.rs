@@ -65,7 +65,8 @@ impl ClusterSurvey {
 
     /// Leaves out older brokers, which would not ask the other brokers for their problems.
     fn addresses_that_list(&self) -> Vec<Arc<str>> {
-        let older = self.cluster.brokers.iter().filter(|it| it.metadata_version_max < LISTED_SINCE);
+        let older =
+            self.cluster.brokers.iter().filter(|broker| broker.metadata_version_max < LISTED_SINCE);
         let older: Vec<_> = older.map(|broker| address(&broker.host, broker.port)).collect();
         let answering = self.admin.among.as_deref().unwrap_or_default();
         answering.iter().filter(|address| !older.contains(address)).cloned().collect()

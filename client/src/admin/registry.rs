@@ -97,7 +97,7 @@ impl<'a> LatestDeletion<'a> {
     /// For a permanent deletion, soft-deleted versions count.
     fn path_of_versions(&self) -> String {
         let is_permanent =
-            self.query.split('&').any(|it| it.eq_ignore_ascii_case("permanent=true"));
+            self.query.split('&').any(|parameter| parameter.eq_ignore_ascii_case("permanent=true"));
         format!("{}?deleted={is_permanent}", self.versions)
     }
 

@@ -287,11 +287,11 @@ impl Admin {
             let answer =
                 self.router.ask_cluster("list the catalogs", Target::Any, &request, accept).await?;
             listed.damaged_schemas.extend(answer.damaged_schemas);
-            listed.catalogs.extend(answer.catalogs.into_iter().map(|it| StoredCatalog {
-                name: it.name,
-                time: it.time,
-                topics: it.topics,
-                problem: it.problem,
+            listed.catalogs.extend(answer.catalogs.into_iter().map(|catalog| StoredCatalog {
+                name: catalog.name,
+                time: catalog.time,
+                topics: catalog.topics,
+                problem: catalog.problem,
             }));
             let Some(next) = answer.next else { return Ok(listed) };
             request.before = Some(next);
@@ -412,7 +412,7 @@ impl Admin {
         // A former leader may have answered, too. The later entry replaces the earlier entry.
         all.sort_by_key(|it| it.leader_epoch);
         let by_partition: BTreeMap<_, _> =
-            all.into_iter().map(|it| ((it.topic.clone(), it.partition), it)).collect();
+            all.into_iter().map(|tiers| ((tiers.topic.clone(), tiers.partition), tiers)).collect();
         Ok(by_partition.into_values().collect())
     }
 }
@@ -425,13 +425,13 @@ impl RemoteStatus {
         self.hold_end = self.hold_end.max(answer.hold_end);
         let catalogs = self.catalog.take().into_iter().chain(answer.own_catalog.map(catalog));
         self.catalog = catalogs.max_by(|one, other| one.name.cmp(&other.name));
-        let sweep = answer.sweep.map(|it| RemoteSweep {
-            time: it.time,
-            deleted_objects: it.deleted_objects,
-            missing_objects: it.missing_objects,
-            unknown_folders: it.unknown_folders,
-            problem: it.problem,
-            spared_objects: it.spared_objects,
+        let sweep = answer.sweep.map(|sweep| RemoteSweep {
+            time: sweep.time,
+            deleted_objects: sweep.deleted_objects,
+            missing_objects: sweep.missing_objects,
+            unknown_folders: sweep.unknown_folders,
+            problem: sweep.problem,
+            spared_objects: sweep.spared_objects,
         });
         self.sweep = self.sweep.take().into_iter().chain(sweep).max_by_key(|it| it.time);
     }
@@ -454,32 +454,32 @@ fn tiers(topic: &str, answer: TieredPartition) -> PartitionTiers {
         remote_bytes: answer.remote_bytes,
         backlog_bytes: answer.backlog_bytes,
         backlog_age: Duration::from_millis(answer.backlog_ms),
-        open_transaction: answer.transaction.map(|it| (it.producer, it.first_offset)),
+        open_transaction: answer.transaction.map(|open| (open.producer, open.first_offset)),
         problem: answer.problem,
     }
 }
 
 fn verification(answer: VerifyRemoteResponse) -> RemoteVerification {
     let VerifyRemoteResponse { next, objects, bytes, damaged } = answer;
-    let damaged = damaged.into_iter().map(|it| RemoteDamage {
-        key: it.key,
-        offsets: it.start..it.end,
-        problem: it.problem,
+    let damaged = damaged.into_iter().map(|object| RemoteDamage {
+        key: object.key,
+        offsets: object.start..object.end,
+        problem: object.problem,
     });
     RemoteVerification { next, objects, bytes, damaged: damaged.collect() }
 }
 
 fn attachment(answer: AttachRemoteResponse) -> RemoteAttachment {
-    let replaced = answer.replaced.into_iter().map(|it| ReplacedOffsets {
-        topic: it.topic,
-        partition: it.partition,
-        offsets: it.start..it.end,
+    let replaced = answer.replaced.into_iter().map(|range| ReplacedOffsets {
+        topic: range.topic,
+        partition: range.partition,
+        offsets: range.start..range.end,
     });
-    let hidden = answer.hidden.into_iter().map(|it| HiddenOffsets {
-        topic: it.topic,
-        partition: it.partition,
-        offsets: it.start..it.end,
-        cause: it.cause,
+    let hidden = answer.hidden.into_iter().map(|range| HiddenOffsets {
+        topic: range.topic,
+        partition: range.partition,
+        offsets: range.start..range.end,
+        cause: range.cause,
     });
     RemoteAttachment {
         catalog: answer.catalog.map(catalog),

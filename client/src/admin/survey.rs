@@ -80,7 +80,7 @@ impl ClusterSurvey {
     ) -> BTreeMap<BrokerId, Vec<Vec<DescribedConfig>>> {
         let request = DescribeTopicsRequest { names: Some(topics.to_vec()) };
         let answering = self.cluster.brokers.iter().filter(|it| !self.silent.contains(&it.id));
-        let asked = answering.map(|it| self.ask_settings(it, &request));
+        let asked = answering.map(|broker| self.ask_settings(broker, &request));
         join_all(asked.collect::<Vec<_>>()).await.into_iter().flatten().collect()
     }
 
@@ -92,7 +92,8 @@ impl ClusterSurvey {
         let pool = self.admin.router.pool();
         let address = address(&broker.host, broker.port);
         let topics = pool.call_within(&address, request, ANSWER_MAX).await.ok()?.topics;
-        let settings = topics.into_iter().map(|it| it.error.is_none().then_some(it.configs));
+        let settings =
+            topics.into_iter().map(|topic| topic.error.is_none().then_some(topic.configs));
         Some((broker.id, settings.collect::<Option<_>>()?))
     }
 }
@@ -170,8 +171,9 @@ impl Admin {
                     calls.push(self.ask_broker(at.0, at.1, limit));
                 }
             }
-            let is_awaited = |it: &DescribedBroker| {
-                !is_unwell(it) && !ended.contains(&(it.id, address(&it.host, it.port)))
+            let is_awaited = |broker: &DescribedBroker| {
+                !is_unwell(broker)
+                    && !ended.contains(&(broker.id, address(&broker.host, broker.port)))
             };
             let wait = if newest.brokers.iter().any(is_awaited) { limit } else { unwell_limit };
             let Ok(Some((at, answer))) = timeout_at(started_at + wait, calls.next()).await else {
@@ -218,11 +220,22 @@ fn is_unwell(broker: &DescribedBroker) -> bool {
     broker.sickness.is_some() || matches!(broker.state.as_str(), "fenced" | "stopping")
 }
 
-/// Orders descriptions from the oldest to the newest. Older releases report no index; their
-/// controller is taken to know best.
-fn recency(cluster: &DescribeClusterResponse) -> (bool, bool, u64) {
+/// Orders descriptions from the oldest to the newest.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Recency {
+    is_current: bool,
+    /// Older releases report no index; their controller is taken to know best.
+    is_from_older_controller: bool,
+    metadata_index: u64,
+}
+
+fn recency(cluster: &DescribeClusterResponse) -> Recency {
     let is_controller = responder(cluster) == Some(cluster.controller);
-    (cluster.is_current, is_controller && cluster.metadata_version == 0, cluster.metadata_index)
+    Recency {
+        is_current: cluster.is_current,
+        is_from_older_controller: is_controller && cluster.metadata_version == 0,
+        metadata_index: cluster.metadata_index,
+    }
 }
 
 /// The longest time for which any broker has seen this start of `broker` fenced. Brokers that
@@ -230,7 +243,7 @@ fn recency(cluster: &DescribeClusterResponse) -> (bool, bool, u64) {
 fn fenced_ms(broker: &DescribedBroker, answers: &BTreeMap<BrokerId, Answer>) -> Option<u64> {
     let views = answers.values().flat_map(|answer| &answer.cluster.brokers);
     let views =
-        views.filter(|it| broker.is_fenced && (it.id, it.epoch) == (broker.id, broker.epoch));
+        views.filter(|view| broker.is_fenced && (view.id, view.epoch) == (broker.id, broker.epoch));
     views.filter_map(|it| it.fenced_ms).max()
 }
 

@@ -99,7 +99,8 @@ impl NewTopic {
 /// ```
 /// use thalweg_client::AlterTopic;
 ///
-/// let change = AlterTopic::new("events").partitions(6).set("retention.ms", "3600000").reset("durability");
+/// let change =
+///     AlterTopic::new("events").partitions(6).set("retention.ms", "3600000").reset("durability");
 /// ```
 #[derive(Clone, Debug)]
 #[must_use = "`Admin::alter_topic` applies the changes"]
@@ -142,17 +143,13 @@ impl AlterTopic {
 
     /// Sets an option.
     pub fn set(mut self, key: impl Into<String>, value: impl Into<String>) -> Self {
-        let key = key.into();
-        let value = Some(value.into());
-        self.wire.configs.push(ConfigChange { key, value });
+        self.wire.configs.push(ConfigChange { key: key.into(), value: Some(value.into()) });
         self
     }
 
     /// Resets an option to its default.
     pub fn reset(mut self, key: impl Into<String>) -> Self {
-        let key = key.into();
-        let value = None;
-        self.wire.configs.push(ConfigChange { key, value });
+        self.wire.configs.push(ConfigChange { key: key.into(), value: None });
         self
     }
 }

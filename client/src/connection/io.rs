@@ -294,7 +294,8 @@ impl State {
             request.deadline += added;
         }
         self.events.throttled(added);
-        (self.is_throttled, self.throttled_until) = (true, until.max(self.throttled_until));
+        self.is_throttled = true;
+        self.throttled_until = until.max(self.throttled_until);
     }
 
     /// When to check deadlines again.

@@ -47,11 +47,15 @@ impl Client {
     /// offsets that cannot be read; [`ConsumerBuilder::ranges`] reads the others.
     ///
     /// ```no_run
-    /// # async fn example(client: thalweg_client::Client) -> Result<(), Box<dyn std::error::Error>> {
+    /// # async fn example(client: thalweg_client::Client)
+    /// #     -> Result<(), Box<dyn std::error::Error>> {
     /// use thalweg_client::{Isolation, PartitionIndex, StartAt};
     ///
-    /// let (partitions, isolation) = ([PartitionIndex::new(0)], Isolation::ReadCommitted);
-    /// let ranges = client.ranges("events", &partitions, StartAt::Earliest, StartAt::Latest, isolation).await?;
+    /// let partitions = [PartitionIndex::new(0)];
+    /// let isolation = Isolation::ReadCommitted;
+    /// let ranges = client
+    ///     .ranges("events", &partitions, StartAt::Earliest, StartAt::Latest, isolation)
+    ///     .await?;
     /// if ranges.iter().any(|range| range.held_back().is_some()) {
     ///     println!("an open transaction holds back records");
     /// }
@@ -206,10 +210,12 @@ impl ConsumerBuilder {
     /// time stands for the first record with this timestamp or a later one.
     ///
     /// ```no_run
-    /// # async fn example(client: thalweg_client::Client) -> Result<(), thalweg_client::ConsumeError> {
+    /// # async fn example(client: thalweg_client::Client)
+    /// #     -> Result<(), thalweg_client::ConsumeError> {
     /// use thalweg_client::{StartAt, TimestampMs};
     ///
-    /// let [from, until] = [1_517_443_200_000, 1_517_529_600_000].map(TimestampMs::new).map(StartAt::Time);
+    /// let [from, until] =
+    ///     [1_517_443_200_000, 1_517_529_600_000].map(TimestampMs::new).map(StartAt::Time);
     /// let day = client.consumer().topic("events", from).stop_before(until).build().await?;
     /// # Ok(())
     /// # }

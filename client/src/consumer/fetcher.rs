@@ -212,7 +212,8 @@ impl Fetcher {
         // Only a whole topic gains partitions. With `stop_at_end`, the partitions are those that
         // existed at the start.
         let assignments = self.options.assigned.iter();
-        for assigned in assignments.filter(|it| it.partition.is_none() && !self.options.stop_at_end)
+        for assigned in
+            assignments.filter(|assigned| assigned.partition.is_none() && !self.options.stop_at_end)
         {
             let Some(topic) = image.topics.get(&assigned.topic) else {
                 continue;

@@ -40,7 +40,8 @@ use crate::router::Router;
 /// # async fn example(client: thalweg_client::Client) -> Result<(), thalweg_client::ConsumeError> {
 /// use thalweg_client::StartAt;
 ///
-/// let mut consumer = client.consumer().topic("events", StartAt::Earliest).stop_at_end().build().await?;
+/// let mut consumer =
+///     client.consumer().topic("events", StartAt::Earliest).stop_at_end().build().await?;
 /// while let Some(record) = consumer.next().await {
 ///     let record = record?;
 ///     println!("{}/{}: {:?}", record.partition, record.offset, record.value);

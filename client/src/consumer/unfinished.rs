@@ -75,7 +75,7 @@ impl Unfinished {
 
     /// The offsets to commit: those that have advanced since the last commit.
     pub(super) fn to_commit(&self) -> Vec<CommitOffset> {
-        let news = self.partitions.iter().filter(|(_, it)| it.finished > it.committed);
+        let news = self.partitions.iter().filter(|(_, state)| state.finished > state.committed);
         let offset = |((topic, partition), it): (&(TopicName, PartitionIndex), &Partition)| {
             CommitOffset::new(topic.to_string(), *partition, it.finished).leader_epoch(it.epoch)
         };

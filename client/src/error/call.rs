@@ -12,7 +12,10 @@ use crate::attendance::VoterAttendance;
 /// use thalweg_client::{ApiError, CallError, ErrorCode, Retry};
 ///
 /// fn storage_is_full(error: &CallError) -> bool {
-///     matches!(error, CallError::Refused { error: ApiError { code: ErrorCode::StorageFull, .. }, .. })
+///     matches!(
+///         error,
+///         CallError::Refused { error: ApiError { code: ErrorCode::StorageFull, .. }, .. }
+///     )
 /// }
 /// fn may_succeed_later(error: &CallError) -> bool {
 ///     error.retry() != Retry::Never

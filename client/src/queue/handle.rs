@@ -44,7 +44,8 @@ const PAUSE: Duration = Duration::from_millis(50);
 /// let queue = client.queue("mailers");
 /// for delivery in queue.receive(10, Duration::from_secs(20)).await? {
 ///     println!("{:?}", delivery.record.value);
-///     queue.acknowledge([Acknowledgement::new(&delivery.receipt, Verdict::Accept)]).await.remove(0)?;
+///     let accepted = Acknowledgement::new(&delivery.receipt, Verdict::Accept);
+///     queue.acknowledge([accepted]).await.remove(0)?;
 /// }
 /// # Ok(())
 /// # }
@@ -68,7 +69,11 @@ struct LeaderWait {
 }
 
 /// The topics of a queue, and the time at which its coordinator named them.
-type KnownTopics = (Vec<TopicName>, Instant);
+#[derive(Clone, Debug)]
+struct KnownTopics {
+    names: Vec<TopicName>,
+    named_at: Instant,
+}
 
 /// The state of a member of a queue.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -125,9 +130,9 @@ impl Queue {
     /// if the user may describe none of them.
     pub async fn topics(&self) -> Result<Vec<TopicName>, AdminError> {
         let known = || self.topics.lock().unwrap_or_else(PoisonError::into_inner);
-        let recent = known().clone().filter(|(_, time)| now() < *time + TOPICS_AGE_MAX);
-        if let Some((topics, _)) = recent {
-            return Ok(topics);
+        let recent = known().clone().filter(|known| now() < known.named_at + TOPICS_AGE_MAX);
+        if let Some(recent) = recent {
+            return Ok(recent.names);
         }
         let described = Admin::new(Arc::clone(&self.router)).describe_queue(&self.group).await?;
         let names = described.group.offsets.iter().filter_map(|it| TopicName::new(&it.name).ok());
@@ -149,7 +154,8 @@ impl Queue {
         // again.
         let _ = self.router.refresh(self.router.image().version).await;
         // A queue has no topic while its only topic is being replaced.
-        *known() = (!topics.is_empty()).then(|| (topics.clone(), now()));
+        *known() =
+            (!topics.is_empty()).then(|| KnownTopics { names: topics.clone(), named_at: now() });
         Ok(topics)
     }
 
@@ -281,7 +287,7 @@ impl Queue {
         response
             .acknowledged
             .into_iter()
-            .map(|it| it.error.map_or(Ok(lock), |error| Err(refused(error))))
+            .map(|result| result.error.map_or(Ok(lock), |error| Err(refused(error))))
             .collect()
     }
 

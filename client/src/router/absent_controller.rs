@@ -53,7 +53,7 @@ impl Router {
         let address = address(&controller.host, controller.port);
         let answer = self.pool.call_within(&address, &question, limit);
         let (answer, lost) = join(answer, self.lost_majority(cluster.brokers.len(), limit)).await;
-        let answers = answer.is_ok_and(|it| responder(&it) == Some(controller.id));
+        let answers = answer.is_ok_and(|described| responder(&described) == Some(controller.id));
         let broker = controller.id;
         let address = address.to_string();
         lost.or((!answers).then_some(CallError::NoController { broker, address }))
@@ -78,13 +78,13 @@ impl Router {
         limit: Duration,
     ) -> VoterAttendance {
         let question = &DescribeClusterRequest {};
-        let asked = voters.iter().filter(|it| it.role != "learner").map(|it| async move {
+        let asked = voters.iter().filter(|it| it.role != "learner").map(|voter| async move {
             // A removed broker has no address.
-            let address = address(&it.host, it.port);
-            let is_voter = |cluster| responder(&cluster) == Some(it.broker);
-            let answers = !it.host.is_empty()
+            let address = address(&voter.host, voter.port);
+            let is_voter = |cluster| responder(&cluster) == Some(voter.broker);
+            let answers = !voter.host.is_empty()
                 && self.pool.call_within(&address, question, limit).await.is_ok_and(is_voter);
-            (it.broker, answers)
+            (voter.broker, answers)
         });
         let asked: Vec<_> = asked.collect();
         let mut attendance = VoterAttendance::default();

@@ -71,7 +71,7 @@ impl Router {
                 .collect();
             for (first, others) in try_join_all(asked).await? {
                 found.insert(first.partition, first);
-                found.extend(others.into_iter().map(|it| (it.partition, it)));
+                found.extend(others.into_iter().map(|listed| (listed.partition, listed)));
             }
             pending.retain(|partition| !found.contains_key(partition));
         }

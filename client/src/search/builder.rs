@@ -30,8 +30,10 @@ impl Client {
     /// ```no_run
     /// use thalweg_client::RecordFilter;
     ///
-    /// # async fn example(client: thalweg_client::Client) -> Result<(), thalweg_client::AdminError> {
-    /// let mut search = client.search("orders", RecordFilter::new().key("order-17")).start().await?;
+    /// # async fn example(client: thalweg_client::Client)
+    /// #     -> Result<(), thalweg_client::AdminError> {
+    /// let mut search =
+    ///     client.search("orders", RecordFilter::new().key("order-17")).start().await?;
     /// while let Some(page) = search.next().await {
     ///     let page = page?;
     ///     for hit in page.hits {
@@ -210,9 +212,10 @@ impl SearchBuilder {
         match (&self.cursor, &self.partitions) {
             (Some(cursor), _) => cursor.positions().map(existing).collect(),
             (None, Some(chosen)) => chosen.iter().map(|it| existing((*it, None))).collect(),
-            (None, None) => {
-                Ok((0..i32::MAX).take(count).map(|it| (PartitionIndex::new(it), None)).collect())
-            }
+            (None, None) => Ok((0..i32::MAX)
+                .take(count)
+                .map(|index| (PartitionIndex::new(index), None))
+                .collect()),
         }
     }
 }

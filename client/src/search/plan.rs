@@ -4,7 +4,7 @@
 //!
 //! ```text
 //! 10 11 12 13 14 | 15 16 17 18
-//! ^ start          ^ end: falls with each response; the partition is done when it reaches the start
+//! ^ start          ^ end: falls with each response; at the start, the partition is done
 //! ```
 
 #[cfg(test)]

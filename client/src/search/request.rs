@@ -131,7 +131,7 @@ impl Query {
                 (range.held_back(), GapReason::OpenTransaction),
             ];
             gaps.extend(parts.into_iter().filter_map(|(offsets, reason)| {
-                let (start, end) = offsets.map(|it| (it.start, it.end))?;
+                let (start, end) = offsets.map(|range| (range.start, range.end))?;
                 Some(SearchGap { partition, start: Some(start), end: Some(end), reason })
             }));
         }

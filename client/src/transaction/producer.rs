@@ -38,7 +38,8 @@ impl ProducerBuilder {
 /// Publishes records in transactions, one transaction at a time.
 ///
 /// ```no_run
-/// # async fn example(client: thalweg_client::Client) -> Result<(), thalweg_client::TransactionError> {
+/// # async fn example(client: thalweg_client::Client)
+/// #     -> Result<(), thalweg_client::TransactionError> {
 /// use thalweg_client::Record;
 ///
 /// let mut producer = client.producer().transactional("billing-1").await?;
@@ -80,7 +81,8 @@ impl TransactionalProducer {
     /// The consumer needs a group and [`manual_commit`](crate::ConsumerBuilder::manual_commit).
     ///
     /// ```no_run
-    /// # async fn example(client: thalweg_client::Client) -> Result<(), Box<dyn std::error::Error>> {
+    /// # async fn example(client: thalweg_client::Client)
+    /// #     -> Result<(), Box<dyn std::error::Error>> {
     /// use thalweg_client::{Record, TransactionError};
     ///
     /// let mut producer = client.producer().transactional("billing-1").await?;

@@ -140,7 +140,9 @@ async fn offsets_are_found_after_leaders_have_moved() {
         // Neither partition is the first of its request.
         let mut state = cluster.state();
         let logs = &mut state.topics.get_mut("events").unwrap().partitions;
-        (logs[2].leader, logs[5].leader) = (logs[5].leader, logs[2].leader);
+        let former_leader = logs[2].leader;
+        logs[2].leader = logs[5].leader;
+        logs[5].leader = former_leader;
     }
 }
 

@@ -50,7 +50,8 @@ impl State {
     /// Makes another broker the leader of a partition, in the next epoch.
     pub fn lead(&mut self, topic: &str, partition: usize, leader: Number) {
         let log = &mut self.topics.get_mut(topic).unwrap().partitions[partition];
-        (log.leader, log.epoch) = (leader, log.epoch + 1);
+        log.leader = leader;
+        log.epoch += 1;
     }
 
     pub fn cluster_of(&self, broker: i32) -> ClusterId {

@@ -125,7 +125,7 @@ impl FromStr for VersionName {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let is_number = |text: &str| text.bytes().all(|it| it.is_ascii_digit() || it == b'-');
+        let is_number = |text: &str| text.bytes().all(|byte| byte.is_ascii_digit() || byte == b'-');
         let name = match text.rsplit_once('@') {
             Some((subject, "latest")) => Self::new(subject, None),
             Some((subject, version)) if is_number(version) => match version.parse::<i32>() {

@@ -172,7 +172,7 @@ impl Registry {
             (SchemaKey::Id(id), Some(topic)) => Ok((self.context_of(id, topic).await?, id.get())),
             (SchemaKey::Guid(_), _) => {
                 let ids: Vec<IdInContext> = self.get(&format!("{}/ids", path_of(schema))).await?;
-                let first = ids.first().map(|it| (format!(":{}:", it.context), it.id));
+                let first = ids.first().map(|found| (format!(":{}:", found.context), found.id));
                 first.ok_or_else(|| RegistryError::Unexpected(format!("schema {schema} has no id")))
             }
         }

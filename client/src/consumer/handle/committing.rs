@@ -106,7 +106,8 @@ impl Consumer {
     /// Commits the given records as done, and with them all earlier records of their partitions.
     ///
     /// ```no_run
-    /// # async fn example(mut consumer: thalweg_client::Consumer) -> Result<(), Box<dyn std::error::Error>> {
+    /// # async fn example(mut consumer: thalweg_client::Consumer)
+    /// #     -> Result<(), Box<dyn std::error::Error>> {
     /// while let Some(record) = consumer.next().await {
     ///     let record = record?;
     ///     // … process the record …

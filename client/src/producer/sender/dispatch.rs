@@ -444,7 +444,7 @@ impl PartitionQueue {
             |batch: &mut Batch| batch.uncompressed_bytes > bytes_max && batch.records > 1;
         let next = if self.requeued.is_empty() {
             let buffered = self.buffer.take_above(bytes_max);
-            buffered.map(|it| Batch::finish(it, Identity::NONE, Sequence::NONE, accumulator))
+            buffered.map(|batch| Batch::finish(batch, Identity::NONE, Sequence::NONE, accumulator))
         } else {
             self.requeued.pop_front_if(is_above)
         };

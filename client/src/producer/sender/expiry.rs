@@ -216,8 +216,8 @@ impl Sender {
         let Some(buffer) = self.queues.get(&index).map(|queue| &queue.buffer) else { return false };
         let image = self.router.image();
         let leadership =
-            image.topics.get(&buffer.topic).and_then(|it| it.leadership(buffer.partition));
-        leadership.is_some_and(|it| image.address(it.leader).is_none())
+            image.topics.get(&buffer.topic).and_then(|topic| topic.leadership(buffer.partition));
+        leadership.is_some_and(|known| image.address(known.leader).is_none())
     }
 
     /// The topic and partition of a queue, for errors.

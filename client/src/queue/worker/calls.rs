@@ -41,7 +41,7 @@ pub(super) struct Response {
 
 pub(super) async fn ask(queue: Arc<Queue>, request: Request, shares_process: bool) -> Event {
     let Request { address, led, decisions, records_max, is_wait } = request;
-    let wires = decisions.iter().map(|it| it.acknowledgement.wire.clone()).collect();
+    let wires = decisions.iter().map(|decision| decision.acknowledgement.wire.clone()).collect();
     let wait = if is_wait { WAIT_MAX } else { Duration::ZERO };
     let sent = now();
     let wanted = Wanted { count: records_max, wait, shares_process };
@@ -91,7 +91,7 @@ fn confirm(group: &str, decisions: Vec<Decision>, results: Vec<Acknowledged>) ->
 /// Sends decisions until they are confirmed, to whichever broker leads their partitions.
 pub(super) async fn repeat(queue: Arc<Queue>, decisions: Vec<Decision>) -> Event {
     let (acknowledgements, senders): (Vec<_>, Vec<_>) =
-        decisions.into_iter().map(|it| (it.acknowledgement, it.result)).unzip();
+        decisions.into_iter().map(|decision| (decision.acknowledgement, decision.result)).unzip();
     let results = queue.acknowledge(acknowledgements).await;
     for (sender, result) in senders.into_iter().zip(results) {
         drop(sender.send(result.map(drop)));

@@ -65,15 +65,16 @@ impl Links {
     /// Returns the unsent decisions, whose leaders may have changed.
     pub(super) fn set_leaders(&mut self, leaders: Vec<(Arc<str>, Led)>) -> Vec<Decision> {
         self.leaders.clear();
-        self.by_address
-            .retain(|_, it| it.exchange.is_some() || it.is_waiting || !it.decisions.is_empty());
+        self.by_address.retain(|_, link| {
+            link.exchange.is_some() || link.is_waiting || !link.decisions.is_empty()
+        });
         let mut unsent = Vec::new();
         for link in self.by_address.values_mut() {
             link.supply = Supply::Unknown;
             unsent.append(&mut link.decisions);
         }
         for (address, led) in leaders {
-            let partitions = led.partitions.iter().map(|it| (it.topic, it.partition));
+            let partitions = led.partitions.iter().map(|led| (led.topic, led.partition));
             self.leaders.extend(partitions.map(|partition| (partition, Arc::clone(&address))));
             let link = self.by_address.entry(address).or_default();
             link.led = Arc::new(led);
@@ -217,9 +218,10 @@ mod tests {
 
     #[track_caller]
     fn check(links: &mut Links, room: Option<usize>, expected: &[&str]) {
-        let text = |it: &Request| {
-            let count = if it.is_wait { "wait".to_owned() } else { it.records_max.to_string() };
-            format!("{} {count}", it.address)
+        let text = |request: &Request| {
+            let count =
+                if request.is_wait { "wait".to_owned() } else { request.records_max.to_string() };
+            format!("{} {count}", request.address)
         };
         assert_eq!(links.requests(room).iter().map(text).collect::<Vec<_>>(), expected);
     }
