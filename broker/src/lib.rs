@@ -19,8 +19,9 @@ pub mod tiering;
 
 pub use thalweg_auth as auth;
 use thalweg_base::transport;
-pub use thalweg_base::{self as base, config, metrics};
+pub use thalweg_base::{self as base, config};
 pub use thalweg_cluster as cluster;
+pub use thalweg_metrics as metrics;
 pub use thalweg_partition as partition;
 
 pub use api::AppendQueue;

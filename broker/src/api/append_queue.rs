@@ -116,8 +116,8 @@ fn append_first(
     batches: &[QueuedBatch],
 ) -> Vec<Result<AppendAttempt, PartitionError>> {
     let QueuedBatch { partition, leader_epoch, batch, received, gathering, .. } = first;
-    let is_alike = |it: &&QueuedBatch| {
-        Arc::ptr_eq(&it.partition, partition) && it.leader_epoch == *leader_epoch
+    let is_alike = |queued: &&QueuedBatch| {
+        Arc::ptr_eq(&queued.partition, partition) && queued.leader_epoch == *leader_epoch
     };
     let alike: Vec<_> = batches.iter().take_while(is_alike).map(|it| &it.batch).collect();
     // A run is worth a round of its own. After an error, each batch tries by itself and gets its

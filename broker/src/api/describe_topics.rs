@@ -63,7 +63,7 @@ fn answer(services: &Services, view: &View, request: &Request) -> Result<Respons
     let configs = |topic: &Topic| TopicSettings::sources(topic, &defaults).describe();
     let typical = topics.iter().flatten().next().map(|it| configs(it)).unwrap_or_default();
     let setting_bytes =
-        typical.iter().map(|it| SETTING_BYTES + it.key.len() + it.value.len()).sum();
+        typical.iter().map(|setting| SETTING_BYTES + setting.key.len() + setting.value.len()).sum();
     let doc_bytes: usize = typical.iter().map(|it| it.doc.len()).sum();
     let check = |bytes| check_size(services, topics.iter().map(|topic| size(topic, bytes)));
     check(setting_bytes)?;

@@ -117,8 +117,8 @@ impl Call for Request {
         {
             let refused = |item: &Item, failure| (item.partition, Err(failure));
             let check = |_: &Item| Err(denied.clone());
-            return Ok(Permit::each(&mut self.items, check, refused, |it: &mut Response| {
-                &mut it.items
+            return Ok(Permit::each(&mut self.items, check, refused, |response: &mut Response| {
+                &mut response.items
             }));
         }
         Ok(guard.partitions(
@@ -455,7 +455,8 @@ impl Appending {
                 for mut queued in std::mem::take(&mut self.queued) {
                     let accepted = queued.accepted(&services, self.timeout).await;
                     let Queued { place, partition, .. } = queued;
-                    let result = accepted.and_then(|it| self.accept(place, partition, it));
+                    let result =
+                        accepted.and_then(|accepted| self.accept(place, partition, accepted));
                     self.slots.settle(place, result);
                 }
                 wait(self.slots.into_response(), self.waiting, self.timeout).await

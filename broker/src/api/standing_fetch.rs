@@ -7,7 +7,8 @@
 //! ```text
 //!     unknown -> idle:    a read finds no records
 //!     idle    -> unknown: the partition reports a change, or five seconds have passed
-//!     any     -> gone:    no fetch has named the partition for long, or the connection has no memory left
+//!     any     -> gone:    no fetch has named the partition for long, or the connection has no
+//!                         memory left
 //! ```
 //!
 //! Knows nothing of rights, which each fetch checks anew. Invariant: an idle result equals the

@@ -179,7 +179,8 @@ impl Calls {
         within: Duration,
     ) -> impl Future<Output = Option<Marked>> + Send + use<> {
         let image = self.router.image();
-        if image.topic(participant.topic).is_some_and(|it| it.name.as_str() == OFFSETS_TOPIC) {
+        if image.topic(participant.topic).is_some_and(|topic| topic.name.as_str() == OFFSETS_TOPIC)
+        {
             let request = Request::WriteMarker(outcome);
             let written = self.router.ask_shard(participant.partition, request, within);
             return Either::Left(async move {

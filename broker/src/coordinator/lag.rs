@@ -87,10 +87,14 @@ impl Lag {
 
     /// Adds the lag of each partition to the description of a group.
     pub(super) async fn of_group(&self, group: DescribedGroup) -> DescribedGroup {
-        let offsets = group.offsets.iter().map(|it| (it.partition, it.committed.offset)).collect();
+        let offsets = group
+            .offsets
+            .iter()
+            .map(|offset| (offset.partition, offset.committed.offset))
+            .collect();
         // A client completes the lag of other groups. That of a queue is final here, so it needs
         // the ends that the leaders have.
-        let is_queue = group.kind == GroupKind::Share;
+        let is_queue = group.kind == GroupKind::Queue;
         let wanted = if is_queue { FOR_FINDINGS } else { FOR_LAG };
         let asked = timeout(DESCRIPTION_WAIT_MAX, self.ask_elsewhere(offsets, wanted, !is_queue));
         let ends = asked.await.unwrap_or_default();
@@ -106,8 +110,8 @@ impl Lag {
                     continue;
                 };
                 let queue = offset.progress.as_ref().zip(settings.as_ref());
-                offset.figures =
-                    queue.map(|(it, settings)| count_queue(&mut position, it, settings, wall));
+                offset.figures = queue
+                    .map(|(queue, settings)| count_queue(&mut position, queue, settings, wall));
                 offset.lag_ms = this.age_ms(at, &position, wall).unwrap_or(-1);
                 // For other partitions, the client asks their leaders.
                 if is_led || is_queue {
@@ -214,7 +218,8 @@ impl Lag {
         }
         let next = position.next_offset();
         let time = self.known_time(at, next).or_else(|| {
-            let local = self.held(at).and_then(|it| record_time::read_here(&it, next));
+            let local =
+                self.held(at).and_then(|partition| record_time::read_here(&partition, next));
             let time = local.or_else(|| self.remote_time(at, next))?;
             self.times.locked().insert((at, next), time);
             Some(time)

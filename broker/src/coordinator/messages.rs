@@ -127,7 +127,7 @@ fn decode_body<T: Wire>(body: Bytes) -> Result<T, DecodeError> {
 mod tests {
     use std::fmt::Debug;
 
-    use thalweg_groups::{Basis, ShareStep, StepOutcome};
+    use thalweg_groups::{Basis, QueueStep, StepOutcome};
     use thalweg_protocol::Offset;
     use thalweg_protocol::batch::control::Marker;
     use thalweg_queues::Letter;
@@ -185,8 +185,8 @@ mod tests {
         let check_call = |call, hex| check(&call, ShardCall::encode, ShardCall::decode, hex);
         let group = || "g".to_owned();
         let at = partition();
-        let open = ShareStep::Open { leader_epoch: LeaderEpoch::new(5), may_add_topic: true };
-        let steps = vec![(at, open), (at, ShareStep::Compare { basis: Basis::Save { id: 6 } })];
+        let open = QueueStep::Open { leader_epoch: LeaderEpoch::new(5), may_add_topic: true };
+        let steps = vec![(at, open), (at, QueueStep::Compare { basis: Basis::Save { id: 6 } })];
         check_call(
             ShardCall::Queue { call: QueueCall { group: group(), steps } },
             "04 0001 67 00000002 P 00 00000005 01 P 01 00 0000000000000006",

@@ -107,7 +107,8 @@ impl Coordinator {
         let lag = Lag::new(table, options.cache.clone(), metadata, options.leaders, clock, data);
         let (markers, released) = mpsc::channel(RELEASED_MAX);
         let mut groups = GroupOptions::of(&config.groups);
-        let memory_share = config.memory_limit.and_then(|it| usize::try_from(it.bytes() / 16).ok());
+        let memory_share =
+            config.memory_limit.and_then(|limit| usize::try_from(limit.bytes() / 16).ok());
         groups.save_bytes_max = groups.save_bytes_max.min(memory_share.unwrap_or(usize::MAX));
         let shard_options = ShardOptions {
             cache: options.cache.clone(),
@@ -198,7 +199,8 @@ impl Coordinator {
         take: fn(Answer) -> Option<Vec<T>>,
         name: fn(&T) -> &str,
     ) -> impl Future<Output = Listing<T>> + Send + use<T> {
-        let asked = self.router.each_shard(|it| (it.at.partition, it.ask(request.clone()).ok()));
+        let asked =
+            self.router.each_shard(|shard| (shard.at.partition, shard.ask(request.clone()).ok()));
         async move {
             let mut listing = Listing { entries: Vec::new(), missing: Vec::new() };
             for (shard, queued) in asked {
@@ -206,7 +208,7 @@ impl Coordinator {
                     Some(queued) => queued.answer(timeout, false).await,
                     None => Err(CoordinatorError::Overloaded { shard, waiting: QUEUE_MAX }),
                 };
-                match answer.and_then(|it| take(it).ok_or(CoordinatorError::OtherAnswer)) {
+                match answer.and_then(|answer| take(answer).ok_or(CoordinatorError::OtherAnswer)) {
                     Ok(entries) => listing.entries.extend(entries),
                     Err(error) => listing.missing.push((shard, error)),
                 }

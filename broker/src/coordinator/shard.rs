@@ -2,10 +2,12 @@
 //! its records.
 //!
 //! ```text
-//! Loading -> Serving:  the log was read to its end, and all of it is committed; requests have waited in the queue
+//! Loading -> Serving:  the log was read to its end, and all of it is committed; requests have
+//!                      waited in the queue
 //! Serving -> Loading:  a record could not be written, so the state in memory may be wrong
 //! Serving -> Loading:  the worker has panicked or violated an invariant, but not too often
-//! any     -> Given up: that has happened too often; requests get an error, and the broker is not ready
+//! any     -> Given up: that has happened too often; requests get an error, and the broker is not
+//!                      ready
 //! any     -> gone:     this broker no longer leads the partition
 //! ```
 //! Each shard has a worker on the control runtime, which loads the log and then processes requests

@@ -127,13 +127,15 @@ impl AfterRestart {
         let state = Some((image.index(), ended));
         // The request that unfences this broker must come first: it names the logs that lack
         // records.
-        if known.is_none_or(|it| it.fenced || it.stopping) || self.answered == state {
+        if known.is_none_or(|broker| broker.fenced || broker.stopping) || self.answered == state {
             return Vec::new();
         }
         self.answered = state;
         self.note_changes(image);
-        let (reported, unreported): (Vec<_>, Vec<_>) =
-            self.waiting(image).into_iter().partition(|it| it.entry.reported_end(broker).is_some());
+        let (reported, unreported): (Vec<_>, Vec<_>) = self
+            .waiting(image)
+            .into_iter()
+            .partition(|waiting| waiting.entry.reported_end(broker).is_some());
         let mut requests = Vec::new();
         if !unreported.is_empty() {
             let replicas = unreported.iter().map(|it| report(&it.replica)).collect();
@@ -191,9 +193,9 @@ impl AfterRestart {
     fn end_waiting(&mut self, mut waiting: Vec<Waiting<'_>>) -> Option<ControllerRequest> {
         let me = self.table.me();
         waiting.retain(|it| it.entry.is_electable(me));
-        let (intact, blocked): (Vec<_>, Vec<_>) = waiting
-            .into_iter()
-            .partition(|it| self.is_intact(&it.replica) && it.entry.further_than(me).is_none());
+        let (intact, blocked): (Vec<_>, Vec<_>) = waiting.into_iter().partition(|waiting| {
+            self.is_intact(&waiting.replica) && waiting.entry.further_than(me).is_none()
+        });
         if std::mem::replace(&mut self.blocked, blocked.len()) < blocked.len()
             && let Some(Waiting { entry, replica }) = blocked.first()
         {

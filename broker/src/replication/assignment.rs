@@ -388,7 +388,8 @@ impl Assignment {
         if entry.leader != self.options.broker {
             return;
         }
-        let before = self.done.partition(*at).filter(|it| it.leader_epoch == entry.leader_epoch);
+        let before =
+            self.done.partition(*at).filter(|before| before.leader_epoch == entry.leader_epoch);
         let Some(before) = before else {
             let is_unclean = entry.unclean_epoch == entry.leader_epoch;
             if is_unclean {

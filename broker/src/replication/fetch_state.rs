@@ -6,7 +6,8 @@
 //! and reports their results. Does not read clocks, open files or send anything.
 //!
 //! ```text
-//!     due       -> told      : a fetch contains its position; the leader responds once there is something new
+//!     due       -> told      : a fetch contains its position; the leader responds once there is
+//!                              something new
 //!     told      -> executing : a response arrived
 //!     executing -> due       : the log has another end, or was truncated
 //!     executing -> paused    : refused, or the log could not be changed; due again after a pause
@@ -216,7 +217,7 @@ impl FetchState {
     /// Adds a partition with its current position, or a newer epoch of it.
     pub fn follow(&mut self, at: TopicPartition, position: ReplicaPosition) {
         let before = self.partitions.get(&at);
-        if before.is_some_and(|it| it.position.leader_epoch >= position.leader_epoch) {
+        if before.is_some_and(|before| before.position.leader_epoch >= position.leader_epoch) {
             return;
         }
         self.resume(at);
@@ -332,7 +333,7 @@ impl FetchState {
         }
         let behind = || self.behind.keys().filter_map(|at| self.partitions.get(at));
         // The backlog of a log is unknown until the first response of an epoch.
-        let is_limited = |it: &Followed| it.has_backlog() || !it.catches_up();
+        let is_limited = |followed: &Followed| followed.has_backlog() || !followed.catches_up();
         let has_backlogs = self.is_urgent || behind().any(is_limited);
         let overtakes = !behind().all(is_limited);
         match (has_backlogs, overtakes) {

@@ -36,7 +36,9 @@ pub(super) fn show_figures(
                 let led = table.get(TopicPartition::new(topic.id, partition.index));
                 let followers = led.map(|led| led.followers(now)).unwrap_or_default();
                 let in_sync = count_in_sync(&partition.isr, &followers);
-                let lags = |it: &FollowerStatus| it.is_lagging && !partition.is_added(it.broker);
+                let lags = |follower: &FollowerStatus| {
+                    follower.is_lagging && !partition.is_added(follower.broker)
+                };
                 under_replicated +=
                     u64::from(partition.is_under_replicated() || followers.iter().any(lags));
                 below_min += u64::from(in_sync < topic.insync_replicas_min());
@@ -55,7 +57,8 @@ pub(super) fn show_figures(
 /// The number of members of the ISR without lagging ones. These stay in the ISR if too few members
 /// would be left, and all writes wait for them.
 fn count_in_sync(isr: &[BrokerId], followers: &[FollowerStatus]) -> usize {
-    let lagging = followers.iter().filter(|it| it.is_lagging && isr.contains(&it.broker));
+    let lagging =
+        followers.iter().filter(|follower| follower.is_lagging && isr.contains(&follower.broker));
     isr.len() - lagging.count()
 }
 

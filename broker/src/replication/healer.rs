@@ -2,8 +2,10 @@
 //!
 //! ```text
 //!     intact   -> damaged : a start, a read, the scrub or compaction has found a damaged range
-//!     damaged  -> damaged : an attempt (`healer/attempt.rs`) has left damage; the pause before the next one doubles
-//!     damaged  -> intact  : repaired, copied again, or deleted; the preferred replica leads again a little later
+//!     damaged  -> damaged : an attempt (`healer/attempt.rs`) has left damage; the pause before the
+//!                           next one doubles
+//!     damaged  -> intact  : repaired, copied again, or deleted; the preferred replica leads again
+//!                           a little later
 //! ```
 //!
 //! A damaged member of the ISR stays in it: all its other records remain a copy, also for the

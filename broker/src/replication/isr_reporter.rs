@@ -4,7 +4,8 @@
 //! ```text
 //!     proposed -> asked   : no other request is running
 //!     asked    -> gone    : the controller has decided; the next image contains the result
-//!     asked    -> proposed: no response; repeated after a pause, unless the leader has made a newer proposal
+//!     asked    -> proposed: no response; repeated after a pause, unless the leader has made a
+//!                           newer proposal
 //! ```
 //!
 //! A leader repeats a proposal until an image completes it, and waits for a second before it
@@ -28,7 +29,8 @@ pub fn isr_changes(batch: &IsrBatch) -> Vec<IsrChange> {
 }
 
 fn change(partition: TopicPartition, proposal: &IsrProposal) -> IsrChange {
-    let member = |it: &Member| IsrMember { broker: it.broker, broker_epoch: it.broker_epoch };
+    let member =
+        |member: &Member| IsrMember { broker: member.broker, broker_epoch: member.broker_epoch };
     let reason = |reason| match reason {
         partition::RemovalReason::Lag => RemovalReason::Lag,
         partition::RemovalReason::MayLackRecords => RemovalReason::MayLackRecords,

@@ -5,7 +5,8 @@
 //! these: idle partitions cost nothing.
 //!
 //! ```text
-//!     none -> open   : a fetch with sequence 0, of a newer incarnation or with a higher number than the last session
+//!     none -> open   : a fetch with sequence 0, of a newer incarnation or with a higher number
+//!                      than the last session
 //!     open -> open   : the fetch with the next sequence; ends the wait of the previous one
 //!     open -> closed : a newer session in the lane, or a newer incarnation; or too many sessions
 //! ```

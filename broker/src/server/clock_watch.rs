@@ -117,7 +117,8 @@ impl ClockWatch {
     async fn read(&self, is_asked: impl Fn(BrokerId) -> bool) -> PeerTimes {
         let ClockWatchOptions { clock, service, .. } = &self.options;
         let known = *self.controller_time.locked();
-        let known = known.filter(|(_, it)| clock.now().since(it.received) < CONTROLLER_TIME_KEPT);
+        let known =
+            known.filter(|(_, time)| clock.now().since(time.received) < CONTROLLER_TIME_KEPT);
         read_clocks(service, is_asked, known, |peers| clock.is_confirmed_by(peers)).await
     }
 
@@ -142,7 +143,8 @@ impl ClockWatch {
         let mut shown: Option<ExpiryPause> = None;
         loop {
             let is_starting = shown.is_none() && clock.now().since(started) < START_MAX;
-            let pause = clock.pause().filter(|it| !is_starting || *it != ExpiryPause::Unconfirmed);
+            let pause =
+                clock.pause().filter(|pause| !is_starting || *pause != ExpiryPause::Unconfirmed);
             self.show(pause, shown);
             shown = pause;
             tokio::time::sleep(TICK).await;

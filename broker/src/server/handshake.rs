@@ -201,8 +201,10 @@ impl Greeting {
         let policy = listener.logins;
         let Peer { address, name } = &self.peer;
         let applicant = policy.is_active.then(|| policy.applicant(*address, name, &self.channel));
-        let (mechanisms, is_required) =
-            applicant.as_ref().map(|it| (it.mechanisms(), it.must_log_in())).unwrap_or_default();
+        let (mechanisms, is_required) = applicant
+            .as_ref()
+            .map(|applicant| (applicant.mechanisms(), applicant.must_log_in()))
+            .unwrap_or_default();
         let response = self.response(identity, &listener.limits, &mechanisms, is_required);
         let codec = match self.handshake {
             Some(_) => ConnectionCodec::Native,

@@ -72,8 +72,10 @@ impl HttpApi {
             return self.connect_here().await;
         }
         let image = services.metadata.image();
-        let is_wanted = |it: &Endpoint| it.host == wanted.host && it.port == wanted.port;
-        let found = image.brokers().find(|it| it.endpoints.iter().any(is_wanted)).map(|it| it.id);
+        let is_wanted =
+            |endpoint: &Endpoint| endpoint.host == wanted.host && endpoint.port == wanted.port;
+        let found =
+            image.brokers().find(|broker| broker.endpoints.iter().any(is_wanted)).map(|it| it.id);
         let broker = found.ok_or_else(|| io::Error::other("no broker has this address"))?;
         let has_users = services.config.access.mode() != AccessMode::Open;
         self.links.open_for_client(broker, logs_in || !has_users).await

@@ -265,7 +265,7 @@ impl Broker {
 
     /// This broker's id and its current view of the cluster, or `None` once it has stopped.
     pub fn cluster(&self) -> Option<(BrokerId, Arc<Image>)> {
-        self.membership.as_ref().map(|it| (it.broker, it.metadata.image()))
+        self.membership.as_ref().map(|membership| (membership.broker, membership.metadata.image()))
     }
 
     /// Calls `tell` with the reason when this broker retires. It then serves nobody; call

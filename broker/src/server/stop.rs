@@ -97,7 +97,7 @@ impl Broker {
         let Some(control) = &self.control else { return };
         let has_heir = || {
             let image = membership.metadata.image();
-            image.live_brokers().any(|it| it.id != membership.broker && !it.stopping)
+            image.live_brokers().any(|other| other.id != membership.broker && !other.stopping)
         };
         // A retired broker has resigned already.
         if !has_heir() || self.stop.is_cancelled() {
@@ -192,7 +192,11 @@ async fn hand_over(membership: &Membership, table: &Table) {
     let is_led_elsewhere = |partition: &Arc<Partition>| {
         metadata.image().partition(partition.at()).is_some_and(|entry| entry.leader != *broker)
     };
-    while table.online().iter().any(|it| it.leads_in(LeaderEpoch::FIRST) && is_led_elsewhere(it)) {
+    while table
+        .online()
+        .iter()
+        .any(|partition| partition.leads_in(LeaderEpoch::FIRST) && is_led_elsewhere(partition))
+    {
         if image_applied.changed().await.is_err() {
             return;
         }

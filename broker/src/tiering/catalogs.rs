@@ -3,8 +3,8 @@
 //! ```text
 //!     idle     -> checking : the interval is over, and the topics or heads have changed
 //!     checking -> begun    : the cluster may write after the newest catalog in the store
-//!     begun    -> stored   : an image has the catalog as the last that was begun, the store has its schemas, and has
-//!                            returned its bytes
+//!     begun    -> stored   : an image has the catalog as the last that was begun, the store has
+//!                            its schemas, and has returned its bytes
 //!     stored   -> idle     : an image has the catalog as written
 //!     any      -> idle     : the image has another last catalog, or another controller
 //! ```
@@ -189,7 +189,8 @@ impl CatalogWriter {
                 self.take_turn(now).then(|| submit(ControllerRequest::ConfirmCatalog { name }))
             }
             State::Stored(catalog) if claim.written == Some(catalog.label()) => {
-                (self.written, self.due) = (Some(catalog), now.plus(self.interval));
+                self.written = Some(catalog);
+                self.due = now.plus(self.interval);
                 None
             }
             State::Begun(_) | State::Stored(_) => {

@@ -95,7 +95,9 @@ impl Continued {
         let own_end = reader.as_ref().map(|reader| reader.log_end().max(stored_end));
         let end = own_end.map_or(self.head.log_start, |end| end.min(self.head.log_start));
         let hidden = self.hides(start..end, Hiding::Deleted)?;
-        let local = reader.as_ref().map(|it| start.max(it.local_start())..end.min(it.log_end()));
+        let local = reader
+            .as_ref()
+            .map(|reader| start.max(reader.local_start())..end.min(reader.log_end()));
         let mut newest = None;
         if let Some((reader, local)) = reader.zip(local.clone()).filter(|it| !it.1.is_empty()) {
             let found = run_blocking(move || reader.max_timestamp(local)).await;

@@ -181,9 +181,10 @@ impl LogStarts {
         };
         let Some(known) = self.known.get_mut(&chain.partition).filter(is_asked) else { return };
         let uploaded_bytes = known.head.uploaded_bytes;
-        known.expired_bytes = oldest.as_ref().map(|it| uploaded_bytes.saturating_sub(it.bytes()));
-        known.list =
-            oldest.map_or(List::Failed, |it| List::Read { oldest: it.objects, is_new: true });
+        known.expired_bytes =
+            oldest.as_ref().map(|oldest| uploaded_bytes.saturating_sub(oldest.bytes()));
+        known.list = oldest
+            .map_or(List::Failed, |oldest| List::Read { oldest: oldest.objects, is_new: true });
     }
 
     /// The size of the head's objects from the log start on; `None` until their list was read.

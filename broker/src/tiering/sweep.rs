@@ -275,7 +275,7 @@ impl Run<'_> {
             let count = self.batch.len().min(DELETIONS_AT_ONCE);
             let next: Vec<_> = self.batch.drain(..count).collect();
             let requests: Vec<_> =
-                next.iter().map(|it| self.objects.store().delete(&it.key)).collect();
+                next.iter().map(|object| self.objects.store().delete(&object.key)).collect();
             let mut outage = None;
             for (deletion, deleted) in next.iter().zip(join_all(requests).await) {
                 let Err(error) = deleted else {

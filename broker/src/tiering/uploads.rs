@@ -1,9 +1,12 @@
 //! Plans the uploads of all partitions that this broker leads. Pure.
 //!
 //! ```text
-//!     records -> built     : an object is full, or its first record has waited for the upload delay
-//!     built   -> stored    : the store has confirmed it; after a failure the same name and bytes are sent again
-//!     stored  -> committed : a check has found the cluster's catalog, and an image shows the new remote end
+//!     records -> built     : an object is full, or its first record has waited for the upload
+//!                            delay
+//!     built   -> stored    : the store has confirmed it; after a failure the same name and bytes
+//!                            are sent again
+//!     stored  -> committed : a check has found the cluster's catalog, and an image shows the new
+//!                            remote end
 //!     any     -> forgotten : the leader epoch is over, or the head has changed in another way
 //! ```
 //!
@@ -218,8 +221,10 @@ impl Uploads {
         loop {
             let later = self.due.range((after, Bound::Unbounded)).next();
             let at = *later.or_else(|| self.due.first())?;
-            let hangs =
-                self.partitions.get(&at).is_some_and(|it| hanging.contains(&it.directory()));
+            let hangs = self
+                .partitions
+                .get(&at)
+                .is_some_and(|uploads| hanging.contains(&uploads.directory()));
             let (Some(wish @ Wish::Build { .. }), false) = (self.wish(at, now), hangs) else {
                 self.due.remove(&at);
                 continue;

@@ -92,7 +92,8 @@ impl Request {
                 connect with TLS, or set access.allow_cleartext on the broker";
             return Err(Failure::new(ErrorCode::TlsRequired, message));
         }
-        let count = self.changes().filter(|it| matches!(it, Change::Password { .. })).count();
+        let count =
+            self.changes().filter(|change| matches!(change, Change::Password { .. })).count();
         if count > PASSWORDS_MAX {
             let message = format!("a request sets at most {PASSWORDS_MAX} passwords, not {count}");
             return Err(Failure::new(ErrorCode::InvalidRequest, message));

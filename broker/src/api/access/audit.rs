@@ -51,7 +51,8 @@ impl AuditedEdits {
         };
         let lists: Vec<Vec<_>> =
             lists.iter().map(|edits| edits.iter().map(&mut describe).collect()).collect();
-        let intent = |it: &Described| Intent::new(it.operation, Resource::Cluster, it.text.clone());
+        let intent =
+            |edit: &Described| Intent::new(edit.operation, Resource::Cluster, edit.text.clone());
         let changes =
             AuditedChanges::begin(context, validate_only, lists.iter().flatten().map(intent));
         Self { changes, lists }
@@ -61,7 +62,7 @@ impl AuditedEdits {
     pub(super) fn conclude(mut self, results: &Each<Vec<Acl>>) {
         for (edits, result) in self.lists.iter().zip(results) {
             let last_removal =
-                edits.iter().rposition(|it| matches!(it.expected, Expected::Removal { .. }));
+                edits.iter().rposition(|edit| matches!(edit.expected, Expected::Removal { .. }));
             self.changes.conclude(edits.iter().enumerate().map(|(index, edit)| {
                 Effect::of(result, |removed| match edit.expected {
                     Expected::NoChange => Effect::Unchanged,

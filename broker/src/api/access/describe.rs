@@ -54,9 +54,15 @@ impl Request {
     fn describe(&self, access: &Access) -> Response {
         let mut response = Response::default();
         if self.users {
-            response.users.extend(access.users().map(|(name, user)| User {
-                name: name.to_owned(),
-                credentials: user.credentials().iter().map(|it| (it.hash, it.iterations)).collect(),
+            response.users.extend(access.users().map(|(name, user)| {
+                User {
+                    name: name.to_owned(),
+                    credentials: user
+                        .credentials()
+                        .iter()
+                        .map(|credential| (credential.hash, credential.iterations))
+                        .collect(),
+                }
             }));
         }
         if let Some(filter) = &self.acls {

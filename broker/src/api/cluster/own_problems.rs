@@ -58,7 +58,8 @@ fn disk(me: BrokerId, directory: &Directory) -> Option<OwnProblem> {
 
 fn offline_replicas(image: &Image, table: &Table) -> Option<OwnProblem> {
     let lost = lost_replicas(image, table);
-    let lost: Vec<_> = lost.map(|(topic, it)| TopicPartition::new(topic.id, it.index)).collect();
+    let lost: Vec<_> =
+        lost.map(|(topic, entry)| TopicPartition::new(topic.id, entry.index)).collect();
     let reason = match table.get(*lost.first()?) {
         Ok(partition) => partition.offline_reason().unwrap_or_default().to_owned(),
         Err(error) => error.to_string(),

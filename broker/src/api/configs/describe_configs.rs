@@ -123,7 +123,8 @@ fn describe(
                 Failure::new(ErrorCode::UnknownTopic, format!("there is no topic {name:?}"))
             })?;
             let mut described = TopicSettings::sources(topic, defaults).describe_for_kafka();
-            described.retain(|it| keys.is_empty() || keys.iter().any(|key| key == it.key));
+            described
+                .retain(|setting| keys.is_empty() || keys.iter().any(|key| key == setting.key));
             described.shrink_to_fit();
             Ok(Settings::Topic(described))
         }

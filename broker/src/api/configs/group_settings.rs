@@ -23,7 +23,8 @@ impl Call for GroupSettingsRequest {
     fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<Self::Response> {
         Started::pending(async move {
             if !self.changes.is_empty() {
-                let changes = self.changes.into_iter().map(|it| (it.key, it.value)).collect();
+                let changes =
+                    self.changes.into_iter().map(|change| (change.key, change.value)).collect();
                 let change =
                     ChangeGroupConfigs { group: self.group.clone(), changes, validate_only: false };
                 change_group(&services, &context, change, context.timeout).await?;

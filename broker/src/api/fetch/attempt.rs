@@ -67,7 +67,8 @@ impl Attempt {
         for (place, item) in request.items.iter().enumerate() {
             let named = watched.name(item.partition, place);
             links.push(named.map_or(Link::Missing, |(_, earlier)| Link::after(earlier)));
-            let idle = named.filter(|_| waits).and_then(|it| it.0.idle_at(position(request, item)));
+            let idle =
+                named.filter(|_| waits).and_then(|named| named.0.idle_at(position(request, item)));
             active.extend(idle.is_none().then_some(place));
             let unread = || Failure::new(ErrorCode::Internal, String::new());
             items.push((item.partition, idle.ok_or_else(unread)));
@@ -128,7 +129,10 @@ impl Attempt {
             self.items[place].1 = outcome;
         }
         self.active.retain(|&place| {
-            !self.items[place].1.as_ref().is_ok_and(|it| is_idle(&request.items[place], it))
+            !self.items[place]
+                .1
+                .as_ref()
+                .is_ok_and(|fetched| is_idle(&request.items[place], fetched))
         });
         true
     }

@@ -93,7 +93,8 @@ impl Call for Describe {
 /// opaque, and stay as the members have sent them.
 fn withhold_topics(view: &View, group: &mut DescribedGroup) -> Result<(), Failure> {
     if group.kind == GroupKind::Consumer {
-        let assigned = group.members.iter().flat_map(|it| it.owned.iter().chain(&it.target));
+        let assigned =
+            group.members.iter().flat_map(|member| member.owned.iter().chain(&member.target));
         // A deleted topic has no name any more.
         for topic in assigned.filter(|topic| !topic.name.is_empty()) {
             view.require_concealed(Operation::Describe, &topic.name, "a topic of this group")?;

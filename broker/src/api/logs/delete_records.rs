@@ -132,7 +132,8 @@ async fn delete_all(
     let mut attempts = answer_in_turns(Arc::clone(services), items, delete).await;
     let raises: Vec<_> = attempts.iter().filter_map(|attempt| attempt.raise).collect();
     if !raises.is_empty() {
-        let item = |it: &StartRaise| Item { partition: it.partition, before: Some(it.log_start) };
+        let item =
+            |raise: &StartRaise| Item { partition: raise.partition, before: Some(raise.log_start) };
         let items: Vec<_> = raises.iter().map(item).collect();
         let committed = commit(services, raises, timeout).await;
         let repeated = answer_in_turns(Arc::clone(services), items, delete).await;

@@ -63,7 +63,8 @@ impl CopyGroup {
     /// The metadata of such a commit describes its entries, so the copier must find it missing
     /// after an upgrade.
     fn without_entries(mut self) -> CopyOffsets {
-        for item in self.copy.items.iter_mut().filter(|it| self.entries.contains_key(&it.partition))
+        for item in
+            self.copy.items.iter_mut().filter(|item| self.entries.contains_key(&item.partition))
         {
             item.metadata.clear();
         }

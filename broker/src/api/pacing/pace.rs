@@ -2,8 +2,8 @@
 //!
 //! ```text
 //!     requests:   .  . .   . .  . .  .    .  . .          .
-//!     rounds:     |            |            |             |    the first request after a silence does not wait
-//!                  <-interval->
+//!     rounds:     |            |            |             |    the first request after a
+//!                  <-interval->                                silence does not wait
 //! ```
 //!
 //! A wait pays only if the cores have no spare time, and if it does not slow the producers down. A

@@ -89,7 +89,10 @@ impl Call for ChangeJobsRequest {
 fn check(changes: &[ChangedJob]) -> Result<(), Failure> {
     let message = if changes.len() > CHANGES_MAX {
         format!("the request changes {} jobs; expected at most {CHANGES_MAX}", changes.len())
-    } else if changes.iter().any(|it| (it.action == JobAction::Redrive) != it.letter.is_some()) {
+    } else if changes
+        .iter()
+        .any(|change| (change.action == JobAction::Redrive) != change.letter.is_some())
+    {
         "a redrive must name its dead letter, and no other change may".to_owned()
     } else {
         return Ok(());

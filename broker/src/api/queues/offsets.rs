@@ -86,7 +86,7 @@ impl Call for DeleteQueueOffsets {
         let described = services.groups.ask(Request::Describe(group.clone()), context.timeout);
         Started::pending(async move {
             match described.await {
-                Ok(Answer::Described(it)) if it.kind != GroupKind::Share => {
+                Ok(Answer::Described(it)) if it.kind != GroupKind::Queue => {
                     Err(GroupError::NotQueue { group }.into())
                 }
                 Ok(Answer::Described(it)) if !it.members.is_empty() => {

@@ -184,13 +184,13 @@ fn received(
     let view = context.rights.is_restricted().then(|| Guard::new(services, context).view());
     let permitted = |(at, delivery): (TopicPartition, Result<Delivery, QueueError>)| {
         let checked =
-            view.as_ref().map_or(Ok(()), |it| it.require_by_id(Operation::Read, at.topic));
+            view.as_ref().map_or(Ok(()), |view| view.require_by_id(Operation::Read, at.topic));
         (at, checked.and(delivery.map_err(|error| failure(&error, at, services))))
     };
     let results = acknowledged.into_iter().zip(response.acknowledged);
     Received {
         acknowledged: results
-            .map(|(at, it)| (at, it.map_err(|error| failure(&error, at, services))))
+            .map(|(at, result)| (at, result.map_err(|error| failure(&error, at, services))))
             .collect(),
         partitions: response.partitions.into_iter().map(permitted).collect(),
         lock: response.lock,

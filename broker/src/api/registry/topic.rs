@@ -39,5 +39,7 @@ pub(crate) async fn create(services: &Services, timeout: Duration) -> Result<(),
 /// behind, and a consumer must not be told that a new id is unknown.
 pub(super) async fn is_missing(services: &Services, timeout: Duration) -> Result<bool, Failure> {
     let results = services.metadata.create_topics(vec![new_topic()], true, timeout).await?;
-    Ok(!results.iter().any(|it| it.as_ref().is_err_and(|it| it.code() == ErrorCode::TopicExists)))
+    Ok(!results
+        .iter()
+        .any(|result| result.as_ref().is_err_and(|error| error.code() == ErrorCode::TopicExists)))
 }

@@ -144,7 +144,7 @@ impl Attach<'_> {
             let table = &self.services.table;
             let checks: Vec<_> = continued
                 .iter()
-                .map(|it| it.own_records(&image, table, self.objects, now))
+                .map(|partition| partition.own_records(&image, table, self.objects, now))
                 .collect();
             let checks = stream::iter(checks).buffered(PARTITIONS_AT_ONCE).collect::<Vec<_>>();
             hidden.extend(in_time(self.timeout, checks.map(Ok)).await?.into_iter().flatten());
@@ -236,7 +236,7 @@ impl Attach<'_> {
     ) -> Option<String> {
         let now = self.services.clock.wall();
         let checks: Vec<_> =
-            continued.iter().map(|it| it.stored_records(self.objects, now)).collect();
+            continued.iter().map(|partition| partition.stored_records(self.objects, now)).collect();
         let mut checks = stream::iter(checks).buffer_unordered(PARTITIONS_AT_ONCE);
         let mut unnamed = continued.len();
         while let Ok(Some(found)) = timeout_at(self.began + self.timeout / 2, checks.next()).await {
@@ -292,11 +292,11 @@ fn check_none_is_deleted(hidden: &[HiddenRange]) -> Result<(), Refusal> {
 }
 
 fn response(attachment: Attachment, mut hidden: Vec<HiddenRange>) -> AttachRemoteResponse {
-    let replaced = attachment.replaced.into_iter().map(|it| ReplacedRecords {
-        topic: it.topic.to_string(),
-        partition: it.partition,
-        start: it.start,
-        end: it.end,
+    let replaced = attachment.replaced.into_iter().map(|range| ReplacedRecords {
+        topic: range.topic.to_string(),
+        partition: range.partition,
+        start: range.start,
+        end: range.end,
     });
     hidden.sort_by_key(|range| (range.topic.clone(), range.partition, range.offsets.start));
     // The newest catalog and the names of the objects may show the same range.

@@ -83,7 +83,9 @@ fn answer(
     request: &DescribeTiersRequest,
 ) -> Result<DescribeTiersResponse, Failure> {
     let mut topics = by_name(view, request.names.as_deref());
-    topics.retain(|it| it.as_ref().is_ok_and(|it| request.names.is_some() || it.is_tiered()));
+    topics.retain(|found| {
+        found.as_ref().is_ok_and(|topic| request.names.is_some() || topic.is_tiered())
+    });
     check_size(services, topics.iter().map(|topic| size(topic, 0)))?;
     // An error of the store may name its server and its bucket.
     let shows_problems = view.allows(Operation::Describe, Resource::Cluster);
@@ -123,8 +125,10 @@ fn tiers(
         remote_bytes: report.remote_bytes.get(&at).copied(),
         backlog_bytes: backlog.bytes,
         backlog_ms: millis(backlog.age),
-        transaction: open
-            .map(|it| BlockingTransaction { producer: it.pair.id, first_offset: it.first_offset }),
+        transaction: open.map(|open| BlockingTransaction {
+            producer: open.pair.id,
+            first_offset: open.first_offset,
+        }),
         problem: backlog.problem,
     }
 }

@@ -66,7 +66,7 @@ fn described_move(
 ) -> Option<DescribedMove> {
     let moving = partition.moving.as_ref()?;
     let progress =
-        report.and_then(|it| it.progress(TopicPartition::new(topic.id, partition.index)));
+        report.and_then(|report| report.progress(TopicPartition::new(topic.id, partition.index)));
     Some(DescribedMove {
         topic: topic.name.to_string(),
         partition: partition.index,
@@ -83,7 +83,7 @@ fn described_move(
 
 fn balancer(report: BalanceReport, view: &View) -> BalancerState {
     let name =
-        |it: TopicPartition| Some(format!("{}:{}", view.topic(it.topic)?.name, it.partition));
+        |at: TopicPartition| Some(format!("{}:{}", view.topic(at.topic)?.name, at.partition));
     let obstacle = |obstacle: Obstacle| native::Obstacle {
         reason: obstacle.reason.to_string(),
         partitions: obstacle.partitions,

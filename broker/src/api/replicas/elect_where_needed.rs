@@ -95,7 +95,8 @@ impl Kind {
 
     fn needed_in(self, image: &Image) -> Vec<(String, Vec<PartitionIndex>)> {
         let needed = image.topics().filter_map(|topic| {
-            let partitions = topic.partitions.iter().filter(|it| self.is_needed(it, it.leader));
+            let partitions =
+                topic.partitions.iter().filter(|entry| self.is_needed(entry, entry.leader));
             let indexes: Vec<_> = partitions.map(|partition| partition.index).collect();
             (!indexes.is_empty()).then(|| (topic.name.to_string(), indexes))
         });
@@ -112,13 +113,16 @@ impl Kind {
         let can_succeed = |partition: &Partition| {
             let mut preferred = partition.replicas.iter().take(1);
             self == Self::Unclean
-                || preferred.all(|it| partition.isr.contains(&it.broker) && is_healthy(image, it))
+                || preferred.all(|replica| {
+                    partition.isr.contains(&replica.broker) && is_healthy(image, replica)
+                })
         };
         let mut candidates = BTreeSet::new();
         for (name, indexes) in topics {
             let Some(topic) = image.topic_named(name) else { continue };
             let partitions = indexes.iter().filter_map(|index| topic.partition(*index));
-            let due = partitions.filter(|it| self.is_needed(it, it.leader) && can_succeed(it));
+            let due = partitions
+                .filter(|entry| self.is_needed(entry, entry.leader) && can_succeed(entry));
             candidates.extend(due.map(|partition| TopicPartition::new(topic.id, partition.index)));
         }
         candidates.into_iter().collect()

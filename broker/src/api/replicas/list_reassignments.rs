@@ -36,9 +36,11 @@ impl Call for Request {
 impl Request {
     fn moving(&self, image: &Image) -> Moving {
         let named = self.topics.as_ref().map(|topics| {
-            let known = topics.iter().filter_map(|(name, it)| Some((image.topic_named(name)?, it)));
+            let known = topics
+                .iter()
+                .filter_map(|(name, indexes)| Some((image.topic_named(name)?, indexes)));
             let partitions =
-                known.flat_map(|(topic, it)| it.iter().map(|index| (topic.id, *index)));
+                known.flat_map(|(topic, indexes)| indexes.iter().map(|index| (topic.id, *index)));
             partitions.collect::<HashSet<_>>()
         });
         let moves = image.moves().filter(|(topic, partition, _)| {

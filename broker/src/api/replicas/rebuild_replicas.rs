@@ -32,8 +32,8 @@ impl Call for RebuildReplicasRequest {
                 );
                 return Err(Failure::new(ErrorCode::LeaderNotAvailable, message));
             }
-            let at = |(topic, it): (&Arc<Topic>, &Arc<Partition>)| {
-                TopicPartition::new(topic.id, it.index)
+            let at = |(topic, entry): (&Arc<Topic>, &Arc<Partition>)| {
+                TopicPartition::new(topic.id, entry.index)
             };
             let lost: Vec<_> = lost_replicas(&image, &services.table).map(at).collect();
             if lost.is_empty() {

@@ -51,7 +51,9 @@ impl Call for List {
     fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Self::Response> {
         let view = guard.view();
         Ok(Permit::whole().amended(move |(listed, _): &mut Self::Response| {
-            listed.retain(|it| view.allows(Operation::Describe, Resource::TransactionalId(&it.id)));
+            listed.retain(|transaction| {
+                view.allows(Operation::Describe, Resource::TransactionalId(&transaction.id))
+            });
         }))
     }
 

@@ -92,7 +92,9 @@ fn enlist<T: Send + 'static>(
 ) -> Started<T> {
     let mode = Enlistment::Explicit(context.connection);
     let request = Request::Transaction(id, TransactionRequest::Enlist { pair, participants, mode });
-    ask(services, request, context, |it| matches!(it, Answer::Permit(_)).then_some(response))
+    ask(services, request, context, |answer| {
+        matches!(answer, Answer::Permit(_)).then_some(response)
+    })
 }
 
 /// The response, if any partition fails `check`.

@@ -116,7 +116,8 @@ impl Elsewhere {
         let _permit = self.reads.acquire().await.ok()?;
         let image = self.metadata.image();
         let reader = Follower { broker: self.me, epoch: image.broker(self.me)?.epoch };
-        let (leader, leader_epoch) = image.partition(at).map(|it| (it.leader, it.leader_epoch))?;
+        let (leader, leader_epoch) =
+            image.partition(at).map(|entry| (entry.leader, entry.leader_epoch))?;
         for _ in 0..READS_MAX {
             let read = BatchRead { reader, at, leader_epoch, from, bytes_max: READ_BYTES };
             let batches = self.leaders.batches(leader, read).await.ok()??;

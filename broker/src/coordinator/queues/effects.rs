@@ -11,7 +11,7 @@ use thalweg_protocol::{
     AbortedTransaction, BrokerId, ErrorCode, Isolation, Offset, TimestampMs, TopicName,
     TopicPartition,
 };
-use thalweg_queues::{Chunk, Letter, Letters, Read, ShareId};
+use thalweg_queues::{Chunk, Letter, Letters, QueuePartitionId, Read};
 use thalweg_tiering::Purpose;
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, timeout};
@@ -69,7 +69,7 @@ impl Executor {
         }
     }
 
-    pub(super) async fn read(&self, id: ShareId, read: Read) -> Result<Chunk, ApiError> {
+    pub(super) async fn read(&self, id: QueuePartitionId, read: Read) -> Result<Chunk, ApiError> {
         let table = Arc::clone(&self.options().table);
         let from = read.from;
         let decode_small = move |(batches, aborted): Undecoded| {
@@ -117,7 +117,7 @@ impl Executor {
     /// The offset of the first record with this time or a later one.
     pub(super) async fn find(
         &self,
-        id: ShareId,
+        id: QueuePartitionId,
         time: TimestampMs,
     ) -> Result<Option<Offset>, ApiError> {
         let table = Arc::clone(&self.options().table);
@@ -125,9 +125,10 @@ impl Executor {
         let query = OffsetQuery::AtOrAfter(time);
         let isolation = Isolation::ReadUncommitted;
         let find = move || {
-            table.ask(id.at, |it| {
-                let local = it.find_offset(query, ReadFrom::Leader, isolation, id.leader_epoch)?;
-                Ok((Arc::clone(it), local))
+            table.ask(id.at, |partition| {
+                let local =
+                    partition.find_offset(query, ReadFrom::Leader, isolation, id.leader_epoch)?;
+                Ok((Arc::clone(partition), local))
             })
         };
         let (partition, local) = self.reads.run(find).await.map_err(failed)?;

@@ -129,8 +129,9 @@ impl Begun {
             || ApiError::new(ErrorCode::OutcomeUnknown, "the queue was restarted; retry");
         let response = response.unwrap_or_else(|_| Err(restarted()))?;
         let partitions = response.partitions.iter();
-        let deliveries: Vec<_> =
-            partitions.filter_map(|(at, it)| Some((*at, it.as_ref().ok()?.clone()))).collect();
+        let deliveries: Vec<_> = partitions
+            .filter_map(|(at, delivery)| Some((*at, delivery.as_ref().ok()?.clone())))
+            .collect();
         let worker = worker.filter(|_| !deliveries.is_empty());
         Ok((response, worker.map(|worker| Acquired { worker, deliveries })))
     }

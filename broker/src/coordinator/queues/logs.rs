@@ -7,7 +7,7 @@ use thalweg_protocol::native::ApiError;
 use thalweg_protocol::{
     AbortedTransaction, ErrorCode, Isolation, LeaderEpoch, Offset, TopicPartition,
 };
-use thalweg_queues::{LogFacts, Logs, Read, ShareId};
+use thalweg_queues::{LogFacts, Logs, QueuePartitionId, Read};
 
 use crate::cluster::Image;
 use crate::partition::{Fetched, Partition, PartitionError, ReadFrom, ReadRequest, Table};
@@ -81,7 +81,11 @@ pub enum QueueRead {
 }
 
 /// May wait for the disk.
-pub fn read_for_queue(table: &Table, id: ShareId, read: Read) -> Result<QueueRead, ApiError> {
+pub fn read_for_queue(
+    table: &Table,
+    id: QueuePartitionId,
+    read: Read,
+) -> Result<QueueRead, ApiError> {
     let request = read_request(id.leader_epoch, read.isolation, read.from, read.bytes_max);
     let copy = |partition: &Arc<Partition>| {
         let fetched = partition.fetch(&request)?;

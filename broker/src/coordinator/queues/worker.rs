@@ -13,8 +13,8 @@ use thalweg_groups::QueueReply;
 use thalweg_protocol::native::ApiError;
 use thalweg_protocol::{ErrorCode, Offset, TopicPartition};
 use thalweg_queues::{
-    Chunk, Delivery, Effect, Limits, Member, Memory, Queue, QueueContext, Request, RequestId,
-    Response, ShareId,
+    Chunk, Delivery, Effect, Limits, Member, Memory, Queue, QueueContext, QueuePartitionId,
+    Request, RequestId, Response,
 };
 use tokio::sync::{mpsc, oneshot};
 
@@ -45,9 +45,9 @@ pub(super) enum Message {
 /// The result of an effect.
 enum Done {
     Call(Result<QueueReply, ApiError>),
-    Read(ShareId, Result<Chunk, ApiError>),
-    Find(ShareId, Result<Option<Offset>, ApiError>),
-    Letters(ShareId, Result<(), ApiError>),
+    Read(QueuePartitionId, Result<Chunk, ApiError>),
+    Find(QueuePartitionId, Result<Option<Offset>, ApiError>),
+    Letters(QueuePartitionId, Result<(), ApiError>),
 }
 
 /// The state that the tasks of all queues share.
@@ -66,7 +66,7 @@ impl Workers {
         watches: Arc<ImageWatches>,
         config: &BrokerConfig,
     ) -> Self {
-        let share = config.memory_limit.and_then(|it| usize::try_from(it.bytes() / 8).ok());
+        let share = config.memory_limit.and_then(|limit| usize::try_from(limit.bytes() / 8).ok());
         let memory = Memory::new(share.unwrap_or(usize::MAX).min(Memory::BYTES_DEFAULT));
         Self { running: Mutex::default(), executor, memory, watches }
     }

@@ -83,7 +83,7 @@ impl Orphans {
     ) -> Result<bool, CoordinatorError> {
         let mut suspects = Vec::from_iter(self.in_partitions(Some(participant)).await);
         suspects.extend(self.in_shard(participant, Duration::ZERO).await);
-        suspects.retain(|it| it.producer_and_participant().0 == producer);
+        suspects.retain(|suspect| suspect.producer_and_participant().0 == producer);
         Ok(!suspects.is_empty() && self.abort_unknown(&suspects).await? > 0)
     }
 
@@ -96,7 +96,8 @@ impl Orphans {
             let mut suspects = HashSet::new();
             for partition in partitions {
                 let open = partition.open_transactions().unwrap_or_default();
-                suspects.extend(open.into_iter().map(|it| Suspect::Records(partition.at(), it)));
+                suspects
+                    .extend(open.into_iter().map(|open| Suspect::Records(partition.at(), open)));
             }
             suspects
         })

@@ -54,11 +54,12 @@ impl Translate for ListConfigResourcesRequest {
             let mut config_resources = Vec::new();
             if wants_brokers {
                 let brokers = brokers(&view, &listener);
-                config_resources.extend(brokers.map(|(it, _)| resource(BROKER, it.id.to_string())));
+                config_resources
+                    .extend(brokers.map(|(broker, _)| resource(BROKER, broker.id.to_string())));
             }
             if wants_topics {
                 config_resources
-                    .extend(view.topics().map(|it| resource(TOPIC, it.name.to_string())));
+                    .extend(view.topics().map(|topic| resource(TOPIC, topic.name.to_string())));
             }
             if wants_groups {
                 config_resources

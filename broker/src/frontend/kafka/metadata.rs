@@ -129,7 +129,7 @@ pub(super) fn describe_for_client(
 
 fn describe_partition(view: &View, listener: &str, partition: &Partition) -> PartitionMetadata {
     let is_reachable =
-        view.broker(partition.leader).is_some_and(|it| it.endpoint(listener).is_some());
+        view.broker(partition.leader).is_some_and(|leader| leader.endpoint(listener).is_some());
     let is_offline = |replica: &&Replica| {
         view.broker(replica.broker).is_none_or(|broker| {
             broker.fenced

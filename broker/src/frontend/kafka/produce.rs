@@ -40,7 +40,8 @@ impl Translate for ProduceRequest {
             for partition in topic.partition_data {
                 let records = partition.records.unwrap_or_default();
                 let header = single_batch(&records);
-                let is_transactional = header.is_some_and(|it| it.attributes.is_transactional());
+                let is_transactional =
+                    header.is_some_and(|header| header.attributes.is_transactional());
                 has_transactional_batch |= is_transactional;
                 if header.is_none() || (is_transactional && self.transactional_id.is_none()) {
                     unusable.push(items.len());

@@ -134,10 +134,10 @@ impl Translate for native::RemoveBrokerRequest {
 }
 
 fn removal(response: remove_broker::Removal) -> Reply<native::RemoveBrokerResponse> {
-    let last_copy = |it: remove_broker::LastCopy| native::LastCopy {
-        topic: it.topic,
-        partition: it.partition,
-        others: it.others,
+    let last_copy = |copy: remove_broker::LastCopy| native::LastCopy {
+        topic: copy.topic,
+        partition: copy.partition,
+        others: copy.others,
     };
     let message = native::RemoveBrokerResponse {
         removed: response.removal.is_done,
@@ -167,10 +167,10 @@ impl Translate for native::VotersRequest {
 
 impl Translate for native::ElectLeadersRequest {
     fn translate(self, context: &RequestContext<'_, Self>) -> Decoded {
-        let election = |it: native::Election| elect_leaders::Election {
-            partition: TopicPartition::new(it.topic, it.partition),
-            leader: it.leader,
-            unclean: it.unclean,
+        let election = |election: native::Election| elect_leaders::Election {
+            partition: TopicPartition::new(election.topic, election.partition),
+            leader: election.leader,
+            unclean: election.unclean,
         };
         let elections = self.elections.into_iter().map(election).collect();
         context.change(elect_leaders::Request { elections }, elected)

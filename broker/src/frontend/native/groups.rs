@@ -34,7 +34,8 @@ impl Translate for native::FindCoordinatorRequest {
 
 impl Translate for native::GroupHeartbeatRequest {
     fn translate(self, context: &RequestContext<'_, Self>) -> Decoded {
-        let subscription = self.subscription.map(|it| (it.names, it.pattern.unwrap_or_default()));
+        let subscription =
+            self.subscription.map(|topics| (topics.names, topics.pattern.unwrap_or_default()));
         let (names, pattern) = subscription.unzip();
         let heartbeat = Heartbeat {
             group: self.group,
@@ -164,7 +165,7 @@ impl Translate for native::ListGroupsRequest {
             let codes = missing.iter().map(|(_, failure)| failure.code).collect();
             let queues = listed
                 .iter()
-                .filter(|it| it.kind == GroupKind::Share)
+                .filter(|it| it.kind == GroupKind::Queue)
                 .map(|it| it.group.clone())
                 .collect();
             let groups = listed.into_iter().map(listed_group).collect();
@@ -275,7 +276,7 @@ pub(super) fn assigned(topic: AssignedTopic) -> native::AssignedTopic {
 const fn kind(kind: GroupKind) -> native::GroupKind {
     match kind {
         // Released clients fail on a third kind, so responses list their queues separately.
-        GroupKind::Consumer | GroupKind::Share => native::GroupKind::Consumer,
+        GroupKind::Consumer | GroupKind::Queue => native::GroupKind::Consumer,
         GroupKind::Classic => native::GroupKind::Classic,
     }
 }
@@ -353,7 +354,7 @@ fn described_queue(group: &DescribedGroup) -> Option<native::DescribedQueue> {
                 .map(|age| u64::try_from(age.as_millis()).unwrap_or(u64::MAX)),
         })
     };
-    (group.kind == GroupKind::Share).then(|| native::DescribedQueue {
+    (group.kind == GroupKind::Queue).then(|| native::DescribedQueue {
         group: group.group.clone(),
         partitions: group.offsets.iter().filter_map(partition).collect(),
         hidden_topics: u32::try_from(group.hidden_topics).unwrap_or(u32::MAX),

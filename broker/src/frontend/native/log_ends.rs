@@ -34,7 +34,7 @@ pub(crate) fn from_log_ends(partitions: Vec<TopicPartition>, end: LogEnd) -> Lis
 pub(crate) fn to_log_ends(response: ListOffsetsResponse) -> Vec<(TopicPartition, Offset)> {
     let of_topic = |ListedTopic { topic, partitions }: ListedTopic| {
         let known = partitions.into_iter().filter(|it| it.error.is_none());
-        known.map(move |it| (TopicPartition::new(topic, it.partition), it.offset))
+        known.map(move |end| (TopicPartition::new(topic, end.partition), end.offset))
     };
     response.topics.into_iter().flat_map(of_topic).collect()
 }

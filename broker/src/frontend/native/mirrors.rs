@@ -30,16 +30,19 @@ impl Translate for native::CopyOffsetsRequest {
     fn translate(self, context: &RequestContext<'_, Self>) -> Decoded {
         let exported = self.partitions.iter().filter(|it| !it.entries.is_empty());
         let entries = exported
-            .map(|it| {
-                (TopicPartition::new(it.topic, it.partition), (it.entries.clone(), it.entries_end))
+            .map(|copied| {
+                (
+                    TopicPartition::new(copied.topic, copied.partition),
+                    (copied.entries.clone(), copied.entries_end),
+                )
             })
             .collect();
-        let item = |it: native::CopiedPartition| CopiedItem {
-            partition: TopicPartition::new(it.topic, it.partition),
-            offset: it.offset,
-            metadata: it.metadata,
-            replaces: (it.replaced_offset >= Offset::ZERO)
-                .then_some((it.replaced_offset, it.replaced_time)),
+        let item = |copied: native::CopiedPartition| CopiedItem {
+            partition: TopicPartition::new(copied.topic, copied.partition),
+            offset: copied.offset,
+            metadata: copied.metadata,
+            replaces: (copied.replaced_offset >= Offset::ZERO)
+                .then_some((copied.replaced_offset, copied.replaced_time)),
             save: None,
         };
         let items = self.partitions.into_iter().map(item).collect();

@@ -51,7 +51,8 @@ fn received(received: Received) -> Reply<native::ReceiveResponse> {
     let codes = [error_codes(&received.acknowledged), error_codes(&received.partitions)].concat();
     let partition = |(at, result): (TopicPartition, Result<Delivery, Failure>)| {
         let (delivery, error) = split(result);
-        let (records, acquired) = delivery.map(|it| (it.records, it.acquired)).unwrap_or_default();
+        let (records, acquired) =
+            delivery.map(|delivery| (delivery.records, delivery.acquired)).unwrap_or_default();
         ReceivedPartition { topic: at.topic, partition: at.partition, error, records, acquired }
     };
     let acknowledged = received.acknowledged.into_iter().map(|(_, result)| result.err().map(error));

@@ -62,7 +62,11 @@ impl Translate for native::AlterTopicsRequest {
             name: topic.name,
             partitions: topic.partitions,
             replication_factor: topic.replication_factor,
-            configs: topic.configs.into_iter().map(|it| (it.key, it.value.into())).collect(),
+            configs: topic
+                .configs
+                .into_iter()
+                .map(|config| (config.key, config.value.into()))
+                .collect(),
             ..TopicChange::default()
         };
         let topics = self.topics.into_iter().map(topic).collect();
@@ -186,7 +190,8 @@ fn described_partition(
         log_end: log.map_or(Offset::NONE, |log| log.log_end),
         log_bytes: log.map_or(-1, |log| i64::try_from(log.bytes).unwrap_or(i64::MAX)),
         eligible: described.partition.eligible.clone(),
-        moving: moving.map(|it| native::ReplicaMove { from: it.from.clone(), to: it.to.clone() }),
+        moving: moving
+            .map(|moving| native::ReplicaMove { from: moving.from.clone(), to: moving.to.clone() }),
         is_pinned: described.partition.pinned,
     }
 }

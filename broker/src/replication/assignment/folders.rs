@@ -139,10 +139,12 @@ impl Folders {
     /// Whether this broker has the replica, and has not rebuilt it in another directory while this
     /// one was offline.
     fn belongs_in(&self, dir: &Arc<LogDir>, at: TopicPartition, image: &Image) -> bool {
-        let replica = image.partition(at).and_then(|it| it.replica(self.options.broker));
+        let replica = image.partition(at).and_then(|entry| entry.replica(self.options.broker));
         let Some(replica) = replica else { return false };
         let committed = self.options.directory(replica.directory).map(|it| it.dir());
-        committed.is_none_or(|it| Arc::ptr_eq(it, dir) || !it.fs().exists(&it.folder(at)))
+        committed.is_none_or(|committed| {
+            Arc::ptr_eq(committed, dir) || !committed.fs().exists(&committed.folder(at))
+        })
     }
 
     /// Examines the old folders that were set aside for replicas that have just been created or

@@ -38,7 +38,7 @@ impl Assignment {
         }
         let here = image.partitions().filter(|(_, entry)| {
             entry.is_listed(me)
-                && entry.replica(me).is_some_and(|it| it.directory == dir.directory_id())
+                && entry.replica(me).is_some_and(|replica| replica.directory == dir.directory_id())
         });
         let here = here.map(|(topic, entry)| TopicPartition::new(topic.id, entry.index));
         here.filter(|at| self.has_failed_to_open(*at)).collect()
@@ -50,7 +50,7 @@ impl Assignment {
         let directory = self.options.directory(wanted.directory);
         !wanted.is_only_copy
             && self.has_failed_to_open(wanted.at)
-            && directory.is_some_and(|it| it.dir().has_lost_frame_of(wanted.at))
+            && directory.is_some_and(|directory| directory.dir().has_lost_frame_of(wanted.at))
     }
 
     fn has_failed_to_open(&self, at: TopicPartition) -> bool {

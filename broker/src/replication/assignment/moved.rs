@@ -134,8 +134,11 @@ mod tests {
             supersedes(&partition, LeaderEpoch::new(4))
         };
         assert!(check(|_| {}));
-        assert!(check(|it| it.unclean_epoch = LeaderEpoch::new(4)), "the log has followed it");
-        assert!(!check(|it| it.unclean_epoch = LeaderEpoch::new(5)));
+        assert!(
+            check(|entry| entry.unclean_epoch = LeaderEpoch::new(4)),
+            "the log has followed it"
+        );
+        assert!(!check(|entry| entry.unclean_epoch = LeaderEpoch::new(5)));
         assert!(!check(|it| it.isr.truncate(1)));
         assert!(!check(|it| it.leader = BrokerId::NONE));
     }

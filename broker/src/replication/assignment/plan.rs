@@ -155,8 +155,9 @@ fn replicated_with_changed(done: &Image, image: &Image, me: BrokerId) -> Vec<Top
     let changed = image.brokers().filter(|broker| done.broker(broker.id) != Some(broker));
     let changed: BTreeSet<BrokerId> = changed.map(|broker| broker.id).collect();
     let led = image.partitions().filter(|(_, entry)| entry.leader == me);
-    let is_affected =
-        |entry: &PartitionEntry| entry.brokers().any(|it| it != me && changed.contains(&it));
+    let is_affected = |entry: &PartitionEntry| {
+        entry.brokers().any(|broker| broker != me && changed.contains(&broker))
+    };
     let affected = led.filter(|(_, entry)| is_affected(entry));
     affected.map(|(topic, entry)| TopicPartition::new(topic.id, entry.index)).collect()
 }

@@ -1,8 +1,8 @@
 //! Decides when to fetch the next part of old records, and how large it is.
 //!
 //! ```text
-//!     near leader:     .=part=. . . . .=part=. . . . .=part=          . a round trip
-//!     distant leader:  ......====part====......====part====           = reading, sending, appending
+//!     near leader:     .=part=. . . . .=part=. . . . .=part=       . a round trip
+//!     distant leader:  ......====part====......====part====        = reading, sending, appending
 //! ```
 //!
 //! The link is unused for one round trip after each part, and a part delays the live records in the

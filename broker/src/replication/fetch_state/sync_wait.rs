@@ -2,7 +2,8 @@
 //! two messages.
 //!
 //! ```text
-//!     without the wait:  records -> fetch (log end) -> sync -> report (synced end) -> response to the report
+//!     without the wait:  records -> fetch (log end) -> sync -> report (synced end)
+//!                                -> response to the report
 //!     with the wait:     records -> sync -> fetch (log end and synced end)
 //! ```
 //!

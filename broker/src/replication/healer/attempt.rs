@@ -97,8 +97,10 @@ impl Repairer {
         let me = self.options.me.broker;
         let led = image.partition(partition.at()).filter(|entry| entry.leader == me);
         let Some(entry) = led else { return Vec::new() };
-        let can_lead = |it: &&Replica| {
-            it.broker != me && entry.isr.contains(&it.broker) && is_healthy(&image, it)
+        let can_lead = |replica: &&Replica| {
+            replica.broker != me
+                && entry.isr.contains(&replica.broker)
+                && is_healthy(&image, replica)
         };
         entry.replicas.iter().filter(can_lead).map(|replica| replica.broker).collect()
     }
@@ -251,7 +253,8 @@ impl Attempt {
         let repairer = &self.repairer;
         let partition = &self.partition;
         let mut successors = repairer.successors(partition).into_iter();
-        let Some(broker) = successors.find(|it| successor.is_none_or(|wanted| wanted == *it))
+        let Some(broker) =
+            successors.find(|broker| successor.is_none_or(|wanted| wanted == *broker))
         else {
             return;
         };

@@ -4,8 +4,10 @@
 //! ```text
 //!     named    -> ready : its history matches; there may be records for it
 //!     ready    -> idle  : there are none; an append makes it ready again
-//!     ready    -> behind: it lacks committed records, and waits until a response has space for such records
-//!     ready, behind -> sent : records are on their way; nothing more until a fetch contains its new position
+//!     ready    -> behind: it lacks committed records, and waits until a response has space for
+//!                         such records
+//!     ready, behind -> sent : records are on their way; nothing more until a fetch contains its
+//!                             new position
 //!     any      -> gone  : refused, diverging, forgotten
 //! ```
 

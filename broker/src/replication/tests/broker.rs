@@ -123,7 +123,8 @@ impl Broker {
             let at = partition(index);
             let topic = TopicName::new("events").unwrap();
             let metadata = PartitionMetadata { topic: at.topic, name: topic.to_string() };
-            let (settings, options) = (settings.clone(), settings.log.clone());
+            let options = settings.log.clone();
+            let settings = settings.clone();
             let replica = Partition::new(Parts {
                 at,
                 topic: topic.clone(),

@@ -46,8 +46,10 @@ pub(super) async fn check_access(
     mut request: Request,
     next: Next,
 ) -> Response {
-    let authorization =
-        request.headers().get(AUTHORIZATION).map(|it| HttpCredentials::from_header(it.as_bytes()));
+    let authorization = request
+        .headers()
+        .get(AUTHORIZATION)
+        .map(|header| HttpCredentials::from_header(header.as_bytes()));
     let caller = Caller { applicant: access.applicant(&peer), authorization };
     let name = match request.uri().path() {
         _ if access.mode == AccessMode::Open => None,

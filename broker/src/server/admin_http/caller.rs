@@ -84,8 +84,10 @@ impl HttpCaller {
         let is_anonymous = *principal == Principal::Anonymous;
         let admitted = self.ticket.admit(is_anonymous);
         admitted.map_err(|reason| HttpRefusal::new(StatusCode::SERVICE_UNAVAILABLE, reason))?;
-        let lacks_sha_512 =
-            image.access().user(name).is_some_and(|it| it.credential(ScramHash::Sha512).is_none());
+        let lacks_sha_512 = image
+            .access()
+            .user(name)
+            .is_some_and(|user| user.credential(ScramHash::Sha512).is_none());
         let hash = if lacks_sha_512 { ScramHash::Sha256 } else { ScramHash::Sha512 };
         Ok((!is_anonymous).then(|| HttpUser { name: name.to_owned(), hash }))
     }

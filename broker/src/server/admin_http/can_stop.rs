@@ -51,6 +51,10 @@ pub(super) fn respond(result: &CheckResult, is_json: bool) -> Response {
 fn lines(findings: &[Problem]) -> Vec<Line<'_>> {
     findings
         .iter()
-        .map(|it| Line { code: &it.code, message: &it.message, remedy: &it.remedy })
+        .map(|problem| Line {
+            code: &problem.code,
+            message: &problem.message,
+            remedy: &problem.remedy,
+        })
         .collect()
 }

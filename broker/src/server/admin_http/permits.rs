@@ -253,7 +253,9 @@ mod tests {
         assert!(waits[0].as_mut().now_or_never().is_none());
         tickets[0].admit(false).unwrap();
         let mut evicted = || -> Vec<_> {
-            (0..waits.len()).filter(|it| waits[*it].as_mut().now_or_never().is_some()).collect()
+            (0..waits.len())
+                .filter(|index| waits[*index].as_mut().now_or_never().is_some())
+                .collect()
         };
         assert_eq!([evicted(), evicted()], [vec![], vec![1]]);
         assert_eq!(tickets[0].finish().unwrap().len(), 1);

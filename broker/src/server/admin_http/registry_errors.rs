@@ -32,7 +32,8 @@ pub(super) async fn as_registry_errors(
         port == HttpPort::Registry || request.uri().path().split('/').nth(1) == Some("registry");
     let response = next.run(request).await;
     let media_type = response.headers().get(CONTENT_TYPE).and_then(|it| it.to_str().ok());
-    let is_of_routes = media_type.is_some_and(|it| it.contains(REGISTRY_MEDIA_TYPE));
+    let is_of_routes =
+        media_type.is_some_and(|media_type| media_type.contains(REGISTRY_MEDIA_TYPE));
     if !is_for_registry || is_of_routes || response.status().as_u16() < 400 {
         return response;
     }

@@ -5,9 +5,11 @@
 //! keep their order.
 //!
 //! ```text
-//! no session -> session: a mechanism succeeds; or, if a certificate or anonymous access suffices, any other request arrives
+//! no session -> session: a mechanism succeeds; or, if a certificate or anonymous access suffices,
+//!                        any other request arrives
 //! session    -> session: a new token of the same user, between other requests
-//! any        -> closing: a login fails or is late; the password changes; a request arrives or a wait ends after the token has expired
+//! any        -> closing: a login fails or is late; the password changes; a request arrives or a
+//!                        wait ends after the token has expired
 //! ```
 //!
 //! A client that must log in has until then what it had before its handshake: a slot, a deadline

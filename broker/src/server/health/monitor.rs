@@ -171,8 +171,9 @@ impl Monitor {
             Doubt::Unconfirmed { may_be_replaced } => may_be_replaced,
             Doubt::All => true,
         };
-        let led =
-            image.partitions().filter(|(_, it)| it.leader == table.me() && it.replicas.len() > 1);
+        let led = image
+            .partitions()
+            .filter(|(_, entry)| entry.leader == table.me() && entry.replicas.len() > 1);
         let led = led.map(|(topic, partition)| TopicPartition::new(topic.id, partition.index));
         let doubted =
             led.filter(|at| doubt == Doubt::All || self.followers.may_be_superseded(*at, now));

@@ -189,13 +189,15 @@ impl StoppedBroker {
         let controller = image.controller();
         let made_elsewhere = |partition: &Partition| {
             let mut replicas = partition.replicas.iter();
-            replicas.any(|it| it.broker != controller && it.directory != DirectoryId::NONE)
+            replicas.any(|replica| {
+                replica.broker != controller && replica.directory != DirectoryId::NONE
+            })
         };
         let on_controller = image.partitions().filter(|(_, partition)| !made_elsewhere(partition));
         let others = image.brokers().filter(|it| it.id != self.broker);
-        let address = |it: &Arc<crate::cluster::Broker>| {
-            let endpoint = it.endpoints.first();
-            (it.id, endpoint.map(|at| format!("{}:{}", at.host, at.port)).unwrap_or_default())
+        let address = |broker: &Arc<crate::cluster::Broker>| {
+            let endpoint = broker.endpoints.first();
+            (broker.id, endpoint.map(|at| format!("{}:{}", at.host, at.port)).unwrap_or_default())
         };
         CopiedMetadata {
             cluster: image.cluster(),
@@ -259,7 +261,7 @@ impl StoppedBroker {
         }
         forget_vote(self.dir.fs().as_ref(), &folder)?;
         self.log.start_over(&records)?;
-        let emptied = image.partitions().filter(|(_, it)| it.replica(self.broker).is_none());
+        let emptied = image.partitions().filter(|(_, entry)| entry.replica(self.broker).is_none());
         let is_named =
             |id| id == DirectoryId::NONE || dirs.iter().any(|it| it.directory_id() == id);
         let replicas = image.partitions().filter_map(|(_, it)| it.replica(self.broker));
@@ -273,7 +275,9 @@ impl StoppedBroker {
     fn lock_further(&self, path: &Path) -> Result<Arc<LogDir>, RecoverError> {
         let image = self.log.image();
         let is_own = |dir: &Arc<LogDir>| {
-            image.broker(self.broker).is_some_and(|it| it.directories.contains(&dir.directory_id()))
+            image
+                .broker(self.broker)
+                .is_some_and(|broker| broker.directories.contains(&dir.directory_id()))
         };
         let dir = is_data_folder(path).then(|| lock(path)).transpose()?.filter(is_own);
         dir.ok_or_else(|| RecoverError::OthersFolder { dir: path.to_owned(), broker: self.broker })

@@ -208,14 +208,14 @@ impl Restoration {
 
     /// Leaves the directory as a clean stop does.
     fn write_checkpoints(&self, logs: &[RestoredLog]) -> Result<(), CheckpointError> {
-        let mark = |it: &RestoredLog| RecoveryMark {
-            partition: it.at,
-            synced_end: it.end,
-            log_end: it.end,
+        let mark = |log: &RestoredLog| RecoveryMark {
+            partition: log.at,
+            synced_end: log.end,
+            log_end: log.end,
         };
         self.dir.write_recovery_points(|| logs.iter().map(mark))?;
-        self.dir.write_log_starts(logs.iter().map(|it| (it.at, it.start)))?;
-        self.dir.write_high_watermarks(logs.iter().map(|it| (it.at, it.end)))?;
+        self.dir.write_log_starts(logs.iter().map(|log| (log.at, log.start)))?;
+        self.dir.write_high_watermarks(logs.iter().map(|log| (log.at, log.end)))?;
         self.dir.close_clean()
     }
 }

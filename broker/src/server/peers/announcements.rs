@@ -77,17 +77,20 @@ impl Announcer {
     /// broker is registered, the metadata has its addresses; but a fenced broker may get no
     /// metadata until it finds the controller.
     fn recipients(&self, named: HashSet<Address>) -> Vec<Address> {
-        let image = self.links.image().filter(|it| it.metadata_version() >= OPERATIONS_SINCE);
+        let image = self.links.image().filter(|image| image.metadata_version() >= OPERATIONS_SINCE);
         let Some(image) = image else { return Vec::new() };
         let options = &self.links.options;
-        let is_registered =
-            image.broker(self.broker).is_some_and(|it| it.incarnation == options.incarnation);
+        let is_registered = image
+            .broker(self.broker)
+            .is_some_and(|broker| broker.incarnation == options.incarnation);
         let is_told = |other: &&Arc<Broker>| {
             let may_be_lost = other.fenced && image.controller() == self.broker;
             other.id != self.broker && (!is_registered || may_be_lost)
         };
-        let known =
-            image.brokers().filter(is_told).flat_map(|it| self.links.announced.endpoints(it));
+        let known = image
+            .brokers()
+            .filter(is_told)
+            .flat_map(|broker| self.links.announced.endpoints(broker));
         let mut recipients: Vec<Address> = known.map(address).collect();
         if !is_registered {
             recipients.extend(named.into_iter().chain(options.join.iter().cloned()));

@@ -72,7 +72,8 @@ impl PeerLinks {
     pub(in crate::server) fn join_at(&self, address: &Address, entries: &[ResolvedEntry]) {
         let mut named = entries.iter().zip(&self.options.join);
         let resolved = named.find_map(|((_, found), name)| {
-            let socket = found.iter().flatten().find(|it| it.to_string() == address.to_string())?;
+            let socket =
+                found.iter().flatten().find(|socket| socket.to_string() == address.to_string())?;
             Some(Candidate::resolved(&name.host, *socket))
         });
         *self.referral.locked() = vec![resolved.unwrap_or_else(|| at(address))];

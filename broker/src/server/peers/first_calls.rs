@@ -54,7 +54,8 @@ pub(super) struct Dialed {
 impl Dialed {
     /// The highest metadata version that the broker supports. The releases without TLS name none.
     pub(super) fn metadata_version(&self) -> Option<u16> {
-        let version = |it: &String| it.strip_prefix(METADATA_VERSION_FEATURE)?.parse().ok();
+        let version =
+            |feature: &String| feature.strip_prefix(METADATA_VERSION_FEATURE)?.parse().ok();
         self.response.features.iter().find_map(version)
     }
 }

@@ -197,7 +197,8 @@ async fn first_opened<F: Future<Output = Opened>>(attempts: Vec<F>) -> Opened {
 
 /// The error if all addresses failed. The error of a broker that responded takes precedence.
 fn summary(peer: &str, refusals: &[Refusal]) -> PeerError {
-    let not_accepted = refusals.iter().find_map(|it| it.failed.not_accepted(&it.address));
+    let not_accepted =
+        refusals.iter().find_map(|refusal| refusal.failed.not_accepted(&refusal.address));
     not_accepted.unwrap_or_else(|| {
         let reason = |Refusal { address, failed }: &Refusal| format!("{address}: {failed}");
         let reasons: Vec<_> = refusals.iter().map(reason).collect();

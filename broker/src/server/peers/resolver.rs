@@ -173,7 +173,9 @@ impl Name {
         {
             tracing::warn!(host, reason, "cannot look up a name; using its last addresses");
         }
-        (self.failure, self.running_since, self.ended) = (failure, None, self.ended + 1);
+        self.failure = failure;
+        self.running_since = None;
+        self.ended += 1;
     }
 }
 

@@ -90,7 +90,7 @@ impl PeerLinks {
         let candidates = || {
             // It may have moved before it could register its new address.
             let joined = self.options.join.iter().map(at);
-            let joined = joined.map(|it| Candidate { broker: Some(broker), ..it });
+            let joined = joined.map(|candidate| Candidate { broker: Some(broker), ..candidate });
             self.known(broker).into_iter().chain(joined).collect()
         };
         self.broker(broker).connection(self.credentials(), candidates, deadline).await

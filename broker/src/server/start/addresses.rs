@@ -98,7 +98,7 @@ pub(super) fn check_reachable(
     let Some(other) = join.into_iter().find(|address| !is_local(address.ip())) else {
         return Ok(());
     };
-    let own = endpoints(sockets).into_iter().map(|it| format!("{}:{}", it.host, it.port));
+    let own = endpoints(sockets).into_iter().map(|own| format!("{}:{}", own.host, own.port));
     Err(StartError::Unreachable { own: own.collect::<Vec<_>>().join(", "), other })
 }
 

@@ -114,7 +114,8 @@ impl Joining<'_> {
                 FormingStep::Wait(waiting) => waiting.to_string(),
             };
             // The name of a cluster that is being formed may get this broker's address later.
-            let is_forming = listed.iter().any(|(_, it)| matches!(it, ListedBroker::Blank { .. }));
+            let is_forming =
+                listed.iter().any(|(_, broker)| matches!(broker, ListedBroker::Blank { .. }));
             if (has_unresolved_name || is_forming) && now.since(began) < NAMES_PATIENCE {
                 patient_since = now;
             }

@@ -43,7 +43,8 @@ pub(super) fn record_loss(
         StartRole::Voter(_) => synced.brokers == 1,
         StartRole::Observer(_) => false,
     };
-    let Some(synced) = synced(directories).filter(|it| it.index > last && is_final(it)) else {
+    let Some(synced) = synced(directories).filter(|synced| synced.index > last && is_final(synced))
+    else {
         return Ok(());
     };
     tracing::error!(

@@ -57,7 +57,7 @@ impl Parts {
             loop {
                 ticks.tick().await;
                 let image = metadata.image();
-                let others = image.brokers().filter(|it| it.fenced && it.id != me);
+                let others = image.brokers().filter(|broker| broker.fenced && broker.id != me);
                 if image.controller() == me {
                     futures_util::future::join_all(others.map(|it| links.greet(it.id))).await;
                 }

@@ -51,7 +51,7 @@ fn secret_files(config: &BrokerConfig) -> BTreeSet<PathBuf> {
 
 /// A group may read: Kubernetes and service managers hand over secrets that way.
 fn others_can_read(file: &Path) -> bool {
-    fs::metadata(file).is_ok_and(|it| it.len() > 0 && it.permissions().mode() & 0o004 != 0)
+    fs::metadata(file).is_ok_and(|file| file.len() > 0 && file.permissions().mode() & 0o004 != 0)
 }
 
 /// Keeps other users of this machine from reading records and credentials past the ACLs.

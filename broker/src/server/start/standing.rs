@@ -136,7 +136,7 @@ fn show_lost_replicas(image: &Image, table: &Table, readiness: &Readiness) -> bo
     // Without a copy elsewhere, only a missing disk is reported here: the partition has no leader,
     // which other checks show.
     let is_reported = |partition: &Partition| {
-        let is_on_missing_disk = |it: &Replica| known.offline.contains(&it.directory);
+        let is_on_missing_disk = |replica: &Replica| known.offline.contains(&replica.directory);
         partition.replicas.len() > 1 || partition.replica(me).is_some_and(is_on_missing_disk)
     };
     let mut lost = lost_replicas(image, table).filter(|(_, partition)| is_reported(partition));

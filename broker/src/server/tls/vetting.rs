@@ -79,8 +79,8 @@ impl Vetting {
         let listeners = config
             .listeners
             .iter()
-            .filter(|it| config.listener_tls(it).is_some_and(|tls| tls.keys == *keys));
-        let addresses = listeners.map(|it| it.advertised_at(it.address.port));
+            .filter(|listener| config.listener_tls(listener).is_some_and(|tls| tls.keys == *keys));
+        let addresses = listeners.map(|listener| listener.advertised_at(listener.address.port));
         let mut advertised: Vec<_> =
             addresses.filter(|it| !it.is_unspecified()).map(|it| it.host).collect();
         advertised.sort_unstable();
@@ -119,7 +119,8 @@ impl Vetting {
         identity.check_for_server().map_err(TlsError::of_identity)?;
         let vetted = Vetted { flaws: self.flaws(&identity, &authorities, now), identity };
         // No client accepts an expired certificate, so nothing is worse.
-        if let Some(in_use) = in_use.filter(|it| now <= it.identity.certificate().expires()) {
+        if let Some(in_use) = in_use.filter(|in_use| now <= in_use.identity.certificate().expires())
+        {
             let losses = self.losses(in_use, &vetted, &authorities, now);
             if !losses.is_empty() {
                 let file = self.keys.cert_file.display().to_string();
@@ -127,7 +128,8 @@ impl Vetting {
                 return Err(TlsError::of_identity(FileError { file, problem }));
             }
         }
-        for flaw in vetted.flaws.iter().filter(|it| !matches!(it.kind, FlawKind::LacksHttpHost(_)))
+        for flaw in
+            vetted.flaws.iter().filter(|flaw| !matches!(flaw.kind, FlawKind::LacksHttpHost(_)))
         {
             self.warn(&format!("clients may refuse this certificate: {}", flaw.text));
         }

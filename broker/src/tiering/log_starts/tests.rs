@@ -14,7 +14,8 @@ const AT: TopicPartition =
 fn object(first: i64) -> ObjectRef {
     let time = TimestampMs::new(first + 10);
     let epoch = LeaderEpoch::FIRST;
-    let (first, end) = (Offset::new(first), Offset::new(first + 10));
+    let end = Offset::new(first + 10);
+    let first = Offset::new(first);
     ObjectRef {
         name: ObjectName { first, end, epoch, random: 7 },
         bytes: 300,

@@ -131,7 +131,7 @@ async fn compare_lists(
         None => findings.needless = inside.difference(&names).copied().collect(),
         Some(RemoteError::Damaged { key, .. }) => {
             // An intact list may only begin too late.
-            for object in listed.iter().filter(|it| it.name.key(chain.partition) == key) {
+            for object in listed.iter().filter(|object| object.name.key(chain.partition) == key) {
                 objects.stored_trailer(chain.partition, object).await?;
             }
         }

@@ -140,7 +140,8 @@ impl PartitionUploads {
             return None;
         }
         let mut waiting = self.uploads.iter().enumerate().filter(|(_, it)| it.job.is_none());
-        if let Some((place, content)) = waiting.find_map(|(at, it)| Some((at, it.content.clone()?)))
+        if let Some((place, content)) =
+            waiting.find_map(|(at, object)| Some((at, object.content.clone()?)))
         {
             return Some(Wish::Upload { place, content: Box::new(content) });
         }

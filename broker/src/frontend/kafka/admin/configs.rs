@@ -202,7 +202,7 @@ fn change(
         }),
         GROUP => configs
             .collect::<Result<Vec<_>, _>>()
-            .and_then(|it| group_change(name, replaces_configs, it)),
+            .and_then(|changes| group_change(name, replaces_configs, changes)),
         _ => Err(refuse(format!("resource type {resource_type} of {name:?} has no settings here"))),
     };
     (owner, change)

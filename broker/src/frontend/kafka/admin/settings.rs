@@ -105,41 +105,51 @@ type BrokerSetting = (&'static str, SettingType, fn(&BrokerConfig) -> String);
 
 /// The settings that clients and user interfaces look up, besides the defaults for topics.
 const BROKER_SETTINGS: &[BrokerSetting] = &[
-    ("broker.id", SettingType::Int, |it| it.broker_id().to_string()),
-    ("broker.rack", SettingType::Text, |it| it.rack.clone().unwrap_or_default()),
-    ("broker.session.timeout.ms", SettingType::Int, |it| ms(it.broker_session_timeout_ms)),
-    ("connections.max.idle.ms", SettingType::Long, |it| ms(it.limits.connection_idle_ms_max)),
-    ("delete.topic.enable", SettingType::Boolean, |it| it.delete_topics.to_string()),
-    ("fetch.max.bytes", SettingType::Int, |it| it.limits.fetch_bytes_max.bytes().to_string()),
-    ("group.consumer.session.timeout.ms", SettingType::Int, |it| {
-        ms(it.groups.consumer_session_timeout_ms)
+    ("broker.id", SettingType::Int, |config| config.broker_id().to_string()),
+    ("broker.rack", SettingType::Text, |config| config.rack.clone().unwrap_or_default()),
+    ("broker.session.timeout.ms", SettingType::Int, |config| ms(config.broker_session_timeout_ms)),
+    ("connections.max.idle.ms", SettingType::Long, |config| {
+        ms(config.limits.connection_idle_ms_max)
     }),
-    ("group.max.session.timeout.ms", SettingType::Int, |it| ms(it.groups.session_timeout_ms_max)),
-    ("group.max.size", SettingType::Int, |it| it.groups.members_max.to_string()),
-    ("group.min.session.timeout.ms", SettingType::Int, |it| {
-        ms(it.groups.classic_session_timeout_ms_min)
+    ("delete.topic.enable", SettingType::Boolean, |config| config.delete_topics.to_string()),
+    ("fetch.max.bytes", SettingType::Int, |config| {
+        config.limits.fetch_bytes_max.bytes().to_string()
     }),
-    ("listeners", SettingType::List, |it| {
-        listeners(it.listeners.iter().map(|listener| listener.address.clone()))
+    ("group.consumer.session.timeout.ms", SettingType::Int, |config| {
+        ms(config.groups.consumer_session_timeout_ms)
+    }),
+    ("group.max.session.timeout.ms", SettingType::Int, |config| {
+        ms(config.groups.session_timeout_ms_max)
+    }),
+    ("group.max.size", SettingType::Int, |config| config.groups.members_max.to_string()),
+    ("group.min.session.timeout.ms", SettingType::Int, |config| {
+        ms(config.groups.classic_session_timeout_ms_min)
+    }),
+    ("listeners", SettingType::List, |config| {
+        listeners(config.listeners.iter().map(|listener| listener.address.clone()))
     }),
     ("log.cleaner.enable", SettingType::Boolean, |_| true.to_string()),
-    ("log.dirs", SettingType::List, |it| join(it.data_dirs.iter().map(|dir| dir.display()))),
-    ("max.connections", SettingType::Int, |it| it.limits.connections_max.to_string()),
-    ("max.connections.per.ip", SettingType::Int, |it| {
-        it.limits.connections_per_address_max.to_string()
+    ("log.dirs", SettingType::List, |config| {
+        join(config.data_dirs.iter().map(|dir| dir.display()))
     }),
-    ("node.id", SettingType::Int, |it| it.broker_id().to_string()),
-    ("num.partitions", SettingType::Int, |it| it.default_partitions.to_string()),
-    ("offset.metadata.max.bytes", SettingType::Int, |it| it.groups.metadata_bytes_max.to_string()),
-    ("offsets.retention.minutes", SettingType::Int, |it| {
-        (it.groups.offsets_retention_ms.ms() / 60_000).to_string()
+    ("max.connections", SettingType::Int, |config| config.limits.connections_max.to_string()),
+    ("max.connections.per.ip", SettingType::Int, |config| {
+        config.limits.connections_per_address_max.to_string()
     }),
-    ("offsets.topic.num.partitions", SettingType::Int, |it| {
-        it.groups.offsets_partitions.to_string()
+    ("node.id", SettingType::Int, |config| config.broker_id().to_string()),
+    ("num.partitions", SettingType::Int, |config| config.default_partitions.to_string()),
+    ("offset.metadata.max.bytes", SettingType::Int, |config| {
+        config.groups.metadata_bytes_max.to_string()
     }),
-    ("replica.lag.time.max.ms", SettingType::Long, |it| ms(it.replica_lag_ms_max)),
-    ("socket.request.max.bytes", SettingType::Int, |it| {
-        it.limits.frame_bytes_max.bytes().to_string()
+    ("offsets.retention.minutes", SettingType::Int, |config| {
+        (config.groups.offsets_retention_ms.ms() / 60_000).to_string()
+    }),
+    ("offsets.topic.num.partitions", SettingType::Int, |config| {
+        config.groups.offsets_partitions.to_string()
+    }),
+    ("replica.lag.time.max.ms", SettingType::Long, |config| ms(config.replica_lag_ms_max)),
+    ("socket.request.max.bytes", SettingType::Int, |config| {
+        config.limits.frame_bytes_max.bytes().to_string()
     }),
 ];
 
@@ -156,7 +166,8 @@ pub(super) fn of_broker(broker: BrokerSettings) -> Vec<DescribedConfig> {
     let factor = replication_factor.to_string();
     let factor =
         read_only("default.replication.factor", factor, SettingSource::Default, SettingType::Int);
-    let advertised = endpoints.into_iter().map(|it| Address { host: it.host, port: it.port });
+    let advertised =
+        endpoints.into_iter().map(|endpoint| Address { host: endpoint.host, port: endpoint.port });
     let advertised = listeners(advertised);
     let advertised =
         read_only("advertised.listeners", advertised, SettingSource::Broker, SettingType::List);

@@ -54,9 +54,12 @@ impl Translate for CreateTopicsRequest {
 
 fn new_topic(topic: CreatableTopic) -> Result<NewTopic, Failure> {
     check_distinct(topic.configs.iter().map(|config| &config.name))?;
-    let replicas = topic.assignments.into_iter().map(|it| (it.partition_index, it.broker_ids));
+    let replicas = topic
+        .assignments
+        .into_iter()
+        .map(|assigned| (assigned.partition_index, assigned.broker_ids));
     // Null restores the default, which a new topic has anyway.
-    let configs = topic.configs.into_iter().filter_map(|it| Some((it.name, it.value?)));
+    let configs = topic.configs.into_iter().filter_map(|config| Some((config.name, config.value?)));
     Ok(NewTopic {
         name: topic.name,
         partitions: (topic.num_partitions != -1).then_some(topic.num_partitions),

@@ -77,7 +77,7 @@ fn describe(
         // Clients describe the groups of the newer protocol with another request. Older tools do
         // not know it, but may reset the offsets of empty groups.
         Ok(group)
-            if group.kind == GroupKind::Share
+            if group.kind == GroupKind::Queue
                 || group.kind == GroupKind::Consumer && group.state != GroupState::Empty =>
         {
             return missing(not_classic());
@@ -126,7 +126,7 @@ impl Translate for ConsumerGroupDescribeRequest {
         context.begin(groups::Describe(names.clone()), move |result| {
             let mut described = result.unwrap_or_else(|failure| all_failed(names, &failure));
             for (name, group) in &mut described {
-                if group.as_ref().is_ok_and(|it| !is_consumer_group(it.kind, it.epoch)) {
+                if group.as_ref().is_ok_and(|group| !is_consumer_group(group.kind, group.epoch)) {
                     let message = format!("group {name:?} is not a consumer group");
                     *group = Err(Failure::new(ErrorCode::GroupKind, message));
                 }
@@ -232,7 +232,7 @@ impl Translate for ListGroupsRequest {
 }
 
 fn listed(group: coordinator::ListedGroup) -> ListedGroup {
-    let is_classic = group.kind != GroupKind::Share && !is_consumer_group(group.kind, group.epoch);
+    let is_classic = group.kind != GroupKind::Queue && !is_consumer_group(group.kind, group.epoch);
     let kind = if is_classic { GroupKind::Classic } else { group.kind };
     ListedGroup {
         group_id: group.group,
@@ -246,7 +246,7 @@ fn listed(group: coordinator::ListedGroup) -> ListedGroup {
 pub(in crate::frontend::kafka) const fn state(kind: GroupKind, state: GroupState) -> &'static str {
     match (kind, state) {
         (_, GroupState::Empty) => "Empty",
-        (_, GroupState::Stable) | (GroupKind::Share, _) => "Stable",
+        (_, GroupState::Stable) | (GroupKind::Queue, _) => "Stable",
         (GroupKind::Classic, GroupState::Assigning) => "PreparingRebalance",
         (GroupKind::Classic, GroupState::Reconciling) => "CompletingRebalance",
         (GroupKind::Consumer, GroupState::Assigning) => "Assigning",

@@ -60,7 +60,9 @@ impl Translate for ConsumerGroupHeartbeatRequest {
             names: self.subscribed_topic_names.map(valid_names),
             pattern: self.subscribed_topic_regex,
             assignor,
-            owned: self.topic_partitions.map(|it| it.into_iter().flat_map(partitions).collect()),
+            owned: self
+                .topic_partitions
+                .map(|topics| topics.into_iter().flat_map(partitions).collect()),
             // The handler adds client and viewer, which only the connection knows.
             client: ClientInfo::default(),
             viewer: Viewer::Unrestricted,

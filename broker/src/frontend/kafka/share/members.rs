@@ -67,8 +67,10 @@ impl Translate for ShareGroupDescribeRequest {
         let names = distinct(self.group_ids);
         context.begin(groups::Describe(names.clone()), move |result| {
             let described = result.unwrap_or_else(|failure| all_failed(names, &failure));
-            let described: Vec<_> =
-                described.into_iter().map(|(name, it)| (name, it.and_then(only_queue))).collect();
+            let described: Vec<_> = described
+                .into_iter()
+                .map(|(name, group)| (name, group.and_then(only_queue)))
+                .collect();
             let codes = error_codes(&described);
             let group = |(group_id, group): (String, Result<DescribedGroup, Failure>)| match group {
                 Ok(group) => DescribedShareGroup {
@@ -99,7 +101,7 @@ impl Translate for ShareGroupDescribeRequest {
 }
 
 pub(super) fn only_queue(group: DescribedGroup) -> Result<DescribedGroup, Failure> {
-    if group.kind != GroupKind::Share {
+    if group.kind != GroupKind::Queue {
         return Err(GroupError::NotQueue { group: group.group }.into());
     }
     Ok(group)

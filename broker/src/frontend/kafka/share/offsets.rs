@@ -34,8 +34,8 @@ use crate::frontend::{IncomingRequest, Reply, all_failed, error_codes};
 
 /// The code and the message of a result in a response of `api`.
 fn outcome(api: ApiKey, failure: Option<&Failure>) -> (kafka::ErrorCode, Option<String>) {
-    failure.map_or((kafka::ErrorCode::NONE, None), |it| {
-        (kafka_error(api, it), Some(it.message.clone()))
+    failure.map_or((kafka::ErrorCode::NONE, None), |failure| {
+        (kafka_error(api, failure), Some(failure.message.clone()))
     })
 }
 
@@ -77,7 +77,7 @@ fn describe(
     let failure = group.as_ref().err().filter(|failure| failure.code != ErrorCode::UnknownGroup);
     let (error_code, error_message) = outcome(API, failure);
     let offsets = group.map(|group| group.offsets).unwrap_or_default();
-    let known: HashMap<_, _> = offsets.iter().map(|it| (it.partition, it)).collect();
+    let known: HashMap<_, _> = offsets.iter().map(|offset| (offset.partition, offset)).collect();
     let topic = |ShareOffsetsTopic { topic_name, partitions }| {
         let found = view.topic_named(Operation::Describe, &topic_name).map_err(Failure::shortened);
         let (error_code, error_message) = outcome(API, found.as_ref().err());
@@ -85,7 +85,7 @@ fn describe(
         let topic_id = topic.map_or(TopicId::NONE, |topic| topic.id);
         let partition = |partition_index: PartitionIndex| {
             let offset = known.get(&TopicPartition::new(topic_id, partition_index));
-            let offset = offset.filter(|it| it.committed.offset >= Offset::ZERO);
+            let offset = offset.filter(|offset| offset.committed.offset >= Offset::ZERO);
             let entry = topic.and_then(|topic| topic.partition(partition_index));
             DescribedSharePartition {
                 partition_index,
@@ -116,10 +116,10 @@ fn export(
 ) -> DescribedShareOffsets {
     let failure = result.as_ref().err().filter(|failure| failure.code != ErrorCode::UnknownGroup);
     let (error_code, error_message) = outcome(ApiKey::DescribeShareGroupOffsets, failure);
-    let partition = |it: &Exported| DescribedSharePartition {
-        partition_index: it.at.partition,
-        start_offset: it.start,
-        entries: it.entries.clone(),
+    let partition = |exported: &Exported| DescribedSharePartition {
+        partition_index: exported.at.partition,
+        start_offset: exported.start,
+        entries: exported.entries.clone(),
         ..Default::default()
     };
     let topic = |partitions: &[Exported]| {
@@ -204,7 +204,7 @@ impl Translate for DeleteShareGroupOffsetsRequest {
                 let unknown = || Failure::new(ErrorCode::UnknownTopic, "there is no such topic");
                 let topic = context.view.topic_named(Operation::Read, name)?.ok_or_else(unknown)?;
                 partitions.extend(
-                    topic.partitions.iter().map(|it| TopicPartition::new(topic.id, it.index)),
+                    topic.partitions.iter().map(|entry| TopicPartition::new(topic.id, entry.index)),
                 );
                 Ok::<_, Failure>(topic.id)
             });

@@ -88,11 +88,11 @@ impl Translate for ShareAcknowledgeRequest {
             fetch: None,
         };
         asked.translate(context, |answer| {
-            let partition = |it: ShareFetchedPartition| AcknowledgedPartition {
-                partition_index: it.partition_index,
-                error_code: it.acknowledge_error_code,
-                error_message: it.acknowledge_error_message,
-                current_leader: it.current_leader,
+            let partition = |fetched: ShareFetchedPartition| AcknowledgedPartition {
+                partition_index: fetched.partition_index,
+                error_code: fetched.acknowledge_error_code,
+                error_message: fetched.acknowledge_error_message,
+                current_leader: fetched.current_leader,
             };
             let topic = |ShareFetchedTopic { topic_id, partitions }| AcknowledgedTopic {
                 topic_id,
@@ -334,10 +334,10 @@ const fn leader(current: &CurrentLeader) -> ShareLeader {
 }
 
 fn acquired_records(acquired: &[AcquiredRange]) -> Vec<AcquiredRecords> {
-    let range = |it: &AcquiredRange| AcquiredRecords {
-        first_offset: it.first,
-        last_offset: it.last,
-        delivery_count: it.attempt.cast_signed(),
+    let range = |range: &AcquiredRange| AcquiredRecords {
+        first_offset: range.first,
+        last_offset: range.last,
+        delivery_count: range.attempt.cast_signed(),
     };
     acquired.iter().map(range).collect()
 }

@@ -77,7 +77,10 @@ impl Link {
         let mut seen = Instant::now();
         loop {
             tokio::time::sleep(CHECK_INTERVAL).await;
-            if self.current().is_some_and(|it| it.identity().incarnation == incarnation) {
+            if self
+                .current()
+                .is_some_and(|connection| connection.identity().incarnation == incarnation)
+            {
                 seen = Instant::now();
             } else if seen.elapsed() > time {
                 return;

@@ -82,7 +82,8 @@ impl Translate for CreateAclsRequest {
 
 impl Translate for DeleteAclsRequest {
     fn translate(self, context: &RequestContext<'_, Self>) -> IncomingRequest {
-        let edits = |it| ((), filter(it).map(|filter| vec![AccessEdit::RemoveAcls { filter }]));
+        let edits =
+            |wanted| ((), filter(wanted).map(|filter| vec![AccessEdit::RemoveAcls { filter }]));
         let entries = Entries::split(self.filters.into_iter().map(edits));
         alter(context, entries, false, |results| {
             let filter_results = results.into_iter().map(filter_result).collect();

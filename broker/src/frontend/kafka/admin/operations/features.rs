@@ -101,10 +101,14 @@ fn reply(
     result: Result<(), Failure>,
 ) -> Reply<UpdateFeaturesResponse> {
     let error_code = error_code(ApiKey::UpdateFeatures, &result);
-    let updated =
-        |it: FeatureUpdate| UpdatedFeature { feature: it.feature, error_code, error_message: None };
+    let updated = |update: FeatureUpdate| UpdatedFeature {
+        feature: update.feature,
+        error_code,
+        error_message: None,
+    };
     let results = updates.into_iter().map(updated).collect();
-    let (failed, error_message) = result.err().map(|it| (it.code, it.message)).unzip();
+    let (failed, error_message) =
+        result.err().map(|failure| (failure.code, failure.message)).unzip();
     let response =
         UpdateFeaturesResponse { throttle_time_ms: 0, error_code, error_message, results };
     Reply::new(failed.into_iter().collect(), response)

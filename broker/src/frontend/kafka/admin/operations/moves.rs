@@ -23,7 +23,10 @@ impl Translate for AlterPartitionReassignmentsRequest {
     fn translate(self, context: &RequestContext<'_, Self>) -> IncomingRequest {
         let Self { timeout_ms, allow_replication_factor_change, topics } = self;
         let moves = topics.iter().flat_map(|topic| {
-            topic.partitions.iter().map(|it| (it.partition_index, wanted(&topic.name, it)))
+            topic
+                .partitions
+                .iter()
+                .map(|partition| (partition.partition_index, wanted(&topic.name, partition)))
         });
         let (entries, moves) = Entries::split(moves);
         let respond = move |result: Result<Moved, Failure>| {
