@@ -12,7 +12,8 @@
 mod api;
 pub mod coordinator;
 mod frontend;
-mod remote_reads;
+mod log_rate_limiter;
+pub mod queues;
 pub mod replication;
 mod server;
 pub mod tiering;

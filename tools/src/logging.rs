@@ -12,14 +12,17 @@ use tracing_subscriber::util::SubscriberInitExt;
 
 use crate::{colour, escape};
 
-/// The modules of `thalweg_broker` whose code lies in other packages, each with the paths under
-/// which it logs there.
+/// The names in released log filters whose code lies elsewhere, each with the paths under which it
+/// logs there.
 const PACKAGES: &[(&str, &[&str])] = &[
     ("thalweg_broker::auth", &["thalweg_auth"]),
     ("thalweg_broker::base", &["thalweg_base"]),
     ("thalweg_broker::config", &["thalweg_base::config"]),
-    ("thalweg_broker::metrics", &["thalweg_base::metrics"]),
+    ("thalweg_broker::metrics", &["thalweg_metrics"]),
     ("thalweg_broker::transport", &["thalweg_base::transport"]),
+    ("thalweg_remote", &["thalweg_tiering"]),
+    ("thalweg_broker::remote_reads", &["thalweg_broker::tiering::remote_reads"]),
+    ("thalweg_broker::coordinator::queues", &["thalweg_broker::queues"]),
     ("thalweg_broker::coordinator::group", &["thalweg_groups"]),
     (
         "thalweg_broker::cluster",
@@ -36,8 +39,7 @@ const PACKAGES: &[(&str, &[&str])] = &[
     ),
 ];
 
-/// Applies the levels of `thalweg_broker` and its modules to their packages, unless these have
-/// levels of their own.
+/// Applies the levels of those names to their paths, unless these have levels of their own.
 fn with_packages(wanted: Targets) -> Targets {
     let mut levels: Vec<_> = wanted.iter().collect();
     // A later level for the same target wins, so the most specific target comes last.
@@ -130,11 +132,30 @@ mod tests {
 
     use super::*;
 
+    fn debugs(levels: &str, target: &str) -> bool {
+        with_packages(levels.parse().unwrap()).would_enable(target, &Level::DEBUG)
+    }
+
+    #[test]
+    fn released_names_apply_to_moved_code() {
+        let cache = "thalweg_tiering::cache::driver";
+        let worker = "thalweg_broker::queues::worker";
+        for (released, target) in [
+            ("thalweg_remote", cache),
+            ("thalweg_remote::cache", cache),
+            ("thalweg_broker::remote_reads", "thalweg_broker::tiering::remote_reads"),
+            ("thalweg_broker::coordinator", worker),
+            ("thalweg_broker::coordinator::queues::worker", worker),
+        ] {
+            assert!(debugs(&format!("info,{released}=debug"), target), "{released}");
+            assert!(!debugs(&format!("debug,{released}=info"), target), "{released}");
+        }
+        assert!(!debugs("info,thalweg_remote::store=debug", cache));
+        assert!(!debugs("thalweg_remote=debug,thalweg_tiering=info", cache));
+    }
+
     #[test]
     fn levels_of_the_brokers_modules_apply_to_its_packages() {
-        let debugs = |levels: &str, target| {
-            with_packages(levels.parse().unwrap()).would_enable(target, &Level::DEBUG)
-        };
         let flusher = "thalweg_partition::disk::flusher";
         for module in ["", "::partition", "::partition::flusher"] {
             assert!(debugs(&format!("info,thalweg_broker{module}=debug"), flusher), "{module}");

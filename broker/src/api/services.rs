@@ -11,9 +11,10 @@ use crate::auth::Auth;
 use crate::base::{Clock, GuardedClock, ReadPool};
 use crate::cluster::{ClusterChecker, Downtimes, Heartbeats, ImageWatches, MetadataHandle};
 use crate::config::{AppliedDefaults, BrokerConfig, Defaults};
-use crate::coordinator::{Coordinator, Queues, SchemaRegistry};
+use crate::coordinator::{Coordinator, SchemaRegistry};
 use crate::metrics::ClientMetrics;
 use crate::partition::{CompactorHandle, Decompressor, Recompression, Table};
+use crate::queues::Queues;
 use crate::replication::LeaderSessions;
 use crate::tiering::TieringReport;
 

@@ -51,14 +51,14 @@ impl CallShards for NoPeers {
 
 /// Both ends of the calls. Cheap to clone.
 #[derive(Clone, Debug)]
-pub(super) struct Calls {
+pub(crate) struct Calls {
     pub(super) router: Router,
     pub(super) peers: Arc<dyn CallShards>,
 }
 
 impl Calls {
     /// Calls `broker`, which works on the call for at most `within`.
-    pub(super) async fn call(
+    pub(crate) async fn call(
         &self,
         broker: BrokerId,
         call: ShardCall,
@@ -72,7 +72,7 @@ impl Calls {
 
     /// Calls the leader of the shard of a group or a transactional id. Ends with `None` when the
     /// metadata names another leader, because a dead broker never answers.
-    pub(super) async fn call_shard_of(
+    pub(crate) async fn call_shard_of(
         &self,
         key: &str,
         call: ShardCall,

@@ -32,7 +32,7 @@ use crate::cluster::MetadataHandle;
 use crate::config::GroupSettings;
 use crate::metrics::{GroupSeries, GroupShown, LagShown};
 use crate::partition::{Partition, Table};
-use crate::remote_reads;
+use crate::tiering::remote_reads;
 use thalweg_foundation::MutexExt;
 use thalweg_groups::{DescribedGroup, GroupFigures, GroupKind, GroupState, Name};
 

@@ -29,7 +29,7 @@ pub enum ShardCall {
     },
     /// Asks these shards whether they know a transaction of each producer with its participant.
     CheckOrphans { shards: Vec<PartitionIndex>, suspects: Vec<(ProducerId, TopicPartition)> },
-    /// Opens and saves share partitions in the shard of their queue.
+    /// Opens and saves queue partitions in the shard of their queue.
     Queue { call: QueueCall },
     /// Appends dead letters to a partition, and waits for their commit.
     AppendLetters { target: TopicPartition, letters: Letters },

@@ -1,12 +1,11 @@
-//! Consumer groups with their committed offsets, transactions, and queues.
+//! Consumer groups with their committed offsets, transactions, and the saves of queues.
 //!
 //! Owns the groups and transactional ids whose shard, a partition of the internal topic
 //! `__consumer_offsets`, is led here. Their state is determined by the records in the shard. The
 //! pure [`ShardState`] turns requests into records, and one `replay` applies them, both live and
 //! when loading. Each shard has a worker, which appends the records of a round and sends the
-//! responses and markers once the records are committed. `queues` runs the queues of the partitions
-//! that are led here. Shards and partitions reach each other by `calls`. `registry` runs the schema
-//! registry if `_schemas` is led here.
+//! responses and markers once the records are committed. Shards and partitions reach each other by
+//! `calls`. `registry` runs the schema registry if `_schemas` is led here.
 //!
 //! Invariants: a partition has at most one owner in a group; a response or marker is sent only
 //! after every record on which it is based was committed; while a shard is loading, requests wait,
@@ -26,7 +25,6 @@ mod load_failure;
 mod log_ends;
 mod messages;
 mod queued;
-mod queues;
 mod registry;
 mod restarts;
 mod restored;
@@ -38,16 +36,15 @@ mod shard_options;
 mod shares;
 mod topics;
 mod transactions;
+mod wakes;
 mod writer;
 
 pub use calls::CallShards;
+pub(crate) use calls::Calls;
 pub use error::CoordinatorError;
 pub use log_ends::{AskLogEnds, BatchRead, LogEnd};
 pub use messages::{Marked, ShardCall, ShardReply};
-pub(crate) use queues::{Acquired, Queues};
-pub use queues::{LedLogs, QueueRead, read_for_queue};
 pub(crate) use registry::{Handled, Leadership, RegistryCall, RegistryError, SchemaRegistry};
 pub(crate) use restored::restored_shards;
 pub use service::{Coordinator, CoordinatorOptions, Listing};
 pub use thalweg_groups::*;
-pub use thalweg_queues::import_save;

@@ -4,6 +4,11 @@ use std::future::Future;
 use std::sync::{Arc, RwLock};
 use std::time::Duration;
 
+use thalweg_groups::{
+    Answer, DescribedGroup, DescribedTransaction, GroupError, GroupOptions, GroupState,
+    ListedGroup, Request, TransactionError, TransactionFigures, TransactionFilter,
+    TransactionOptions, check_group, check_queue_name, check_transactional_id,
+};
 use thalweg_protocol::{
     BrokerId, PartitionIndex, ProducerId, ProducerPair, TopicId, TopicPartition, TransactionNumber,
 };
@@ -19,24 +24,17 @@ use super::job::Job;
 use super::lag::Lag;
 use super::log_ends::AskLogEnds;
 use super::messages::{ShardCall, ShardReply};
-use super::queues::{Queues, wake_leaders};
 use super::router::Router;
 use super::shard::QUEUE_MAX;
 use super::shard_options::ShardOptions;
 use super::transactions::{Orphans, Permits, send_markers};
+use super::wakes::wake_leaders;
 use super::writer::RELEASED_MAX;
-use crate::base::{Clock, ReadPool, Readiness, Tasks};
-use crate::cluster::{
-    Heartbeats, ImageWatches, MetadataHandle, OFFSETS_TOPIC, OPERATIONS_SINCE, QUEUES_SINCE,
-};
+use crate::base::{Clock, Readiness, Tasks};
+use crate::cluster::{Heartbeats, MetadataHandle, OFFSETS_TOPIC, OPERATIONS_SINCE, QUEUES_SINCE};
 use crate::config::BrokerConfig;
 use crate::metrics::{CoordinatorMetrics, GroupSeries, TransactionMetrics};
 use crate::partition::Table;
-use thalweg_groups::{
-    Answer, DescribedGroup, DescribedTransaction, GroupError, GroupOptions, GroupState,
-    ListedGroup, Request, TransactionError, TransactionFigures, TransactionFilter,
-    TransactionOptions, check_group, check_queue_name, check_transactional_id,
-};
 
 /// The maximum number of shards that are loaded concurrently.
 const LOADS_MAX: usize = 4;
@@ -285,14 +283,14 @@ impl Coordinator {
         self.router.options().cache.as_ref()
     }
 
-    /// The queues of the partitions that are led here. A broker must call this only once.
-    pub(crate) fn queues(
-        &self,
-        reads: ReadPool,
-        watches: Arc<ImageWatches>,
-        config: &BrokerConfig,
-    ) -> Queues {
-        Queues::new(self.calls.clone(), reads, watches, config)
+    /// The calls with which queues reach their shards, and the partitions for their dead letters.
+    pub(crate) fn calls(&self) -> Calls {
+        self.calls.clone()
+    }
+
+    /// The wake-ups for queues from now on, each with the partitions that are led here and have work.
+    pub(crate) fn queue_wakes(&self) -> broadcast::Receiver<(String, Vec<TopicPartition>)> {
+        self.router.options().wakes.subscribe()
     }
 
     /// Fails unless the cluster can have a queue with this name.

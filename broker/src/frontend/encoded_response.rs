@@ -6,7 +6,7 @@ use thalweg_protocol::codec::Chunks;
 use thalweg_storage::{LogSlice, SegmentPin};
 
 use crate::api::Failure;
-use crate::coordinator::Acquired;
+use crate::queues::Acquired;
 
 /// A response that can be sent.
 #[derive(Debug)]

@@ -40,7 +40,6 @@ use self::standing_memory::StandingMemory;
 use self::throttling::Throttling;
 use super::capacity::admission::Admitted;
 use super::capacity::limits::{COPIED_BYTES_MAX, Limits};
-use super::capacity::log_rate_limiter::LogRateLimiter;
 use super::capacity::memory::FrameMemory;
 use super::closed::Closed;
 use super::handshake::{ClientUsage, Opened, Peer};
@@ -51,6 +50,7 @@ use crate::auth::{Identity, Principal, Rights};
 use crate::base::{Clock, Monotonic};
 use crate::coordinator::{ClientInfo, ConnectionNumber};
 use crate::frontend::{ConnectionCodec, Progress};
+use crate::log_rate_limiter::LogRateLimiter;
 use crate::metrics::ConnectionMetrics;
 use crate::transport::LowWatermark;
 

@@ -9,7 +9,6 @@ use tokio_util::sync::CancellationToken;
 use super::broker_identity::BrokerIdentity;
 use super::capacity::connection_slots::ConnectionSlots;
 use super::capacity::limits::Limits;
-use super::capacity::log_rate_limiter::LogRateLimiter;
 use super::client_gate::ClientGate;
 use super::login_policy::LoginPolicy;
 use super::peers::BrokerAccess;
@@ -20,6 +19,7 @@ use crate::auth::Authorizer;
 use crate::base::{Clock, Tasks};
 use crate::config::Protocol;
 use crate::frontend::ShareSessions;
+use crate::log_rate_limiter::LogRateLimiter;
 use crate::metrics::ConnectionMetrics;
 
 /// The parts of the broker that connections of one listener use.

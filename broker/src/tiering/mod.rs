@@ -10,7 +10,7 @@
 //! | [`Mending`] | leaders | which missing objects are stored again |
 //!
 //! The planners read no clock and start no task, so simulated clusters run them, too. `driver/`
-//! executes their steps.
+//! executes their steps. `remote_reads` continues the reads of clients in the store.
 //!
 //! Invariants: local retention deletes only records that the newest catalog lists; an object is
 //! deleted only by a sweep, and only when no catalog will need it again; a cluster that does not
@@ -22,6 +22,7 @@ mod hidden;
 mod led;
 mod log_starts;
 mod mending;
+pub(crate) mod remote_reads;
 mod report;
 mod schemas;
 mod sweep;
@@ -33,7 +34,8 @@ mod uploads;
 pub use catalogs::{CatalogStep, CatalogWriter, newest_catalog, store_catalog};
 pub(crate) use catalogs::{names_in, read_catalog};
 pub(crate) use driver::{
-    TieringOptions, copy_schemas, mend_store, retain, survey, sweep_store, upload, write_catalogs,
+    SchemaSource, TieringOptions, copy_schemas, mend_store, retain, survey, sweep_store, upload,
+    write_catalogs,
 };
 pub(crate) use hidden::{Continued, HiddenRange, Hiding, abandoned_ranges};
 pub use led::{Led, led_partitions};

@@ -12,7 +12,7 @@ use crate::api::standing_fetch::{Position, StandingFetch, WatchedPartitions};
 use crate::api::superseded::refuse_doubted;
 use crate::api::{Context, Failure, Guard, Operation, Services};
 use crate::partition::{Fetched, Partition, PartitionError, ReadRequest, Table};
-use crate::remote_reads;
+use crate::tiering::remote_reads;
 
 /// The number of reads without records after which a fetch returns their last batches.
 const EMPTIED_READS_MAX: usize = 1_000;

@@ -28,7 +28,7 @@ use crate::api::{
 };
 use crate::auth::Identity;
 use crate::partition::{PartitionError, Search};
-use crate::remote_reads;
+use crate::tiering::remote_reads;
 
 /// The bytes that one request may read, of the log and its indexes.
 const READ_BYTES_MAX: u64 = 64 * 1024 * 1024;

@@ -15,7 +15,7 @@ use crate::api::{
 };
 use crate::base::run_blocking;
 use crate::partition::{Found, OffsetQuery, ReadFrom, Table};
-use crate::remote_reads;
+use crate::tiering::remote_reads;
 
 /// The lookups of one request that use the store at once.
 const REMOTE_LOOKUPS_AT_ONCE: usize = 16;

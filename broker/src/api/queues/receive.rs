@@ -12,7 +12,7 @@ use crate::api::{
     Call, Checked, Context, Failure, Guard, Hint, Operation, Resource, Services, Started, Verdict,
     Wait,
 };
-use crate::coordinator::Acquired;
+use crate::queues::Acquired;
 
 /// The time for saves after the wait for records. A client learns in time that its acknowledgements
 /// are unconfirmed.

@@ -4,7 +4,9 @@
 use std::sync::{Arc, Mutex, Weak};
 
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
 use thalweg_foundation::MutexExt;
+use thalweg_protocol::LeaderEpoch;
 use thalweg_protocol::batch::{BatchBuilder, BatchHeader, Compression, NO_HEADERS};
 use thalweg_registry::{Call, Caller, Change, Cost, Facts, Registry, Response, Step, handle};
 use thalweg_schema_formats::on_compiler_thread;
@@ -16,6 +18,8 @@ use super::error::RegistryError;
 use super::led::{Leadership, Led};
 use crate::base::{Clock, ReadPool, Tasks};
 use crate::metrics::SchemaMetrics;
+use crate::partition::Partition;
+use crate::tiering::SchemaSource;
 
 /// The schema registry of one broker. The limits of connections bound the number of waiting calls.
 pub(crate) struct SchemaRegistry {
@@ -198,6 +202,17 @@ impl SchemaRegistry {
         let header = BatchHeader::decode(&bytes).expect("the batch was just built");
         let Leadership { partition, epoch } = leadership;
         Ok(partition.append_at(change.log_end, &CheckedBatch::new(header, bytes), *epoch, now)?)
+    }
+}
+
+impl SchemaSource for SchemaRegistry {
+    fn schemas(
+        &self,
+        partition: Arc<Partition>,
+        epoch: LeaderEpoch,
+    ) -> BoxFuture<'_, Result<Arc<Registry>, String>> {
+        let leadership = Leadership { partition, epoch };
+        Box::pin(async move { self.state(leadership).await.map_err(|error| error.to_string()) })
     }
 }
 

@@ -19,8 +19,8 @@ use super::share_sessions::{SessionHolder, ShareSessions};
 use crate::api::{Services, View};
 use crate::auth::Rights;
 use crate::cluster::MetadataHandle;
-use crate::coordinator::Queues;
 use crate::frontend::IncomingRequest;
+use crate::queues::Queues;
 
 /// Translates the requests of one client.
 pub(crate) struct Codec {

@@ -26,8 +26,8 @@ use tokio::time::{Instant, Sleep};
 
 use super::permits::WaitPermit;
 use crate::base::{Clock, SystemClock};
+use crate::log_rate_limiter::LogRateLimiter;
 use crate::server::capacity::connection_slots::{ConnectionSlots, Slot, Vacated};
-use crate::server::capacity::log_rate_limiter::LogRateLimiter;
 use crate::server::closed::Closed;
 use crate::server::tls::{Channel, TlsAcceptor};
 

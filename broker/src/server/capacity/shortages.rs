@@ -15,8 +15,8 @@ use thalweg_storage::OpenFiles;
 use thalweg_storage::fs::{Resource, Waiter};
 use tokio_util::sync::CancellationToken;
 
-use super::log_rate_limiter::LogRateLimiter;
 use crate::base::{Clock, ProblemKind, Readiness, block_here};
+use crate::log_rate_limiter::LogRateLimiter;
 
 /// The part of the readiness.
 const PART: &str = "open files";

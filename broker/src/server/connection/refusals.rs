@@ -4,7 +4,7 @@
 use thalweg_protocol::ErrorCode;
 
 use crate::base::Clock;
-use crate::server::capacity::log_rate_limiter::LogRateLimiter;
+use crate::log_rate_limiter::LogRateLimiter;
 use crate::server::handshake::Peer;
 
 /// Logs each limit among the error codes of a response, at most once a minute for all connections.

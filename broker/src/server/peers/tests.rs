@@ -29,10 +29,10 @@ use crate::cluster::{
     Probe, Probed, RequestId,
 };
 use crate::config::{Address, BrokerConfig, Protocol};
+use crate::log_rate_limiter::LogRateLimiter;
 use crate::metrics::Metrics;
 use crate::server::capacity::connection_slots::ConnectionSlots;
 use crate::server::capacity::limits::Limits;
-use crate::server::capacity::log_rate_limiter::LogRateLimiter;
 use crate::server::listener::accept;
 use crate::server::listener_context::ListenerContext;
 use crate::server::login_policy::LoginPolicy;

@@ -13,14 +13,14 @@ use super::supervision::supervised;
 use crate::api::cluster::own_problems::own_problems;
 use crate::api::registry::load_when_leading;
 use crate::api::{Pacer, SearchPool, Services};
-use crate::base::ReadPool;
-use crate::base::Tasks;
+use crate::base::{ReadPool, Tasks};
 use crate::cluster::{ClusterChecker, Downtimes, Heartbeats, Image, ImageWatches};
 use crate::coordinator::{Coordinator, CoordinatorOptions, SchemaRegistry};
 use crate::partition::{
     Compactor, CompactorHandle, CompactorOptions, Decompressor, Follower, KeyIndexer,
     KeyIndexerOptions, Maintenance, MaintenanceOptions, Recompression, Scrub, ScrubOptions, Table,
 };
+use crate::queues::{QueueOptions, Queues};
 use crate::replication::{
     AfterRestart, AssignmentDriver, FolderThread, LeaderSessions, ReplicationOptions, Witnesses,
 };
@@ -172,6 +172,29 @@ impl Parts {
         })
     }
 
+    fn run_queues(
+        &self,
+        coordinator: &Coordinator,
+        lease: &Arc<Heartbeats>,
+        reads: &ReadPool,
+        watches: &Arc<ImageWatches>,
+    ) -> Queues {
+        let options = QueueOptions {
+            config: Arc::clone(&self.listening.config),
+            table: Arc::clone(&self.table),
+            cache: self.cache.clone(),
+            reads: reads.clone(),
+            metadata: self.membership.metadata.clone(),
+            watches: Arc::clone(watches),
+            lease: Arc::clone(lease),
+            clock: Arc::clone(&self.listening.clock),
+            data: self.listening.data.handle().clone(),
+            tasks: supervised(&self.listening.metrics),
+            metrics: Arc::clone(&self.listening.metrics.coordinator),
+        };
+        Queues::start(options, coordinator)
+    }
+
     pub(super) fn checker(&self, lease: &Arc<Heartbeats>) -> Arc<ClusterChecker> {
         Arc::new(ClusterChecker::new(Arc::clone(&self.membership.service), Arc::clone(lease)))
     }
@@ -226,6 +249,7 @@ impl Parts {
             self.listening.stop.clone(),
         ));
         let watches = self.follow_images();
+        let queues = self.run_queues(&coordinator, &lease, &reads, &watches);
         let services = Arc::new(Services {
             table: Arc::clone(&self.table),
             metadata: self.membership.metadata.clone(),
@@ -233,7 +257,7 @@ impl Parts {
             checker,
             downtimes: self.follow_downtimes(),
             followers,
-            queues: coordinator.queues(reads.clone(), Arc::clone(&watches), &self.listening.config),
+            queues,
             watches,
             groups: coordinator,
             tiering: self.tier(Arc::clone(&registry)),

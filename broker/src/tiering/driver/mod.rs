@@ -17,6 +17,6 @@ pub(crate) use controller::{sweep_store, write_catalogs};
 pub(crate) use mender::mend_store;
 pub(crate) use options::TieringOptions;
 pub(crate) use retention::retain;
-pub(crate) use schemas::copy_schemas;
+pub(crate) use schemas::{SchemaSource, copy_schemas};
 pub(crate) use survey::survey;
 pub(crate) use uploader::upload;

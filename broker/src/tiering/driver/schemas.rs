@@ -3,15 +3,17 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use thalweg_foundation::MutexExt;
 use thalweg_protocol::{LeaderEpoch, Offset, TopicPartition};
+use thalweg_registry::Registry;
 use thalweg_tiering::Objects;
 use tokio::time::{Instant, timeout};
 
 use super::options::TieringOptions;
 use crate::base::run_blocking;
 use crate::cluster::{CatalogName, Image};
-use crate::coordinator::{Leadership, SchemaRegistry};
+use crate::partition::Partition;
 use crate::tiering::catalogs::find_ownership;
 use crate::tiering::schemas::{SchemasConfirmation, may_store, store_schemas};
 
@@ -21,6 +23,16 @@ const LOAD_MAX: Duration = Duration::from_secs(10);
 /// The intervals for which catalogs wait for a registry that cannot be loaded. They then name the
 /// last copy, because no record could leave the disks otherwise.
 const INTERVALS_MAX: u32 = 10;
+
+/// The schema registry, whose driver lies in a higher layer.
+pub(crate) trait SchemaSource: Send + Sync {
+    /// Waits until the registry is loaded from `partition`, which this broker leads in `epoch`.
+    fn schemas(
+        &self,
+        partition: Arc<Partition>,
+        epoch: LeaderEpoch,
+    ) -> BoxFuture<'_, Result<Arc<Registry>, String>>;
+}
 
 /// The state of the log whose copy was found in the store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,7 +46,7 @@ struct Copied {
 struct Copier<'a> {
     options: &'a TieringOptions,
     objects: &'a Objects,
-    registry: &'a SchemaRegistry,
+    registry: &'a dyn SchemaSource,
     /// With the name of the copy.
     copied: Option<(Copied, CatalogName)>,
     /// Since when the registry cannot be loaded.
@@ -44,13 +56,13 @@ struct Copier<'a> {
 }
 
 /// Runs until it is cancelled.
-pub(crate) async fn copy_schemas(options: TieringOptions, registry: Arc<SchemaRegistry>) {
+pub(crate) async fn copy_schemas(options: TieringOptions, registry: Arc<dyn SchemaSource>) {
     let Some(objects) = &options.objects else { return };
     let mut ticks = options.ticks();
     let mut copier = Copier {
         options: &options,
         objects,
-        registry: &registry,
+        registry: &*registry,
         copied: None,
         unloadable_since: None,
         next_check: Instant::now(),
@@ -99,11 +111,11 @@ impl Copier<'_> {
         let at = topic.partition_ids().next().ok_or("_schemas has no partition")?;
         let partition = table.get(at).map_err(|error| error.to_string())?;
         let epoch = topic.partitions[0].leader_epoch;
-        let state = timeout(LOAD_MAX, self.registry.state(Leadership { partition, epoch })).await;
+        let state = timeout(LOAD_MAX, self.registry.schemas(partition, epoch)).await;
         let state = state.map_err(|_| "the registry is not loaded yet")?;
         self.unloadable_since =
             state.is_err().then(|| self.unloadable_since.unwrap_or_else(Instant::now));
-        let state = state.map_err(|error| error.to_string())?;
+        let state = state?;
         let attachments = image.tiering().claim().attachments;
         let current = Copied { partition: at, epoch, end: state.end(), attachments };
         if let Some((copied, copy)) = self.copied

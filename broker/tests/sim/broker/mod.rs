@@ -16,8 +16,8 @@
 //! | `serving` | the handlers in `api/` | `AppendQueue`, `Partition`, `LeaderSessions` |
 //! | `healer`, `peers` | `Healer`, `Repairs` | `Partition::repair`, `Partition::read_for_replica` |
 //! | `coordinator`, `shard`, `outbound` | `coordinator/`, and the handlers of transactions; only in histories with them or a queue | `ShardState`, `Partition` |
-//! | `queue` | `coordinator/queues/`, `api/queues/`, and the append of dead letters | `Queue`, `LedLogs`, `Letters` |
-//! | `tiering`, `remote_reads` | `tiering/driver/`, `remote_reads/` and the cache; only in histories with tiered topics | `Uploads`, `LogStarts`, `CatalogWriter`, `sweep`, `Objects` |
+//! | `queue` | `queues/`, `api/queues/`, and the append of dead letters | `Queue`, `LedLogs`, `Letters` |
+//! | `tiering`, `remote_reads` | `tiering/driver/`, `tiering/remote_reads.rs` and the cache; only in histories with tiered topics | `Uploads`, `LogStarts`, `CatalogWriter`, `sweep`, `Objects` |
 //! | `mirroring` | `api/mirrors/`, and the handler of deletions; only in histories with a mirror | `Partition` |
 //! | `registry` | `coordinator/registry/` and `api/registry/`; only in mixed histories | `Registry`, `handle`, `Partition::append_at` |
 //!

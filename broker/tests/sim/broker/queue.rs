@@ -7,17 +7,17 @@ use std::time::Duration;
 use thalweg_broker::cluster::{MetadataIndex, WITNESSES_SINCE};
 use thalweg_broker::config::GroupSettings;
 use thalweg_broker::coordinator::{
-    self, Answer, LedLogs, QueueCall, QueueRead, QueueReply, ShareStep, StepOutcome,
-    read_for_queue, shard_of,
+    self, Answer, QueueCall, QueueReply, QueueStep, StepOutcome, shard_of,
 };
 use thalweg_broker::partition::{Commit, Outcome, PartitionError};
+use thalweg_broker::queues::{LedLogs, QueueRead, read_for_queue};
 use thalweg_protocol::batch::BatchHeader;
 use thalweg_protocol::native::ApiError;
 use thalweg_protocol::{
     BrokerId, ErrorCode, LeaderEpoch, Offset, PartitionIndex, TimestampMs, TopicPartition,
 };
 use thalweg_queues::{
-    Chunk, Effect, Letters, Member, Queue, QueueContext, Read, Request, RequestId, ShareId,
+    Chunk, Effect, Letters, Member, Queue, QueueContext, QueuePartitionId, Read, Request, RequestId,
 };
 use thalweg_storage::CheckedBatch;
 use tokio::sync::oneshot::error::TryRecvError;
@@ -46,14 +46,14 @@ const BYTES_MAX: usize = 1 << 20;
 enum Input {
     Request(RequestId, Request),
     LoseSession(Member),
-    Read(ShareId, Result<Chunk, ApiError>),
+    Read(QueuePartitionId, Result<Chunk, ApiError>),
     Answer(Purpose, ClientResponse),
 }
 
 #[derive(Debug)]
 enum Purpose {
     Steps(QueueCall),
-    Letters(ShareId),
+    Letters(QueuePartitionId),
 }
 
 /// A call to the leader of a partition.
@@ -246,10 +246,10 @@ impl QueueDriver {
     fn note_saves(&mut self, call: &QueueCall, reply: &QueueReply, totals: &mut Totals) {
         for ((at, step), outcome) in call.steps.iter().zip(&reply.outcomes) {
             match step {
-                ShareStep::Save { save } if *outcome == StepOutcome::Confirmed => {
+                QueueStep::Save { save } if *outcome == StepOutcome::Confirmed => {
                     self.starts.insert(*at, (save.leader_epoch, save.start));
                 }
-                ShareStep::Save { .. } => totals.note(Occurrence::RefusedSave, 1),
+                QueueStep::Save { .. } => totals.note(Occurrence::RefusedSave, 1),
                 _ => {}
             }
         }
@@ -314,7 +314,7 @@ impl QueueDriver {
 }
 
 fn read_chunk(
-    id: ShareId,
+    id: QueuePartitionId,
     read: Read,
     broker: &Surroundings,
     context: &mut ProcessContext<'_>,

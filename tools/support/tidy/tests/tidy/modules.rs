@@ -27,10 +27,7 @@ const LAYERS: &[(&str, Layers)] = &[
     ("broker/base/src/", &["config problems", "metrics transport"]),
     ("broker/tiering/src/", &["store", "backend objects", "cache"]),
     ("broker/partition/src/", &["state disk", "driver", "background"]),
-    (
-        "broker/src/",
-        &["remote_reads", "replication coordinator", "tiering", "api", "frontend", "server"],
-    ),
+    ("broker/src/", &["tiering", "replication coordinator", "queues", "api", "frontend", "server"]),
 ];
 
 /// Finds uses of the same or a higher layer.

@@ -18,11 +18,11 @@ use thalweg_queues::{
 };
 use tokio::sync::{mpsc, oneshot};
 
-use super::effects::Executor;
+use super::effects::{Executor, QueueOptions};
 use super::logs::LedLogs;
 use crate::base::Monotonic;
-use crate::cluster::{ImagePart, ImageWatch, ImageWatches, MetadataIndex, WITNESSES_SINCE};
-use crate::config::{BrokerConfig, GroupSettings};
+use crate::cluster::{ImagePart, ImageWatch, MetadataIndex, WITNESSES_SINCE};
+use crate::config::GroupSettings;
 use crate::partition::Reader;
 
 /// The most messages between two steps.
@@ -57,25 +57,21 @@ pub(super) struct Workers {
     pub(super) running: Mutex<HashMap<String, mpsc::Sender<Message>>>,
     executor: Executor,
     memory: Arc<Memory>,
-    watches: Arc<ImageWatches>,
 }
 
 impl Workers {
-    pub(super) fn new(
-        executor: Executor,
-        watches: Arc<ImageWatches>,
-        config: &BrokerConfig,
-    ) -> Self {
-        let share = config.memory_limit.and_then(|limit| usize::try_from(limit.bytes() / 8).ok());
-        let memory = Memory::new(share.unwrap_or(usize::MAX).min(Memory::BYTES_DEFAULT));
-        Self { running: Mutex::default(), executor, memory, watches }
+    pub(super) fn new(executor: Executor) -> Self {
+        let limit = executor.options().config.memory_limit;
+        let bytes_max = limit.and_then(|limit| usize::try_from(limit.bytes() / 8).ok());
+        let memory = Memory::new(bytes_max.unwrap_or(usize::MAX).min(Memory::BYTES_DEFAULT));
+        Self { running: Mutex::default(), executor, memory }
     }
 
     fn watch(&self, group: &str, partitions: Vec<TopicPartition>) -> Watched {
-        let table = &self.executor.options().table;
+        let QueueOptions { table, watches, .. } = self.executor.options();
         let logs = Reader::new(partitions.iter().filter_map(|at| table.get(*at).ok()).collect());
         let topics = partitions.iter().map(|at| ImagePart::Topic(at.topic));
-        let metadata = self.watches.watch(topics.chain([ImagePart::GroupSettings(group.into())]));
+        let metadata = watches.watch(topics.chain([ImagePart::GroupSettings(group.into())]));
         Watched { partitions, logs, metadata }
     }
 }
@@ -91,8 +87,9 @@ pub(super) struct Worker {
     workers: Arc<Workers>,
     group: String,
     queue: Queue,
-    /// The group's settings as of an index of the metadata.
-    settings: (Option<MetadataIndex>, Arc<GroupSettings>),
+    settings: Arc<GroupSettings>,
+    /// The index of the metadata from which the settings were taken.
+    settings_index: Option<MetadataIndex>,
     replies: HashMap<RequestId, Reply>,
     effects: FuturesUnordered<BoxFuture<'static, Done>>,
     watched: Watched,
@@ -108,7 +105,8 @@ impl Worker {
             queue: Queue::with_memory(group.clone(), seed, Arc::clone(&workers.memory)),
             watched: workers.watch(&group, Vec::new()),
             group,
-            settings: (None, Arc::default()),
+            settings: Arc::default(),
+            settings_index: None,
             replies: HashMap::new(),
             effects: FuturesUnordered::new(),
             next_warning: Monotonic::ZERO,
@@ -164,13 +162,14 @@ impl Worker {
         let options = workers.executor.options();
         // Both times are read first, so that the image is at least as new.
         let now = options.clock.now();
-        let confirmed = options.lease.as_ref().map_or(Some(now), |lease| lease.confirmed());
+        let confirmed = options.lease.confirmed();
         let image = options.metadata.image();
-        if self.settings.0 != Some(image.index()) {
+        if self.settings_index != Some(image.index()) {
             let settings = GroupSettings::of(image.group_configs().of(&self.group));
-            self.settings = (Some(image.index()), Arc::new(settings));
+            self.settings = Arc::new(settings);
+            self.settings_index = Some(image.index());
         }
-        let settings = Arc::clone(&self.settings.1);
+        let settings = Arc::clone(&self.settings);
         let context = QueueContext {
             now,
             wall: options.clock.wall(),

@@ -22,7 +22,7 @@ const REASONS_MAX: usize = 32;
 
 /// Decides which lines are logged.
 #[derive(Debug, Default)]
-pub(in crate::server) struct LogRateLimiter {
+pub(crate) struct LogRateLimiter {
     state: Mutex<State>,
 }
 
@@ -40,7 +40,7 @@ struct State {
 impl LogRateLimiter {
     /// Whether to log a line now: the number of lines that were left out since the last one, or
     /// `None` to leave out this one.
-    pub(in crate::server) fn permit(&self, now: Monotonic) -> Option<u64> {
+    pub(crate) fn permit(&self, now: Monotonic) -> Option<u64> {
         let mut state = self.state.locked();
         if now.since(state.period_began) >= PERIOD {
             state.period_began = now;
@@ -56,7 +56,7 @@ impl LogRateLimiter {
 
     /// Whether to log a line with this reason now: once a minute. A reason that a flood of other
     /// lines keeps out is tried again at its next occurrence.
-    pub(in crate::server) fn permit_new(&self, reason: &str, now: Monotonic) -> bool {
+    pub(crate) fn permit_new(&self, reason: &str, now: Monotonic) -> bool {
         if !self.is_new(reason, now) {
             return false;
         }
@@ -68,7 +68,7 @@ impl LogRateLimiter {
     }
 
     /// Whether `reason` was not logged recently. If so, it counts as logged now.
-    pub(in crate::server) fn is_new(&self, reason: &str, now: Monotonic) -> bool {
+    pub(crate) fn is_new(&self, reason: &str, now: Monotonic) -> bool {
         let mut state = self.state.locked();
         state.reasons.retain(|(_, logged)| now.since(*logged) < REPEATED_AFTER);
         if state.reasons.iter().any(|(known, _)| known == reason) {

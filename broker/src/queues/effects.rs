@@ -12,23 +12,24 @@ use thalweg_protocol::{
     TopicPartition,
 };
 use thalweg_queues::{Chunk, Letter, Letters, QueuePartitionId, Read};
-use thalweg_tiering::Purpose;
+use thalweg_tiering::{Cache, Purpose};
+use tokio::runtime::Handle;
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, timeout};
 
 use super::logs::{QueueRead, api_error, batches_of, read_for_queue};
-use crate::base::ReadPool;
-use crate::coordinator::calls::Calls;
-use crate::coordinator::error::CoordinatorError;
-use crate::coordinator::messages::{ShardCall, ShardReply};
-use crate::coordinator::shard_options::ShardOptions;
-use crate::partition::{Fetched, OffsetQuery, ReadFrom};
-use crate::remote_reads;
+use crate::base::{Clock, ReadPool, Tasks};
+use crate::cluster::{Heartbeats, ImageWatches, MetadataHandle};
+use crate::config::BrokerConfig;
+use crate::coordinator::{Calls, CoordinatorError, ShardCall, ShardReply};
+use crate::metrics::CoordinatorMetrics;
+use crate::partition::{Fetched, OffsetQuery, ReadFrom, Table};
+use crate::tiering::remote_reads;
 
 /// The time for one attempt of a call.
 const CALL_MAX: Duration = Duration::from_secs(5);
 
-/// The time for which a read waits for the store. The load continues, while the share partition
+/// The time for which a read waits for the store. The load continues, while the queue partition
 /// reads local records.
 const LOAD_WAIT: Duration = Duration::from_millis(100);
 
@@ -44,20 +45,39 @@ enum Begun {
     Remote(Fetched),
 }
 
+/// The parts of the broker that queues use.
+#[derive(Debug)]
+pub(crate) struct QueueOptions {
+    pub(crate) config: Arc<BrokerConfig>,
+    pub(crate) table: Arc<Table>,
+    /// The store with its cache; `None` without `tiering.url`.
+    pub(crate) cache: Option<Cache>,
+    pub(crate) reads: ReadPool,
+    pub(crate) metadata: MetadataHandle,
+    pub(crate) watches: Arc<ImageWatches>,
+    /// Knows when the metadata was last current.
+    pub(crate) lease: Arc<Heartbeats>,
+    pub(crate) clock: Arc<dyn Clock>,
+    /// Runs the tasks of the queues.
+    pub(crate) data: Handle,
+    pub(crate) tasks: Tasks,
+    pub(crate) metrics: Arc<CoordinatorMetrics>,
+}
+
 #[derive(Debug)]
 pub(super) struct Executor {
+    options: QueueOptions,
     calls: Calls,
-    reads: ReadPool,
     large_batch: Semaphore,
 }
 
 impl Executor {
-    pub(super) const fn new(calls: Calls, reads: ReadPool) -> Self {
-        Self { calls, reads, large_batch: Semaphore::const_new(1) }
+    pub(super) const fn new(options: QueueOptions, calls: Calls) -> Self {
+        Self { options, calls, large_batch: Semaphore::const_new(1) }
     }
 
-    pub(super) fn options(&self) -> &ShardOptions {
-        self.calls.router.options()
+    pub(super) const fn options(&self) -> &QueueOptions {
+        &self.options
     }
 
     pub(super) async fn call(&self, call: QueueCall) -> Result<QueueReply, ApiError> {
@@ -70,7 +90,7 @@ impl Executor {
     }
 
     pub(super) async fn read(&self, id: QueuePartitionId, read: Read) -> Result<Chunk, ApiError> {
-        let table = Arc::clone(&self.options().table);
+        let table = Arc::clone(&self.options.table);
         let from = read.from;
         let decode_small = move |(batches, aborted): Undecoded| {
             let small = Chunk::decode(from, batches.clone(), &aborted, SMALL_BYTES_MAX);
@@ -84,11 +104,11 @@ impl Executor {
                 QueueRead::Remote(fetched) => Begun::Remote(fetched),
             })
         };
-        let small = match self.reads.run(read).await? {
+        let small = match self.options.reads.run(read).await? {
             Begun::Decoded(small) => small,
             Begun::Remote(fetched) => {
                 let loaded = self.load(id.at, fetched).await?;
-                self.reads.run(move || decode_small(loaded)).await
+                self.options.reads.run(move || decode_small(loaded)).await
             }
         };
         let (batches, aborted) = match small {
@@ -97,7 +117,7 @@ impl Executor {
         };
         let _turn = self.large_batch.acquire().await;
         let decode = move || Chunk::decode(from, batches, &aborted, UNCOMPRESSED_BYTES_MAX);
-        self.reads.run(decode).await.map_err(|error| {
+        self.options.reads.run(decode).await.map_err(|error| {
             let message = format!("partition {}: the batch at offset {from}: {error}", id.at);
             ApiError::new(ErrorCode::Corrupt, message)
         })
@@ -105,9 +125,9 @@ impl Executor {
 
     /// Fails with `TimedOut` while the load from the store is under way.
     async fn load(&self, at: TopicPartition, mut fetched: Fetched) -> Result<Undecoded, ApiError> {
-        let cache = self.options().cache.as_ref();
+        let cache = self.options.cache.as_ref();
         let failed = |error| api_error(&error);
-        let partition = self.options().table.get(at).map_err(failed)?;
+        let partition = self.options.table.get(at).map_err(failed)?;
         let fill = remote_reads::fill_waiting(cache, &partition, &mut fetched, Purpose::Queue);
         let loading = |_| ApiError::new(ErrorCode::TimedOut, "the records are being loaded");
         timeout(LOAD_WAIT, fill).await.map_err(loading)?.map_err(failed)?;
@@ -120,7 +140,7 @@ impl Executor {
         id: QueuePartitionId,
         time: TimestampMs,
     ) -> Result<Option<Offset>, ApiError> {
-        let table = Arc::clone(&self.options().table);
+        let table = Arc::clone(&self.options.table);
         let failed = |error| api_error(&error);
         let query = OffsetQuery::AtOrAfter(time);
         let isolation = Isolation::ReadUncommitted;
@@ -131,8 +151,8 @@ impl Executor {
                 Ok((Arc::clone(partition), local))
             })
         };
-        let (partition, local) = self.reads.run(find).await.map_err(failed)?;
-        let cache = self.options().cache.as_ref();
+        let (partition, local) = self.options.reads.run(find).await.map_err(failed)?;
+        let cache = self.options.cache.as_ref();
         let now = Instant::now();
         let found = remote_reads::find_offset(cache, &partition, (query, isolation), local, now);
         let found = found.await.map_err(failed)?;
@@ -148,7 +168,7 @@ impl Executor {
         topic: &TopicName,
         letters: Vec<Letter>,
     ) -> Result<(), ApiError> {
-        let image = self.calls.router.image();
+        let image = self.options.metadata.image();
         let invalid =
             |what| ApiError::new(ErrorCode::InvalidConfig, format!("topic {topic} {what}"));
         let target = image

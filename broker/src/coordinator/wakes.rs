@@ -11,9 +11,9 @@ use thalweg_groups::Name;
 use thalweg_protocol::{BrokerId, TopicPartition};
 use tokio::time::timeout;
 
+use super::calls::Calls;
+use super::messages::ShardCall;
 use crate::cluster::WITNESSES_SINCE;
-use crate::coordinator::calls::Calls;
-use crate::coordinator::messages::ShardCall;
 
 /// The time for all wake-ups of a round. The next round repeats those that are still needed.
 const ROUND_MAX: Duration = Duration::from_secs(1);
@@ -21,10 +21,7 @@ const ROUND_MAX: Duration = Duration::from_secs(1);
 /// The calls in flight to one leader.
 const CALLS_MAX: usize = 16;
 
-pub(in crate::coordinator) async fn wake_leaders(
-    calls: &Calls,
-    wakes: Vec<(Name, TopicPartition)>,
-) {
+pub(super) async fn wake_leaders(calls: &Calls, wakes: Vec<(Name, TopicPartition)>) {
     let image = calls.router.image();
     if image.metadata_version() < WITNESSES_SINCE {
         return;

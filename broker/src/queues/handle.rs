@@ -10,12 +10,9 @@ use thalweg_queues::{Delivery, Member, Request, RequestId, Response};
 use tokio::sync::broadcast::error::RecvError;
 use tokio::sync::{broadcast, mpsc, oneshot};
 
-use super::effects::Executor;
+use super::effects::{Executor, QueueOptions};
 use super::worker::{Message, Worker, Workers};
-use crate::base::ReadPool;
-use crate::cluster::ImageWatches;
-use crate::config::BrokerConfig;
-use crate::coordinator::calls::Calls;
+use crate::coordinator::Coordinator;
 
 /// The messages that wait for the task of one queue. Further requests are refused.
 const MESSAGES_MAX: usize = 16_384;
@@ -45,20 +42,13 @@ pub(crate) struct Acquired {
 }
 
 impl Queues {
-    pub(in crate::coordinator) fn new(
-        calls: Calls,
-        reads: ReadPool,
-        watches: Arc<ImageWatches>,
-        config: &BrokerConfig,
-    ) -> Self {
-        let options = calls.router.options().clone();
-        let workers = Workers::new(Executor::new(calls, reads), watches, config);
+    /// Runs the queues of the partitions that are led here. A broker must call this only once.
+    pub(crate) fn start(options: QueueOptions, coordinator: &Coordinator) -> Self {
+        let tasks = options.tasks.clone();
+        let data = options.data.clone();
+        let workers = Workers::new(Executor::new(options, coordinator.calls()));
         let this = Self { workers: Arc::new(workers), requests: Arc::default() };
-        options.tasks.spawn(
-            "queue wake-ups",
-            &options.data,
-            this.clone().wake(options.wakes.subscribe()),
-        );
+        tasks.spawn("queue wake-ups", &data, this.clone().wake(coordinator.queue_wakes()));
         this
     }
 
