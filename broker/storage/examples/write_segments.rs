@@ -447,7 +447,8 @@ fn recover(
     for entry in fs::read_dir(&folder)? {
         let path = entry?.path();
         let name = path.file_name().and_then(|name| FileName::parse(name.to_str()?));
-        if name.is_some_and(|it| matches!(it.kind, FileKind::OffsetIndex | FileKind::TimeIndex)) {
+        if name.is_some_and(|name| matches!(name.kind, FileKind::OffsetIndex | FileKind::TimeIndex))
+        {
             fs::remove_file(path)?;
         }
     }

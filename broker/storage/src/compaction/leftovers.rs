@@ -1,11 +1,11 @@
 //! Cleans up after a compaction run that a crash interrupted.
 //!
 //! ```text
-//!     found                 meaning                              action
-//!     .cleaned              the file may be incomplete           delete it
-//!     .swap                 the file is complete and valid       delete the old files between its offsets,
-//!                                                                 then rename it
-//!     neither               no run, or a complete one            none
+//!     found      meaning                              action
+//!     .cleaned   the file may be incomplete           delete it
+//!     .swap      the file is complete and valid       delete the old files between its offsets,
+//!                                                     then rename it
+//!     neither    no run, or a complete one            none
 //! ```
 //!
 //! In each case the log then contains either the old segments or the new one. A `.swap` file is on

@@ -238,8 +238,8 @@ impl SegmentCopy<'_> {
             }
             let found = segment.quarantine_damage(file, damage, end, self.end_offset);
             let (_, good) = found.map_err(failed)?;
-            let (position, next_good) =
-                good.map_or((end, self.end_offset), |it| (it.position, it.header.base_offset));
+            let (position, next_good) = good
+                .map_or((end, self.end_offset), |good| (good.position, good.header.base_offset));
             let range = BadRange { from: damage.from, next_good };
             self.fill(range, damage.position..position, find)?;
             walk = Walk::new(file, position, end, next_good);

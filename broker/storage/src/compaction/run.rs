@@ -150,7 +150,7 @@ impl Run<'_> {
         let memory = self.request.memory_bytes_max;
         let aborts = self.reader.aborts_between(segments, Offset::ZERO, end);
         let aborts =
-            aborts.map_err(|it| CompactionError::unknown_aborts(self.reader.folder(), it))?;
+            aborts.map_err(|error| CompactionError::unknown_aborts(self.reader.folder(), error))?;
         let aborts = Aborts::new(&aborts);
         let (keys, map_end) = map_keys(self.reader, segments, &aborts, memory, (from, end), pace)?;
         shared.pass_end.store(map_end.get(), Ordering::Release);
@@ -359,7 +359,7 @@ fn group_size(segments: &[&Arc<Segment>], options: &LogOptions) -> usize {
         let next = segment.base_offset();
         bytes <= bytes_max
             && index_bytes <= u64::from(options.segment_index_bytes)
-            && first.relative(next).is_some_and(|it| it <= (i32::MAX / 2).cast_unsigned())
+            && first.relative(next).is_some_and(|span| span <= (i32::MAX / 2).cast_unsigned())
     };
     segments.iter().take_while(fits).count().max(1)
 }

@@ -2,7 +2,8 @@
 //!
 //! ```text
 //!     <base>-<end>.cleaned   being written, then synced: not part of the log
-//!     <base>-<end>.swap      renamed, folder synced: from here on the new file is valid, even after a crash
+//!     <base>-<end>.swap      renamed, folder synced: from here on the new file is valid,
+//!                            even after a crash
 //!                            old files renamed, folder synced
 //!     <base>.log             renamed, folder synced: done
 //! ```

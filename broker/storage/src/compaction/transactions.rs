@@ -1,8 +1,8 @@
 //! Transactions in a pass: which batches were aborted, and which markers are still needed.
 //!
 //! ```text
-//!     before:  a1 b1 COMMIT | a2 ABORT | b3 COMMIT        one producer, three transactions
-//!     after:   a1    COMMIT |    ABORT | b3 COMMIT        the abort marker has got a delete horizon
+//!     before:  a1 b1 COMMIT | a2 ABORT | b3 COMMIT   one producer, three transactions
+//!     after:   a1    COMMIT |    ABORT | b3 COMMIT   the abort marker has got a delete horizon
 //!     later:   a1    COMMIT |          | b3 COMMIT
 //! ```
 //!
@@ -35,7 +35,12 @@ pub(super) struct Aborts(BTreeMap<(ProducerId, Offset), Offset>);
 
 impl Aborts {
     pub(super) fn new(aborts: &[Abort]) -> Self {
-        Self(aborts.iter().map(|it| ((it.producer, it.first_offset), it.marker_offset)).collect())
+        Self(
+            aborts
+                .iter()
+                .map(|abort| ((abort.producer, abort.first_offset), abort.marker_offset))
+                .collect(),
+        )
     }
 
     pub(super) fn content_of(&self, header: &BatchHeader) -> Content {

@@ -43,7 +43,9 @@ impl AbortedFile {
 
     pub fn encode(&self) -> Vec<u8> {
         let head = [self.end.get(), self.bytes.cast_signed(), self.open_from.get()];
-        let entry = |it: &Abort| [it.producer.get(), it.first_offset.get(), it.marker_offset.get()];
+        let entry = |abort: &Abort| {
+            [abort.producer.get(), abort.first_offset.get(), abort.marker_offset.get()]
+        };
         let numbers = head.into_iter().chain(self.aborts.iter().flat_map(entry));
         let mut content: Vec<u8> = numbers.flat_map(i64::to_be_bytes).collect();
         content.extend(self.tag.iter().flat_map(|tag| tag.get().to_be_bytes()));

@@ -127,7 +127,7 @@ impl KeyRun {
         for bucket in 0..self.buckets() {
             let start = body.len();
             let mut count = 0_u32;
-            while let Some(entry) = rest.next_if(|it| self.bucket_of(it.hash) == bucket) {
+            while let Some(entry) = rest.next_if(|entry| self.bucket_of(entry.hash) == bucket) {
                 body.extend(entry.hash.to_be_bytes());
                 body.extend(entry.relative.to_be_bytes());
                 count += 1;

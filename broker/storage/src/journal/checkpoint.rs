@@ -1,7 +1,8 @@
 //! `journal.checkpoint`: which entries a replay applies.
 //!
 //! ```text
-//!     journal id 16, start 8, end 8, then rows: topic id 16, partition 4, first frame that is not void 8
+//!     journal id 16, start 8, end 8,
+//!     then rows: topic id 16, partition 4, first frame that is not void 8
 //! ```
 
 use std::collections::BTreeMap;

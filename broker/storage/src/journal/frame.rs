@@ -1,9 +1,10 @@
 //! A frame: the entries that one sync of the journal makes durable.
 //!
 //! ```text
-//!     frame:  "THLWJRNL" 8, journal id 16, number 8, length of the entries 4, their CRC-32 4, CRC-32 of the header 4,
-//!             entries, zeros up to a multiple of 4 KiB
-//!     entry:  topic id 16, partition 4, segment's base offset 8, position 4, length 4, log end offset 8, bytes
+//!     frame:  "THLWJRNL" 8, journal id 16, number 8, length of the entries 4, their CRC-32 4,
+//!             CRC-32 of the header 4, entries, zeros up to a multiple of 4 KiB
+//!     entry:  topic id 16, partition 4, segment's base offset 8, position 4, length 4,
+//!             log end offset 8, bytes
 //! ```
 
 use std::fmt;

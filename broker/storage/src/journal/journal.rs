@@ -175,7 +175,7 @@ impl Journal {
     pub(crate) fn synced_in_place(&self, log: &dyn JournaledLog, covered: FrameNumber) {
         let mut ledger = self.ledger.locked();
         // The late sync of a deleted log says nothing about a new log of the same partition.
-        if ledger.log(log.partition()).is_some_and(|it| std::ptr::addr_eq(it.as_ptr(), log)) {
+        if ledger.log(log.partition()).is_some_and(|known| std::ptr::addr_eq(known.as_ptr(), log)) {
             ledger.synced_in_place(log.partition(), covered);
         }
     }
@@ -245,7 +245,8 @@ impl Journal {
 
     /// Takes no more tails. Returns false, and changes nothing, if a log still needs the journal.
     pub(crate) fn close(&self) -> bool {
-        let (mut writer, mut ledger) = (self.writer.locked(), self.ledger.locked());
+        let mut writer = self.writer.locked();
+        let mut ledger = self.ledger.locked();
         let is_empty = ledger.waiting().len() == 0;
         if is_empty {
             *writer = Writer::default();

@@ -3,10 +3,12 @@
 //!
 //! ```text
 //!     a log:   absent -> waiting: a frame takes its tail
-//!              waiting -> synced: a sync in place began after its last entry, or its entries were voided
+//!              waiting -> synced: a sync in place began after its last entry,
+//!                                 or its entries were voided
 //!              synced -> waiting: a frame takes its tail
 //!              synced -> absent: the start in the stored checkpoint has passed its last entry
-//!     a file:  free -> active -> full -> free: the start in the stored checkpoint has passed its last frame
+//!     a file:  free -> active -> full -> free: the start in the stored checkpoint
+//!                                              has passed its last frame
 //! ```
 //!
 //! Never touches a file or reads a clock. One frame is in flight at a time.
@@ -283,7 +285,8 @@ impl<L> Ledger<L> {
         while let Some((file, _)) = self.full.pop_front_if(|(_, end)| *end <= stored.start) {
             self.free.push(file);
         }
-        self.members.retain(|_, it| it.last >= stored.start || it.needed_from.is_some());
+        self.members
+            .retain(|_, member| member.last >= stored.start || member.needed_from.is_some());
         self.stored = stored;
     }
 

@@ -1,8 +1,8 @@
 //! The journal of a log directory: one sync for the small unsynced tails of many logs.
 //!
 //! ```text
-//!     segment of a:  |synced in place|copied|tail|        a round copies the tails into one frame and syncs that
-//!     segment of b:  |synced in place       |tail|
+//!     segment of a:  |synced in place|copied|tail|        a round copies the tails into
+//!     segment of b:  |synced in place       |tail|        one frame and syncs that
 //!
 //!     file 2: |frame 7|frame 8|    file 0: |frame 9: a, b|old frames|    file 1: free
 //!                     ^ start: a replay begins here      ^ end

@@ -1,9 +1,11 @@
 //! Compares a batch with the stored one that has the same sequence numbers.
 //!
 //! ```text
-//! append:   same producer and sequences, other checksum -> a Repetition, without the lock of the log from here on
+//! append:   same producer and sequences, other checksum -> a Repetition,
+//!           without the lock of the log from here on
 //! compare:  other records -> an error; the same records -> the batch, which names the stored one
-//! append:   checks the sequence again; the batch is a duplicate if the stored one is still the same
+//! append:   checks the sequence again; the batch is a duplicate
+//!           if the stored one is still the same
 //! ```
 //! Acknowledging other records as a duplicate would silently lose them. The same records may have
 //! another checksum, because the broker may have compressed them differently since. Some of Kafka's

@@ -51,7 +51,8 @@ impl Log {
         };
         let segments = self.shared.segments.load_full();
         // A truncation or a compaction may have replaced the segment.
-        if let Some(oldest) = segments.get(0).filter(|it| it.identity() == split.shortened) {
+        if let Some(oldest) = segments.get(0).filter(|oldest| oldest.identity() == split.shortened)
+        {
             let dir = &self.shared.dir;
             dir.before_delete()?;
             let shorten = || {

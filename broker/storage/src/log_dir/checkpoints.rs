@@ -102,9 +102,10 @@ impl LogDir {
         let partitions: Vec<_> = lowered.iter().map(|it| it.partition).collect();
         self.void_journal_entries(&partitions)?;
         self.synced_ends.forget(Some(self), &partitions)?;
-        let recovery_points = lowered.iter().map(|it| (it.partition, it.recovery_point));
+        let recovery_points =
+            lowered.iter().map(|points| (points.partition, points.recovery_point));
         self.recovery_points.lower(self, recovery_points)?;
-        let log_starts = lowered.iter().map(|it| (it.partition, it.log_start));
+        let log_starts = lowered.iter().map(|points| (points.partition, points.log_start));
         self.log_starts.lower(self, log_starts)
     }
 

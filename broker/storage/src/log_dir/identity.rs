@@ -2,14 +2,18 @@
 //!
 //! ```text
 //!     # A log directory of Thalweg. Do not edit or copy.
-//!     version=1                        (2 while there is a journal, which earlier releases would ignore)
+//!     version=1                        (2 while there is a journal,
+//!                                       which earlier releases would ignore)
 //!     node.id=1
 //!     directory.id=7f0c0a52-7a2b-4a2f-8f6a-0d9a6c1e5b11
 //!     cluster.id=5d1b…                 (absent until the cluster has one)
-//!     marks=00c0ffee00c0ffee,…         (absent until the broker has registered; older releases ignore it)
-//!     recovery=1                       (absent until the cluster was recovered from a copy of its metadata)
+//!     marks=00c0ffee00c0ffee,…         (absent until the broker has registered;
+//!                                       older releases ignore it)
+//!     recovery=1                       (absent until the cluster was recovered
+//!                                       from a copy of its metadata)
 //!     claimed.by=8c3e…                 (absent unless that cluster has this broker's address)
-//!     lost.frame=true                  (absent unless the controller has yet to learn of a damaged journal)
+//!     lost.frame=true                  (absent unless the controller has yet to learn
+//!                                       of a damaged journal)
 //!     crc32=4f1c22aa                   (of everything above)
 //! ```
 

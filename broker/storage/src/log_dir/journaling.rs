@@ -2,7 +2,8 @@
 //! removal.
 //!
 //! ```text
-//!     creation:  first file .... journal.checkpoint .... meta.properties version 2 .... first frame
+//!     creation:  first file .... journal.checkpoint .... meta.properties version 2
+//!                .... first frame
 //!     removal:   all segments synced .... meta.properties version 1 .... files removed
 //! ```
 //!
@@ -82,7 +83,7 @@ impl LogDir {
         let mut kept = unreported();
         kept.retain(|partition| self.has_lost_frame_of(*partition));
         if self.lost_frames.replace(self, &kept).is_ok() && self.has_lost_frame() {
-            drop(self.change_properties(|it| Properties { has_lost_frame: false, ..it }));
+            drop(self.change_properties(|stored| Properties { has_lost_frame: false, ..stored }));
         }
     }
 
@@ -209,7 +210,7 @@ impl LogDir {
             self.keep_records_after_gaps(ends).map_err(failed)?;
         }
         // One write, so that the next start finds either the damage or its record.
-        let replayed = |it| Properties { has_journal: false, has_lost_frame, ..it };
+        let replayed = |stored| Properties { has_journal: false, has_lost_frame, ..stored };
         self.change_properties(replayed).or_else(|error| {
             if !error.is_full() {
                 return Err(error);
@@ -253,7 +254,7 @@ impl LogDir {
         let Ok(paths) = self.fs.list(folder) else { return Ok(false) };
         let names = paths.iter().filter_map(|path| FileName::parse(path.file_name()?.to_str()?));
         let mut segments: Vec<_> =
-            names.filter(|it| it.kind == FileKind::Log && !it.deleted).collect();
+            names.filter(|name| name.kind == FileKind::Log && !name.deleted).collect();
         segments.sort_unstable();
         for segment in segments.into_iter().rev() {
             let Ok(file) = self.fs.open(&segment.path(folder)) else { return Ok(false) };

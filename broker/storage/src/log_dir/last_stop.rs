@@ -2,7 +2,8 @@
 //!
 //! ```text
 //!     Clean     everything was synced: there is a clean mark
-//!     Killed    the machine kept running and no sync had failed: the page cache still has everything written
+//!     Killed    the machine kept running and no sync had failed:
+//!               the page cache still has everything written
 //!     Unclean   anything else: any log may have lost its end, without a trace in the log itself
 //! ```
 //!

@@ -72,7 +72,7 @@ impl LogDir {
 
     /// Stores durably that brokers of `cluster` took this one for one of theirs.
     pub fn set_claimed_by(&self, cluster: ClusterId) -> Result<(), OpenDirError> {
-        self.change_properties(|it| Properties { claimed_by: Some(cluster), ..it })
+        self.change_properties(|stored| Properties { claimed_by: Some(cluster), ..stored })
     }
 
     /// Gives the directory to a new cluster, which knows nothing of the former cluster's recoveries

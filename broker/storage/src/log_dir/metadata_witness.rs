@@ -3,7 +3,8 @@
 //!
 //! ```text
 //!     metadata.checkpoint:  index of the last entry 8, number of brokers 4
-//!     metadata.lost:        empty; exists from a start that finds fewer entries until an operator removes it
+//!     metadata.lost:        empty; exists from a start that finds fewer entries
+//!                           until an operator removes it
 //! ```
 
 use std::io;

@@ -13,8 +13,8 @@
 //!                     peers.checkpoint                      unless the broker is alone
 //!                     journal.checkpoint  journal/...       until a clean stop
 //!                     <topic id>-<partition>/...            a partition
-//!                     <topic id>-<partition>.stray/...      a partition that the metadata does not know
-//!                     <topic id>-<partition>.deleted/...    a partition that waits for its deletion
+//!                     <topic id>-<partition>.stray/...      unknown to the metadata
+//!                     <topic id>-<partition>.deleted/...    waits for its deletion
 //! ```
 //!
 //! Invariants: a partition's folder is created only once; the clean mark is durably removed before

@@ -330,8 +330,10 @@ pub(super) fn unusable(dir: &Path, action: &'static str, source: io::Error) -> O
 
 /// Creates the folder and its missing parents durably.
 fn make_folder(fs: &dyn FileSystem, path: &Path) -> io::Result<()> {
-    let missing: Vec<&Path> =
-        path.ancestors().take_while(|it| !it.as_os_str().is_empty() && !fs.exists(it)).collect();
+    let missing: Vec<&Path> = path
+        .ancestors()
+        .take_while(|folder| !folder.as_os_str().is_empty() && !fs.exists(folder))
+        .collect();
     fs.create_folder(path)?;
     for made in missing {
         match made.parent() {

@@ -2,7 +2,8 @@
 //! `meta.properties` or the metadata are lost.
 //!
 //! ```text
-//!     # A log directory of Thalweg…    a copy of meta.properties, without its lines about the journal
+//!     # A log directory of Thalweg…    a copy of meta.properties, without its lines
+//!                                      about the journal
 //!     crc32=4f1c22aa
 //!     peer=broker-2.example:9092       the addresses at which the metadata can be copied again
 //! ```

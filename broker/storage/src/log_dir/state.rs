@@ -1,7 +1,8 @@
 //! The state of a log directory: whether it accepts writes.
 //!
 //! ```text
-//!     Online   -> ReadOnly: less than the minimum is free or would be after a write, or a write found the disk full
+//!     Online   -> ReadOnly: less than the minimum is free or would be after a write,
+//!                           or a write found the disk full
 //!     ReadOnly -> Online: more than 1.1 x the minimum is free, and there are inodes
 //!     Online, ReadOnly -> Offline: a sync, write or read failed; until the process ends
 //! ```

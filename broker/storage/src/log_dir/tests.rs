@@ -47,7 +47,8 @@ fn metadata() -> PartitionMetadata {
 }
 
 fn mark(number: i32, synced_end: i64) -> RecoveryMark {
-    let (synced_end, log_end) = (Offset::new(synced_end), Offset::new(synced_end + 10));
+    let log_end = Offset::new(synced_end + 10);
+    let synced_end = Offset::new(synced_end);
     RecoveryMark { partition: partition(number), synced_end, log_end }
 }
 

@@ -71,7 +71,8 @@ impl Block {
             if header.last_offset() < read.from {
                 continue;
             }
-            let (first, start) = selected.as_ref().map_or((header, start), |it| (it.0, it.1.start));
+            let (first, start) =
+                selected.as_ref().map_or((header, start), |earlier| (earlier.0, earlier.1.start));
             let fits =
                 position - start <= read.bytes_max || (read.at_least_one && selected.is_none());
             if !fits || header.last_offset() >= read.below {
@@ -86,9 +87,10 @@ impl Block {
             selected = Some((first, start..position, header.next_offset()));
         }
         let Some((first, range, next)) = selected else { return Ok(Read::empty(read.from)) };
-        let aborted = overlapping(&self.aborts, read.from..next)
-            .filter(|_| is_committed)
-            .map(|it| AbortedTransaction { producer: it.producer, first_offset: it.first_offset });
+        let aborted =
+            overlapping(&self.aborts, read.from..next).filter(|_| is_committed).map(|abort| {
+                AbortedTransaction { producer: abort.producer, first_offset: abort.first_offset }
+            });
         Ok(Read::of_object(self.bytes.slice(range), &first, next, aborted.collect()))
     }
 
@@ -101,7 +103,7 @@ impl Block {
         time: TimestampMs,
         consumer: Option<Isolation>,
     ) -> Result<Option<TimedOffset>, ReadError> {
-        for batch in self.batches_from(from).filter(|it| it.header.max_timestamp >= time) {
+        for batch in self.batches_from(from).filter(|batch| batch.header.max_timestamp >= time) {
             let found = self.times(&batch, from)?.into_iter().find(|it| it.timestamp >= time);
             if found.is_some() && self.counts(&batch.header, consumer)? {
                 return Ok(found);
@@ -168,7 +170,10 @@ impl Block {
     fn is_doubted(&self, header: &BatchHeader) -> bool {
         let offsets = header.base_offset..header.next_offset();
         header.attributes.is_transactional()
-            && self.doubts.iter().any(|it| it.producer == header.producer && it.overlaps(&offsets))
+            && self
+                .doubts
+                .iter()
+                .any(|doubt| doubt.producer == header.producer && doubt.overlaps(&offsets))
     }
 
     fn corrupt(&self, from: Offset, batch: &BatchHeader) -> ReadError {
@@ -178,7 +183,7 @@ impl Block {
 }
 
 fn overlapping(aborts: &[Abort], offsets: Range<Offset>) -> impl Iterator<Item = &Abort> {
-    aborts
-        .iter()
-        .filter(move |it| it.first_offset < offsets.end && it.marker_offset >= offsets.start)
+    aborts.iter().filter(move |abort| {
+        abort.first_offset < offsets.end && abort.marker_offset >= offsets.start
+    })
 }

@@ -163,7 +163,8 @@ mod tests {
     #[test]
     fn entries_collapse_level_by_level() {
         let list = (0..65_536 + 256 + 2).map(object).fold(ObjectList::default(), ObjectList::with);
-        let shape = |it: &ListEntry| (it.level, it.first.get(), it.objects, it.batch_bytes);
+        let shape =
+            |entry: &ListEntry| (entry.level, entry.first.get(), entry.objects, entry.batch_bytes);
         assert_eq!(
             list.entries().iter().map(shape).collect::<Vec<_>>(),
             [

@@ -25,7 +25,11 @@ pub(super) struct Unmarked(BTreeMap<ProducerId, (ProducerEpoch, Option<Marker>)>
 impl Unmarked {
     pub(super) fn after(earlier: &[PendingMarker]) -> Self {
         let known = earlier.iter().filter(|marker| **marker != PendingMarker::UNKNOWN_COMMITS);
-        Self(known.map(|it| (it.pair.id, (it.pair.epoch, Some(it.marker)))).collect())
+        Self(
+            known
+                .map(|pending| (pending.pair.id, (pending.pair.epoch, Some(pending.marker))))
+                .collect(),
+        )
     }
 
     pub(super) fn add(&mut self, header: &BatchHeader) {
@@ -63,8 +67,9 @@ impl Trailer {
     /// unknown.
     pub fn outcome_at_end(&self, id: ProducerId) -> Option<Marker> {
         let end = self.object.name.end;
-        let is_doubted = self.doubts.iter().any(|it| it.producer == id && it.end > end);
-        let is_aborted = self.aborts.iter().any(|it| it.producer == id && it.marker_offset >= end);
+        let is_doubted = self.doubts.iter().any(|doubt| doubt.producer == id && doubt.end > end);
+        let is_aborted =
+            self.aborts.iter().any(|abort| abort.producer == id && abort.marker_offset >= end);
         (!is_doubted).then_some(if is_aborted { Marker::Abort } else { Marker::Commit })
     }
 }

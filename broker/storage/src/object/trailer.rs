@@ -121,10 +121,15 @@ impl Trailer {
             }
         });
         section(ABORTS, &|writer| {
-            let aborts =
-                self.aborts.iter().map(|it| (it.producer, it.first_offset, it.marker_offset));
+            let aborts = self
+                .aborts
+                .iter()
+                .map(|abort| (abort.producer, abort.first_offset, abort.marker_offset));
             encode_spans(writer, aborts);
-            encode_spans(writer, self.doubts.iter().map(|it| (it.producer, it.from, it.end)));
+            encode_spans(
+                writer,
+                self.doubts.iter().map(|doubt| (doubt.producer, doubt.from, doubt.end)),
+            );
         });
         section(LIST, &|writer| self.earlier.encode(writer));
         if let Some(keys) = &self.keys {

@@ -50,7 +50,7 @@ impl Producer {
             return self.open.is_some();
         }
         self.open.is_some()
-            || self.marker.is_some_and(|it| now.since(it.appended) < PRODUCER_KEPT_MS)
+            || self.marker.is_some_and(|marker| now.since(marker.appended) < PRODUCER_KEPT_MS)
     }
 
     /// Rejects the batches of earlier instances, and batches that would bypass the coordinator.
@@ -106,7 +106,7 @@ impl Producer {
     fn find_stored(&self, batch: &ProducerBatch) -> Option<(SequenceCheck, Offset)> {
         let mut newest_first = self.batches.iter().rev();
         if let Some(found) =
-            newest_first.find(|it| (it.first, it.last) == (batch.first, batch.last))
+            newest_first.find(|known| (known.first, known.last) == (batch.first, batch.last))
         {
             let RememberedBatch { last_offset, appended, .. } = *found;
             let original = Duplicate { base_offset: found.base_offset(), last_offset, appended };

@@ -106,7 +106,7 @@ mod tests {
     /// Sends batches of producer 7 in leader epoch 1, and returns the sequences of those that are
     /// accepted.
     fn accepted(resumed: &mut ResumedSequences, sent: &[i32]) -> Vec<i32> {
-        let accepted = sent.iter().filter(|it| check(resumed, &batch(7, **it), 1));
+        let accepted = sent.iter().filter(|sequence| check(resumed, &batch(7, **sequence), 1));
         accepted.copied().collect()
     }
 
@@ -160,7 +160,8 @@ mod tests {
     #[test]
     fn all_producers_continue_together() {
         let mut resumed = ResumedSequences::default();
-        let mut attempt = || (0..2_000).filter(|it| check(&mut resumed, &batch(*it, 1), 1)).count();
+        let mut attempt =
+            || (0..2_000).filter(|producer| check(&mut resumed, &batch(*producer, 1), 1)).count();
         assert_eq!([attempt(), attempt(), attempt()], [0, 0, PRODUCERS_MAX]);
     }
 }

@@ -4,9 +4,11 @@
 //!     0  2   version = 1 or 2
 //!     2  4   CRC-32C of everything from byte 6 on
 //!     6  4   number of rows
-//!    10  46  row: producer id 8, epoch 2, last sequence 4, last offset 8, offset delta 4, timestamp 8,
-//!            number of the last marker 4 (Kafka: coordinator epoch), first offset of the open transaction 8
-//!   end  20  only in version 2: leader epoch of the origin 4, its offset 8, offset of the last seal 8
+//!    10  46  row: producer id 8, epoch 2, last sequence 4, last offset 8, offset delta 4,
+//!            timestamp 8, number of the last marker 4 (Kafka: coordinator epoch),
+//!            first offset of the open transaction 8
+//!   end  20  only in version 2: leader epoch of the origin 4, its offset 8,
+//!            offset of the last seal 8
 //! ```
 //!
 //! Kafka and earlier releases know only version 1. So version 2 is written only for a table with an

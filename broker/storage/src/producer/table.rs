@@ -504,8 +504,8 @@ impl ProducerTable {
     pub(crate) fn merge(&mut self, others: Self) {
         self.first_aborted = others.first_aborted;
         self.newest_marker = others.newest_marker;
-        (self.origin, self.last_seal) =
-            (self.origin.or(others.origin), self.last_seal.or(others.last_seal));
+        self.origin = self.origin.or(others.origin);
+        self.last_seal = self.last_seal.or(others.last_seal);
         for (id, other) in others.producers {
             self.producers.entry(id).or_insert(Producer::new(other.epoch)).merge(other);
         }
@@ -515,8 +515,8 @@ impl ProducerTable {
     /// Adds the producers of `others` that this table does not have.
     pub(crate) fn add_missing(&mut self, others: Self) {
         self.raise_discarded_end(others.discarded_end);
-        (self.origin, self.last_seal) =
-            (others.origin.or(self.origin), others.last_seal.or(self.last_seal));
+        self.origin = others.origin.or(self.origin);
+        self.last_seal = others.last_seal.or(self.last_seal);
         for (id, producer) in others.producers {
             self.producers.entry(id).or_insert(producer);
         }

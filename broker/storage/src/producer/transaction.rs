@@ -3,7 +3,8 @@
 //! ```text
 //!     none -> open: a transactional batch; the leader appends it only with a permit
 //!     open -> none: a marker; an abort marker adds an entry to the aborted index
-//!     none -> none: a marker; its number refuses the permit of a batch that the marker has overtaken
+//!     none -> none: a marker; its number refuses the permit of a batch
+//!                   that the marker has overtaken
 //! ```
 
 use std::ops::Range;

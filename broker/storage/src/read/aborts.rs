@@ -56,7 +56,9 @@ impl FoundAborts {
             BatchReader::new(batches.to_bytes()?).map_while(Result::ok).map(|it| it.header);
         Ok(headers.filter(|header| header.attributes.is_transactional()).find(|header| {
             let offsets = header.base_offset..header.next_offset();
-            self.doubts.iter().any(|it| it.producer == header.producer && it.overlaps(&offsets))
+            self.doubts
+                .iter()
+                .any(|doubt| doubt.producer == header.producer && doubt.overlaps(&offsets))
         }))
     }
 
@@ -120,7 +122,7 @@ impl LogReader {
         let (segment, next) = closed.ok_or_else(would_block)?;
         let end = next.base_offset();
         let file =
-            segment.read_aborts().filter(|it| (it.end, it.bytes) == (end, segment.visible()));
+            segment.read_aborts().filter(|file| (file.end, file.bytes) == (end, segment.visible()));
         if let Some(file) = file {
             let index = AbortedIndex::from(file);
             segment.aborted().set(Some(index.clone()));

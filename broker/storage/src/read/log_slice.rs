@@ -49,7 +49,8 @@ impl LogSlice {
             return Ok(source);
         };
         let mut target = vec![0; source.len()];
-        pin.copy(&source, &mut target).map_err(|it| ReadError::io("read", &pin.path(), it))?;
+        pin.copy(&source, &mut target)
+            .map_err(|error| ReadError::io("read", &pin.path(), error))?;
         Ok(target.into())
     }
 

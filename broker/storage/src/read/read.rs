@@ -396,8 +396,10 @@ impl LogReader {
             return self.read_within(from, &bounds, log_end, blocking);
         }
         let aborts = found.by_first_offset().into_iter();
-        let aborted = aborts
-            .map(|it| AbortedTransaction { producer: it.producer, first_offset: it.first_offset });
+        let aborted = aborts.map(|abort| AbortedTransaction {
+            producer: abort.producer,
+            first_offset: abort.first_offset,
+        });
         Ok(InLog::Read(Read { aborted: aborted.collect(), ..read }))
     }
 }

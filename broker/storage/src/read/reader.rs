@@ -265,7 +265,8 @@ impl LogReader {
         let segments = self.segments();
         for (place, segment) in segments.as_slice().iter().enumerate() {
             let end_offset = segments.end_of(place, log_end);
-            let is_in_log = |it: &BadRange| it.next_good > log_start && it.from < end_offset;
+            let is_in_log =
+                |range: &BadRange| range.next_good > log_start && range.from < end_offset;
             found.extend(ranges(segment).into_iter().filter(is_in_log));
         }
         found

@@ -57,7 +57,7 @@ impl Unstable {
             if planted(Defect::ReleaseAtUncommittedMarker) {
                 return;
             }
-            let place = ended.partition_point(|it| it.marker_offset <= marker_offset);
+            let place = ended.partition_point(|other| other.marker_offset <= marker_offset);
             let later = ended.split_off(place);
             for next in std::iter::once(Ended { first_offset, marker_offset }).chain(later) {
                 while ended.back().is_some_and(|last| last.first_offset >= next.first_offset) {

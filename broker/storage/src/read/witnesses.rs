@@ -58,7 +58,8 @@ impl TheirBatches {
 
     /// Their first batch that can be compared with `ours`, and whether it has the same records.
     pub(crate) fn compare(&self, ours: &Batch) -> Option<(&Batch, bool)> {
-        let first = self.0.partition_point(|it| it.header.last_offset() < ours.header.base_offset);
+        let first =
+            self.0.partition_point(|theirs| theirs.header.last_offset() < ours.header.base_offset);
         let overlaps = |theirs: &&Batch| theirs.header.base_offset < ours.header.next_offset();
         let mut overlapping = self.0[first..].iter().take_while(overlaps);
         overlapping.find_map(|theirs| Some((theirs, have_same_records(theirs, ours)?)))
@@ -79,11 +80,11 @@ fn have_same_records(first: &Batch, second: &Batch) -> Option<bool> {
     let first = first.records().ok()?;
     let second = second.records().ok()?;
     let first: BTreeMap<_, _> =
-        first.iter().flatten().map(|it| (it.offset, (it.key, it.value))).collect();
+        first.iter().flatten().map(|record| (record.offset, (record.key, record.value))).collect();
     let common = second
         .iter()
         .flatten()
-        .filter_map(|it| Some(*first.get(&it.offset)? == (it.key, it.value)));
+        .filter_map(|record| Some(*first.get(&record.offset)? == (record.key, record.value)));
     common.min()
 }
 

@@ -3,7 +3,8 @@
 //! ```text
 //!      below the recovery point         above
 //!     |batch|batch|batch|  ...  |batch|batch|bad  |batch|
-//!                                ^ recovery point  ^ good, but after a gap: pages reach a disk in any order
+//!                                ^ recovery point  ^ good, but after a gap:
+//!                                                    pages reach a disk in any order
 //! ```
 //!
 //! Owns the decision at each step of the walk over a log that is opened. Touches no file:

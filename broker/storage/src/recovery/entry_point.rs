@@ -79,7 +79,7 @@ fn entry_point(
     };
     let Some((last, _)) = segment.batch_of_entry(file, last, bytes)? else { return Ok(None) };
     let (earlier, newest) = before_last_time(segment, file, bytes, below)?.unzip();
-    let near = earlier.filter(|it| it.position + TIMES_BEHIND_MAX >= last.position);
+    let near = earlier.filter(|earlier| earlier.position + TIMES_BEHIND_MAX >= last.position);
     if near.is_none() {
         segment.set_times_incomplete();
     }

@@ -264,7 +264,8 @@ impl Log {
     pub fn end_dispute(&mut self, batch: &BatchHeader, is_right: bool) -> Result<(), LogError> {
         let reader = self.reader();
         let segment = reader.segment_of(batch.base_offset);
-        let Some(segment) = segment.filter(|it| it.bad().disputed().contains(batch)) else {
+        let Some(segment) = segment.filter(|segment| segment.bad().disputed().contains(batch))
+        else {
             return Ok(());
         };
         let offsets = batch.base_offset..batch.next_offset();

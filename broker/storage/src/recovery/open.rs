@@ -336,7 +336,7 @@ fn recover(
     // The recovery point covers the names of segments that begin below it. A segment that begins at
     // the recovery point is empty, so its name can wait for its first sync.
     let begins_above =
-        segments.last().is_some_and(|it| it.base_offset() >= checkpointed.recovery_point);
+        segments.last().is_some_and(|last| last.base_offset() >= checkpointed.recovery_point);
     let names_synced = checkpointed.clean || syncs_folder || !begins_above;
     report.missing_start = start.gap(log_start, first);
     let log_start = if let Some(gap) = report.missing_start {

@@ -150,6 +150,6 @@ impl Collector<'_> {
         let damage = Damage { from: damage.next, position: damage.position };
         let list = self.target.segment.checksums();
         let good = next_good(self.file, list, damage, visible, end_offset)?;
-        Ok(good.map_or((visible, end_offset), |it| (it.position, it.header.base_offset)))
+        Ok(good.map_or((visible, end_offset), |good| (good.position, good.header.base_offset)))
     }
 }

@@ -258,8 +258,8 @@ impl Searcher<'_> {
     fn examine(&mut self, read: &Read, floor: Offset) {
         let mut filter = AbortFilter::new(read.aborted().iter().copied());
         let batches = BatchReader::new(read.bytes().clone()).map_while(Result::ok);
-        let batches = batches.take_while(|it| it.header.base_offset < self.result.resume);
-        let batches: Vec<_> = batches.map(|it| (filter.admits(&it.header), it)).collect();
+        let batches = batches.take_while(|batch| batch.header.base_offset < self.result.resume);
+        let batches: Vec<_> = batches.map(|batch| (filter.admits(&batch.header), batch)).collect();
         for (is_admitted, batch) in batches.iter().rev() {
             let from = floor.max(batch.header.base_offset);
             let searched = if *is_admitted { self.collect_hits(batch, from) } else { Ok(from) };

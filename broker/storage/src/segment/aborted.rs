@@ -91,8 +91,8 @@ impl AbortedSlot {
     /// Frees the memory of a closed segment's index if that is large and saved. Drops an index with
     /// doubts, too: the damage may be repaired by the next read.
     pub(crate) fn unload(&self) {
-        let is_spare = |it: &AbortedIndex| {
-            !it.doubts.is_empty() || (it.is_saved && it.aborts.len() > RESIDENT_MAX)
+        let is_spare = |index: &AbortedIndex| {
+            !index.doubts.is_empty() || (index.is_saved && index.aborts.len() > RESIDENT_MAX)
         };
         if self.with(is_spare) == Some(true) {
             self.set(None);

@@ -54,7 +54,8 @@ impl KeyProgressSlot {
     /// Counts a failed step, after which the content of the file is unknown.
     pub(crate) fn fail(&self) {
         let mut known = self.0.locked();
-        (known.progress, known.failed_steps) = (None, known.failed_steps.saturating_add(1));
+        known.progress = None;
+        known.failed_steps = known.failed_steps.saturating_add(1);
     }
 
     pub(crate) fn failed_steps(&self) -> u32 {

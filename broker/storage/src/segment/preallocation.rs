@@ -3,7 +3,8 @@
 //!
 //! ```text
 //!     segment 47:  |written ...............|reserved ahead ........|         next-segment.tmp
-//!                                 ^ here the writer asks           ^ up to here   ^ asked for once the end comes near
+//!                                 ^ here the writer asks           ^ up to here   ^ asked for once
+//!                                                                                   the end nears
 //! ```
 //!
 //! Owns the requests of a log's writer and the next segment's file. The partition's background task

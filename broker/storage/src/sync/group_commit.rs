@@ -5,8 +5,9 @@
 //! disk gets larger groups, and no append waits for a timer.
 //!
 //! ```text
-//!     appended(a, 7)  begin -> [(a, 7)]  appended(a, 9)  finished(a) -> publish (a, 7)   begin -> [(a, 9)]
+//!     appended(a, 7)  begin -> [(a, 7)]  appended(a, 9)  finished(a) -> publish (a, 7)
 //!                                        ^ after the end was taken: not covered
+//!     begin -> [(a, 9)]
 //! ```
 //!
 //! Never reads a clock, syncs a file or publishes an end. The flusher does that, following the

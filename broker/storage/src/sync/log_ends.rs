@@ -2,8 +2,10 @@
 //!
 //! ```text
 //!     append:   batch visible .... log end raised
-//!     sync:     log end taken ....................... files synced .... synced end raised to what was taken
-//!     truncation:               synced end lowered .... log end lowered .... done; syncs before that publish nothing
+//!     sync:     log end taken ....................... files synced .... synced end raised
+//!                                                                       to what was taken
+//!     truncation:               synced end lowered .... log end lowered .... done;
+//!                               syncs before that publish nothing
 //! ```
 //!
 //! Owns the coordination of three threads. The writer raises the log end after a batch is visible.

@@ -445,7 +445,8 @@ impl Bench {
         model.log_start = at;
         model.log_end = at;
         if at > log_end {
-            (model.latest, model.dropped) = (None, model.producers);
+            model.latest = None;
+            model.dropped = model.producers;
             self.reopen_after_kill();
             self.check_ends();
         }

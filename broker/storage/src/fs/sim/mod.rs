@@ -8,14 +8,15 @@
 //! ```text
 //!    write_at ──► live bytes   ████████████████▒▒▒▒▒▒▒▒▒▒    ▒ dirty: written since the last sync
 //!                     │ sync                     │
-//!                     ▼                          │ crash: any subset of the dirty units (512 B or 4 KiB),
-//!             durable bytes    ████████████████  ▼        the last one kept may be torn at any byte
-//!    after a crash             ████████████████▒▒__▒▒▒    _ dropped: zeros, or what was durable there
-//!                                                    ^    length: the synced one, the live one, or between
+//!                     ▼                          │ crash: any subset of the dirty units
+//!                                                │        (512 B or 4 KiB); the last one kept
+//!             durable bytes    ████████████████  ▼        may be torn at any byte
+//!    after a crash             ████████████████▒▒__▒▒▒    _ dropped: zeros, or the durable bytes
+//!                                                    ^    length: synced, live, or between
 //!
 //!    create, rename, remove ──► live names ── sync_folder ──► durable names
-//!                                   └── crash: any subset of what was not synced; of the changes of one
-//!                                       name, no later one without those before it
+//!                                   └── crash: any subset of what was not synced; of the
+//!                                       changes of one name, no later one without those before it
 //! ```
 //!
 //! The simulation does *not* assume that writes reach the disk in order, that syncing a file syncs

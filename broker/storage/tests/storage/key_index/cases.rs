@@ -301,7 +301,8 @@ fn deleted_partition_is_not_indexed() {
 #[test]
 fn search_ends_when_retention_overtakes_it() {
     let bench = std::cell::RefCell::new(closed());
-    let (reader, filter) = (bench.borrow().reader(), by_key("00007"));
+    let reader = bench.borrow().reader();
+    let filter = by_key("00007");
     let delete = || bench.borrow_mut().log().delete_below(Offset::new(1000)).is_ok();
     let found = reader.search(&SearchRequest::new(&filter, reader.log_end()), &delete).unwrap();
     assert_eq!((found.resume, found.hits, found.damaged), (Offset::ZERO, vec![], vec![]));
