@@ -171,7 +171,7 @@ fn log_options(broker: &BrokerConfig, topic: &TopicConfig) -> LogOptions {
     LogOptions {
         segment_bytes: topic.segment_bytes,
         segment_ms: compaction
-            .map_or(topic.segment_ms, |it| topic.segment_ms.min(it.lag_ms_half())),
+            .map_or(topic.segment_ms, |compaction| topic.segment_ms.min(compaction.lag_ms_half())),
         index_interval_bytes: topic.index_interval_bytes,
         // As in Kafka, a batch is never larger than a segment. The limit of requests also bounds
         // what it may decompress to.

@@ -586,7 +586,7 @@ fn defective_log_goes_offline() {
     let end = EpochEnd { epoch: LeaderEpoch::new(1), end: Offset::new(1) };
     follower.partition.truncate_to(LeaderEpoch::new(2), end, NOW).unwrap_err();
     assert_offline(&follower, "\"synced end <= log end\" is violated (synced_end: ");
-    let directory = &follower.partition.directory;
+    let directory = follower.partition.directory();
     let recovery_point = || directory.dir().recovery_point(follower.partition.at());
     let table = Table::new(follower.me.broker, Vec::new());
     let before = recovery_point();

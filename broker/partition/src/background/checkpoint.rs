@@ -22,16 +22,20 @@ impl Table {
             report(directory, "the end of the metadata", dir.write_synced_metadata(synced));
         }
         let changed = dir.take_changed_logs().into_iter().filter_map(|at| self.get(at).ok());
-        let changed: Vec<_> =
-            changed.filter(|it| it.dir().directory_id() == dir.directory_id()).collect();
+        let changed: Vec<_> = changed
+            .filter(|partition| partition.dir().directory_id() == dir.directory_id())
+            .collect();
         for partition in &changed {
             partition.reader().clear_change();
         }
         // Filter under the checkpoint's lock, under which a deletion removes its rows, too.
         // Otherwise a removed row could be written again. A replica that has violated an invariant
         // keeps its earlier rows, because its offsets may be wrong.
-        let living =
-            || changed.iter().filter(|it| !it.is_deleted() && it.offline_reason().is_none());
+        let living = || {
+            changed
+                .iter()
+                .filter(|partition| !partition.is_deleted() && partition.offline_reason().is_none())
+        };
         living().for_each(|partition| partition.reader().save_checksums());
         let marks = || living().map(|partition| partition.reader().recovery_mark());
         let ends = living().map(|partition| (partition.at(), partition.reader().synced_end()));

@@ -14,9 +14,9 @@ use std::sync::atomic::Ordering;
 use std::thread::JoinHandle;
 use std::time::Duration;
 
-use thalweg_base::metrics::CompactionMetrics;
 use thalweg_base::{Clock, Tasks, parallel_for_each};
 use thalweg_foundation::MutexExt;
+use thalweg_metrics::CompactionMetrics;
 use thalweg_protocol::{Offset, TimestampMs, TopicPartition};
 use thalweg_storage::{
     CompactionError, CompactionOptions, CompactionPlan, CompactionRequest, CompactionStats,
@@ -157,17 +157,20 @@ impl Worker {
     /// replica had removed, and readers must not get them back.
     fn compact_new_copies(&self) {
         let directories = self.table.directories().iter();
-        let with_copies = directories.filter(|it| it.has_new_copies.swap(false, Ordering::AcqRel));
-        for partition in with_copies.flat_map(|it| self.table.held_by(it.dir().directory_id())) {
-            let end = Offset::new(partition.replaced_cleaned_end.load(Ordering::Acquire));
+        let with_copies =
+            directories.filter(|directory| directory.has_new_copies.swap(false, Ordering::AcqRel));
+        for partition in
+            with_copies.flat_map(|directory| self.table.held_by(directory.dir().directory_id()))
+        {
+            let end = partition.repair_state().replaced_cleaned_end();
             let is_ready = end > Offset::ZERO
                 && end <= partition.high_watermark().min(partition.tombstones_kept_from())
                 && self.clock.expiry_time().is_some();
             if !is_ready {
-                partition.directory.has_new_copies.fetch_or(end > Offset::ZERO, Ordering::AcqRel);
+                partition.directory().has_new_copies.fetch_or(end > Offset::ZERO, Ordering::AcqRel);
                 continue;
             }
-            partition.replaced_cleaned_end.store(0, Ordering::Release);
+            partition.repair_state().clear_replaced_cleaned_end();
             if partition.is_compacted() {
                 self.make_stable(&partition);
                 // A requested run ignores the minimum lag. The second run removes tombstones that
@@ -226,7 +229,10 @@ impl Worker {
     fn forget_others(&self, online: &[Arc<Partition>]) {
         let there: BTreeSet<_> = online.iter().map(|partition| partition.at()).collect();
         self.shared.state.locked().logs.retain(|at, _| there.contains(at));
-        let named = online.iter().map(|it| (it.topic().clone(), it.at().partition)).collect();
+        let named = online
+            .iter()
+            .map(|partition| (partition.topic().clone(), partition.at().partition))
+            .collect();
         self.metrics.keep(&named);
     }
 

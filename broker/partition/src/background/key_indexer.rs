@@ -136,10 +136,10 @@ impl Rounds {
     /// has no space.
     fn step(&mut self, at: TopicPartition) -> Option<u64> {
         let partition = self.table.get(at).ok()?;
-        if partition.offline_reason().is_some() || partition.directory.hangs() {
+        if partition.offline_reason().is_some() || partition.directory().hangs() {
             return None;
         }
-        let metrics = partition.directory.metrics();
+        let metrics = partition.directory().metrics();
         match partition.reader().index_keys(partition.high_watermark(), &self.index) {
             Ok(KeyIndexStep::Idle | KeyIndexStep::Paused) => None,
             Ok(KeyIndexStep::Worked { bytes_read }) => {

@@ -147,8 +147,8 @@ impl Passes {
                     return Ok(());
                 }
             };
-            partition.directory.metrics().scrubbed_bytes.increment(done.bytes);
-            partition.repair_state.locked().is_outvoted |= done.is_outvoted;
+            partition.directory().metrics().scrubbed_bytes.increment(done.bytes);
+            partition.repair_state().note_vote(done.is_outvoted);
             disputed = disputed.or(done.disputed);
             partition.report_new_damage();
             if let Some(segment) = done.unconfirmed {
@@ -158,7 +158,7 @@ impl Passes {
             self.signal.wait(time_at_rate(done.bytes, rate))?;
             bytes_left = bytes_left.saturating_sub(done.bytes);
             if next.is_none() || bytes_left == 0 {
-                partition.repair_state.locked().disputed = disputed;
+                partition.repair_state().set_disputed(disputed);
                 return Ok(());
             }
             place = next;

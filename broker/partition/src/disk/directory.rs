@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
-use thalweg_base::metrics::{DirectoryMetrics, DirectoryState, amount};
 use thalweg_base::{Clock, Operation, Operations};
+use thalweg_metrics::{DirectoryMetrics, DirectoryState, amount};
 use thalweg_protocol::ErrorCode;
 use thalweg_storage::{DirState, JournalLimits, LogDir};
 

@@ -27,10 +27,10 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use thalweg_base::metrics::SyncMetrics;
 use thalweg_base::{Clock, Monotonic};
 use thalweg_foundation::MutexExt;
 use thalweg_foundation::defects::{Defect, planted};
+use thalweg_metrics::SyncMetrics;
 use thalweg_protocol::{Offset, TopicPartition};
 use thalweg_storage::{FlushLimits, JournalLimits, LogDir, SyncResult, Urgency, sync_by_journal};
 

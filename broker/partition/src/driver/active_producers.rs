@@ -3,6 +3,7 @@
 use thalweg_protocol::{
     LeaderEpoch, Offset, ProducerEpoch, ProducerId, Sequence, TimestampMs, TransactionNumber,
 };
+use thalweg_storage::Log;
 
 use super::partition::Partition;
 use super::read::ReadFrom;
@@ -30,10 +31,20 @@ impl Partition {
     pub fn active_producers(&self) -> Result<Vec<ActiveProducer>, PartitionError> {
         self.check_serves(ReadFrom::AnyReplica, LeaderEpoch::UNCHECKED)?;
         let mut log = self.lock_log_unless_hanging()?;
-        let known = self.open(&mut log)?.producers();
+        let mut producers = ActiveProducer::all_of(self.open(&mut log)?);
+        drop(log);
+        producers.sort_unstable_by_key(|producer| producer.id);
+        Ok(producers)
+    }
+}
+
+impl ActiveProducer {
+    /// The producers that the log remembers, in any order.
+    pub(crate) fn all_of(log: &Log) -> Vec<Self> {
+        let known = log.producers();
         let active = |id| {
             let (epoch, batches) = known.batches(id)?;
-            Some(ActiveProducer {
+            Some(Self {
                 id,
                 epoch,
                 last_sequence: batches.last().map_or(Sequence::NONE, |batch| batch.last),
@@ -42,9 +53,6 @@ impl Partition {
                 open_since: known.open_transaction(id).map(|open| open.first_offset),
             })
         };
-        let mut producers: Vec<_> = known.ids().filter_map(active).collect();
-        drop(log);
-        producers.sort_unstable_by_key(|producer| producer.id);
-        Ok(producers)
+        known.ids().filter_map(active).collect()
     }
 }

@@ -2,11 +2,9 @@
 //! the repair itself, and reads for other replicas that have damage. `replication/healer.rs` drives
 //! the repairs.
 
-use std::sync::atomic::Ordering;
 use std::sync::{Arc, PoisonError};
 
 use thalweg_base::Monotonic;
-use thalweg_foundation::MutexExt;
 use thalweg_protocol::{BrokerId, LeaderEpoch, Offset, TimestampMs};
 use thalweg_storage::{BadRange, FindRecords, Log, Read, ReadError, RepairError, repair};
 
@@ -14,7 +12,6 @@ use super::partition::Partition;
 use crate::error::PartitionError;
 use crate::state::following::{FollowerState, LeaderOffsets};
 use crate::state::history::{DamagedRange, ReplicaPosition};
-use crate::state::repair_state::RepairState;
 use crate::state::replica::Input;
 
 impl Partition {
@@ -75,29 +72,19 @@ impl Partition {
 
     /// Whether any unreadable records of this log are known to be on no other replica.
     pub fn has_lost_records(&self) -> bool {
-        let marked_end = self.repair_state.locked().marked_end;
+        let marked_end = self.repair_state.marked_end();
         marked_end.is_some_and(|end| end > self.reader.local_start())
-            || self.damage().iter().any(|range| self.is_lost(range.from))
-    }
-
-    /// Notes a batch that marks the records before `end` as lost.
-    pub(super) fn note_lost_mark(&self, end: Offset) {
-        let mut state = self.repair_state.locked();
-        state.marked_end = state.marked_end.max(Some(end));
+            || self.damage().iter().any(|range| self.repair_state.is_lost(range.from))
     }
 
     /// Whether any damaged records may still be on another replica, whether this replica leads or
     /// follows.
     pub fn needs_repair(&self) -> bool {
-        self.damage().iter().any(|range| !self.is_lost(range.from))
-    }
-
-    fn is_lost(&self, offset: Offset) -> bool {
-        self.repair_state.locked().lost.iter().any(|range| range.contains(offset))
+        self.damage().iter().any(|range| !self.repair_state.is_lost(range.from))
     }
 
     pub(crate) fn may_repair_at(&self, offset: Offset) -> bool {
-        self.has_followers.load(Ordering::Acquire) && !self.is_lost(offset)
+        self.role.has_followers() && !self.repair_state.is_lost(offset)
     }
 
     /// Refuses writes during the first attempts of a repair, if the state of the producers lacks
@@ -105,8 +92,7 @@ impl Partition {
     pub(crate) fn check_state_is_whole(&self) -> Result<(), PartitionError> {
         let disputed = self.reader.disputed_batches().into_iter().map(|batch| batch.base_offset);
         let mut awaited = self.skipped_until_repair().into_iter().chain(disputed);
-        let holds =
-            |offset: &Offset| self.may_repair_at(*offset) && !self.repair_state.locked().is_late;
+        let holds = |offset: &Offset| self.may_repair_at(*offset) && !self.repair_state.is_late();
         awaited.find(holds).map_or(Ok(()), |offset| {
             Err(PartitionError::Repairing { name: self.to_string(), offset })
         })
@@ -116,7 +102,7 @@ impl Partition {
     /// other replicas may have removed the tombstones of its records, so a reader that continues
     /// there would keep deleted keys.
     pub(super) fn check_is_current(&self) -> Result<(), PartitionError> {
-        if !self.had_damaged_tail.load(Ordering::Acquire) || !self.is_compacted() {
+        if !self.repair_state.had_damaged_tail() || !self.is_compacted() {
             return Ok(());
         }
         let mut starts = self.damage().into_iter().map(|range| range.from);
@@ -134,11 +120,11 @@ impl Partition {
 
     /// Lets writes continue, because the repair does not end soon.
     pub fn note_late_repair(&self) {
-        self.repair_state.locked().is_late = true;
+        self.repair_state.note_late();
     }
 
     pub(crate) fn is_repair_late(&self) -> bool {
-        self.is_damaged() && self.repair_state.locked().is_late
+        self.is_damaged() && self.repair_state.is_late()
     }
 
     /// Whether a batch and the file of the leader epochs disagree, and either may be right.
@@ -173,36 +159,34 @@ impl Partition {
 
     /// Sets whether every other replica lacks the records of `range` too.
     pub fn set_lost(&self, range: BadRange, is_lost: bool) {
-        let mut state = self.repair_state.locked();
-        state.lost.retain(|known| !known.contains(range.from));
-        state.lost.extend(is_lost.then_some(range));
+        self.repair_state.set_lost(range, is_lost);
     }
 
     /// Asks the leader for a new copy of the whole log, because the damage cannot be repaired in
     /// place. The leader first takes this replica out of the ISR.
     pub fn request_copy(&self) {
-        self.repair_state.locked().wants_copy = true;
+        self.repair_state.set_wants_copy(true);
     }
 
     /// The offset at which this replica and another differ, if no third replica decides.
     pub fn disputed_offset(&self) -> Option<Offset> {
-        self.repair_state.locked().disputed
+        self.repair_state.disputed()
     }
 
     pub fn wants_copy(&self) -> bool {
-        self.is_damaged() && self.repair_state.locked().wants_copy
+        self.is_damaged() && self.repair_state.wants_copy()
     }
 
     /// Whether this replica must not fetch yet: it would join the ISR, and might be elected while
     /// it is damaged. With a disputed epoch, its fetch would ask for a copy of the whole log.
     pub fn awaits_repair(&self) -> bool {
-        let waits = (self.is_joining() && self.is_damaged()) || self.has_disputed_epoch();
-        waits && !self.repair_state.locked().may_join
+        let waits = (self.role.is_joining() && self.is_damaged()) || self.has_disputed_epoch();
+        waits && !self.repair_state.may_join()
     }
 
     /// Lets this replica join the ISR with its damage. Returns false if it may already.
     pub fn stop_awaiting_repair(&self) -> bool {
-        !std::mem::replace(&mut self.repair_state.locked().may_join, true)
+        self.repair_state.allow_join()
     }
 
     /// Ends the wait for the repair if the ISR is below its minimum, because writes fail meanwhile.
@@ -215,9 +199,7 @@ impl Partition {
 
     /// Call this when no damage is left.
     pub fn end_repair(&self) {
-        self.had_damaged_tail.store(false, Ordering::Release);
-        let mut state = self.repair_state.locked();
-        *state = RepairState { marked_end: state.marked_end, ..RepairState::default() };
+        self.repair_state.end();
     }
 
     /// The damaged range that caused `error` for a follower at `from`. `None` for other errors, and
@@ -246,7 +228,10 @@ impl Partition {
     pub fn follower_stopped_by(&self, range: BadRange, now: Monotonic) -> Option<BrokerId> {
         let replica = self.replica.lock().ok()?;
         let leader = replica.leader().filter(|leader| !leader.has_enough_in_sync())?;
-        let ends = leader.followers(now).into_iter().map(|it| Some((it.log_end?, it.broker)));
+        let ends = leader
+            .followers(now)
+            .into_iter()
+            .map(|follower| Some((follower.log_end?, follower.broker)));
         let (log_end, broker) = ends.collect::<Option<Vec<_>>>()?.into_iter().max()?;
         (range.contains(log_end) && log_end >= self.high_watermark()).then_some(broker)
     }
@@ -283,7 +268,9 @@ impl Partition {
         self.check_follows(epoch)?;
         let replica = self.replica.lock().unwrap_or_else(PoisonError::into_inner);
         // Only an unclean election can have replaced the records below a follower's high watermark.
-        let known = replica.follower().filter(|it| it.is_compared() || !it.may_follow_loss());
+        let known = replica
+            .follower()
+            .filter(|follower| follower.is_compared() || !follower.may_follow_loss());
         let unknown = || PartitionError::HighWatermarkUnknown { name: self.to_string() };
         known.map(FollowerState::high_watermark).ok_or_else(unknown)
     }
@@ -295,7 +282,7 @@ impl Partition {
     /// are in the store. The followers delete after their leader, so a second report rules that
     /// out.
     pub fn note_not_found(&self, epoch: LeaderEpoch, from: Offset) -> bool {
-        self.repair_state.locked().not_found.replace((epoch, from)) == Some((epoch, from))
+        self.repair_state.note_not_found(epoch, from)
     }
 
     /// Continues after a damaged range that no replica can read. Reads of this range return an
@@ -309,7 +296,7 @@ impl Partition {
         let position = self.append_as_follower(epoch, range.leaders, |log| {
             log.append_lost_range(range.epoch, range.next, now)
         })?;
-        self.note_lost_mark(range.next);
+        self.repair_state.note_lost_mark(range.next);
         Ok(position)
     }
 }

@@ -10,7 +10,6 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use thalweg_base::Clock;
-use thalweg_foundation::MutexExt;
 use thalweg_protocol::{DirectoryId, LeaderEpoch, Offset};
 use thalweg_storage::Reclaiming;
 use thalweg_storage::checkpoint::CheckpointError;
@@ -50,8 +49,10 @@ pub fn delete_records(
 fn write_log_starts<'a>(
     partitions: &(impl Iterator<Item = &'a Arc<Partition>> + Clone),
 ) -> Vec<(DirectoryId, CheckpointError)> {
-    let directories: BTreeMap<_, _> =
-        partitions.clone().map(|it| (it.dir().directory_id(), it.dir())).collect();
+    let directories: BTreeMap<_, _> = partitions
+        .clone()
+        .map(|partition| (partition.dir().directory_id(), partition.dir()))
+        .collect();
     let mut errors = Vec::new();
     for (id, dir) in directories {
         let here = partitions.clone().filter(|it| it.dir().directory_id() == id);
@@ -95,7 +96,7 @@ impl Deletion {
         let log = partition.open(&mut guard)?;
         let to = (*log_start).min(log.log_end());
         if *is_copy_refused {
-            partition.repair_state.locked().wants_copy = false;
+            partition.repair_state.set_wants_copy(false);
         } else if to > log.local_start() && partition.lacks_state_below(to) {
             // No replica repairs deleted batches, so only a new copy brings their producers back.
             // Until then the damage stays, also through a restart.
@@ -169,7 +170,8 @@ impl Partition {
         }
         let replica = self.replica.lock().map_err(|_| self.poisoned())?;
         // Until the histories are compared, the records below the high watermark may be replaced.
-        let follower = replica.follower().filter(|it| it.is_compared() && !it.is_halted());
+        let follower =
+            replica.follower().filter(|follower| follower.is_compared() && !follower.is_halted());
         let Some(epoch) = follower.map(|it| it.following().epoch) else { return Ok(()) };
         drop((replica, guard));
         let deletion =

@@ -8,7 +8,6 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, PoisonError};
 
 use bytes::Bytes;
-use thalweg_foundation::MutexExt;
 use thalweg_protocol::{LeaderEpoch, Offset, TimestampMs};
 use thalweg_storage::{AppendError, EpochEnd, Log};
 
@@ -16,7 +15,6 @@ use super::partition::Partition;
 use super::truncation::{Divergence, truncate_diverged};
 use crate::error::PartitionError;
 use crate::state::following::{FollowerState, LeaderOffsets};
-use crate::state::high_watermark::Durability;
 use crate::state::history::{ReplicaPosition, ReplicaRecords};
 use crate::state::replica::Input;
 
@@ -78,7 +76,7 @@ impl Partition {
         let mut guard = self.lock_log()?;
         self.check_follows(epoch)?;
         let log = self.open(&mut guard)?;
-        self.lacks_tail.store(false, Ordering::Release);
+        self.repair_state.accept_tail();
         let log_end = log.log_end();
         let appended = append(log);
         let has_grown = log.log_end() > log_end;
@@ -88,11 +86,12 @@ impl Partition {
         // Run this step even after an error: the batches before the failed one are in the log.
         self.step(&Input::Fetched { log: self.log_state(), leaders }, |replica| {
             let has_caught_up = replica.follower().is_some_and(FollowerState::has_caught_up);
-            self.has_caught_up.store(has_caught_up, Ordering::Release);
+            self.role.set_caught_up(has_caught_up);
         })?;
         drop(guard);
         // Records from before a restart may be unsynced, too.
-        if has_grown || (self.is_joining() && self.reader.synced_end() < self.reader.log_end()) {
+        if has_grown || (self.role.is_joining() && self.reader.synced_end() < self.reader.log_end())
+        {
             self.directory.flusher().dirty(self);
         }
         if wants_preparation {
@@ -117,39 +116,6 @@ impl Partition {
         answers.into_iter().next().expect("one answer for each divergence")
     }
 
-    /// The new log end. In three cases the replica drops its whole log and copies it again:
-    /// - The log is compacted, and the leader's epoch has lost committed records. If the newest
-    ///   value of a key is truncated, compaction may already have removed the older value.
-    /// - The replica was still copying a compacted log. Another leader may have removed tombstones
-    ///   of records that this replica still has.
-    /// - The replica has deleted all records that it shares with the leader, so it may no longer
-    ///   know their producers.
-    ///
-    /// A `synced` log that has deleted all its records had only committed records. Unless an
-    /// election has given those up, only its last epoch is wrong, as releases up to 0.3.0 left it
-    /// after a crash. A truncation to the log end removes that epoch.
-    pub(crate) fn truncation(&self, leaders: EpochEnd) -> Result<Offset, PartitionError> {
-        if self.reader.removed_tombstones_end() > self.reader.log_end() {
-            return Ok(self.reader.local_start());
-        }
-        let own = self.reader.epoch_end(leaders.epoch);
-        let replica = self.replica.lock().map_err(|_| self.poisoned())?;
-        let follower = replica.follower();
-        let may_follow_loss = follower.is_some_and(FollowerState::may_follow_loss);
-        if self.is_compacted() && may_follow_loss {
-            return Ok(self.reader.local_start());
-        }
-        let has_only_epoch = own.is_some() && self.reader.local_start() == self.reader.log_end();
-        if has_only_epoch && self.durability() == Durability::Synced && !may_follow_loss {
-            return Ok(self.reader.log_end());
-        }
-        let mut to = follower.map_or(leaders.end, |follower| follower.truncation(leaders, own));
-        if let Some(tail) = self.reader.damaged_tail().filter(|tail| tail.contains(to)) {
-            to = tail.from;
-        }
-        Ok(if to < self.reader.local_start() { Offset::ZERO } else { to })
-    }
-
     /// Drops all records and continues at `at`, the leader's log start. `state` is the leader's
     /// state for the records below. The leader requests this only if this replica cannot be
     /// elected.
@@ -161,14 +127,14 @@ impl Partition {
         now: TimestampMs,
     ) -> Result<ReplicaPosition, PartitionError> {
         let mut guard = self.lock_log()?;
-        if self.is_halted() && self.repair_state.locked().is_outvoted {
+        if self.is_halted() && self.repair_state.is_outvoted() {
             self.step(&Input::Outvoted, |_| {})?;
         }
         self.check_follows(epoch)?;
         self.step(&Input::StartingOver { at }, |_| {})?;
         if self.is_damaged() {
             // After the step: with the old high watermark, the copy would seem complete.
-            self.replaced_cleaned_end.fetch_max(self.reader.cleaned_end().get(), Ordering::AcqRel);
+            self.repair_state.raise_replaced_cleaned_end(self.reader.cleaned_end());
             self.directory.has_new_copies.store(true, Ordering::Release);
         }
         let reset = self.lower_high_watermark().and_then(|()| {
@@ -187,10 +153,11 @@ impl Partition {
     /// epoch began with an unclean election, and this replica has not joined the ISR since.
     pub fn overruled(self: &Arc<Self>, epoch: LeaderEpoch) -> Option<Divergence> {
         let replica = self.replica.lock().ok()?;
-        let follower = replica.follower().filter(|it| it.following().unclean_epoch == epoch)?;
+        let follower =
+            replica.follower().filter(|follower| follower.following().unclean_epoch == epoch)?;
         let leaders = EpochEnd { epoch: follower.log().last_epoch, end: self.reader.local_start() };
         let divergence = Divergence { partition: Arc::clone(self), epoch, leaders };
-        (follower.may_follow_loss() && self.is_joining()).then_some(divergence)
+        (follower.may_follow_loss() && self.role.is_joining()).then_some(divergence)
     }
 
     /// Stops following in this epoch, because the leader has other bytes at the same offsets and

@@ -5,8 +5,6 @@
 //! an offset as out of range, truncated or damaged, because consumers then reset their position or
 //! skip records.
 
-use std::sync::atomic::Ordering;
-
 use thalweg_protocol::{BrokerId, LeaderEpoch, Offset};
 
 use super::partition::Partition;
@@ -27,7 +25,7 @@ impl Partition {
         let replica = self.replica.lock().ok()?;
         let leader = replica.leader()?;
         let chosen = candidates.find(|broker| leader.may_redirect(*broker, offset))?;
-        self.follower_read_epoch.store(leader.epoch().get(), Ordering::Release);
+        self.role.note_follower_read(leader.epoch());
         drop(replica);
         self.waiters.wake_replicas();
         Some(chosen)
@@ -35,20 +33,22 @@ impl Partition {
 
     /// Whether this replica leads, and has sent a consumer to a follower in its epoch.
     pub fn has_redirected(&self) -> bool {
-        self.follower_read_epoch.load(Ordering::Acquire) == self.leading.load(Ordering::Acquire)
+        self.role.has_redirected()
     }
 
     /// The epoch in which this replica may serve a consumer as a follower. `known` is the
     /// consumer's leader epoch, or -1.
     pub(crate) fn serves_as_follower(&self, known: LeaderEpoch) -> Option<LeaderEpoch> {
-        if self.leads_in(LeaderEpoch::FIRST) || self.is_joining() {
+        if self.leads_in(LeaderEpoch::FIRST) || self.role.is_joining() {
             return None;
         }
         let replica = self.replica.lock().ok()?;
-        let follower = replica.follower().filter(|it| it.is_compared() && !it.is_halted())?;
+        let follower = replica
+            .follower()
+            .filter(|follower| follower.is_compared() && !follower.is_halted())?;
         let epoch = follower.following().epoch;
         // Store it under the lock, so that each later commit wakes the waiting consumers.
-        self.follower_read_epoch.store(epoch.get(), Ordering::Release);
+        self.role.note_follower_read(epoch);
         (known == LeaderEpoch::UNCHECKED || known == epoch).then_some(epoch)
     }
 

@@ -4,7 +4,6 @@
 //! gathering postpones only that. The records are in their logs at once, and count as committed by
 //! the same rules as all others.
 
-use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex};
 
 use thalweg_foundation::MutexExt;
@@ -51,7 +50,7 @@ impl Partition {
             return;
         }
         self.directory.flusher().dirty(self);
-        if self.has_followers.load(Ordering::Acquire) {
+        if self.role.has_followers() {
             self.waiters.wake_replicas();
         }
     }

@@ -2,12 +2,10 @@
 //! that a disk that blocks one of them is noticed.
 
 use std::ops::{Deref, DerefMut};
-use std::sync::atomic::Ordering;
 use std::sync::{MutexGuard, TryLockError};
 use std::time::Duration;
 
 use thalweg_base::{Operation, block_here};
-use thalweg_protocol::LeaderEpoch;
 use thalweg_storage::Log;
 use thalweg_storage::fs::Waiter;
 
@@ -79,7 +77,7 @@ impl Partition {
     pub(crate) fn lock_log_for_role(&self) -> Result<LockedLog<'_>, PartitionError> {
         let locked = self.lock_log_unless_hanging();
         if matches!(locked, Err(PartitionError::DiskHangs { .. })) {
-            self.leading.store(LeaderEpoch::UNCHECKED.get(), Ordering::Release);
+            self.role.stop_leading();
             self.waiters.fail();
         }
         locked

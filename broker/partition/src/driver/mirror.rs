@@ -4,7 +4,7 @@
 //! ```text
 //!     mirror:     |batches of the source, some in open transactions|
 //!     promoted:   |batches of the source                           |ABORT ABORT|seal|our batches
-//!                  ^ the origin, below the end epoch                ^ the end epoch, or a later one
+//!                  ^ the origin, below the end epoch                ^ the end epoch, or later
 //! ```
 //!
 //! The state of the mirror changes with the leader epoch, under the `log` lock. So no copied batch

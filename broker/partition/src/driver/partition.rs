@@ -8,24 +8,25 @@ mod tier;
 pub use tier::RemoteRead;
 
 use std::fmt;
-use std::sync::atomic::{AtomicBool, AtomicI32, AtomicI64, AtomicU8, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 use arc_swap::ArcSwap;
 use thalweg_base::Clock;
-use thalweg_base::metrics::{PartitionFigures, PartitionMetrics, TopicSeries};
 use thalweg_foundation::defects::{Defect, planted};
 use thalweg_foundation::invariants::Violation;
+use thalweg_metrics::{PartitionFigures, PartitionMetrics, TopicSeries};
 use thalweg_protocol::{
     LeaderEpoch, Offset, ProducerId, Sequence, TimestampMs, TopicName, TopicPartition,
 };
-use thalweg_storage::object::PendingMarker;
 use thalweg_storage::{
-    DeletedSegments, Head, Log, LogDir, LogError, LogReader, ResumedSequences, SegmentAppend,
-    Urgency,
+    DeletedSegments, Log, LogDir, LogError, LogReader, ResumedSequences, SegmentAppend, Urgency,
 };
 
 use super::mirror_state::PublishedMirrorState;
+use super::published::{PublishedHead, PublishedRole};
+use super::repair_state::RepairState;
+use super::ticks::TicksLeft;
 use super::waiters::Waiters;
 use crate::disk::announced::Announced;
 use crate::disk::directory::Directory;
@@ -34,7 +35,6 @@ use crate::error::PartitionError;
 use crate::peers::{FollowerEvents, IsrRequests};
 use crate::settings::Settings;
 use crate::state::high_watermark::Durability;
-use crate::state::repair_state::RepairState;
 use crate::state::replica::{Input, Replica};
 
 /// The offsets and the size of a replica's log.
@@ -86,41 +86,14 @@ pub struct Partition {
     pub(crate) settings: ArcSwap<Settings>,
     pub(crate) waiters: Waiters,
     pub(crate) resumed_sequences: Mutex<ResumedSequences>,
-    /// Independent fields, so a panic cannot leave them inconsistent.
-    pub(crate) repair_state: Mutex<RepairState>,
-    /// The cleaned end of the damaged log that a new copy replaces, until that copy is compacted;
-    /// otherwise 0.
-    pub(crate) replaced_cleaned_end: AtomicI64,
-    head: Mutex<Option<Head>>,
-    /// Those of the last object of the head.
-    pending_markers: Mutex<Vec<PendingMarker>>,
-    /// The log start of the head, or -1. Each fetch reads it.
-    head_start: AtomicI64,
+    pub(crate) repair_state: RepairState,
     /// Written by effects of `replica`, read without a lock.
     pub(crate) high_watermark: AtomicI64,
-    /// The epoch in which this broker leads, or -1.
-    pub(crate) leading: AtomicI32,
-    /// The log end at the start of that epoch.
-    pub(crate) epoch_start: AtomicI64,
-    /// From the same image as that epoch.
+    pub(crate) role: PublishedRole,
+    /// From the same image as the epoch in which this broker leads.
     pub(crate) mirror: PublishedMirrorState,
-    /// Whether other replicas follow this leader.
-    pub(crate) has_followers: AtomicBool,
-    /// Whether this replica is outside the ISR. It joins with a synced log, even in a `replicated`
-    /// topic.
-    pub(crate) is_joining: AtomicBool,
-    /// Whether the end of the log was missing when it was opened, until a leader has accepted its
-    /// history. The folder may be an older copy, which the stored high watermark does not describe.
-    pub(crate) lacks_tail: AtomicBool,
-    /// Whether the log ended with damage when it was opened, until it is repaired.
-    pub(crate) had_damaged_tail: AtomicBool,
-    /// Whether this follower had all committed records after its last fetch.
-    pub(crate) has_caught_up: AtomicBool,
-    /// The last epoch in which this leader has sent a consumer to a follower, or this follower has
-    /// served a consumer. Written under the `replica` lock.
-    pub(crate) follower_read_epoch: AtomicI32,
-    /// The ticks until this replica is idle, or 0 if it is. Used under the `replica` lock.
-    pub(crate) ticks_left: AtomicU8,
+    head: PublishedHead,
+    pub(crate) ticks: TicksLeft,
     pub(crate) isr_requests: Arc<dyn IsrRequests>,
     pub(crate) follower_events: Arc<dyn FollowerEvents>,
     /// Whether the flusher already knows of unsynced bytes.
@@ -146,8 +119,7 @@ impl Partition {
     pub fn new(parts: Parts) -> Self {
         let reader = parts.log.reader();
         let high_watermark = parts.high_watermark.min(reader.log_end()).max(reader.local_start());
-        let has_damaged_tail = reader.damaged_tail().is_some();
-        let lacks_tail = reader.log_end() < parts.high_watermark || has_damaged_tail;
+        let repair_state = RepairState::new(&reader, parts.high_watermark);
         let mirror = PublishedMirrorState::new(parts.settings.mirror.state);
         Self {
             at: parts.at,
@@ -159,22 +131,12 @@ impl Partition {
             settings: ArcSwap::from_pointee(parts.settings),
             waiters: Waiters::default(),
             resumed_sequences: Mutex::default(),
-            repair_state: Mutex::default(),
-            replaced_cleaned_end: AtomicI64::new(0),
-            head: Mutex::default(),
-            pending_markers: Mutex::default(),
-            head_start: AtomicI64::new(Offset::NONE.get()),
+            repair_state,
             high_watermark: AtomicI64::new(high_watermark.get()),
-            leading: AtomicI32::new(LeaderEpoch::UNCHECKED.get()),
-            epoch_start: AtomicI64::new(i64::MIN),
+            role: PublishedRole::new(),
             mirror,
-            has_followers: AtomicBool::new(false),
-            is_joining: AtomicBool::new(false),
-            lacks_tail: AtomicBool::new(lacks_tail),
-            had_damaged_tail: AtomicBool::new(has_damaged_tail),
-            has_caught_up: AtomicBool::new(false),
-            follower_read_epoch: AtomicI32::new(i32::MIN),
-            ticks_left: AtomicU8::new(0),
+            head: PublishedHead::new(),
+            ticks: TicksLeft::default(),
             isr_requests: parts.isr_requests,
             follower_events: parts.follower_events,
             dirty: Announced::new(),
@@ -196,6 +158,14 @@ impl Partition {
 
     pub fn dir(&self) -> &Arc<LogDir> {
         self.directory.dir()
+    }
+
+    pub(crate) const fn directory(&self) -> &Arc<Directory> {
+        &self.directory
+    }
+
+    pub(crate) const fn repair_state(&self) -> &RepairState {
+        &self.repair_state
     }
 
     /// A read-only view of the log.
@@ -423,7 +393,7 @@ impl Partition {
             reason
         });
         self.dir().troubled_logs().insert(self.at);
-        self.leading.store(LeaderEpoch::UNCHECKED.get(), Ordering::Release);
+        self.role.stop_leading();
         self.waiters.fail();
         PartitionError::Offline { name: self.to_string(), reason: reason.clone() }
     }
@@ -484,8 +454,7 @@ impl SyncTarget for Partition {
     }
 
     fn urgency(&self) -> Urgency {
-        let joins = || self.is_joining() && self.has_caught_up.load(Ordering::Acquire);
-        if self.is_awaited() || joins() {
+        if self.is_awaited() || self.role.joins_after_sync() {
             Urgency::Now
         } else {
             Urgency::Within(self.settings.load().sync_within)

@@ -4,16 +4,17 @@
 //! watermark.
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
-use thalweg_base::metrics::TopicMetrics;
 use thalweg_foundation::defects::{Defect, planted};
+use thalweg_metrics::TopicMetrics;
 use thalweg_protocol::batch::{BatchHeader, HEADER_BYTES};
 use thalweg_protocol::{AbortedTransaction, BrokerId, Isolation, LeaderEpoch, Offset, TimestampMs};
 use thalweg_storage::object::BlockRead;
 use thalweg_storage::{DirState, LogReader, LogSlice, Read, ReadError, TimedOffset};
 
-use super::partition::{Partition, RemoteRead};
+use super::partition::Partition;
+use super::partition::RemoteRead;
+use super::repair_state::end;
 use crate::error::PartitionError;
 
 /// The bytes that are copied at a time to look at the headers of emptied batches.
@@ -306,7 +307,9 @@ impl Partition {
             _ => below,
         };
         let mut damaged = self.damage().into_iter().map(|range| range.from);
-        if let Some(offset) = damaged.find(|it| *it < skipped_end && self.may_repair_at(*it)) {
+        if let Some(offset) =
+            damaged.find(|offset| *offset < skipped_end && self.may_repair_at(*offset))
+        {
             return Err(PartitionError::Repairing { name: self.to_string(), offset });
         }
         Ok(found.map_or(Found::NOTHING, Found::from))
@@ -396,8 +399,7 @@ impl Partition {
     /// Whether the reader's last record is a committed record of this leader. Most partitions of a
     /// large fetch are idle, and this check saves them the cache misses of the epoch table.
     fn has_read_own_record(&self, request: &ReadRequest) -> bool {
-        request.last_epoch.get() == self.leading.load(Ordering::Acquire)
-            && (0..request.offset.get()).contains(&self.epoch_start.load(Ordering::Acquire))
+        self.role.has_led_below(request.last_epoch, request.offset)
             && request.offset <= self.high_watermark()
     }
 
@@ -417,7 +419,7 @@ impl Partition {
     pub(super) fn read_failed(&self, error: ReadError) -> PartitionError {
         let name = self.to_string();
         if let ReadError::Corrupt { next_good, is_lost: true, .. } = error {
-            self.note_lost_mark(next_good);
+            self.repair_state.note_lost_mark(next_good);
         }
         match error {
             ReadError::Corrupt { from, .. } if self.may_repair(&error) => {

@@ -60,17 +60,17 @@ impl Recompression {
         let idle = Arc::clone(&self.idle);
         let partition = Arc::clone(partition);
         let records = records.clone();
-        let recompress = move || {
+        let job = move || {
             // The thread continues when the request is dropped, so it holds the permit itself.
             let _permit = permit;
             let lock = || idle.locked();
             let same = lock().pop().filter(|idle| idle.compresses_with(codec, level));
             let mut recompressor = same.unwrap_or_else(|| Recompressor::new(codec, level));
-            let batch = partition.recompress(&records, now, &mut recompressor);
+            let batch = recompress(&partition, &records, now, &mut recompressor);
             lock().push(recompressor);
             batch
         };
-        run_blocking(recompress).await
+        run_blocking(job).await
     }
 }
 
@@ -81,16 +81,16 @@ impl Partition {
         let header = BatchHeader::decode(records).ok()?;
         (header.attributes.compression() != Ok(codec.0)).then_some(codec)
     }
+}
 
-    fn recompress(
-        &self,
-        records: &[u8],
-        now: TimestampMs,
-        recompressor: &mut Recompressor,
-    ) -> Result<CheckedBatch, PartitionError> {
-        let (header, bytes) = recompressor
-            .recompress_transactional(records, &self.limits(now))
-            .map_err(|error| self.refused(records, error))?;
-        Ok(CheckedBatch::new(header, bytes))
-    }
+fn recompress(
+    partition: &Partition,
+    records: &[u8],
+    now: TimestampMs,
+    recompressor: &mut Recompressor,
+) -> Result<CheckedBatch, PartitionError> {
+    let (header, bytes) = recompressor
+        .recompress_transactional(records, &partition.limits(now))
+        .map_err(|error| partition.refused(records, error))?;
+    Ok(CheckedBatch::new(header, bytes))
 }

@@ -49,8 +49,7 @@ impl Partition {
         let matches_beyond = |end| check == HistoryCheck::Matches && position.log_end > end;
         if let Some(batch) = disputed.find(|batch| !matches_beyond(batch.next_offset())) {
             let name = self.to_string();
-            let offset = batch.base_offset;
-            return Err(PartitionError::Repairing { name, offset });
+            return Err(PartitionError::Repairing { name, offset: batch.base_offset });
         }
         let mut compares_deleted = log.compares_deleted(position);
         if planted(Defect::KeepUncomparedProducers) {
@@ -63,14 +62,13 @@ impl Partition {
             } else if needs_copy && self.is_damaged() {
                 // Each log may have records that the other one lacks, so neither is dropped.
                 let name = self.to_string();
-                let broker = follower.broker;
-                return Err(PartitionError::BothDamaged { name, broker });
+                return Err(PartitionError::BothDamaged { name, broker: follower.broker });
             } else if !compares_deleted && !self.is_electable(follower.broker)? {
                 // An electable replica has all committed records, and nothing else was deleted.
                 check = HistoryCheck::StartOver { at: log_start };
             } else if needs_copy
                 || self.copied_another_log(position)
-                || self.count(follower, position, now)?
+                || self.record_progress(follower, position, now)?
             {
                 check = HistoryCheck::StartOver { at: log_start };
             }
@@ -81,7 +79,8 @@ impl Partition {
                 let mut is_electable = false;
                 self.step(&Input::FollowerUnusable { follower, epoch, now }, |replica| {
                     let leader = replica.leader();
-                    is_electable = leader.is_some_and(|it| it.is_electable(follower.broker));
+                    is_electable =
+                        leader.is_some_and(|leader| leader.is_electable(follower.broker));
                 })?;
                 // An electable follower must not drop records that an election may need. An image
                 // has to remove it from the ISR first.
@@ -125,7 +124,7 @@ impl Partition {
     /// records forever. This also applies to an empty log that does not know up to which offset
     /// tombstones were removed, because it needs this offset when it leads. If it knows the offset,
     /// it has copied a log that no longer contained the deleted records, and can continue.
-    fn count(
+    fn record_progress(
         &self,
         follower: Follower,
         position: &ReplicaPosition,
@@ -215,8 +214,7 @@ impl Partition {
         }
         if lacks_tombstones {
             let name = self.to_string();
-            let offset = position.log_end;
-            return Err(PartitionError::TombstonesGone { name, offset });
+            return Err(PartitionError::TombstonesGone { name, offset: position.log_end });
         }
         Ok(Some(ReplicaRecords {
             high_watermark: self.high_watermark(),

@@ -6,7 +6,6 @@ use std::sync::{Arc, MutexGuard, PoisonError};
 
 use thalweg_base::Monotonic;
 use thalweg_base::config::MirrorState;
-use thalweg_foundation::MutexExt;
 use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::{BrokerId, LeaderEpoch, Offset};
 use thalweg_storage::{Head, Log};
@@ -17,14 +16,13 @@ use crate::state::alignment::{Alignment, ElectedLog, align};
 use crate::state::effect::Effect;
 use crate::state::following::{Following, LogState};
 use crate::state::high_watermark::Ends;
-use crate::state::leader::Leader;
 use crate::state::leadership::Leadership;
 use crate::state::replica::{Input, Replica};
 
 impl Partition {
     /// Whether this broker leads in this epoch or a later one.
     pub fn leads_in(&self, epoch: LeaderEpoch) -> bool {
-        self.leading.load(Ordering::Acquire) >= epoch.get()
+        self.role.leader_epoch() >= epoch
     }
 
     /// Whether this broker follows in this epoch or a later one.
@@ -50,7 +48,7 @@ impl Partition {
                 self.end_stored_transactions(&head, leadership.epoch, self.open(&mut log)?)?;
             }
         }
-        self.lacks_tail.store(false, Ordering::Release);
+        self.repair_state.accept_tail();
         let state = self.log_state();
         let high_watermark = self.high_watermark();
         let input = Input::Lead { leadership, log: state, high_watermark, now };
@@ -59,13 +57,13 @@ impl Partition {
             if replica.leader().is_some_and(|leader| leader.epoch() == leadership.epoch) {
                 self.mirror.set(leadership.mirror);
             }
-            self.publish_role(replica);
+            self.role.publish(replica);
         })?;
         drop(log);
         if state.ends.synced_end < state.ends.log_end {
             self.directory.flusher().dirty(self);
         }
-        if !self.has_followers.load(Ordering::Acquire) {
+        if !self.role.has_followers() {
             self.decide_epochs()?;
             if let Some(gap) = self.reader.unexplained_gap() {
                 self.explain_gap(gap.next_good)?;
@@ -99,7 +97,7 @@ impl Partition {
         if alignment == Alignment::Keep {
             return Ok(());
         }
-        self.leading.store(LeaderEpoch::UNCHECKED.get(), Ordering::Release);
+        self.role.stop_leading();
         self.step(&Input::Resign, |_| {})?;
         let unwritten = |error| PartitionError::Checkpoint { name: self.to_string(), error };
         let aligned = if alignment == Alignment::StartOver {
@@ -125,11 +123,7 @@ impl Partition {
     /// Sets whether this replica is outside the ISR. It then syncs its log as soon as it has caught
     /// up.
     pub fn set_joining(&self, is_joining: bool) {
-        self.is_joining.store(is_joining, Ordering::Release);
-    }
-
-    pub(crate) fn is_joining(&self) -> bool {
-        self.is_joining.load(Ordering::Acquire)
+        self.role.set_joining(is_joining);
     }
 
     /// The image names another leader or none. Waiting requests fail.
@@ -140,13 +134,13 @@ impl Partition {
     ) -> Result<(), PartitionError> {
         if following.leader == BrokerId::NONE {
             // A repair may have failed only because the leader was dead, and not yet fenced.
-            self.repair_state.locked().may_join = false;
+            self.repair_state.forbid_join();
         }
         let log = self.lock_log_for_role()?;
         let state = self.log_state();
         let high_watermark = self.high_watermark();
         let input = Input::Follow { following: *following, log: state, high_watermark };
-        self.step(&input, |replica| self.publish_role(replica))?;
+        self.step(&input, |replica| self.role.publish(replica))?;
         drop(log);
         if state.ends.synced_end < state.ends.log_end {
             self.directory.flusher().dirty(self);
@@ -160,7 +154,7 @@ impl Partition {
     pub fn resign(&self) {
         // A poisoned log has failed its waiting requests already, and leads nothing.
         let log = self.log.lock().unwrap_or_else(PoisonError::into_inner);
-        self.leading.store(LeaderEpoch::UNCHECKED.get(), Ordering::Release);
+        self.role.stop_leading();
         let stepped = self.step(&Input::Resign, |_| {});
         drop(log);
         if stepped.is_err() {
@@ -177,20 +171,6 @@ impl Partition {
         if !hangs {
             self.resign();
         }
-    }
-
-    fn publish_role(&self, replica: &Replica) {
-        let leader = replica.leader();
-        // If `min.insync.replicas` is above the number of replicas, nothing will ever be committed,
-        // so do not let requests wait.
-        let commits = |leader: &&Leader| leader.has_followers() || leader.has_enough_in_sync();
-        let start = leader.filter(commits).map_or(i64::MIN, |leader| leader.epoch_start().get());
-        self.epoch_start.store(start, Ordering::Release);
-        let has_followers = leader.is_some_and(Leader::has_followers);
-        self.has_followers.store(has_followers, Ordering::Release);
-        let epoch = leader.map_or(LeaderEpoch::UNCHECKED, Leader::epoch);
-        // Store it last: a request that sees the epoch sees the other values, too.
-        self.leading.store(epoch.get(), Ordering::Release);
     }
 
     /// The state of the log. Without the `log` lock only its synced end is reliable.
@@ -217,7 +197,7 @@ impl Partition {
 
     /// The epoch in which this broker leads; an error if the request's epoch differs.
     pub fn check_leads(&self, found: LeaderEpoch) -> Result<LeaderEpoch, PartitionError> {
-        let current = LeaderEpoch::new(self.leading.load(Ordering::Acquire));
+        let current = self.role.leader_epoch();
         if current == LeaderEpoch::UNCHECKED {
             self.check_online()?;
             return Err(self.not_leader());
@@ -268,7 +248,12 @@ impl Partition {
         then: impl FnOnce(&Replica),
     ) -> Result<(), PartitionError> {
         let mut effects = Vec::new();
-        self.resume_ticks(&mut replica, input, &mut effects);
+        if self.ticks.is_idle() {
+            // Only the first input of an idle replica locks the list.
+            let now = self.directory.ticks.insert(self.at());
+            replica.step(&Input::Tick { now }, &mut effects);
+        }
+        self.ticks.note_input(input);
         replica.step(input, &mut effects);
         if let Some(violation) = replica.violation().cloned() {
             drop(replica);
@@ -292,8 +277,8 @@ impl Partition {
             self.reader.note_change();
             // The log forgets the markers that are committed now, even if no consumer ever asks.
             self.reader.last_stable_offset(high_watermark);
-            let read_in = self.follower_read_epoch.load(Ordering::Acquire);
-            if replica.follower().is_some_and(|it| it.following().epoch.get() == read_in) {
+            let followed = replica.follower().map(|follower| follower.following().epoch);
+            if followed.is_some_and(|epoch| self.role.has_follower_reads_in(epoch)) {
                 self.waiters.wake_readers();
             }
         }

@@ -85,17 +85,15 @@ pub struct Table {
 impl Table {
     /// An empty table of broker `me`.
     pub fn new(me: BrokerId, directories: Vec<Arc<Directory>>) -> Self {
-        let (entries, image_applied, doubts) = Default::default();
-        let inserted = watch::Sender::new(());
         Self {
             me,
             directories,
-            entries,
-            image_applied,
+            entries: RwLock::default(),
+            image_applied: watch::Sender::default(),
             logs_settled: watch::Sender::default(),
-            inserted,
+            inserted: watch::Sender::new(()),
             placement: None,
-            doubts,
+            doubts: Doubts::default(),
             has_current_settings: AtomicBool::new(false),
         }
     }

@@ -1,4 +1,4 @@
-//! Passes the time to the replicas that are not idle.
+//! Decides when a replica is idle, and gets no more ticks.
 //!
 //! ```text
 //!     ticked -> idle   : a few ticks without another input, and time alone can change nothing
@@ -8,13 +8,12 @@
 //! A tick of an idle leader would only note that its followers are still caught up. So the last
 //! missed tick replaces all others, and no follower seems to have lagged during the pause.
 
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicU8, Ordering};
 
 use thalweg_base::Monotonic;
 
 use super::partition::Partition;
 use super::table::Table;
-use crate::state::effect::Effect;
 use crate::state::leader::Leader;
 use crate::state::replica::{Input, Replica};
 
@@ -44,31 +43,36 @@ impl Partition {
     fn tick_listed(&self, now: Monotonic) -> Option<Monotonic> {
         let due = self.tick(now);
         let replica = self.replica.lock().ok()?;
-        let mut ticks_left = self.ticks_left.load(Ordering::Relaxed);
-        if replica.leader().is_none_or(Leader::is_settled) {
-            ticks_left = ticks_left.saturating_sub(1);
-            self.ticks_left.store(ticks_left, Ordering::Relaxed);
-        }
-        if ticks_left > 0 {
+        if self.ticks.count_down(&replica) {
             self.directory.ticks.insert(self.at());
         }
         due
     }
+}
 
-    /// Call this before each step. Only the first input of an idle replica locks the list.
-    pub(super) fn resume_ticks(
-        &self,
-        replica: &mut Replica,
-        input: &Input<'_>,
-        effects: &mut Vec<Effect>,
-    ) {
-        let is_idle = self.ticks_left.load(Ordering::Relaxed) == 0;
-        if is_idle {
-            let now = self.directory.ticks.insert(self.at());
-            replica.step(&Input::Tick { now }, effects);
+/// The ticks until a replica is idle, or 0 if it is. Used under the `replica` lock.
+#[derive(Debug, Default)]
+pub(crate) struct TicksLeft(AtomicU8);
+
+impl TicksLeft {
+    pub(crate) fn is_idle(&self) -> bool {
+        self.0.load(Ordering::Relaxed) == 0
+    }
+
+    /// Call this before each step.
+    pub(crate) fn note_input(&self, input: &Input<'_>) {
+        if self.is_idle() || !matches!(input, Input::Tick { .. }) {
+            self.0.store(TICKS_UNTIL_IDLE, Ordering::Relaxed);
         }
-        if is_idle || !matches!(input, Input::Tick { .. }) {
-            self.ticks_left.store(TICKS_UNTIL_IDLE, Ordering::Relaxed);
+    }
+
+    /// Call this after a tick. Returns whether the replica needs the next tick, too.
+    pub(crate) fn count_down(&self, replica: &Replica) -> bool {
+        let mut ticks_left = self.0.load(Ordering::Relaxed);
+        if replica.leader().is_none_or(Leader::is_settled) {
+            ticks_left = ticks_left.saturating_sub(1);
+            self.0.store(ticks_left, Ordering::Relaxed);
         }
+        ticks_left > 0
     }
 }

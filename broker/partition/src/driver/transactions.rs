@@ -4,6 +4,7 @@
 //! The log decides which markers are new and which transactions are open. This file decides when a
 //! marker counts: once it is committed.
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use thalweg_foundation::defects::{Defect, planted};
@@ -13,7 +14,7 @@ use thalweg_protocol::{
     AbortedTransaction, LeaderEpoch, Offset, ProducerEpoch, ProducerPair, TimestampMs,
     TransactionNumber,
 };
-use thalweg_storage::{AppendedMarker, OpenTransaction};
+use thalweg_storage::{AppendedMarker, LogReader, OpenTransaction};
 
 use super::leader::Growth;
 use super::log_lock::LockedLog;
@@ -21,7 +22,7 @@ use super::partition::Partition;
 use super::waiters::Commit;
 use crate::error::PartitionError;
 
-/// The most batches that [`Partition::records_end`] examines.
+/// The most batches that [`end_of_records`] examines.
 const TRAILING_BATCHES_MAX: usize = 1_000;
 
 /// The last marker of a producer after an append. Its number and epoch are higher than those of the
@@ -125,43 +126,51 @@ impl Partition {
         if !self.reader.may_have_markers() {
             return readable_end;
         }
-        let mut end = readable_end;
-        let mut aborted = Vec::new();
-        for _ in 0..TRAILING_BATCHES_MAX {
-            if end <= local_start {
-                return local_start;
-            }
-            // A batch that cannot be read counts as records. Its consumers get the error.
-            let Ok(Some(last)) = self.reader.batch_at(end.plus(-1)) else { break };
-            let has_records = last.record_count > 0 && !last.attributes.is_control();
-            if has_records && !self.is_aborted(&last, high_watermark, &mut aborted) {
-                break;
-            }
-            end = last.base_offset;
-        }
-        end
+        end_of_records(&self.reader, local_start..readable_end, high_watermark)
     }
+}
 
-    /// `known` collects aborted transactions that end behind this batch, so that each transaction
-    /// costs only one read.
-    fn is_aborted(
-        &self,
-        batch: &BatchHeader,
-        high_watermark: Offset,
-        known: &mut Vec<AbortedTransaction>,
-    ) -> bool {
-        let contains = |it: &AbortedTransaction| {
-            it.producer == batch.producer && it.first_offset <= batch.base_offset
-        };
-        if !batch.attributes.is_transactional() {
-            return false;
+/// The end of `offsets`, without the markers and aborted records just below it.
+pub(crate) fn end_of_records(
+    reader: &LogReader,
+    offsets: Range<Offset>,
+    high_watermark: Offset,
+) -> Offset {
+    let mut end = offsets.end;
+    let mut aborted = Vec::new();
+    for _ in 0..TRAILING_BATCHES_MAX {
+        if end <= offsets.start {
+            return offsets.start;
         }
-        if !known.iter().any(contains)
-            && let Ok(read) =
-                self.reader.slice_committed(batch.last_offset(), 0, high_watermark, true)
-        {
-            known.extend_from_slice(read.aborted());
+        // A batch that cannot be read counts as records. Its consumers get the error.
+        let Ok(Some(last)) = reader.batch_at(end.plus(-1)) else { break };
+        let has_records = last.record_count > 0 && !last.attributes.is_control();
+        if has_records && !is_aborted(reader, &last, high_watermark, &mut aborted) {
+            break;
         }
-        known.iter().any(contains)
+        end = last.base_offset;
     }
+    end
+}
+
+/// `known` collects aborted transactions that end behind this batch, so that each transaction
+/// costs only one read.
+fn is_aborted(
+    reader: &LogReader,
+    batch: &BatchHeader,
+    high_watermark: Offset,
+    known: &mut Vec<AbortedTransaction>,
+) -> bool {
+    let contains = |transaction: &AbortedTransaction| {
+        transaction.producer == batch.producer && transaction.first_offset <= batch.base_offset
+    };
+    if !batch.attributes.is_transactional() {
+        return false;
+    }
+    if !known.iter().any(contains)
+        && let Ok(read) = reader.slice_committed(batch.last_offset(), 0, high_watermark, true)
+    {
+        known.extend_from_slice(read.aborted());
+    }
+    known.iter().any(contains)
 }

@@ -7,7 +7,6 @@
 //! others.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex};
 
 use thalweg_base::parallel_for_each;
@@ -18,6 +17,8 @@ use thalweg_storage::{EpochEnd, Log, RunJobs, Truncation, truncate_logs};
 use super::log_lock::LockedLog;
 use super::partition::Partition;
 use crate::error::PartitionError;
+use crate::state::following::FollowerState;
+use crate::state::high_watermark::Durability;
 use crate::state::history::ReplicaPosition;
 use crate::state::replica::Input;
 
@@ -59,15 +60,15 @@ fn truncate_group(diverged: &[Divergence], now: TimestampMs) -> Vec<Answer> {
     order.sort_by_key(|(_, divergence)| divergence.partition.at());
     let mut answers = BTreeMap::new();
     let mut steps = Vec::new();
-    for (place, divergence) in order {
+    for (index, divergence) in order {
         match Step::begin(divergence) {
-            Ok(step) => steps.push((place, step)),
-            Err(error) => drop(answers.insert(place, Err(error))),
+            Ok(step) => steps.push((index, step)),
+            Err(error) => drop(answers.insert(index, Err(error))),
         }
     }
     lower_high_watermarks(&mut steps, &mut answers);
-    let (places, steps): (Vec<_>, Vec<_>) = steps.into_iter().unzip();
-    answers.extend(places.into_iter().zip(truncate(steps, now)));
+    let (indexes, steps): (Vec<_>, Vec<_>) = steps.into_iter().unzip();
+    answers.extend(indexes.into_iter().zip(truncate(steps, now)));
     answers.into_values().collect()
 }
 
@@ -76,9 +77,9 @@ impl<'a> Step<'a> {
         let Divergence { partition, epoch, leaders } = divergence;
         let mut log = partition.lock_log()?;
         partition.check_follows(*epoch)?;
-        let to = partition.truncation(*leaders)?;
+        let to = new_log_end(partition, *leaders)?;
         // Without its tail, this log is no witness that the leader lacks committed records.
-        let lacks_tail = partition.lacks_tail.load(Ordering::Acquire);
+        let lacks_tail = partition.repair_state.lacks_tail();
         let input =
             if lacks_tail { Input::StartingOver { at: to } } else { Input::Truncating { to } };
         partition.step(&input, |_| {})?;
@@ -113,6 +114,40 @@ impl<'a> Step<'a> {
     }
 }
 
+/// The new log end. In three cases the replica drops its whole log and copies it again:
+/// - The log is compacted, and the leader's epoch has lost committed records. If the newest
+///   value of a key is truncated, compaction may already have removed the older value.
+/// - The replica was still copying a compacted log. Another leader may have removed tombstones
+///   of records that this replica still has.
+/// - The replica has deleted all records that it shares with the leader, so it may no longer
+///   know their producers.
+///
+/// A `synced` log that has deleted all its records had only committed records. Unless an
+/// election has given those up, only its last epoch is wrong, as releases up to 0.3.0 left it
+/// after a crash. A truncation to the log end removes that epoch.
+fn new_log_end(partition: &Partition, leaders: EpochEnd) -> Result<Offset, PartitionError> {
+    let reader = partition.reader();
+    if reader.removed_tombstones_end() > reader.log_end() {
+        return Ok(reader.local_start());
+    }
+    let own = reader.epoch_end(leaders.epoch);
+    let replica = partition.replica.lock().map_err(|_| partition.poisoned())?;
+    let follower = replica.follower();
+    let may_follow_loss = follower.is_some_and(FollowerState::may_follow_loss);
+    if partition.is_compacted() && may_follow_loss {
+        return Ok(reader.local_start());
+    }
+    let has_only_epoch = own.is_some() && reader.local_start() == reader.log_end();
+    if has_only_epoch && partition.durability() == Durability::Synced && !may_follow_loss {
+        return Ok(reader.log_end());
+    }
+    let mut to = follower.map_or(leaders.end, |follower| follower.truncation(leaders, own));
+    if let Some(tail) = reader.damaged_tail().filter(|tail| tail.contains(to)) {
+        to = tail.from;
+    }
+    Ok(if to < reader.local_start() { Offset::ZERO } else { to })
+}
+
 /// Lowers the checkpoints of the high watermarks, with one write for each directory. If that fails,
 /// its logs are not truncated.
 fn lower_high_watermarks(
@@ -129,10 +164,10 @@ fn lower_high_watermarks(
     for (id, (dir, rows)) in directories {
         let Err(error) = dir.lower_high_watermarks(rows) else { continue };
         let is_in_dir = |(_, step): &mut (_, Step<'_>)| step.partition.dir().directory_id() == id;
-        for (place, step) in steps.extract_if(.., is_in_dir) {
+        for (index, step) in steps.extract_if(.., is_in_dir) {
             let name = step.partition.to_string();
             let reason = error.to_string();
-            answers.insert(place, step.end(Err(PartitionError::Offline { name, reason })));
+            answers.insert(index, step.end(Err(PartitionError::Offline { name, reason })));
         }
     }
 }

@@ -1,7 +1,6 @@
 //! Waits for conditions of a partition, for requests that can be answered only then.
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
 use thalweg_protocol::{LeaderEpoch, Offset};
 
@@ -15,8 +14,7 @@ impl Partition {
     /// of its predecessor; it is known once it has passed the start of the epoch.
     pub fn knows_high_watermark(&self) -> bool {
         // A failed directory commits nothing more, but its synced records can still be read.
-        self.high_watermark().get() >= self.epoch_start.load(Ordering::Acquire)
-            || self.dir().is_offline()
+        self.role.reaches_epoch_start(self.high_watermark()) || self.dir().is_offline()
     }
 
     /// Waits until [`Partition::knows_high_watermark`]. The caller has to set a deadline.

@@ -62,8 +62,8 @@ impl Drop for Watch {
 
 const fn listeners(partition: &Partition, watched: Watched) -> &Listeners {
     match watched {
-        Watched::Commits => &partition.waiters.readers,
-        Watched::Appends => &partition.waiters.replicas,
+        Watched::Commits => &partition.waiters().readers,
+        Watched::Appends => &partition.waiters().replicas,
     }
 }
 

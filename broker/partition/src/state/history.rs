@@ -4,11 +4,12 @@
 //! ```text
 //!     leader:    epoch 3      | epoch 5          |
 //!                10 11 12 13 14 15 16 17 18 19 20
-//!     follower:  epoch 3            | epoch 4 |        its last epoch is 4; epoch 3 ends at 15 here: truncate there
+//!     follower:  epoch 3            | epoch 4 |
 //!                10 11 12 13 14 15 16 17 18 19
 //! ```
 //!
-//! The comparison is repeated until the histories match.
+//! The follower's last epoch is 4, which the leader lacks. The leader's epoch 3 ends at 15, so the
+//! follower truncates there. The comparison is repeated until the histories match.
 
 use thalweg_protocol::{BrokerEpoch, BrokerId, LeaderEpoch, Offset, ProducerId};
 use thalweg_storage::{EpochEnd, EpochTable, LogSlice};

@@ -139,9 +139,13 @@ impl Leader {
 
     /// Whether a consumer at `offset` may be sent to the follower on `broker`.
     pub(crate) fn may_redirect(&self, broker: BrokerId, offset: Offset) -> bool {
-        let serves = |it: &FollowerProgress| {
-            let held = it.log_start()..=it.counted(self.durability).min(self.high_watermark);
-            it.broker == broker && it.is_compared() && !it.lacks_records && held.contains(&offset)
+        let serves = |follower: &FollowerProgress| {
+            let held =
+                follower.log_start()..=follower.counted(self.durability).min(self.high_watermark);
+            follower.broker == broker
+                && follower.is_compared()
+                && !follower.lacks_records
+                && held.contains(&offset)
         };
         self.isr.committed().contains(&broker) && self.followers.iter().any(serves)
     }
@@ -149,7 +153,10 @@ impl Leader {
     /// Whether all in-sync replicas have deleted the records below `log_start`.
     pub fn all_start_at(&self, log_start: Offset) -> bool {
         let starts_below = |it: &FollowerProgress| it.log_start() < log_start;
-        !self.followers.iter().any(|it| self.isr.is_in_maximal(it.broker) && starts_below(it))
+        !self
+            .followers
+            .iter()
+            .any(|follower| self.isr.is_in_maximal(follower.broker) && starts_below(follower))
     }
 
     /// Records were deleted on request.
@@ -284,8 +291,7 @@ impl Leader {
         if planted(Defect::ForgetAbsentReplicas) {
             return false;
         }
-        let is_it = |it: &FollowerProgress| it.broker == broker && it.has_returned();
-        self.followers.iter().any(is_it)
+        self.followers.iter().any(|follower| follower.broker == broker && follower.has_returned())
     }
 
     /// Keeps tombstones until all followers have copied them. A follower that missed a tombstone
@@ -293,8 +299,10 @@ impl Leader {
     fn keep_tombstones(&mut self, now: Monotonic) {
         let log_end = self.ends.log_end;
         let silence_max = self.lag_max;
-        let copying =
-            self.followers.iter_mut().filter_map(|it| it.copies_from(log_end, silence_max, now));
+        let copying = self
+            .followers
+            .iter_mut()
+            .filter_map(|follower| follower.copies_from(log_end, silence_max, now));
         self.tombstones_kept_from = copying.min().unwrap_or(Offset::new(i64::MAX));
         if planted(Defect::ForgetAbsentReplicas) {
             self.tombstones_kept_from = Offset::new(i64::MAX);

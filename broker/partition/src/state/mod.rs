@@ -8,5 +8,4 @@ pub(crate) mod history;
 pub(crate) mod isr;
 pub(crate) mod leader;
 pub(crate) mod leadership;
-pub(crate) mod repair_state;
 pub(crate) mod replica;

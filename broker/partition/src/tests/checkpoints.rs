@@ -13,7 +13,7 @@ fn checkpoint_skips_idle_logs() {
     let idle_at = idle.at();
     let table = node.table();
     table.insert(idle);
-    let directory = &node.partition.directory;
+    let directory = node.partition.directory();
     let dir = directory.dir();
     table.checkpoint(directory);
     assert_eq!(dir.recovery_point(idle_at), Some(Offset::ZERO));
@@ -42,7 +42,7 @@ fn failed_checkpoint_visits_its_logs_again() {
     let node = Node::new(1, Durability::Replicated);
     let table = node.table();
     let stored = || {
-        table.checkpoint(&node.partition.directory);
+        table.checkpoint(node.partition.directory());
         node.partition.dir().high_watermark(node.partition.at())
     };
     node.disk.set_free_inodes(Some(0));

@@ -4,10 +4,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use thalweg_base::config::BrokerConfig;
-use thalweg_base::metrics::Metrics;
 use thalweg_base::{Clock, GuardedClock};
 use thalweg_foundation::defects::Defect;
 use thalweg_harness::assert_caught;
+use thalweg_metrics::Metrics;
 use thalweg_protocol::batch::{BatchBuilder, BatchHeader, Compression, TimestampType};
 use thalweg_protocol::{LeaderEpoch, ProducerEpoch, ProducerId, Sequence, TimestampMs};
 use thalweg_storage::{CheckedBatch, CompactionOptions, LogOptions};
@@ -139,7 +139,7 @@ fn only_times_of_appends_are_lowered() {
             broker.append(timestamp, b"key", Some(b"value"));
             broker.shift_clock(-YEAR_MS);
             if restarts {
-                broker.node.table().note_appends(&broker.node.partition.directory);
+                broker.node.table().note_appends(broker.node.partition.directory());
                 broker.node.restart();
                 broker.node.lead(2, &[1]);
             }

@@ -152,7 +152,7 @@ impl Trials {
         };
         let epoch = LAST_EPOCH + 2;
         if role == Role::RestartedFollower {
-            assert!(node.table().close(&node.partition.directory, 1));
+            assert!(node.table().close(node.partition.directory(), 1));
             node.disk.kill();
             node = Node::start(node.disk.clone(), 2, &settings())?;
         }

@@ -38,7 +38,7 @@ fn append_while_another_leads(
         let appending = scope.spawn(append);
         has_begun.recv_timeout(BLOCKED_MAX).unwrap();
         leader.disk.clear_hook();
-        let directory = &leader.partition.directory;
+        let directory = leader.partition.directory();
         assert!(!directory.hangs());
         leader.clock.advance(Duration::from_secs(2));
         assert!(directory.hangs());
@@ -90,11 +90,11 @@ fn syncs_of_replicated_topics_can_hang_too() {
         let due_at = leader.background.flusher.next_due().expect("it is not synced");
         leader.clock.advance(due_at.since(leader.now()));
         let due = leader.background.flusher.begin().remove(0);
-        assert!(!leader.partition.directory.hangs());
+        assert!(!leader.partition.directory().hangs());
         leader.clock.advance(Duration::from_secs(2));
-        assert!(leader.partition.directory.hangs(), "{durability:?}");
+        assert!(leader.partition.directory().hangs(), "{durability:?}");
         leader.background.flusher.sync(due);
-        assert!(!leader.partition.directory.hangs());
+        assert!(!leader.partition.directory().hangs());
     }
 }
 
@@ -110,7 +110,7 @@ fn ticks_do_not_wait_for_a_disk() {
         let _ = begun.send(());
         let _ = released.lock().unwrap().recv_timeout(BLOCKED_MAX);
     });
-    let table = Table::new(leader.me.broker, vec![Arc::clone(&leader.partition.directory)]);
+    let table = Table::new(leader.me.broker, vec![Arc::clone(leader.partition.directory())]);
     table.insert(Arc::clone(&leader.partition));
     let interval = Duration::from_millis(1);
     let options =
@@ -135,7 +135,7 @@ fn ticks_do_not_wait_for_a_disk() {
 #[test]
 fn hanging_disk_delays_no_checkpoint_of_another() {
     let nodes = [0, 1].map(|number| Node::of_partition(1, number, Durability::Replicated));
-    let directories = nodes.iter().map(|node| Arc::clone(&node.partition.directory));
+    let directories = nodes.iter().map(|node| Arc::clone(node.partition.directory()));
     let table = Arc::new(Table::new(nodes[0].me.broker, directories.collect()));
     for node in &nodes {
         table.insert(Arc::clone(&node.partition));

@@ -10,7 +10,7 @@ use super::pair;
 use crate::{Durability, Leadership, Table};
 
 fn table_of(node: &Node) -> Table {
-    let table = Table::new(node.me.broker, vec![Arc::clone(&node.partition.directory)]);
+    let table = Table::new(node.me.broker, vec![Arc::clone(node.partition.directory())]);
     table.insert(Arc::clone(&node.partition));
     table
 }
@@ -18,7 +18,7 @@ fn table_of(node: &Node) -> Table {
 /// Runs one tick a second, and returns the number of those that have visited the replica.
 fn visits(node: &Node, seconds: usize) -> usize {
     let table = table_of(node);
-    let list = &node.partition.directory.ticks;
+    let list = &node.partition.directory().ticks;
     let mut visits = 0;
     for _ in 0..seconds {
         node.clock.advance(Duration::from_secs(1));

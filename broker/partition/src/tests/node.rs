@@ -6,8 +6,8 @@ use std::sync::{Arc, LazyLock, Mutex};
 
 use bytes::Bytes;
 use thalweg_base::config::BrokerConfig;
-use thalweg_base::metrics::{DirectoryMetrics, Metrics};
 use thalweg_base::{Clock, ManualClock, Monotonic};
+use thalweg_metrics::{DirectoryMetrics, Metrics};
 use thalweg_protocol::batch::{BatchBuilder, Compression, Scratch};
 use thalweg_protocol::{
     BrokerEpoch, BrokerId, LeaderEpoch, Offset, PartitionIndex, ProducerEpoch, ProducerId,
@@ -63,7 +63,7 @@ impl FollowerEvents for Told {
 impl Drop for Node {
     /// An unsynced replica and its flusher refer to each other, and no thread ends that here.
     fn drop(&mut self) {
-        self.partition.directory.flusher().forget(self.partition.at());
+        self.partition.directory().flusher().forget(self.partition.at());
     }
 }
 
@@ -151,7 +151,7 @@ impl Node {
 
     /// The sole replica of another partition, in the same directory.
     pub(super) fn sole_replica(&self, durability: Durability) -> Arc<Partition> {
-        let directory = &self.partition.directory;
+        let directory = self.partition.directory();
         let partition = replica(self.me, 1, durability, directory, &self.told);
         let leadership = Leadership::sole(self.me.broker, LeaderEpoch::new(1));
         partition.lead(&leadership, self.now()).unwrap();

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use thalweg_base::Clock;
-use thalweg_base::metrics::CompactionMetrics;
+use thalweg_metrics::CompactionMetrics;
 use thalweg_protocol::TopicPartition;
 
 use super::asked::Shared;

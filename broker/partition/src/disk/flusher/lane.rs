@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use thalweg_base::metrics::SyncMetrics;
 use thalweg_base::{Clock, Monotonic};
 use thalweg_foundation::MutexExt;
+use thalweg_metrics::SyncMetrics;
 use thalweg_protocol::TopicPartition;
 use thalweg_storage::{Flush, FlushLimits, GroupCommit};
 

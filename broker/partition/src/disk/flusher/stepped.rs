@@ -3,9 +3,9 @@
 use std::io;
 use std::sync::Arc;
 
-use thalweg_base::metrics::SyncMetrics;
 use thalweg_base::{Clock, Monotonic};
 use thalweg_foundation::MutexExt;
+use thalweg_metrics::SyncMetrics;
 use thalweg_protocol::Offset;
 use thalweg_storage::LogDir;
 

@@ -3,9 +3,6 @@
 //!
 //! Never uses the store. The head comes from the image, on leaders and on followers.
 
-use std::sync::atomic::Ordering;
-
-use thalweg_foundation::MutexExt;
 use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::{LeaderEpoch, Offset, TopicPartition};
 use thalweg_storage::object::{BlockRead, PendingMarker};
@@ -60,11 +57,10 @@ impl Partition {
             // The disk has lost these records before their upload. A lost range will take their
             // place in the store.
             let path = self.reader.folder().to_owned();
-            let next_good = local_next;
             return Err(self.read_failed(ReadError::Corrupt {
                 path,
                 from: offset,
-                next_good,
+                next_good: local_next,
                 is_lost: true,
             }));
         }
@@ -82,15 +78,14 @@ impl Partition {
 
     /// `None` without tiering, and until the first leader has created the head.
     pub fn head(&self) -> Option<Head> {
-        *self.head.locked()
+        self.head.get()
     }
 
     /// Sets the head of an image. Call it before [`lead`](Self::lead) gets the epoch of the same
     /// image.
     pub fn set_head(&self, head: Option<Head>) {
-        *self.head.locked() = head;
-        let start = head.map_or(Offset::NONE, |head| head.log_start).get();
-        if self.head_start.swap(start, Ordering::AcqRel) != start {
+        let has_new_start = self.head.set(head);
+        if has_new_start {
             self.waiters.wake_readers();
         }
     }
@@ -98,7 +93,7 @@ impl Partition {
     /// Sets the pending markers of the head. Call it with [`set_head`](Self::set_head) before
     /// [`lead`](Self::lead).
     pub fn set_pending_markers(&self, markers: &[PendingMarker]) {
-        *self.pending_markers.locked() = markers.to_vec();
+        self.head.set_pending_markers(markers);
     }
 
     /// Gives the log of a new leader the outcomes that the store shows. After an error the replica
@@ -109,7 +104,7 @@ impl Partition {
         epoch: LeaderEpoch,
         log: &mut Log,
     ) -> Result<(), PartitionError> {
-        let pending = self.pending_markers.locked().clone();
+        let pending = self.head.pending_markers();
         let now = self.directory.flusher().stamp();
         let appended = log.append_pending_markers(&pending, head.remote_end, epoch, now);
         if let transactions @ 1.. = appended.map_err(|error| self.append_failed(error))? {
@@ -121,8 +116,7 @@ impl Partition {
     /// The first offset that clients can read. The records below the
     /// [local start](thalweg_storage::LogReader::local_start) are only in the store.
     pub fn log_start(&self) -> Offset {
-        let start = Offset::new(self.head_start.load(Ordering::Acquire));
-        if start == Offset::NONE { self.reader.local_start() } else { start }
+        self.head.log_start().unwrap_or_else(|| self.reader.local_start())
     }
 
     /// The records below it are synced, committed and decided, so no object that has them is ever

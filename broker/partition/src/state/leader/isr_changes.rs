@@ -1,11 +1,14 @@
 //! Decides which replicas should join or leave the ISR, and when to propose it.
 //!
 //! ```text
-//!     in the ISR  -> out : not caught up for 10 s, and enough members stay; or it may lack committed records
-//!     out         -> in  : its counted end has reached the high watermark and the start of the epoch, it has synced
-//!                          what was committed before, and has deleted what was deleted on request
-//!     out, < 500 ms behind : the high watermark is held for it, once, so that it can catch up under constant load; in a
-//!                            `synced` topic also if its next sync will take less than that
+//!     in the ISR -> out    : not caught up for 10 s, and enough members stay; or it may lack
+//!                            committed records
+//!     out -> in            : its counted end has reached the high watermark and the start of the
+//!                            epoch, it has synced what was committed before, and has deleted what
+//!                            was deleted on request
+//!     out, < 500 ms behind : the high watermark is held for it, once, so that it can catch up
+//!                            under constant load; in a `synced` topic also if its next sync will
+//!                            take less than that
 //!     out, < 2 s behind    : likewise, if it has come no nearer for 5 s
 //! ```
 //!
@@ -98,10 +101,11 @@ impl Leader {
     /// Applies an image with a newer entry of the same leader epoch.
     pub(super) fn isr_changed(&mut self, leadership: &Leadership, now: Monotonic) {
         let Ended::Rejected(proposal) = self.isr.image_changed(leadership) else { return };
-        let asked = |it: &FollowerProgress| {
-            let is_proposed = proposal.members.iter().any(|member| member.broker == it.broker);
-            is_proposed != self.isr.committed().contains(&it.broker)
-                || proposal.removed.iter().any(|(removed, _)| *removed == it.broker)
+        let asked = |follower: &FollowerProgress| {
+            let is_proposed =
+                proposal.members.iter().any(|member| member.broker == follower.broker);
+            is_proposed != self.isr.committed().contains(&follower.broker)
+                || proposal.removed.iter().any(|(removed, _)| *removed == follower.broker)
         };
         let isr = self.isr.committed();
         for follower in self.followers.iter_mut().filter(|it| asked(it)) {
@@ -113,7 +117,9 @@ impl Leader {
     /// those go first that were caught up the longest time ago.
     fn removals(&self, joining: usize, now: Monotonic) -> Vec<(BrokerId, RemovalReason)> {
         let due = move |reason: RemovalReason| {
-            self.followers.iter().filter(move |it| self.removal(it, now) == Some(reason))
+            self.followers
+                .iter()
+                .filter(move |follower| self.removal(follower, now) == Some(reason))
         };
         let lacking = due(RemovalReason::MayLackRecords);
         let committed = self.isr.committed();
@@ -126,19 +132,22 @@ impl Leader {
             spare = lagging.len();
         }
         lagging.truncate(spare);
-        let lacking = lacking.map(|it| (it.broker, RemovalReason::MayLackRecords));
-        lacking.chain(lagging.iter().map(|it| (it.broker, RemovalReason::Lag))).collect()
+        let lacking = lacking.map(|follower| (follower.broker, RemovalReason::MayLackRecords));
+        lacking
+            .chain(lagging.iter().map(|follower| (follower.broker, RemovalReason::Lag)))
+            .collect()
     }
 
     /// Why the follower should not stay in the ISR or among the eligible replicas.
-    fn removal(&self, it: &FollowerProgress, now: Monotonic) -> Option<RemovalReason> {
-        if now < it.propose_from {
+    fn removal(&self, follower: &FollowerProgress, now: Monotonic) -> Option<RemovalReason> {
+        if now < follower.propose_from {
             return None;
         }
-        if it.lacks_records && self.isr.is_electable(it.broker) {
+        if follower.lacks_records && self.isr.is_electable(follower.broker) {
             return Some(RemovalReason::MayLackRecords);
         }
-        let lags = self.isr.committed().contains(&it.broker) && it.lag(now) > self.lag_max;
+        let lags =
+            self.isr.committed().contains(&follower.broker) && follower.lag(now) > self.lag_max;
         lags.then_some(RemovalReason::Lag)
     }
 
@@ -162,38 +171,38 @@ impl Leader {
     /// Notes for each follower that is about to join the ISR which records it has to sync.
     fn note_ends_to_sync(&mut self, now: Monotonic) {
         let end = self.joining_end();
-        for it in &mut self.followers {
-            let is_joining = self.isr.may_propose(it.broker)
-                && it.is_compared()
-                && it.lag(now) <= self.lag_max
-                && now >= it.propose_from;
-            if it.to_sync.is_none() || it.lag(now) < it.nearest_lag * 3 / 4 {
-                it.nearest_lag = it.lag(now);
-                it.long_hold_from = it.long_hold_from.max(now.plus(LONG_HOLD_AFTER));
+        for follower in &mut self.followers {
+            let is_joining = self.isr.may_propose(follower.broker)
+                && follower.is_compared()
+                && follower.lag(now) <= self.lag_max
+                && now >= follower.propose_from;
+            if follower.to_sync.is_none() || follower.lag(now) < follower.nearest_lag * 3 / 4 {
+                follower.nearest_lag = follower.lag(now);
+                follower.long_hold_from = follower.long_hold_from.max(now.plus(LONG_HOLD_AFTER));
             }
-            it.to_sync = it.to_sync.or(Some(end)).filter(|_| is_joining);
+            follower.to_sync = follower.to_sync.or(Some(end)).filter(|_| is_joining);
         }
     }
 
-    fn may_join(&self, it: &FollowerProgress) -> bool {
-        it.to_sync.is_some()
-            && it.has_synced()
-            && it.joins_by(self.durability) >= self.joining_end()
-            && it.log_start() >= self.deleted_to
+    fn may_join(&self, follower: &FollowerProgress) -> bool {
+        follower.to_sync.is_some()
+            && follower.has_synced()
+            && follower.joins_by(self.durability) >= self.joining_end()
+            && follower.log_start() >= self.deleted_to
     }
 
     /// Begins a hold for a follower that has nearly caught up.
     fn begin_watermark_hold(&mut self, now: Monotonic) {
         let joining_end = self.joining_end();
-        let may_hold = |it: &&mut FollowerProgress| {
-            let limit = hold_max(it, now);
+        let may_hold = |follower: &&mut FollowerProgress| {
+            let limit = hold_max(follower, now);
             let is_near = match self.durability {
-                Durability::Replicated => it.has_synced() && it.lag(now) < limit,
+                Durability::Replicated => follower.has_synced() && follower.lag(now) < limit,
                 Durability::Synced => {
-                    it.lag(now) < limit || it.syncs_soon(joining_end, HOLD_MAX, now)
+                    follower.lag(now) < limit || follower.syncs_soon(joining_end, HOLD_MAX, now)
                 }
             };
-            it.to_sync.is_some() && is_near && now >= it.hold_from
+            follower.to_sync.is_some() && is_near && now >= follower.hold_from
         };
         if self.watermark_hold.is_none()
             && let Some(follower) = self.followers.iter_mut().find(may_hold)

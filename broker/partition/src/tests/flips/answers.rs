@@ -52,7 +52,7 @@ pub(super) fn answers(node: &Node) -> Vec<Answer> {
     node.partition.reader().sync().unwrap();
     let compacted = compact(node).map(|_| Vec::new()).map_err(|_| ErrorCode::Corrupt);
     all.push(Answer { question: "compaction".to_owned(), value: compacted });
-    node.table().checkpoint(&node.partition.directory);
+    node.table().checkpoint(node.partition.directory());
     node.disk.kill();
     let node = Node::start(node.disk.clone(), 2, &settings()).unwrap();
     node.lead(LAST_EPOCH + 3, &[2]);

@@ -36,7 +36,7 @@ fn committed_pair() -> (Node, Node) {
 fn flip(node: &Node, batch: usize, byte: usize) {
     let reader = node.partition.reader();
     reader.sync().unwrap();
-    node.table().checkpoint(&node.partition.directory);
+    node.table().checkpoint(node.partition.directory());
     let segment = reader.folder().join(format!("{:020}{}", 0, FileKind::Log.suffix()));
     let first = BatchHeader::decode(&node.disk.read_small(&segment, 1 << 20).unwrap()).unwrap();
     node.disk.flip_bit(&segment, batch * first.total_bytes() + byte, 1).unwrap();

@@ -202,7 +202,7 @@ impl Writer {
     }
 
     fn checkpoint(&self) {
-        self.on_both(|node| node.table().checkpoint(&node.partition.directory));
+        self.on_both(|node| node.table().checkpoint(node.partition.directory()));
     }
 }
 
@@ -249,7 +249,7 @@ impl History {
             log.checkpoint();
         }
         let Writer { leader, follower, older, .. } = log;
-        let close = |node: &Node| assert!(node.table().close(&node.partition.directory, 1));
+        let close = |node: &Node| assert!(node.table().close(node.partition.directory(), 1));
         close(&leader);
         if stop == Stop::Clean {
             close(&follower);
