@@ -1,33 +1,70 @@
 //! All metrics of one broker, and those of the broker as a whole.
 
 use std::path::Path;
-use std::sync::Arc;
-use std::time::Duration;
+use std::sync::{Arc, LazyLock};
 
 use metrics::{Counter, Gauge};
+use thalweg_base::config::{BrokerConfig, MetricsConfig};
+use thalweg_base::metrics::{Labelled, Metric, Registry};
+use thalweg_base::{Clock, SystemClock, declare_metrics};
 use thalweg_protocol::{PartitionIndex, TimestampMs, TopicName};
 
-use super::balance::BalanceMetrics;
-use super::compaction::CompactionMetrics;
-use super::connections::ConnectionMetrics;
-use super::coordinator::CoordinatorMetrics;
-use super::directories::DirectoryMetrics;
-use super::groups::GroupSeries;
-use super::health::HealthMetrics;
-use super::http::HttpMetrics;
-use super::names;
-use super::process;
-use super::registry::Registry;
-use super::replication::ReplicationMetrics;
-use super::requests::RequestMetrics;
-use super::schemas::SchemaMetrics;
-use super::search::SearchMetrics;
-use super::security::SecurityMetrics;
-use super::store::StoreMetrics;
-use super::tiering::TieringMetrics;
-use super::topics::{PartitionMetrics, Partitions, TopicSeries, Topics};
-use crate::config::{BrokerConfig, MetricsConfig};
-use crate::{Clock, SystemClock};
+use crate::clients::{ClientMetrics, OpenConnections};
+use crate::compaction::{CompactionMetrics, LogGauges};
+use crate::connections::ConnectionMetrics;
+use crate::coordinator::{CoordinatorMetrics, QueueMetrics, TransactionMetrics};
+use crate::directories::{DirectoryMetrics, JournalMetrics, RecoveryMetrics, SyncMetrics};
+use crate::groups::{GroupMetrics, GroupSeries};
+use crate::process::{self, ProcessMetrics};
+use crate::queue::QueueGauges;
+use crate::replication::{BalanceMetrics, LagMetrics, ReplicationMetrics};
+use crate::requests::{HttpMetrics, RequestMetrics};
+use crate::schemas::SchemaMetrics;
+use crate::search::SearchMetrics;
+use crate::security::SecurityMetrics;
+use crate::tiering::{StoreMetrics, StoreRequestMetrics, TieringMetrics};
+use crate::topics::{
+    PartitionGauges, PartitionMetrics, Partitions, TopicMetrics, TopicSeries, Topics,
+};
+
+/// The declarations of all metrics, in the order of the manual's reference.
+pub static ALL: LazyLock<Vec<&'static Metric>> = LazyLock::new(|| {
+    [
+        BrokerMetrics::METRICS,
+        Partitions::METRICS,
+        ReplicationMetrics::METRICS,
+        HealthMetrics::METRICS,
+        BalanceMetrics::METRICS,
+        LagMetrics::METRICS,
+        ProcessMetrics::METRICS,
+        ConnectionMetrics::METRICS,
+        OpenConnections::METRICS,
+        RequestMetrics::METRICS,
+        ClientMetrics::METRICS,
+        HttpMetrics::METRICS,
+        TopicMetrics::METRICS,
+        PartitionGauges::METRICS,
+        DirectoryMetrics::METRICS,
+        SyncMetrics::METRICS,
+        JournalMetrics::METRICS,
+        RecoveryMetrics::METRICS,
+        CompactionMetrics::METRICS,
+        LogGauges::METRICS,
+        SearchMetrics::METRICS,
+        SchemaMetrics::METRICS,
+        StoreRequestMetrics::METRICS,
+        StoreMetrics::METRICS,
+        CoordinatorMetrics::METRICS,
+        GroupSeries::METRICS,
+        GroupMetrics::METRICS,
+        QueueGauges::METRICS,
+        QueueMetrics::METRICS,
+        TransactionMetrics::METRICS,
+        SecurityMetrics::METRICS,
+        TieringMetrics::METRICS,
+    ]
+    .concat()
+});
 
 #[derive(Debug)]
 pub struct Metrics {
@@ -51,40 +88,45 @@ pub struct Metrics {
     pub groups: Arc<GroupSeries>,
 }
 
-#[derive(Debug)]
-pub struct BrokerMetrics {
-    /// 0 or 1.
-    pub ready: Gauge,
-    pub task_panics: Counter,
-    pub invariant_violations: Counter,
-    /// Of the whole cluster.
-    pub topics: Gauge,
-    pub partitions_leading: Gauge,
-    pub partitions_following: Gauge,
-    /// Their disk is nearly full.
-    pub partitions_read_only: Gauge,
-    /// Their disk has failed.
-    pub partitions_offline: Gauge,
-    /// Log files, in all log directories.
-    pub open_files: Gauge,
-    /// Waiting changes of the metadata.
-    pub metadata_queue: Gauge,
-    /// Defaults for topics in which the configurations of the brokers differ.
-    pub differing_defaults: Gauge,
-    /// 1 while the file `metadata.lost` exists.
-    pub metadata_lost: Gauge,
-    /// Metadata entries that were skipped because they did not fit.
-    pub metadata_misfits: Counter,
-    /// Running and waiting reads from disk.
-    pub cold_reads: Gauge,
-    /// Produce requests that have waited for a paced round.
-    pub paced_requests: Counter,
-    /// The memory of the newest batches of all logs.
-    pub recent_batches_bytes: Gauge,
-    /// When the scrub last finished, in seconds since 1970.
-    pub scrub_last_pass: Gauge,
-    /// Sole replicas that lead again after an unclean start.
-    pub unclean_starts: Counter,
+declare_metrics! {
+    #[derive(Debug)]
+    pub struct BrokerMetrics {
+        build_info: Labelled<Gauge> = "thalweg_build_info", Count, ["version"],
+            "Always 1; the label names the release.";
+        pub ready: Gauge = "thalweg_ready", Count, [],
+            "1 when the broker is ready, 0 when /readyz gives reasons why not.";
+        pub task_panics: Counter = "thalweg_task_panics_total", Count, [],
+            "Tasks and threads that ended by a panic: each one is a defect.";
+        pub invariant_violations: Counter = "thalweg_invariant_violations_total", Count, [],
+            "Violated invariants of replicas, logs, groups and metadata: each one is a defect, and the log names it.";
+        pub topics: Gauge = "thalweg_topics", Count, [],
+            "Topics in the cluster.";
+        pub partitions_leading for ["leading"],
+        pub partitions_following for ["following"],
+        pub partitions_read_only for ["read_only"],
+        pub partitions_offline for ["offline"]: Gauge = "thalweg_partitions", Count, ["state"],
+            "Replicas on this broker, each in one state; those that are read-only may lead, too.";
+        pub unclean_starts: Counter = "thalweg_unclean_sole_leader_starts_total", Count, [],
+            "Partitions that lead again after an unclean start because no other replica was there.";
+        pub metadata_queue: Gauge = "thalweg_metadata_queue_requests", Count, [],
+            "Changes of the metadata that wait to be made.";
+        pub metadata_lost: Gauge = "thalweg_metadata_lost", Count, [],
+            "1 while retention and compaction are off because the metadata has lost changes.";
+        pub metadata_misfits: Counter = "thalweg_metadata_misfits_total", Count, [],
+            "Metadata entries that all brokers have skipped because they did not fit: each one is a defect.";
+        pub differing_defaults: Gauge = "thalweg_differing_defaults", Count, [],
+            "Defaults for topics in which the brokers differ; `thalweg cluster check` names them.";
+        pub cold_reads: Gauge = "thalweg_cold_reads", Count, [],
+            "Reads from disk that are running or waiting.";
+        pub paced_requests: Counter = "thalweg_paced_requests_total", Count, [],
+            "Small produce requests that have waited for a shared round, because the cores were busy.";
+        pub recent_batches_bytes: Gauge = "thalweg_recent_batches_bytes", Bytes, [],
+            "Memory for copies of the newest small batches of all logs.";
+        pub scrub_last_pass: Gauge = "thalweg_scrub_last_pass_timestamp_seconds", Seconds, [],
+            "When the scrub last finished checking all logs, in seconds since 1970; 0 if never.";
+        pub open_files: Gauge = "thalweg_open_log_files", Count, [],
+            "Log files held open, mapped or not, in all log directories.";
+    }
 }
 
 impl Metrics {
@@ -95,29 +137,28 @@ impl Metrics {
     }
 
     fn of(config: &MetricsConfig, version: &str, started: TimestampMs) -> Arc<Self> {
-        let registry = Registry::new();
-        registry.gauge(names::BUILD_INFO, &[version]).set(1);
-        let since_1970 = Duration::from_millis(u64::try_from(started.get()).unwrap_or_default());
-        registry.gauge(names::PROCESS_START, &[]).set(since_1970);
-        process::watch(&registry);
+        let registry = Registry::new(&ALL);
+        let broker = BrokerMetrics::register(&registry, &[]);
+        broker.build_info.get(&[version]).set(1);
+        process::watch(&registry, started);
         Arc::new(Self {
             topics: Topics::new(registry.clone(), config.topic_series_max),
-            partitions: Partitions::new(registry.clone(), config.partition_series_max),
-            broker: BrokerMetrics::new(&registry),
+            partitions: Partitions::new(&registry, config.partition_series_max),
+            broker,
             connections: Arc::new(ConnectionMetrics::new(&registry)),
-            http: Arc::new(HttpMetrics::new(&registry)),
+            http: Arc::new(HttpMetrics::register(&registry, &[])),
             compaction: Arc::new(CompactionMetrics::new(&registry, config.partition_series_max)),
-            schemas: Arc::new(SchemaMetrics::new(&registry)),
-            search: Arc::new(SearchMetrics::new(&registry)),
+            schemas: Arc::new(SchemaMetrics::register(&registry, &[])),
+            search: Arc::new(SearchMetrics::register(&registry, &[])),
             store: StoreMetrics::new(&registry),
-            tiering: Arc::new(TieringMetrics::new(&registry)),
+            tiering: Arc::new(TieringMetrics::register(&registry, &[])),
             replication: Arc::new(ReplicationMetrics::new(&registry)),
-            balance: Arc::new(BalanceMetrics::new(&registry)),
-            health: Arc::new(HealthMetrics::new(&registry)),
+            balance: Arc::new(BalanceMetrics::register(&registry, &[])),
+            health: Arc::new(HealthMetrics::register(&registry, &[])),
             security: Arc::new(SecurityMetrics::new(&registry)),
             coordinator: Arc::new(CoordinatorMetrics::new(&registry)),
             groups: Arc::new(GroupSeries::new(
-                registry.clone(),
+                &registry,
                 config.group_series_max,
                 config.group_partition_series_max,
             )),
@@ -156,28 +197,36 @@ impl Metrics {
     }
 }
 
-impl BrokerMetrics {
-    fn new(registry: &Registry) -> Self {
-        let partitions = |state| registry.gauge(names::PARTITIONS, &[state]);
-        Self {
-            ready: registry.gauge(names::READY, &[]),
-            task_panics: registry.counter(names::TASK_PANICS, &[]),
-            invariant_violations: registry.counter(names::INVARIANT_VIOLATIONS, &[]),
-            topics: registry.gauge(names::TOPICS, &[]),
-            partitions_leading: partitions("leading"),
-            partitions_following: partitions("following"),
-            partitions_read_only: partitions("read_only"),
-            partitions_offline: partitions("offline"),
-            open_files: registry.gauge(names::OPEN_FILES, &[]),
-            metadata_queue: registry.gauge(names::METADATA_QUEUE, &[]),
-            differing_defaults: registry.gauge(names::DEFAULTS_DIFFERING, &[]),
-            metadata_lost: registry.gauge(names::METADATA_LOST, &[]),
-            metadata_misfits: registry.counter(names::METADATA_MISFITS, &[]),
-            cold_reads: registry.gauge(names::COLD_READS, &[]),
-            paced_requests: registry.counter(names::PACED_REQUESTS, &[]),
-            recent_batches_bytes: registry.gauge(names::RECENT_BATCHES, &[]),
-            scrub_last_pass: registry.gauge(names::SCRUB_LAST_PASS, &[]),
-            unclean_starts: registry.counter(names::UNCLEAN_STARTS, &[]),
+/// The values of the label `cause`.
+const CAUSES: [&str; 8] = [
+    "cut_off",
+    "flapping",
+    "hanging_disk",
+    "packet_loss",
+    "quarantine",
+    "slow_disk",
+    "stuck_metadata",
+    "unreachable",
+];
+
+declare_metrics! {
+    #[derive(Debug)]
+    pub struct HealthMetrics {
+        sick for CAUSES: [Gauge; CAUSES.len()] = "thalweg_sick", Count, ["cause"],
+            "1 for the cause for which this broker is sick and not ready.";
+        pub clock_difference: Gauge = "thalweg_clock_difference_seconds", Seconds, [],
+            "How far this broker's wall clock differs from the controller's, in either direction.";
+        pub expiry_paused: Gauge = "thalweg_expiry_paused", Count, [],
+            "1 while nothing expires by age on this broker, because its clock may be wrong.";
+    }
+}
+
+impl HealthMetrics {
+    /// Shows why the broker is sick; `None` if it is well.
+    pub fn set_cause(&self, cause: Option<&str>) {
+        debug_assert!(cause.is_none_or(|cause| CAUSES.contains(&cause)), "{cause:?} has a series");
+        for (label, gauge) in CAUSES.iter().zip(&self.sick) {
+            gauge.set(u32::from(cause == Some(*label)));
         }
     }
 }

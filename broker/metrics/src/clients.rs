@@ -8,10 +8,9 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Mutex};
 
 use metrics::{Counter, Gauge};
+use thalweg_base::declare_metrics;
+use thalweg_base::metrics::{Labelled, Registry};
 use thalweg_foundation::MutexExt;
-
-use super::names;
-use super::registry::Registry;
 
 /// Names of software with series of their own. A client that sends every request in every version
 /// causes 150 series.
@@ -27,21 +26,30 @@ const OTHER: &str = "(other)";
 /// Stands for clients that have not named their software. Before Kafka 2.4, none did.
 const UNKNOWN: &str = "(unknown)";
 
-/// The clients of one broker.
-#[derive(Debug)]
-pub struct ClientMetrics {
-    registry: Registry,
-    /// The names with series of their own.
-    names: Mutex<BTreeSet<Arc<str>>>,
-    pub native: Arc<OpenConnections>,
-    pub kafka: Arc<OpenConnections>,
+declare_metrics! {
+    /// The clients of one broker.
+    #[derive(Debug)]
+    pub struct ClientMetrics {
+        kafka_requests: Labelled<Counter> =
+            "thalweg_kafka_requests_total", Count, ["request", "version", "software"],
+            "Requests in Kafka's protocol, by version and by the name of the client's software.";
+    } with {
+        /// The names with series of their own.
+        names: Mutex<BTreeSet<Arc<str>>>,
+        pub native: Arc<OpenConnections>,
+        pub kafka: Arc<OpenConnections>,
+    }
 }
 
-/// The open connections of clients of one protocol.
-#[derive(Debug)]
-pub struct OpenConnections {
-    count: AtomicU32,
-    gauge: Gauge,
+declare_metrics! {
+    /// The open connections of clients of one protocol.
+    #[derive(Debug)]
+    pub struct OpenConnections {
+        gauge: Gauge = "thalweg_client_connections", Count, ["door"],
+            "Open connections of clients, by protocol.";
+    } with {
+        count: AtomicU32,
+    }
 }
 
 /// Counts a connection as open until it is dropped.
@@ -54,21 +62,20 @@ pub struct KafkaRequests {
     clients: Arc<ClientMetrics>,
     software: Arc<str>,
     /// The kinds and versions that the client has used. There are few.
-    counters: Vec<(&'static str, i16, Counter)>,
+    counters: Vec<UsedVersion>,
+}
+
+#[derive(Debug)]
+struct UsedVersion {
+    request: &'static str,
+    version: i16,
+    counter: Counter,
 }
 
 impl ClientMetrics {
-    pub(super) fn new(registry: &Registry) -> Self {
-        let open = |door| {
-            let gauge = registry.gauge(names::CLIENT_CONNECTIONS, &[door]);
-            Arc::new(OpenConnections { count: AtomicU32::new(0), gauge })
-        };
-        Self {
-            registry: registry.clone(),
-            names: Mutex::default(),
-            native: open("native"),
-            kafka: open("kafka"),
-        }
+    pub(crate) fn new(registry: &Registry) -> Self {
+        let open = |door| Arc::new(OpenConnections::register(registry, &[door], AtomicU32::new(0)));
+        Self::register(registry, &[], Mutex::default(), open("native"), open("kafka"))
     }
 
     /// Counts the requests of a client whose software is unknown so far.
@@ -125,24 +132,25 @@ impl KafkaRequests {
 
     /// The client has sent a request.
     pub fn received(&mut self, request: &'static str, version: i16) {
-        let known = |(kind, used, _): &&(&str, i16, Counter)| (*kind, *used) == (request, version);
-        if let Some((.., counter)) = self.counters.iter().find(known) {
-            return counter.increment(1);
+        let is_same = |used: &&UsedVersion| used.request == request && used.version == version;
+        if let Some(used) = self.counters.iter().find(is_same) {
+            return used.counter.increment(1);
         }
         let values = [request, &version.to_string(), &*self.software];
-        let counter = self.clients.registry.counter(names::KAFKA_REQUESTS, &values);
+        let counter = self.clients.kafka_requests.get(&values);
         counter.increment(1);
-        self.counters.push((request, version, counter));
+        self.counters.push(UsedVersion { request, version, counter });
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::ALL;
 
     #[test]
     fn number_of_names_is_bounded() {
-        let registry = Registry::new();
+        let registry = Registry::new(&ALL);
         let clients = Arc::new(ClientMetrics::new(&registry));
         let mut requests = clients.kafka_requests();
         requests.received("ApiVersions", 3);
@@ -161,7 +169,7 @@ mod tests {
 
     #[test]
     fn length_of_names_is_bounded() {
-        let clients = Arc::new(ClientMetrics::new(&Registry::new()));
+        let clients = Arc::new(ClientMetrics::new(&Registry::new(&ALL)));
         assert_eq!(*clients.label(&"x".repeat(64)), "x".repeat(64));
         assert_eq!(*clients.label(&"x".repeat(65)), *OTHER);
         assert_eq!(clients.names.lock().unwrap().len(), 1);
@@ -169,7 +177,7 @@ mod tests {
 
     #[test]
     fn connection_is_open_until_it_is_dropped() {
-        let clients = ClientMetrics::new(&Registry::new());
+        let clients = ClientMetrics::new(&Registry::new(&ALL));
         let [one, other] = [clients.kafka.open(), clients.kafka.open()];
         drop(one);
         assert_eq!((clients.kafka.count(), clients.native.count()), (1, 0));

@@ -5,51 +5,54 @@ use std::sync::Mutex;
 use std::time::Duration;
 
 use metrics::{Counter, Gauge};
+use thalweg_base::declare_metrics;
+use thalweg_base::metrics::{Histogram, Registry};
 use thalweg_foundation::MutexExt;
 use thalweg_protocol::{PartitionIndex, TopicName};
 
-use super::histogram::Histogram;
-use super::names;
-use super::registry::Registry;
+use crate::buckets::RUN_TIMES;
 
 type Key = (TopicName, PartitionIndex);
 
-#[derive(Debug)]
-pub struct CompactionMetrics {
-    registry: Registry,
-    series_max: usize,
-    runs: Counter,
-    failures: Counter,
-    seconds: Histogram,
-    pub read_bytes: Counter,
-    pub before_bytes: Counter,
-    pub after_bytes: Counter,
-    pub removed_records: Counter,
-    /// At most `series_max`.
-    logs: Mutex<HashMap<Key, LogGauges>>,
+declare_metrics! {
+    #[derive(Debug)]
+    pub struct CompactionMetrics {
+        runs: Counter = "thalweg_compaction_runs_total", Count, [],
+            "Successful runs, including those that had nothing to change.";
+        failures: Counter = "thalweg_compaction_failures_total", Count, [],
+            "Failed runs; their logs are unchanged and are tried again later.";
+        seconds: Histogram = "thalweg_compaction_seconds", Seconds in RUN_TIMES, [],
+            "Duration of successful runs, including throttling.";
+        pub read_bytes: Counter = "thalweg_compaction_read_bytes_total", Bytes, [],
+            "Bytes of batches read to be rewritten, in all passes.";
+        pub before_bytes: Counter = "thalweg_compaction_before_bytes_total", Bytes, [],
+            "Bytes of segments that were replaced by compacted ones.";
+        pub after_bytes: Counter = "thalweg_compaction_after_bytes_total", Bytes, [],
+            "Bytes of the compacted segments that replaced them.";
+        pub removed_records: Counter = "thalweg_compaction_removed_records_total", Count, [],
+            "Records removed: older ones of a key, and expired tombstones.";
+    } with {
+        registry: Registry,
+        series_max: usize,
+        /// At most `series_max`.
+        logs: Mutex<HashMap<Key, LogGauges>>,
+    }
 }
 
-#[derive(Debug)]
-struct LogGauges {
-    dirty_ratio: Gauge,
-    failed: Gauge,
+declare_metrics! {
+    #[derive(Debug)]
+    pub(crate) struct LogGauges {
+        dirty_ratio: Gauge = "thalweg_partition_dirty_ratio", Count, ["topic", "partition"],
+            "The share of a compacted log's closed segments that is not compacted yet.";
+        failed: Gauge = "thalweg_partition_compaction_failed", Count, ["topic", "partition"],
+            "1 when the last compaction run of this log failed; topic compact --status says why.";
+    }
 }
 
 impl CompactionMetrics {
-    pub(super) fn new(registry: &Registry, series_max: u32) -> Self {
-        let counter = |metric| registry.counter(metric, &[]);
-        Self {
-            registry: registry.clone(),
-            series_max: usize::try_from(series_max).unwrap_or(usize::MAX),
-            runs: counter(names::COMPACTION_RUNS),
-            failures: counter(names::COMPACTION_FAILURES),
-            seconds: registry.histogram(names::COMPACTION_SECONDS, &[]),
-            read_bytes: counter(names::COMPACTION_READ_BYTES),
-            before_bytes: counter(names::COMPACTION_BEFORE_BYTES),
-            after_bytes: counter(names::COMPACTION_AFTER_BYTES),
-            removed_records: counter(names::COMPACTION_REMOVED_RECORDS),
-            logs: Mutex::default(),
-        }
+    pub(crate) fn new(registry: &Registry, series_max: u32) -> Self {
+        let series_max = usize::try_from(series_max).unwrap_or(usize::MAX);
+        Self::register(registry, &[], registry.clone(), series_max, Mutex::default())
     }
 
     /// A run has succeeded.
@@ -70,12 +73,7 @@ impl CompactionMetrics {
             return;
         }
         let gauges = logs.entry(key).or_insert_with(|| {
-            let number = partition.to_string();
-            let gauge = |metric| self.registry.gauge(metric, &[topic.as_str(), &number]);
-            LogGauges {
-                dirty_ratio: gauge(names::DIRTY_RATIO),
-                failed: gauge(names::COMPACTION_FAILED),
-            }
+            LogGauges::register(&self.registry, &[topic.as_str(), &partition.to_string()])
         });
         gauges.dirty_ratio.set(f64::from(dirty_ppm) / 1_000_000.0);
         gauges.failed.set(if failed { 1.0 } else { 0.0 });
@@ -85,9 +83,7 @@ impl CompactionMetrics {
     pub fn keep(&self, there: &HashSet<Key>) {
         let mut logs = self.logs.locked();
         for ((topic, partition), _) in logs.extract_if(|key, _| !there.contains(key)) {
-            for metric in [names::DIRTY_RATIO, names::COMPACTION_FAILED] {
-                self.registry.remove(metric, &[topic.as_str(), &partition.to_string()]);
-            }
+            self.registry.remove(LogGauges::METRICS, &[topic.as_str(), &partition.to_string()]);
         }
     }
 }

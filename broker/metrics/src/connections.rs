@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use metrics::{Counter, Gauge};
+use thalweg_base::declare_metrics;
+use thalweg_base::metrics::{Labelled, Registry, UnderWay};
 
-use super::clients::ClientMetrics;
-use super::names;
-use super::registry::Registry;
+use crate::clients::ClientMetrics;
 
 /// The `reason` of closed connections.
 const CLOSE_REASONS: [&str; 22] = [
@@ -37,76 +37,50 @@ const CLOSE_REASONS: [&str; 22] = [
 /// The protocols that listeners serve, by the released label `door`.
 const DOORS: [&str; 2] = ["kafka", "native"];
 
-/// Connections of all listeners of one broker.
-#[derive(Debug)]
-pub struct ConnectionMetrics {
-    registry: Registry,
-    pub clients: Arc<ClientMetrics>,
-    open: Gauge,
-    accepted: Counter,
-    in_handshake: Gauge,
-    /// Includes frames.
-    pub received_bytes: Counter,
-    /// Includes frames.
-    pub sent_bytes: Counter,
-    requests_in_flight: Gauge,
-    pub open_max: Gauge,
-    /// Held by large requests while they arrive.
-    pub request_memory_bytes: Gauge,
-    /// The limit of arriving requests; waiting requests have the same limit of their own.
-    pub request_memory_max_bytes: Gauge,
-    /// How often a connection waited for memory.
-    pub request_memory_waits: Counter,
-    /// Held by requests that wait for their response.
-    pub waiting_memory_bytes: Gauge,
-    /// Held by large responses that clients have not read yet.
-    pub answer_memory_bytes: Gauge,
-    pub answer_memory_max_bytes: Gauge,
-}
-
-/// Increments a gauge until it is dropped.
-#[derive(Debug)]
-pub struct UnderWay(Gauge);
-
-impl UnderWay {
-    pub fn new(gauge: &Gauge) -> Self {
-        gauge.increment(1);
-        Self(gauge.clone())
-    }
-}
-
-impl Drop for UnderWay {
-    fn drop(&mut self) {
-        self.0.decrement(1);
+declare_metrics! {
+    /// Connections of all listeners of one broker.
+    #[derive(Debug)]
+    pub struct ConnectionMetrics {
+        open: Gauge = "thalweg_connections", Count, [],
+            "Connections that are open.";
+        pub open_max: Gauge = "thalweg_connections_max", Count, [],
+            "Connections that `limits.connections_max` allows.";
+        in_handshake: Gauge = "thalweg_connections_in_handshake", Count, [],
+            "Connections that have not finished their handshake.";
+        accepted: Counter = "thalweg_connections_accepted_total", Count, [],
+            "Connections that arrived, those refused included.";
+        closed for CLOSE_REASONS: Labelled<Counter> =
+            "thalweg_connections_closed_total", Count, ["reason"],
+            "Connections that ended or were refused.";
+        pub received_bytes: Counter = "thalweg_received_bytes_total", Bytes, [],
+            "Bytes of requests, frames included.";
+        pub sent_bytes: Counter = "thalweg_sent_bytes_total", Bytes, [],
+            "Bytes of answers, frames included.";
+        requests_in_flight: Gauge = "thalweg_requests_in_flight", Count, [],
+            "Requests in flight.";
+        pub request_memory_bytes: Gauge = "thalweg_request_memory_bytes", Bytes, [],
+            "Memory that large requests hold while they arrive; small ones are not counted.";
+        pub request_memory_max_bytes: Gauge = "thalweg_request_memory_max_bytes", Bytes, [],
+            "What `limits.request_memory_bytes_max` allows requests that arrive, and as much again those that wait.";
+        pub request_memory_waits: Counter = "thalweg_request_memory_waits_total", Count, [],
+            "Times that a connection waited because other requests held all the memory.";
+        pub waiting_memory_bytes: Gauge = "thalweg_waiting_request_memory_bytes", Bytes, [],
+            "Memory that requests hold while they wait for their answer, at least 1 KiB each.";
+        pub answer_memory_bytes: Gauge = "thalweg_answer_memory_bytes", Bytes, [],
+            "Memory of large answers that clients have not read yet, without records.";
+        pub answer_memory_max_bytes: Gauge = "thalweg_answer_memory_max_bytes", Bytes, [],
+            "What `limits.answer_memory_bytes_max` allows them.";
+        malformed for DOORS: Labelled<Counter> =
+            "thalweg_malformed_requests_total", Count, ["door"],
+            "Requests that could not be read.";
+    } with {
+        pub clients: Arc<ClientMetrics>,
     }
 }
 
 impl ConnectionMetrics {
-    pub(super) fn new(registry: &Registry) -> Self {
-        // Created now, because `rate` misses the first event if that creates the series.
-        for reason in CLOSE_REASONS {
-            registry.counter(names::CONNECTIONS_CLOSED, &[reason]).increment(0);
-        }
-        for door in DOORS {
-            registry.counter(names::MALFORMED, &[door]).increment(0);
-        }
-        Self {
-            registry: registry.clone(),
-            clients: Arc::new(ClientMetrics::new(registry)),
-            open: registry.gauge(names::CONNECTIONS, &[]),
-            open_max: registry.gauge(names::CONNECTIONS_MAX, &[]),
-            accepted: registry.counter(names::CONNECTIONS_ACCEPTED, &[]),
-            in_handshake: registry.gauge(names::HANDSHAKES, &[]),
-            received_bytes: registry.counter(names::RECEIVED_BYTES, &[]),
-            sent_bytes: registry.counter(names::SENT_BYTES, &[]),
-            requests_in_flight: registry.gauge(names::REQUESTS_IN_FLIGHT, &[]),
-            request_memory_bytes: registry.gauge(names::REQUEST_MEMORY, &[]),
-            request_memory_max_bytes: registry.gauge(names::REQUEST_MEMORY_MAX, &[]),
-            request_memory_waits: registry.counter(names::REQUEST_MEMORY_WAITS, &[]),
-            waiting_memory_bytes: registry.gauge(names::WAITING_MEMORY, &[]),
-            answer_memory_bytes: registry.gauge(names::ANSWER_MEMORY, &[]),
-            answer_memory_max_bytes: registry.gauge(names::ANSWER_MEMORY_MAX, &[]),
-        }
+    pub(crate) fn new(registry: &Registry) -> Self {
+        Self::register(registry, &[], Arc::new(ClientMetrics::new(registry)))
     }
 
     /// A connection was accepted. [`ConnectionMetrics::closed`] has to follow.
@@ -119,7 +93,7 @@ impl ConnectionMetrics {
     pub fn closed(&self, reason: &'static str) {
         debug_assert!(CLOSE_REASONS.contains(&reason), "{reason} is missing in CLOSE_REASONS");
         // First, so that a connection is never missing in both metrics.
-        self.registry.counter(names::CONNECTIONS_CLOSED, &[reason]).increment(1);
+        self.closed.get(&[reason]).increment(1);
         self.open.decrement(1);
     }
 
@@ -135,6 +109,6 @@ impl ConnectionMetrics {
 
     /// A request could not be decoded.
     pub fn malformed(&self, door: &'static str) {
-        self.registry.counter(names::MALFORMED, &[door]).increment(1);
+        self.malformed.get(&[door]).increment(1);
     }
 }

@@ -3,71 +3,85 @@
 use std::time::Duration;
 
 use metrics::{Counter, Gauge};
+use thalweg_base::declare_metrics;
+use thalweg_base::metrics::{Histogram, Registry, amount};
 
-use super::histogram::Histogram;
-use super::names;
-use super::registry::{Registry, amount};
+use crate::buckets::LATENCIES;
 
-/// A shard is one partition of `__consumer_offsets`.
-#[derive(Debug)]
-pub struct CoordinatorMetrics {
-    loads: Counter,
-    load_records: Counter,
-    load_seconds: Gauge,
-    pub load_failures: Counter,
-    /// Shards that were loaded again after a failed write.
-    pub reloads: Counter,
-    /// Fenced members.
-    pub fenced: Counter,
-    pub transactions: TransactionMetrics,
-    pub queues: QueueMetrics,
+declare_metrics! {
+    /// A shard is one partition of `__consumer_offsets`.
+    #[derive(Debug)]
+    pub struct CoordinatorMetrics {
+        loads: Counter = "thalweg_group_shard_loads_total", Count, [],
+            "Partitions of `__consumer_offsets` that were loaded.";
+        pub load_failures: Counter = "thalweg_group_shard_load_failures_total", Count, [],
+            "Failed attempts to load a partition of `__consumer_offsets`; each is repeated.";
+        pub reloads: Counter = "thalweg_group_shard_reloads_total", Count, [],
+            "Partitions of `__consumer_offsets` that were loaded again because of a failed write.";
+        load_records: Counter = "thalweg_group_shard_load_records_total", Count, [],
+            "Records read while partitions of `__consumer_offsets` were loaded.";
+        load_seconds: Gauge = "thalweg_group_shard_load_seconds", Seconds, [],
+            "Duration of the last load of a partition of `__consumer_offsets`.";
+        pub fenced: Counter = "thalweg_group_fenced_members_total", Count, [],
+            "Members that were removed: their session expired, their client joined anew, or they did not release a partition in time.";
+    } with {
+        pub transactions: TransactionMetrics,
+        pub queues: QueueMetrics,
+    }
 }
 
-/// The work of all queues in the partitions that this broker leads.
-#[derive(Debug)]
-pub struct QueueMetrics {
-    pub accepted: Counter,
-    pub released: Counter,
-    pub rejected: Counter,
-    pub expired: Counter,
-    pub returned: Counter,
-    pub dead: Counter,
-    pub letter_failures: Counter,
-    pub lost: Counter,
-    pub rescanned_bytes: Counter,
-    pub paused_scans: Counter,
+declare_metrics! {
+    /// The work of all queues in the partitions that this broker leads.
+    #[derive(Debug)]
+    pub struct QueueMetrics {
+        pub accepted for ["accepted"],
+        pub released for ["released"],
+        pub rejected for ["rejected"],
+        pub expired for ["expired"],
+        pub returned for ["returned"]: Counter = "thalweg_queue_outcomes_total", Count, ["outcome"],
+            "Deliveries of queues that have ended: accepted, released, rejected, expired or returned.";
+        pub dead: Counter = "thalweg_queue_dead_records_total", Count, [],
+            "Records that were finished as rejected or out of attempts, with or without a dead letter.";
+        pub letter_failures: Counter = "thalweg_queue_dead_letter_failures_total", Count, [],
+            "Failed attempts to write dead letters; each is repeated.";
+        pub lost: Counter = "thalweg_queue_lost_records_total", Count, [],
+            "Offsets that retention deleted before a queue had finished them.";
+        pub rescanned_bytes: Counter = "thalweg_queue_rescanned_bytes_total", Bytes, [],
+            "Bytes that queues read again to find the next record of a key.";
+        pub paused_scans: Counter = "thalweg_queue_paused_scans_total", Count, [],
+            "Times that a queue stopped looking for further records in a partition, because it had too many unfinished ones.";
+    }
 }
 
-/// The transactions that this broker coordinates.
-#[derive(Debug)]
-pub struct TransactionMetrics {
-    pub committed: Counter,
-    pub aborted: Counter,
-    pub timed_out: Counter,
-    pub fenced: Counter,
-    pub commit_time: Histogram,
-    /// Transactions whose pending offsets were orphans.
-    pub orphans: Counter,
-    /// Ids that have expired early because of the limit.
-    pub displaced_ids: Counter,
-    ids: Gauge,
-    open: Gauge,
-    oldest: Gauge,
+declare_metrics! {
+    /// The transactions that this broker coordinates.
+    #[derive(Debug)]
+    pub struct TransactionMetrics {
+        pub committed for ["committed"],
+        pub aborted for ["aborted"],
+        pub timed_out for ["timed_out"],
+        pub fenced for ["fenced"]: Counter = "thalweg_transactions_total", Count, ["outcome"],
+            "Transactions that this broker has decided as their coordinator: committed, aborted by their producer, timed out, or fenced by an init of their id.";
+        pub commit_time: Histogram = "thalweg_transaction_commit_seconds", Seconds in LATENCIES, [],
+            "Time from the request to commit a transaction until the decision is durable.";
+        ids: Gauge = "thalweg_transactional_ids", Count, [],
+            "Transactional ids whose coordinator this broker is.";
+        pub displaced_ids: Counter = "thalweg_transactional_ids_expired_early_total", Count, [],
+            "Idle transactional ids that have expired early because of the limit of their broker.";
+        open: Gauge = "thalweg_open_transactions", Count, [],
+            "Open transactions whose coordinator this broker is.";
+        oldest: Gauge = "thalweg_oldest_transaction_seconds", Seconds, [],
+            "Age of this coordinator's oldest transaction that is open or lacks a marker; 0 if there is none.";
+        pub orphans: Counter = "thalweg_group_aborted_orphans_total", Count, [],
+            "Transactions whose pending offsets were discarded because no coordinator knew them.";
+    }
 }
 
 impl CoordinatorMetrics {
-    pub(super) fn new(registry: &Registry) -> Self {
-        let counter = |metric| registry.counter(metric, &[]);
-        Self {
-            loads: counter(names::SHARD_LOADS),
-            load_records: counter(names::SHARD_LOAD_RECORDS),
-            load_seconds: registry.gauge(names::SHARD_LOAD_SECONDS, &[]),
-            load_failures: counter(names::SHARD_LOAD_FAILURES),
-            reloads: counter(names::SHARD_RELOADS),
-            fenced: counter(names::FENCED_MEMBERS),
-            transactions: TransactionMetrics::new(registry),
-            queues: QueueMetrics::new(registry),
-        }
+    pub(crate) fn new(registry: &Registry) -> Self {
+        let transactions = TransactionMetrics::register(registry, &[]);
+        let queues = QueueMetrics::register(registry, &[]);
+        Self::register(registry, &[], transactions, queues)
     }
 
     /// A shard was loaded.
@@ -78,42 +92,7 @@ impl CoordinatorMetrics {
     }
 }
 
-impl QueueMetrics {
-    fn new(registry: &Registry) -> Self {
-        let counter = |metric| registry.counter(metric, &[]);
-        let ended = |outcome| registry.counter(names::QUEUE_OUTCOMES, &[outcome]);
-        Self {
-            accepted: ended("accepted"),
-            released: ended("released"),
-            rejected: ended("rejected"),
-            expired: ended("expired"),
-            returned: ended("returned"),
-            dead: counter(names::QUEUE_DEAD),
-            letter_failures: counter(names::QUEUE_LETTER_FAILURES),
-            lost: counter(names::QUEUE_LOST),
-            rescanned_bytes: counter(names::QUEUE_RESCANNED),
-            paused_scans: counter(names::QUEUE_PAUSED_SCANS),
-        }
-    }
-}
-
 impl TransactionMetrics {
-    fn new(registry: &Registry) -> Self {
-        let decided = |outcome| registry.counter(names::TRANSACTIONS, &[outcome]);
-        Self {
-            committed: decided("committed"),
-            aborted: decided("aborted"),
-            timed_out: decided("timed_out"),
-            fenced: decided("fenced"),
-            commit_time: registry.histogram(names::TRANSACTION_COMMIT, &[]),
-            orphans: registry.counter(names::ORPHANED_OFFSETS, &[]),
-            displaced_ids: registry.counter(names::DISPLACED_IDS, &[]),
-            ids: registry.gauge(names::TRANSACTIONAL_IDS, &[]),
-            open: registry.gauge(names::OPEN_TRANSACTIONS, &[]),
-            oldest: registry.gauge(names::OLDEST_TRANSACTION, &[]),
-        }
-    }
-
     /// Sets the gauges to the figures of all shards.
     pub fn show(&self, ids: usize, open: usize, oldest: Duration) {
         self.ids.set(amount(ids as u64));

@@ -1,40 +1,50 @@
-//! Metrics of log directories: space, syncs, recovery.
+//! Metrics of log directories: space, syncs, the journal, recovery.
 
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
 use metrics::{Counter, Gauge};
+use thalweg_base::declare_metrics;
+use thalweg_base::metrics::{Histogram, Registry, amount};
 
-use super::histogram::Histogram;
-use super::journal::JournalMetrics;
-use super::names;
-use super::registry::{Registry, amount};
+use crate::buckets::{GROUP_SIZES, LATENCIES};
 
-/// One log directory.
-#[derive(Debug)]
-pub struct DirectoryMetrics {
-    /// The free space of its disk.
-    pub free_bytes: Gauge,
-    /// The size of its disk.
-    pub size_bytes: Gauge,
-    /// With less free space it rejects writes.
-    pub free_bytes_min: Gauge,
-    pub log_bytes: Gauge,
-    /// Removed by retention or by deleting records.
-    pub removed_segments: Counter,
-    /// Deleted segments that readers still use.
-    pub pinned_bytes: Gauge,
-    pub scrubbed_bytes: Counter,
-    pub key_index_read_bytes: Counter,
-    pub key_index_failures: Counter,
-    pub shared_syncs: Counter,
-    /// Appends that had to preallocate blocks or create a segment's file themselves.
-    pub made_in_append: Counter,
-    pub syncs: Arc<SyncMetrics>,
-    pub journal: JournalMetrics,
-    pub recovery: Arc<RecoveryMetrics>,
-    states: [(DirectoryState, Gauge); 3],
+declare_metrics! {
+    /// One log directory.
+    #[derive(Debug)]
+    pub struct DirectoryMetrics {
+        pub free_bytes: Gauge = "thalweg_log_directory_free_bytes", Bytes, ["directory"],
+            "Free space on its disk.";
+        pub size_bytes: Gauge = "thalweg_log_directory_size_bytes", Bytes, ["directory"],
+            "The size of its disk.";
+        pub free_bytes_min: Gauge = "thalweg_log_directory_free_min_bytes", Bytes, ["directory"],
+            "With less free space it takes no writes: `storage.free_bytes_min`.";
+        pub log_bytes: Gauge = "thalweg_log_directory_log_bytes", Bytes, ["directory"],
+            "Size of its logs without preallocated blocks.";
+        states for STATES: [Gauge; STATES.len()] =
+            "thalweg_log_directory_state", Count, ["directory", "state"],
+            "1 for the state that it is in, 0 for the others.";
+        pub shared_syncs: Counter = "thalweg_shared_syncs_total", Count, ["directory"],
+            "Syncs of the whole file system that many logs have shared while they were created or recovered.";
+        pub removed_segments: Counter = "thalweg_removed_segments_total", Count, ["directory"],
+            "Segments removed by retention or by deleting records.";
+        pub pinned_bytes: Gauge = "thalweg_pinned_deleted_bytes", Bytes, ["directory"],
+            "Bytes of deleted segments that are still being sent to readers; the disk space is free afterwards.";
+        pub scrubbed_bytes: Counter = "thalweg_scrubbed_bytes_total", Bytes, ["directory"],
+            "Bytes that the scrub has read and checked.";
+        pub made_in_append: Counter = "thalweg_made_in_append_total", Count, ["directory"],
+            "Appends that had to preallocate blocks or create a segment themselves; many mean that preallocation is too slow.";
+        pub key_index_read_bytes: Counter =
+            "thalweg_key_index_read_bytes_total", Bytes, ["directory"],
+            "Bytes read to build key indexes.";
+        pub key_index_failures: Counter = "thalweg_key_index_failures_total", Count, ["directory"],
+            "Failed attempts to build a key index; searches scan these records until a later attempt succeeds.";
+    } with {
+        pub syncs: Arc<SyncMetrics>,
+        pub journal: JournalMetrics,
+        pub recovery: Arc<RecoveryMetrics>,
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -46,84 +56,61 @@ pub enum DirectoryState {
     Offline,
 }
 
+/// In the order of the variants.
+const STATES: [&str; 3] = ["online", "read_only", "offline"];
+
 impl DirectoryState {
     pub const fn label(self) -> &'static str {
-        match self {
-            Self::Online => "online",
-            Self::ReadOnly => "read_only",
-            Self::Offline => "offline",
-        }
+        STATES[self as usize]
     }
 }
 
-#[derive(Debug)]
-pub struct SyncMetrics {
-    syncs: Counter,
-    failures: Counter,
-    seconds: Histogram,
-    logs: Histogram,
-    queue: Gauge,
+declare_metrics! {
+    #[derive(Debug)]
+    pub struct SyncMetrics {
+        syncs: Counter = "thalweg_syncs_total", Count, ["directory"],
+            "Group commits: logs synced to disk together.";
+        failures: Counter = "thalweg_sync_failures_total", Count, ["directory"],
+            "Syncs that failed; the first one takes the directory offline.";
+        seconds: Histogram = "thalweg_sync_seconds", Seconds in LATENCIES, ["directory"],
+            "Duration of a group commit.";
+        logs: Histogram = "thalweg_sync_logs", Count in GROUP_SIZES, ["directory"],
+            "Logs in one group commit.";
+        queue: Gauge = "thalweg_sync_queue_logs", Count, ["directory"],
+            "Logs with bytes that wait for a sync or are being synced.";
+    }
 }
 
-#[derive(Debug)]
-pub struct RecoveryMetrics {
-    /// Logs opened after an unclean stop.
-    pub logs: Counter,
-    /// The time to open all logs.
-    pub seconds: Gauge,
-    /// Truncated above the recovery point, and kept in `.cut` files.
-    pub cut_bytes: Counter,
-    /// Damaged ranges found below the recovery point.
-    pub corrupt_ranges: Counter,
+declare_metrics! {
+    #[derive(Debug)]
+    pub struct RecoveryMetrics {
+        pub logs: Counter = "thalweg_recovered_logs_total", Count, ["directory"],
+            "Logs opened after an unclean stop.";
+        pub seconds: Gauge = "thalweg_recovery_seconds", Seconds, ["directory"],
+            "How long the last opening of all logs took.";
+        // They are kept in `.cut` files.
+        pub cut_bytes: Counter = "thalweg_recovery_cut_bytes_total", Bytes, ["directory"],
+            "Bytes above the recovery point that were truncated and set aside.";
+        pub corrupt_ranges: Counter = "thalweg_corrupt_ranges_total", Count, ["directory"],
+            "Damaged ranges found in synced data, at a start, by a read or by the scrub.";
+    }
 }
 
 impl DirectoryMetrics {
-    pub(super) fn new(registry: &Registry, path: &Path) -> Self {
+    pub(crate) fn new(registry: &Registry, path: &Path) -> Self {
         let directory = path.display().to_string();
         let labels = [directory.as_str()];
-        let gauge = |metric| registry.gauge(metric, &labels);
-        let state = |state: DirectoryState| {
-            (state, registry.gauge(names::DIRECTORY_STATE, &[&directory, state.label()]))
-        };
-        let metrics = Self {
-            free_bytes: gauge(names::DIRECTORY_FREE),
-            size_bytes: gauge(names::DIRECTORY_SIZE),
-            free_bytes_min: gauge(names::DIRECTORY_FREE_MIN),
-            log_bytes: gauge(names::DIRECTORY_LOGS),
-            removed_segments: registry.counter(names::REMOVED_SEGMENTS, &labels),
-            pinned_bytes: gauge(names::PINNED_BYTES),
-            scrubbed_bytes: registry.counter(names::SCRUBBED_BYTES, &labels),
-            key_index_read_bytes: registry.counter(names::KEY_INDEX_READ_BYTES, &labels),
-            key_index_failures: registry.counter(names::KEY_INDEX_FAILURES, &labels),
-            shared_syncs: registry.counter(names::SHARED_SYNCS, &labels),
-            made_in_append: registry.counter(names::MADE_IN_APPEND, &labels),
-            syncs: Arc::new(SyncMetrics {
-                syncs: registry.counter(names::SYNCS, &labels),
-                failures: registry.counter(names::SYNC_FAILURES, &labels),
-                seconds: registry.histogram(names::SYNC_SECONDS, &labels),
-                logs: registry.histogram(names::SYNC_LOGS, &labels),
-                queue: gauge(names::SYNC_QUEUE),
-            }),
-            journal: JournalMetrics::new(registry, &labels),
-            recovery: Arc::new(RecoveryMetrics {
-                logs: registry.counter(names::RECOVERED_LOGS, &labels),
-                seconds: gauge(names::RECOVERY_SECONDS),
-                cut_bytes: registry.counter(names::CUT_BYTES, &labels),
-                corrupt_ranges: registry.counter(names::CORRUPT_RANGES, &labels),
-            }),
-            states: [
-                state(DirectoryState::Online),
-                state(DirectoryState::ReadOnly),
-                state(DirectoryState::Offline),
-            ],
-        };
+        let syncs = Arc::new(SyncMetrics::register(registry, &labels));
+        let journal = JournalMetrics::register(registry, &labels);
+        let recovery = Arc::new(RecoveryMetrics::register(registry, &labels));
+        let metrics = Self::register(registry, &labels, syncs, journal, recovery);
         metrics.set_state(DirectoryState::Online);
         metrics
     }
 
     pub fn set_state(&self, now: DirectoryState) {
-        for (state, gauge) in &self.states {
-            gauge.set(u8::from(*state == now));
+        for (state, gauge) in STATES.iter().zip(&self.states) {
+            gauge.set(u8::from(*state == now.label()));
         }
     }
 }
@@ -159,5 +146,23 @@ impl SyncMetrics {
 
     pub fn failed(&self) {
         self.failures.increment(1);
+    }
+}
+
+declare_metrics! {
+    #[derive(Debug)]
+    pub struct JournalMetrics {
+        pub size_bytes: Gauge = "thalweg_journal_size_bytes", Bytes, ["directory"],
+            "Size of the journal's files.";
+        pub used_bytes: Gauge = "thalweg_journal_used_bytes", Bytes, ["directory"],
+            "Size of the journal's files that cannot be reused yet.";
+        pub waiting_logs: Gauge = "thalweg_journal_waiting_logs", Count, ["directory"],
+            "Logs with records in the journal that wait for a sync of their own files.";
+        pub written_bytes: Counter = "thalweg_journal_written_bytes_total", Bytes, ["directory"],
+            "Bytes written to the journal.";
+        pub overflows: Counter = "thalweg_journal_overflows_total", Count, ["directory"],
+            "Group commits that found no space in the journal, and synced each log by itself.";
+        pub replayed_bytes: Gauge = "thalweg_journal_replayed_bytes", Bytes, ["directory"],
+            "Bytes that the last start found in the journal and wrote to their logs.";
     }
 }

@@ -9,45 +9,51 @@ use std::sync::{Mutex, MutexGuard};
 use std::time::Duration;
 
 use metrics::{Counter, Gauge};
+use thalweg_base::metrics::{Labelled, Registry, amount};
+use thalweg_base::{GroupPosition, QueueFigures, declare_metrics};
 use thalweg_foundation::MutexExt;
 use thalweg_protocol::{PartitionIndex, TopicName};
 
-use super::names::{self, Metric};
-use super::queue::QueueGauges;
-use super::registry::{Registry, amount};
-use crate::group_position::GroupPosition;
-use crate::queue_progress::QueueFigures;
-
-/// Metrics with the single label `group`.
-const OF_GROUP: [&Metric; 8] = [
-    names::GROUP_MEMBERS,
-    names::GROUP_REBALANCES,
-    names::GROUP_STALL,
-    names::GROUP_COMMITS,
-    names::GROUP_LAG_UNKNOWN,
-    names::GROUP_DELETED,
-    names::GROUP_BEYOND_END,
-    names::GROUP_HELD,
-];
+use crate::queue::QueueGauges;
 
 /// Incomplete updates for which the series of missing groups are kept. While a shard reloads,
 /// graphs then have no gap; if it cannot be loaded, its outdated series still end.
 const INCOMPLETE_UPDATES_MAX: u64 = 12;
 
-#[derive(Debug)]
-struct GroupMetrics {
-    members: Gauge,
-    states: Vec<(&'static str, Gauge)>,
-    rebalances: Counter,
-    stall: Gauge,
-    commits: Counter,
-    unknown: Gauge,
-    deleted: Gauge,
-    beyond_end: Gauge,
-    held: Gauge,
-    queue: Option<QueueGauges>,
-    /// Rebalances and commits of the last update.
-    last: (u64, u64),
+declare_metrics! {
+    #[derive(Debug)]
+    pub(crate) struct GroupMetrics {
+        members: Gauge = "thalweg_group_members", Count, ["group"],
+            "Members of the group.";
+        states for GROUP_STATES: [Gauge; GROUP_STATES.len()] =
+            "thalweg_group_state", Count, ["group", "state"],
+            "1 for the group's state, 0 for the others.";
+        rebalances: Counter = "thalweg_group_rebalances_total", Count, ["group"],
+            "Rebalances of the group.";
+        stall: Gauge = "thalweg_group_stall_seconds", Seconds, ["group"],
+            "The summed time that partitions had no owner although the group had members, since this broker took over the group.";
+        commits: Counter = "thalweg_group_committed_offsets_total", Count, ["group"],
+            "Offsets that the group has committed.";
+        unknown: Gauge = "thalweg_group_lag_unknown_partitions", Count, ["group"],
+            "Partitions that the group reads and whose lag is unknown: their leader does not answer.";
+        deleted: Gauge = "thalweg_group_deleted_unread_records", Count, ["group"],
+            "Offsets that were deleted before the group read them, until it commits newer offsets.";
+        beyond_end: Gauge = "thalweg_group_beyond_end_partitions", Count, ["group"],
+            "Partitions in which the group's committed offset is beyond the end of the log.";
+        held: Gauge = "thalweg_group_held_records", Count, ["group"],
+            "The group's lag in the partitions where it has read up to an open transaction.";
+    } with {
+        queue: Option<QueueGauges>,
+        last: LastUpdate,
+    }
+}
+
+/// The last update that contained a group, and the group's counts in it.
+#[derive(Debug, Default)]
+pub(crate) struct LastUpdate {
+    number: u64,
+    rebalances: u64,
+    commits: u64,
 }
 
 /// The present values of one group.
@@ -73,29 +79,11 @@ pub const GROUP_STATES: [&str; 4] = ["empty", "assigning", "reconciling", "stabl
 
 impl GroupMetrics {
     fn new(registry: &Registry, group: &str) -> Self {
-        let state = |state| (state, registry.gauge(names::GROUP_STATE, &[group, state]));
-        Self {
-            members: registry.gauge(names::GROUP_MEMBERS, &[group]),
-            states: GROUP_STATES.into_iter().map(state).collect(),
-            rebalances: registry.counter(names::GROUP_REBALANCES, &[group]),
-            stall: registry.gauge(names::GROUP_STALL, &[group]),
-            commits: registry.counter(names::GROUP_COMMITS, &[group]),
-            unknown: registry.gauge(names::GROUP_LAG_UNKNOWN, &[group]),
-            deleted: registry.gauge(names::GROUP_DELETED, &[group]),
-            beyond_end: registry.gauge(names::GROUP_BEYOND_END, &[group]),
-            held: registry.gauge(names::GROUP_HELD, &[group]),
-            queue: None,
-            last: (0, 0),
-        }
+        Self::register(registry, &[group], None, LastUpdate::default())
     }
 
     fn end(&mut self, registry: &Registry, group: &str) {
-        for metric in OF_GROUP {
-            registry.remove(metric, &[group]);
-        }
-        for state in GROUP_STATES {
-            registry.remove(names::GROUP_STATE, &[group, state]);
-        }
+        registry.remove(Self::METRICS, &[group]);
         self.show_queue(registry, group, None);
     }
 
@@ -103,15 +91,15 @@ impl GroupMetrics {
     fn show_queue(&mut self, registry: &Registry, group: &str, figures: Option<&[QueueFigures]>) {
         if let Some(figures) = figures {
             let gauges = self.queue.get_or_insert_with(|| QueueGauges::new(registry, group));
-            gauges.show(registry, group, figures);
-        } else if let Some(gauges) = self.queue.take() {
-            gauges.end(registry, group);
+            gauges.show(figures);
+        } else if self.queue.take().is_some() {
+            registry.remove(QueueGauges::METRICS, &[group]);
         }
     }
 
-    fn show(&mut self, group: &GroupShown<'_>) {
+    fn show(&mut self, group: &GroupShown<'_>, update: u64) {
         self.members.set(amount(group.members as u64));
-        for (state, gauge) in &self.states {
+        for (state, gauge) in GROUP_STATES.iter().zip(&self.states) {
             gauge.set(u32::from(*state == group.state));
         }
         self.stall.set(group.stall);
@@ -121,10 +109,11 @@ impl GroupMetrics {
         };
         self.deleted.set(sum(GroupPosition::likely_deleted_records));
         self.beyond_end.set(sum(|it| it.is_beyond_end().into()));
-        self.held.set(sum(|it| if it.is_held() { it.lag_records } else { 0 }));
-        self.rebalances.increment(increase(self.last.0, group.rebalances));
-        self.commits.increment(increase(self.last.1, group.commits));
-        self.last = (group.rebalances, group.commits);
+        self.held.set(sum(|position| if position.is_held() { position.lag_records } else { 0 }));
+        self.rebalances.increment(increase(self.last.rebalances, group.rebalances));
+        self.commits.increment(increase(self.last.commits, group.commits));
+        self.last =
+            LastUpdate { number: update, rebalances: group.rebalances, commits: group.commits };
     }
 }
 
@@ -134,8 +123,12 @@ const fn increase(before: u64, now: u64) -> u64 {
     if now >= before { now - before } else { now }
 }
 
-/// Group and partition.
-type PartitionKey = (String, TopicName, PartitionIndex);
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+struct PartitionKey {
+    group: String,
+    topic: TopicName,
+    partition: PartitionIndex,
+}
 
 /// The lag of a group in one partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -146,20 +139,22 @@ pub struct LagShown {
 }
 
 #[derive(Debug)]
-struct LagMetrics {
+struct LagGauges {
     records: Gauge,
     /// `None` while the age is unknown.
     seconds: Option<Gauge>,
+    /// The number of the last update that contained the partition.
+    last_update: u64,
 }
 
-impl LagMetrics {
-    fn show(&mut self, registry: &Registry, labels: &[&str; 3], lag: LagShown) {
+impl LagGauges {
+    fn show(&mut self, series: &GroupSeries, labels: &[&str; 3], lag: LagShown) {
         self.records.set(amount(lag.records));
         if let Some(age) = lag.age {
-            let new = || registry.gauge(names::GROUP_LAG_SECONDS, labels);
+            let new = || series.lag_seconds.get(labels);
             self.seconds.get_or_insert_with(new).set(age);
         } else if self.seconds.take().is_some() {
-            registry.remove(names::GROUP_LAG_SECONDS, labels);
+            series.lag_seconds.remove(labels);
         }
     }
 }
@@ -167,22 +162,33 @@ impl LagMetrics {
 /// Groups with longer names get no series: every line of every scrape would repeat the name.
 const NAME_BYTES_MAX: usize = 2_048;
 
-/// The series of all groups and their partitions.
-#[derive(Debug)]
-pub struct GroupSeries {
-    registry: Registry,
-    groups_max: usize,
-    partitions_max: usize,
-    groups: Gauge,
-    left_out: Gauge,
-    current: Mutex<Current>,
+declare_metrics! {
+    /// The series of all groups and their partitions.
+    #[derive(Debug)]
+    pub struct GroupSeries {
+        groups: Gauge = "thalweg_groups", Count, [],
+            "Groups whose coordinator this broker is.";
+        left_out: Gauge = "thalweg_group_series_left_out", Count, [],
+            "Groups and partitions of groups without series, because there are too many.";
+        lag_records: Labelled<Gauge> =
+            "thalweg_group_lag_records", Count, ["group", "topic", "partition"],
+            "Records that the group has still to read, by its committed offset.";
+        lag_seconds: Labelled<Gauge> =
+            "thalweg_group_lag_seconds", Seconds, ["group", "topic", "partition"],
+            "Age of the next record that the group will read; 0 at the end. No series while that record cannot be read.";
+    } with {
+        registry: Registry,
+        groups_max: usize,
+        partitions_max: usize,
+        current: Mutex<Current>,
+    }
 }
 
-/// Groups and partitions with series, each with the number of the last update that contained it.
+/// Groups and partitions with series.
 #[derive(Debug, Default)]
-struct Current {
-    groups: HashMap<String, (GroupMetrics, u64)>,
-    partitions: HashMap<PartitionKey, (LagMetrics, u64)>,
+pub(crate) struct Current {
+    groups: HashMap<String, GroupMetrics>,
+    partitions: HashMap<PartitionKey, LagGauges>,
     /// Updates so far.
     updates: u64,
 }
@@ -197,16 +203,17 @@ pub struct GroupUpdate<'a> {
 }
 
 impl GroupSeries {
-    pub(super) fn new(registry: Registry, groups_max: u32, partitions_max: u32) -> Self {
-        let bound = |max: u32| usize::try_from(max).unwrap_or(usize::MAX);
-        Self {
-            groups: registry.gauge(names::GROUPS, &[]),
-            left_out: registry.gauge(names::GROUP_LEFT_OUT, &[]),
+    pub(crate) fn new(registry: &Registry, groups_max: u32, partitions_max: u32) -> Self {
+        let groups_max = usize::try_from(groups_max).unwrap_or(usize::MAX);
+        let partitions_max = usize::try_from(partitions_max).unwrap_or(usize::MAX);
+        Self::register(
             registry,
-            groups_max: bound(groups_max),
-            partitions_max: bound(partitions_max),
-            current: Mutex::default(),
-        }
+            &[],
+            registry.clone(),
+            groups_max,
+            partitions_max,
+            Mutex::default(),
+        )
     }
 
     /// Starts an update. Other updates wait for its end; rendering does not.
@@ -228,12 +235,11 @@ impl GroupUpdate<'_> {
                 return;
             }
             let metrics = GroupMetrics::new(&self.series.registry, name);
-            self.current.groups.insert(name.to_owned(), (metrics, update));
+            self.current.groups.insert(name.to_owned(), metrics);
         }
-        if let Some((metrics, last)) = self.current.groups.get_mut(name) {
-            metrics.show(group);
+        if let Some(metrics) = self.current.groups.get_mut(name) {
+            metrics.show(group, update);
             metrics.show_queue(&self.series.registry, name, group.queue);
-            *last = update;
         }
     }
 
@@ -246,9 +252,8 @@ impl GroupUpdate<'_> {
         lag: LagShown,
     ) {
         let update = self.current.updates;
-        let registry = &self.series.registry;
         let labels = [group, topic.as_str(), &partition.to_string()];
-        let key = (group.to_owned(), topic.clone(), partition);
+        let key = PartitionKey { group: group.to_owned(), topic: topic.clone(), partition };
         if !self.current.partitions.contains_key(&key) {
             if self.current.partitions.len() >= self.series.partitions_max
                 || group.len() > NAME_BYTES_MAX
@@ -256,13 +261,13 @@ impl GroupUpdate<'_> {
                 self.left_out += 1;
                 return;
             }
-            let records = registry.gauge(names::GROUP_LAG, &labels);
-            let metrics = LagMetrics { records, seconds: None };
-            self.current.partitions.insert(key.clone(), (metrics, update));
+            let records = self.series.lag_records.get(&labels);
+            let metrics = LagGauges { records, seconds: None, last_update: update };
+            self.current.partitions.insert(key.clone(), metrics);
         }
-        if let Some((metrics, last)) = self.current.partitions.get_mut(&key) {
-            metrics.show(registry, &labels, lag);
-            *last = update;
+        if let Some(metrics) = self.current.partitions.get_mut(&key) {
+            metrics.show(self.series, &labels, lag);
+            metrics.last_update = update;
         }
     }
 
@@ -274,19 +279,19 @@ impl GroupUpdate<'_> {
         let Current { groups, partitions, updates } = &mut *self.current;
         let age_max = if complete { 0 } else { INCOMPLETE_UPDATES_MAX };
         let stays = |last: u64| *updates - last <= age_max;
-        groups.retain(|name, (metrics, last)| {
-            let stays = stays(*last);
+        groups.retain(|name, metrics| {
+            let stays = stays(metrics.last.number);
             if !stays {
                 metrics.end(registry, name);
             }
             stays
         });
-        partitions.retain(|(group, topic, partition), (_, last)| {
-            let stays = stays(*last);
+        partitions.retain(|PartitionKey { group, topic, partition }, metrics| {
+            let stays = stays(metrics.last_update);
             if !stays {
                 let labels = [group.as_str(), topic.as_str(), &partition.to_string()];
-                registry.remove(names::GROUP_LAG, &labels);
-                registry.remove(names::GROUP_LAG_SECONDS, &labels);
+                self.series.lag_records.remove(&labels);
+                self.series.lag_seconds.remove(&labels);
             }
             stays
         });
@@ -298,25 +303,23 @@ impl GroupUpdate<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::ALL;
 
     const P0: PartitionIndex = PartitionIndex::new(0);
 
     fn series(groups_max: u32, partitions_max: u32) -> (Registry, GroupSeries) {
-        let registry = Registry::new();
-        let series = GroupSeries::new(registry.clone(), groups_max, partitions_max);
+        let registry = Registry::new(&ALL);
+        let series = GroupSeries::new(&registry, groups_max, partitions_max);
         (registry, series)
     }
 
     const fn stable(members: usize) -> GroupShown<'static> {
-        let rebalances = 2;
-        let stall = Duration::from_secs(1);
-        let commits = 30;
         GroupShown {
             members,
             state: "stable",
-            rebalances,
-            stall,
-            commits,
+            rebalances: 2,
+            stall: Duration::from_secs(1),
+            commits: 30,
             unknown: 0,
             positions: &[],
             queue: None,

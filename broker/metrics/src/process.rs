@@ -2,10 +2,35 @@
 //! systems without `/proc`.
 
 use std::fs;
+use std::time::Duration;
 
-use super::names;
-use super::registry::{Registry, amount};
-use crate::own_cpu;
+use metrics::Gauge;
+use rustix::process::{Resource, getrlimit};
+use thalweg_base::metrics::{Registry, TimeCounter, amount};
+use thalweg_base::{declare_metrics, own_cpu};
+use thalweg_protocol::TimestampMs;
+
+declare_metrics! {
+    #[derive(Debug)]
+    pub(crate) struct ProcessMetrics {
+        cpu: TimeCounter = "process_cpu_seconds_total", Seconds, [],
+            "CPU time of this process, user and system.";
+        resident: Gauge = "process_resident_memory_bytes", Bytes, [],
+            "Memory of this process in RAM, mapped log files included.";
+        anonymous: Gauge = "thalweg_process_anonymous_memory_bytes", Bytes, [],
+            "Memory of this process in RAM without mapped files.";
+        virtual_memory: Gauge = "process_virtual_memory_bytes", Bytes, [],
+            "Address space of this process: mapped log files, whether in RAM or not, are most of it.";
+        files: Gauge = "process_open_fds", Count, [],
+            "File descriptors that are open.";
+        files_max: Gauge = "process_max_fds", Count, [],
+            "File descriptors that the system allows.";
+        start: Gauge = "process_start_time_seconds", Seconds, [],
+            "When the broker started, since 1970.";
+        threads: Gauge = "thalweg_process_threads", Count, [],
+            "Threads of this process.";
+    }
+}
 
 /// Fields of `/proc/self/status`.
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -17,26 +42,21 @@ struct Figures {
 }
 
 /// Sets the process's figures before each rendering.
-pub(super) fn watch(registry: &Registry) {
-    let cpu = registry.measured(names::PROCESS_CPU, &[]);
-    let resident = registry.gauge(names::PROCESS_MEMORY, &[]);
-    let anonymous = registry.gauge(names::PROCESS_ANONYMOUS, &[]);
-    let virtual_memory = registry.gauge(names::PROCESS_VIRTUAL, &[]);
-    let threads = registry.gauge(names::PROCESS_THREADS, &[]);
-    let files = registry.gauge(names::PROCESS_FILES, &[]);
-    let files_max = registry.gauge(names::PROCESS_FILES_MAX, &[]);
+pub(crate) fn watch(registry: &Registry, started: TimestampMs) {
+    let process = ProcessMetrics::register(registry, &[]);
+    process.start.set(Duration::from_millis(u64::try_from(started.get()).unwrap_or_default()));
     registry.before_render(move || {
         let figures = read();
         if let Some(time) = own_cpu() {
-            cpu.set(time);
+            process.cpu.set(time);
         }
         let gauges = [
-            (&resident, figures.resident_bytes),
-            (&anonymous, figures.anonymous_bytes),
-            (&virtual_memory, figures.virtual_bytes),
-            (&threads, figures.threads),
-            (&files, open_files()),
-            (&files_max, rustix::process::getrlimit(rustix::process::Resource::Nofile).current),
+            (&process.resident, figures.resident_bytes),
+            (&process.anonymous, figures.anonymous_bytes),
+            (&process.virtual_memory, figures.virtual_bytes),
+            (&process.threads, figures.threads),
+            (&process.files, open_files()),
+            (&process.files_max, getrlimit(Resource::Nofile).current),
         ];
         for (gauge, number) in gauges {
             gauge.set(amount(number.unwrap_or_default()));

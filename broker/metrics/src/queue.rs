@@ -1,38 +1,40 @@
 //! The gauges of one queue, which sum the figures of its partitions.
 
 use metrics::Gauge;
+use thalweg_base::metrics::{Labelled, Registry, amount};
+use thalweg_base::{QueueFigures, declare_metrics};
 use thalweg_protocol::native::QueueLimit;
 
-use super::names;
-use super::registry::{Registry, amount};
-use crate::queue_progress::QueueFigures;
+const STATES: [&str; 5] = QueueFigures::STATES;
 
-#[derive(Debug)]
-pub(super) struct QueueGauges {
-    /// One gauge for each state of the records.
-    records: Vec<Gauge>,
-    unexamined: Gauge,
-    dead_jobs: Gauge,
-    lost_jobs: Gauge,
-    oldest_due: Gauge,
-    /// The limits that have a series.
-    limits: Vec<QueueLimit>,
+declare_metrics! {
+    #[derive(Debug)]
+    pub(crate) struct QueueGauges {
+        records for STATES: [Gauge; STATES.len()] =
+            "thalweg_queue_records", Count, ["group", "state"],
+            "Unfinished records of the queue: ready, locked, delayed, waiting or dead.";
+        limited: Labelled<Gauge> = "thalweg_queue_limited_records", Count, ["group", "limit"],
+            "Those of the waiting records that a limit or a pause holds up; no series without such records.";
+        unexamined: Gauge = "thalweg_queue_unexamined_records", Count, ["group"],
+            "Those of the ready records of a long backlog that may turn out to be delayed or waiting.";
+        dead_jobs: Gauge = "thalweg_queue_dead_jobs", Count, ["group"],
+            "Jobs that were finished as dead and not redriven, since the queue's last reset.";
+        lost_jobs: Gauge = "thalweg_queue_lost_jobs", Count, ["group"],
+            "Unfinished jobs that retention has deleted, since the queue's last reset.";
+        oldest_due: Gauge = "thalweg_queue_oldest_due_seconds", Seconds, ["group"],
+            "The time for which the oldest due job has waited for a worker; 0 without such a job.";
+    } with {
+        /// The limits that have a series.
+        limits: Vec<QueueLimit>,
+    }
 }
 
 impl QueueGauges {
-    pub(super) fn new(registry: &Registry, group: &str) -> Self {
-        let records = |state| registry.gauge(names::QUEUE_RECORDS, &[group, state]);
-        Self {
-            records: QueueFigures::STATES.into_iter().map(records).collect(),
-            unexamined: registry.gauge(names::QUEUE_UNEXAMINED, &[group]),
-            dead_jobs: registry.gauge(names::QUEUE_DEAD_JOBS, &[group]),
-            lost_jobs: registry.gauge(names::QUEUE_LOST_JOBS, &[group]),
-            oldest_due: registry.gauge(names::QUEUE_OLDEST_DUE, &[group]),
-            limits: Vec::new(),
-        }
+    pub(crate) fn new(registry: &Registry, group: &str) -> Self {
+        Self::register(registry, &[group], Vec::new())
     }
 
-    pub(super) fn show(&mut self, registry: &Registry, group: &str, partitions: &[QueueFigures]) {
+    pub(crate) fn show(&mut self, partitions: &[QueueFigures]) {
         for (state, gauge) in self.records.iter().enumerate() {
             gauge.set(amount(partitions.iter().map(|it| it.counts()[state]).sum()));
         }
@@ -46,28 +48,11 @@ impl QueueGauges {
             let limited = partitions.iter().filter(|it| it.limit == Some(*limit));
             let count = limited.map(|it| it.limited).sum();
             if count > 0 {
-                registry.gauge(names::QUEUE_LIMITED, &[group, limit.name()]).set(amount(count));
+                self.limited.get(&[limit.name()]).set(amount(count));
                 self.limits.push(*limit);
             } else if shown.contains(limit) {
-                registry.remove(names::QUEUE_LIMITED, &[group, limit.name()]);
+                self.limited.remove(&[limit.name()]);
             }
-        }
-    }
-
-    pub(super) fn end(self, registry: &Registry, group: &str) {
-        for state in QueueFigures::STATES {
-            registry.remove(names::QUEUE_RECORDS, &[group, state]);
-        }
-        for metric in [
-            names::QUEUE_UNEXAMINED,
-            names::QUEUE_DEAD_JOBS,
-            names::QUEUE_LOST_JOBS,
-            names::QUEUE_OLDEST_DUE,
-        ] {
-            registry.remove(metric, &[group]);
-        }
-        for limit in self.limits {
-            registry.remove(names::QUEUE_LIMITED, &[group, limit.name()]);
         }
     }
 }

@@ -1,29 +1,36 @@
-//! Metrics of each kind of request.
+//! Metrics of each kind of request, and of the HTTP API and the console.
 
 use std::sync::OnceLock;
 use std::time::Duration;
 
 use metrics::{Counter, Gauge};
+use thalweg_base::declare_metrics;
+use thalweg_base::metrics::{Histogram, Labelled, Registry, UnderWay};
 use thalweg_protocol::ErrorCode;
 
-use super::connections::UnderWay;
-use super::histogram::Histogram;
-use super::names;
-use super::registry::Registry;
+use crate::buckets::{LATENCIES, PARTS};
 
-/// One kind of request of one protocol, which the released label `door` names.
-#[derive(Debug)]
-pub struct RequestMetrics {
-    registry: Registry,
-    door: &'static str,
-    request: &'static str,
-    answered: Counter,
-    waiting: Gauge,
-    seconds: Histogram,
-    phases: [Histogram; Phase::ALL.len()],
-    /// In the order of [`ErrorCode::ALL`], then one for unknown codes. Most are created with their
-    /// first error: two thousand zeros would make up most of the text.
-    errors: Vec<OnceLock<Counter>>,
+declare_metrics! {
+    /// One kind of request of one protocol, which the released label `door` names.
+    #[derive(Debug)]
+    pub struct RequestMetrics {
+        answered: Counter = "thalweg_requests_total", Count, ["door", "request"],
+            "Requests that were answered, or completed for a client that wants no answer.";
+        error_series: Labelled<Counter> =
+            "thalweg_request_errors_total", Count, ["door", "request", "code"],
+            "Errors in answers, one for each partition or topic that failed.";
+        seconds: Histogram = "thalweg_request_seconds", Seconds in LATENCIES, ["door", "request"],
+            "From the whole request read to the last byte of its answer handed to the socket.";
+        phases for PHASES: [Histogram; PHASES.len()] =
+            "thalweg_request_phase_seconds", Seconds in PARTS, ["door", "request", "phase"],
+            "The time of requests by phase: queue, handling, waiting, sending.";
+        waiting: Gauge = "thalweg_requests_waiting", Count, ["door", "request"],
+            "Requests in flight that wait for a commit, for records, for a disk or for the metadata.";
+    } with {
+        /// In the order of [`ErrorCode::ALL`], then one for unknown codes. Most are created with
+        /// their first error: two thousand zeros would make up most of the text.
+        errors: Vec<OnceLock<Counter>>,
+    }
 }
 
 /// Codes that alerts watch. Their series exist from the start, because `rate` misses the first
@@ -53,34 +60,13 @@ pub enum Phase {
     Sending,
 }
 
-impl Phase {
-    const ALL: [Self; 4] = [Self::Queue, Self::Handling, Self::Waiting, Self::Sending];
-
-    const fn label(self) -> &'static str {
-        match self {
-            Self::Queue => "queue",
-            Self::Handling => "handling",
-            Self::Waiting => "waiting",
-            Self::Sending => "sending",
-        }
-    }
-}
+/// In the order of the variants.
+const PHASES: [&str; 4] = ["queue", "handling", "waiting", "sending"];
 
 impl RequestMetrics {
-    pub(super) fn new(registry: &Registry, door: &'static str, request: &'static str) -> Self {
-        let phase = |phase: Phase| {
-            registry.histogram(names::REQUEST_PHASE_SECONDS, &[door, request, phase.label()])
-        };
-        let metrics = Self {
-            registry: registry.clone(),
-            door,
-            request,
-            answered: registry.counter(names::REQUESTS, &[door, request]),
-            waiting: registry.gauge(names::REQUESTS_WAITING, &[door, request]),
-            seconds: registry.histogram(names::REQUEST_SECONDS, &[door, request]),
-            phases: Phase::ALL.map(phase),
-            errors: (0..=ErrorCode::ALL.len()).map(|_| OnceLock::new()).collect(),
-        };
+    pub(crate) fn new(registry: &Registry, door: &'static str, request: &'static str) -> Self {
+        let errors = (0..=ErrorCode::ALL.len()).map(|_| OnceLock::new()).collect();
+        let metrics = Self::register(registry, &[door, request], errors);
         for code in WATCHED_CODES {
             metrics.errors(code);
         }
@@ -89,14 +75,7 @@ impl RequestMetrics {
 
     /// A request has left a phase after this time.
     pub fn spent(&self, phase: Phase, took: Duration) {
-        let [queue, handling, waiting, sending] = &self.phases;
-        let histogram = match phase {
-            Phase::Queue => queue,
-            Phase::Handling => handling,
-            Phase::Waiting => waiting,
-            Phase::Sending => sending,
-        };
-        histogram.record_time(took);
+        self.phases[phase as usize].record_time(took);
     }
 
     /// A request waits until the returned guard is dropped.
@@ -126,8 +105,29 @@ impl RequestMetrics {
         let counter = self.errors.get(known.unwrap_or(ErrorCode::ALL.len()))?;
         let create = || {
             let code = known.map_or_else(|| "Unknown".to_owned(), |_| format!("{code:?}"));
-            self.registry.counter(names::REQUEST_ERRORS, &[self.door, self.request, &code])
+            self.error_series.get(&[&code])
         };
         Some(counter.get_or_init(create))
+    }
+}
+
+const STATUS_CLASSES: [&str; 4] = ["2xx", "3xx", "4xx", "5xx"];
+
+declare_metrics! {
+    #[derive(Debug)]
+    pub struct HttpMetrics {
+        pub requests_in_flight: Gauge = "thalweg_http_requests_in_flight", Count, [],
+            "Requests to the HTTP API and the console that are being served, with streams.";
+        responses for STATUS_CLASSES: [Counter; STATUS_CLASSES.len()] =
+            "thalweg_http_responses_total", Count, ["status"],
+            "Responses of the HTTP API and the console, by the class of their status.";
+    }
+}
+
+impl HttpMetrics {
+    pub fn responded(&self, status: u16) {
+        if let Some(counter) = self.responses.get(usize::from(status / 100).saturating_sub(2)) {
+            counter.increment(1);
+        }
     }
 }

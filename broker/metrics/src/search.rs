@@ -1,26 +1,16 @@
 //! Metrics of searches for records.
 
 use metrics::{Counter, Gauge};
+use thalweg_base::declare_metrics;
 
-use super::names;
-use super::registry::Registry;
-
-#[derive(Debug)]
-pub struct SearchMetrics {
-    /// Running and waiting requests.
-    pub searches: Gauge,
-    /// Of logs and key indexes.
-    pub read_bytes: Counter,
-    /// Not read, because a key index ruled them out.
-    pub skipped_offsets: Counter,
-}
-
-impl SearchMetrics {
-    pub(super) fn new(registry: &Registry) -> Self {
-        Self {
-            searches: registry.gauge(names::SEARCHES, &[]),
-            read_bytes: registry.counter(names::SEARCH_READ_BYTES, &[]),
-            skipped_offsets: registry.counter(names::SEARCH_SKIPPED_OFFSETS, &[]),
-        }
+declare_metrics! {
+    #[derive(Debug)]
+    pub struct SearchMetrics {
+        pub searches: Gauge = "thalweg_searches", Count, [],
+            "Requests to find records that are running or waiting.";
+        pub read_bytes: Counter = "thalweg_search_read_bytes_total", Bytes, [],
+            "Bytes of logs and key indexes that searches have read.";
+        pub skipped_offsets: Counter = "thalweg_search_skipped_offsets_total", Count, [],
+            "Offsets that searches did not have to read, because a key index ruled them out.";
     }
 }

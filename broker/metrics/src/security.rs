@@ -7,12 +7,11 @@ use std::sync::Mutex;
 use std::time::Duration;
 
 use metrics::{Counter, Gauge};
+use thalweg_base::config::Login;
+use thalweg_base::declare_metrics;
+use thalweg_base::metrics::{Labelled, Registry, TimeCounter};
 use thalweg_foundation::MutexExt;
 use thalweg_protocol::TimestampMs;
-
-use super::names;
-use super::registry::Registry;
-use crate::config::Login;
 
 /// The end of a login.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -51,96 +50,95 @@ pub enum QuotaKind {
 /// In the order of the variants.
 const QUOTA_KINDS: [&str; 3] = ["produce", "fetch", "request"];
 
-#[derive(Debug)]
-pub struct SecurityMetrics {
-    registry: Registry,
-    /// The end of each server certificate, by its file.
-    certificates: Mutex<BTreeMap<PathBuf, TimestampMs>>,
-    /// The responses and the seconds of each kind of quota.
-    throttled: [(Counter, Gauge); QUOTA_KINDS.len()],
-    /// Logins that waited because of earlier failures of their address.
-    pub logins_delayed: Counter,
-    /// Running and waiting.
-    pub password_checks: Gauge,
-    pub tls_connections: Gauge,
-    pub denied: Counter,
-    /// Denials that `access.mode = "report"` has only logged.
-    pub would_deny: Counter,
-    pub users: Gauge,
-    pub acls: Gauge,
-    pub quotas: Gauge,
-    pub audit_dropped: Counter,
-    pub audit_write_failures: Counter,
-    pub reloads: Counter,
-    /// Groups of changed files that cannot be used.
-    pub reloads_failing: Gauge,
+const REFRESH_OUTCOMES: [&str; 2] = ["succeeded", "failed"];
+
+declare_metrics! {
+    #[derive(Debug)]
+    pub struct SecurityMetrics {
+        pub tls_connections: Gauge = "thalweg_tls_connections", Count, [],
+            "Open connections that use TLS.";
+        tls_failures for TLS_FAILURES: Labelled<Counter> =
+            "thalweg_tls_failures_total", Count, ["cause"],
+            "Connections that were closed because of TLS: `plain_client`, `tls_client` on a plain port, `certificate` or `handshake`.";
+        certificate_expiry: Labelled<Gauge> =
+            "thalweg_certificate_expiry_timestamp_seconds", Seconds, ["file"],
+            "When the server certificate that is in use expires, in seconds since 1970.";
+        pub reloads: Counter = "thalweg_reloads_total", Count, [],
+            "Changed certificates, secrets, passwords and token keys that came into use without a restart.";
+        // Files that belong together count once.
+        pub reloads_failing: Gauge = "thalweg_reloads_failing", Count, [],
+            "Changed certificates, secrets, passwords and token keys that cannot be used; the earlier ones stay in use.";
+        logins: Labelled<Counter> = "thalweg_logins_total", Count, ["mechanism", "outcome"],
+            "Logins that `succeeded`, `failed` or were `abandoned`.";
+        pub logins_delayed: Counter = "thalweg_logins_delayed_total", Count, [],
+            "Logins that had to wait because many from their address have failed.";
+        pub password_checks: Gauge = "thalweg_password_checks", Count, [],
+            "Checks of passwords that run or wait.";
+        oidc_refreshes for REFRESH_OUTCOMES: Labelled<Counter> =
+            "thalweg_oidc_key_refreshes_total", Count, ["outcome"],
+            "Attempts to fetch the keys of the OIDC provider.";
+        pub denied for ["enforce"],
+        pub would_deny for ["report"]: Counter = "thalweg_access_denials_total", Count, ["mode"],
+            "Missing rights: refused in the mode `enforce`, only logged in the mode `report`.";
+        pub users: Gauge = "thalweg_users", Count, [],
+            "Users with a password in the cluster.";
+        pub acls: Gauge = "thalweg_acls", Count, [],
+            "ACLs in the cluster.";
+        pub quotas: Gauge = "thalweg_quotas", Count, [],
+            "Quotas in the cluster: each limit of a user or client id counts.";
+        throttled_responses for QUOTA_KINDS: [Counter; QUOTA_KINDS.len()] =
+            "thalweg_throttled_responses_total", Count, ["quota"],
+            "Responses with a throttle time.";
+        throttled_time for QUOTA_KINDS: [TimeCounter; QUOTA_KINDS.len()] =
+            "thalweg_throttled_seconds_total", Seconds, ["quota"],
+            "The sum of the throttle times of responses.";
+        pub audit_dropped: Counter = "thalweg_audit_dropped_total", Count, [],
+            "Logins and denials that are missing in the audit log because there were too many.";
+        pub audit_write_failures: Counter = "thalweg_audit_write_failures_total", Count, [],
+            "Lines that went to the broker's log because `audit.file` could not be written.";
+    } with {
+        /// The end of each server certificate, by its file.
+        certificates: Mutex<BTreeMap<PathBuf, TimestampMs>>,
+    }
 }
 
 impl SecurityMetrics {
-    pub(super) fn new(registry: &Registry) -> Self {
+    pub(crate) fn new(registry: &Registry) -> Self {
+        let metrics = Self::register(registry, &[], Mutex::default());
         // Created now, because `rate` misses the first event if that creates the series.
         for login in Login::ALL {
             for outcome in LOGIN_OUTCOMES {
-                registry.counter(names::LOGINS, &[login.name(), outcome]).increment(0);
+                metrics.logins.get(&[login.name(), outcome]).increment(0);
             }
         }
-        for cause in TLS_FAILURES {
-            registry.counter(names::TLS_FAILURES, &[cause]).increment(0);
-        }
-        for outcome in ["succeeded", "failed"] {
-            registry.counter(names::OIDC_REFRESHES, &[outcome]).increment(0);
-        }
-        let throttled = |kind| {
-            let responses = registry.counter(names::THROTTLED, &[kind]);
-            (responses, registry.measured(names::THROTTLED_SECONDS, &[kind]))
-        };
-        Self {
-            registry: registry.clone(),
-            certificates: Mutex::default(),
-            throttled: QUOTA_KINDS.map(throttled),
-            logins_delayed: registry.counter(names::LOGINS_DELAYED, &[]),
-            password_checks: registry.gauge(names::PASSWORD_CHECKS, &[]),
-            tls_connections: registry.gauge(names::TLS_CONNECTIONS, &[]),
-            denied: registry.counter(names::DENIALS, &["enforce"]),
-            would_deny: registry.counter(names::DENIALS, &["report"]),
-            users: registry.gauge(names::USERS, &[]),
-            acls: registry.gauge(names::ACLS, &[]),
-            quotas: registry.gauge(names::QUOTAS, &[]),
-            audit_dropped: registry.counter(names::AUDIT_DROPPED, &[]),
-            audit_write_failures: registry.counter(names::AUDIT_WRITE_FAILURES, &[]),
-            reloads: registry.counter(names::RELOADS, &[]),
-            reloads_failing: registry.gauge(names::RELOADS_FAILING, &[]),
-        }
+        metrics
     }
 
     pub fn login(&self, login: Login, outcome: LoginOutcome) {
         let labels = [login.name(), LOGIN_OUTCOMES[outcome as usize]];
-        self.registry.counter(names::LOGINS, &labels).increment(1);
+        self.logins.get(&labels).increment(1);
     }
 
     pub fn tls_failed(&self, failure: TlsFailure) {
-        self.registry.counter(names::TLS_FAILURES, &[TLS_FAILURES[failure as usize]]).increment(1);
+        self.tls_failures.get(&[TLS_FAILURES[failure as usize]]).increment(1);
     }
 
     /// The keys of the OIDC provider were fetched, or could not be.
     pub fn oidc_refreshed(&self, is_ok: bool) {
         let outcome = if is_ok { "succeeded" } else { "failed" };
-        self.registry.counter(names::OIDC_REFRESHES, &[outcome]).increment(1);
+        self.oidc_refreshes.get(&[outcome]).increment(1);
     }
 
     /// A response got this throttle time.
     pub fn throttled(&self, kind: QuotaKind, time: Duration) {
-        let (responses, seconds) = &self.throttled[kind as usize];
-        responses.increment(1);
-        seconds.increment(time);
+        self.throttled_responses[kind as usize].increment(1);
+        self.throttled_time[kind as usize].increment(time);
     }
 
     /// The server certificate from `file` that is in use ends `at` this time.
     pub fn certificate_expires(&self, file: &Path, at: TimestampMs) {
         let since_1970 = Duration::from_millis(u64::try_from(at.get()).unwrap_or_default());
-        self.registry
-            .gauge(names::CERTIFICATE_EXPIRY, &[&file.display().to_string()])
-            .set(since_1970);
+        self.certificate_expiry.get(&[&file.display().to_string()]).set(since_1970);
         self.certificates.locked().insert(file.to_owned(), at);
     }
 

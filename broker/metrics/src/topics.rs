@@ -8,72 +8,45 @@ use std::ops::Deref;
 use std::sync::{Arc, Mutex};
 
 use metrics::{Counter, Gauge};
+use thalweg_base::declare_metrics;
+use thalweg_base::metrics::{Registry, amount};
 use thalweg_foundation::MutexExt;
 use thalweg_protocol::{Offset, PartitionIndex, TopicName};
-
-use super::names::{self, Metric};
-use super::registry::{Registry, amount};
 
 /// Stands for all topics beyond the maximum. It is not a valid topic name.
 const OTHER: &str = "(other)";
 
-const OF_TOPIC: [&Metric; 11] = [
-    names::PRODUCED_BYTES,
-    names::PRODUCED_RECORDS,
-    names::PRODUCED_BATCHES,
-    names::ACKNOWLEDGED_BATCHES,
-    names::DUPLICATE_BATCHES,
-    names::ABORTED_ORPHANS,
-    names::DISPLACED_PRODUCERS,
-    names::FETCHED_BYTES,
-    names::FETCHED_RECORDS,
-    names::COLD_FETCHED_BYTES,
-    names::FOLLOWER_FETCHED_BYTES,
-];
-
-const OF_PARTITION: [&Metric; 5] =
-    [names::LOG_START, names::LAST_STABLE, names::HIGH_WATERMARK, names::LOG_END, names::LOG_BYTES];
-
-#[derive(Debug)]
-pub struct TopicMetrics {
-    /// Of batches as stored, so compressed.
-    pub produced_bytes: Counter,
-    pub produced_records: Counter,
-    pub produced_batches: Counter,
-    /// Batches acknowledged with the `acks` that the producer requested.
-    pub acknowledged_batches: Counter,
-    /// Repeated batches, which are not stored again.
-    pub duplicate_batches: Counter,
-    /// Open transactions that were aborted because no coordinator knew them.
-    pub aborted_orphans: Counter,
-    /// Producers that have expired early because of the limit of their partition.
-    pub displaced_producers: Counter,
-    pub fetched_bytes: Counter,
-    pub fetched_records: Counter,
-    /// The part of `fetched_bytes` that was read from disk.
-    pub cold_fetched_bytes: Counter,
-    /// The part of `fetched_bytes` that this broker sent as a follower.
-    pub follower_fetched_bytes: Counter,
+declare_metrics! {
+    #[derive(Debug)]
+    pub struct TopicMetrics {
+        pub produced_bytes: Counter = "thalweg_produced_bytes_total", Bytes, ["topic"],
+            "Bytes of batches appended, as stored.";
+        pub produced_records: Counter = "thalweg_produced_records_total", Count, ["topic"],
+            "Records appended.";
+        pub produced_batches: Counter = "thalweg_produced_batches_total", Count, ["topic"],
+            "Batches appended.";
+        pub acknowledged_batches: Counter = "thalweg_acknowledged_batches_total", Count, ["topic"],
+            "Batches acknowledged as their producer asked.";
+        pub duplicate_batches: Counter = "thalweg_duplicate_batches_total", Count, ["topic"],
+            "Repeated batches, which were not stored again.";
+        pub aborted_orphans: Counter = "thalweg_aborted_orphans_total", Count, ["topic"],
+            "Open transactions that a leader has aborted because no coordinator knew them.";
+        pub displaced_producers: Counter =
+            "thalweg_producers_expired_early_total", Count, ["topic"],
+            "Producers that a replica has forgotten early because of the limit of its partition.";
+        pub fetched_bytes: Counter = "thalweg_fetched_bytes_total", Bytes, ["topic"],
+            "Bytes of batches sent to readers.";
+        pub fetched_records: Counter = "thalweg_fetched_records_total", Count, ["topic"],
+            "Records in batches sent to readers, counted by offset: those removed by compaction are included.";
+        pub cold_fetched_bytes: Counter = "thalweg_cold_fetched_bytes_total", Bytes, ["topic"],
+            "Bytes of batches that had to be read from the disk before they were sent.";
+        pub follower_fetched_bytes: Counter =
+            "thalweg_follower_fetched_bytes_total", Bytes, ["topic"],
+            "Bytes of batches that this broker sent as a follower, to readers in its rack.";
+    }
 }
 
 impl TopicMetrics {
-    fn new(registry: &Registry, topic: &str) -> Self {
-        let counter = |metric| registry.counter(metric, &[topic]);
-        Self {
-            produced_bytes: counter(names::PRODUCED_BYTES),
-            produced_records: counter(names::PRODUCED_RECORDS),
-            produced_batches: counter(names::PRODUCED_BATCHES),
-            acknowledged_batches: counter(names::ACKNOWLEDGED_BATCHES),
-            duplicate_batches: counter(names::DUPLICATE_BATCHES),
-            aborted_orphans: counter(names::ABORTED_ORPHANS),
-            displaced_producers: counter(names::DISPLACED_PRODUCERS),
-            fetched_bytes: counter(names::FETCHED_BYTES),
-            fetched_records: counter(names::FETCHED_RECORDS),
-            cold_fetched_bytes: counter(names::COLD_FETCHED_BYTES),
-            follower_fetched_bytes: counter(names::FOLLOWER_FETCHED_BYTES),
-        }
-    }
-
     /// A batch was appended.
     pub fn produced(&self, bytes: u64, records: u64) {
         self.produced_batches.increment(1);
@@ -115,7 +88,7 @@ impl Drop for TopicSeries {
 
 /// The series of all topics. Clones share them.
 #[derive(Clone, Debug)]
-pub(super) struct Topics {
+pub(crate) struct Topics {
     registry: Registry,
     series_max: usize,
     /// A panic can only leave a count too high, which keeps a series.
@@ -124,65 +97,77 @@ pub(super) struct Topics {
 
 #[derive(Debug, Default)]
 struct CurrentTopics {
-    /// At most `series_max`, each with its number of [`TopicSeries`].
-    topics: HashMap<TopicName, (Arc<TopicMetrics>, usize)>,
+    /// At most `series_max`.
+    topics: HashMap<TopicName, SharedTopic>,
     /// Created with the first topic beyond the maximum.
     other: Option<Arc<TopicMetrics>>,
 }
 
+#[derive(Debug)]
+struct SharedTopic {
+    figures: Arc<TopicMetrics>,
+    /// The number of its [`TopicSeries`].
+    replicas: usize,
+}
+
 impl Topics {
-    pub(super) fn new(registry: Registry, series_max: u32) -> Self {
+    pub(crate) fn new(registry: Registry, series_max: u32) -> Self {
         let series_max = usize::try_from(series_max).unwrap_or(usize::MAX);
         Self { registry, series_max, current: Arc::default() }
     }
 
-    pub(super) fn get(&self, name: &TopicName) -> TopicSeries {
+    pub(crate) fn get(&self, name: &TopicName) -> TopicSeries {
         let mut current = self.current.locked();
         if !current.topics.contains_key(name) && current.topics.len() >= self.series_max {
-            let other = || Arc::new(TopicMetrics::new(&self.registry, OTHER));
+            let other = || Arc::new(TopicMetrics::register(&self.registry, &[OTHER]));
             let figures = Arc::clone(current.other.get_or_insert_with(other));
             return TopicSeries { figures, own: None };
         }
-        let new = || (Arc::new(TopicMetrics::new(&self.registry, name.as_str())), 0);
-        let (figures, replicas) = current.topics.entry(name.clone()).or_insert_with(new);
+        let new = || SharedTopic {
+            figures: Arc::new(TopicMetrics::register(&self.registry, &[name.as_str()])),
+            replicas: 0,
+        };
+        let SharedTopic { figures, replicas } =
+            current.topics.entry(name.clone()).or_insert_with(new);
         *replicas += 1;
         TopicSeries { figures: Arc::clone(figures), own: Some((self.clone(), name.clone())) }
     }
 
     fn release(&self, name: &TopicName) {
         let mut current = self.current.locked();
-        let Some((_, replicas)) = current.topics.get_mut(name) else { return };
+        let Some(SharedTopic { replicas, .. }) = current.topics.get_mut(name) else { return };
         *replicas -= 1;
         if *replicas == 0 {
             current.topics.remove(name);
             // Before the lock is released, so that these are not the new series of a topic that is
             // created again.
-            for metric in OF_TOPIC {
-                self.registry.remove(metric, &[name.as_str()]);
-            }
+            self.registry.remove(TopicMetrics::METRICS, &[name.as_str()]);
         }
     }
 }
 
-/// The series of all partitions. Clones share them.
-#[derive(Clone, Debug)]
-pub(super) struct Partitions {
-    registry: Registry,
-    series_max: usize,
-    /// At most `series_max`, each with its number of [`PartitionMetrics`]: a deleted partition may
-    /// still be read when one with the same name is created.
-    current: Arc<Mutex<HashMap<(TopicName, PartitionIndex), usize>>>,
-    without_series: Gauge,
+declare_metrics! {
+    /// The series of all partitions. Clones share them.
+    #[derive(Clone, Debug)]
+    pub(crate) struct Partitions {
+        without_series: Gauge = "thalweg_partitions_without_series", Count, [],
+            "Replicas beyond `metrics.partition_series_max`: their logs count only in the directory's sums.";
+    } with {
+        registry: Registry,
+        series_max: usize,
+        /// At most `series_max`, each with its number of [`PartitionMetrics`]: a deleted partition
+        /// may still be read when one with the same name is created.
+        current: Arc<Mutex<HashMap<(TopicName, PartitionIndex), usize>>>,
+    }
 }
 
 impl Partitions {
-    pub(super) fn new(registry: Registry, series_max: u32) -> Self {
+    pub(crate) fn new(registry: &Registry, series_max: u32) -> Self {
         let series_max = usize::try_from(series_max).unwrap_or(usize::MAX);
-        let without_series = registry.gauge(names::PARTITIONS_WITHOUT_SERIES, &[]);
-        Self { registry, series_max, current: Arc::default(), without_series }
+        Self::register(registry, &[], registry.clone(), series_max, Arc::default())
     }
 
-    pub(super) fn get(&self, topic: &TopicName, partition: PartitionIndex) -> PartitionMetrics {
+    pub(crate) fn get(&self, topic: &TopicName, partition: PartitionIndex) -> PartitionMetrics {
         let mut current = self.current.locked();
         let key = (topic.clone(), partition);
         if !current.contains_key(&key) && current.len() >= self.series_max {
@@ -191,7 +176,7 @@ impl Partitions {
         }
         *current.entry(key.clone()).or_default() += 1;
         let labels = [topic.as_str(), &partition.to_string()];
-        let gauges = Some(OF_PARTITION.map(|metric| self.registry.gauge(metric, &labels)));
+        let gauges = Some(PartitionGauges::register(&self.registry, &labels));
         PartitionMetrics { gauges, partitions: self.clone(), key }
     }
 
@@ -202,18 +187,33 @@ impl Partitions {
         if *replicas == 0 {
             current.remove(key);
             let labels = [key.0.as_str(), &key.1.to_string()];
-            for metric in OF_PARTITION {
-                self.registry.remove(metric, &labels);
-            }
+            self.registry.remove(PartitionGauges::METRICS, &labels);
         }
+    }
+}
+
+declare_metrics! {
+    #[derive(Debug)]
+    pub(crate) struct PartitionGauges {
+        log_start: Gauge = "thalweg_partition_log_start_offset", Count, ["topic", "partition"],
+            "The first offset that can be read.";
+        last_stable: Gauge = "thalweg_partition_last_stable_offset", Count, ["topic", "partition"],
+            "Consumers of committed transactions read below this offset. An open transaction holds it below the high watermark.";
+        high_watermark: Gauge =
+            "thalweg_partition_high_watermark_offset", Count, ["topic", "partition"],
+            "Consumers read below this offset.";
+        log_end: Gauge = "thalweg_partition_log_end_offset", Count, ["topic", "partition"],
+            "The offset of the next record.";
+        log_bytes: Gauge = "thalweg_partition_log_bytes", Bytes, ["topic", "partition"],
+            "Size of the log without preallocated blocks.";
     }
 }
 
 /// The series of one partition; they end when it is dropped.
 #[derive(Debug)]
 pub struct PartitionMetrics {
-    /// Those of [`OF_PARTITION`]; `None` beyond the maximum.
-    gauges: Option<[Gauge; OF_PARTITION.len()]>,
+    /// `None` beyond the maximum.
+    gauges: Option<PartitionGauges>,
     partitions: Partitions,
     key: (TopicName, PartitionIndex),
 }
@@ -229,16 +229,13 @@ pub struct PartitionFigures {
 
 impl PartitionMetrics {
     pub fn show(&self, figures: &PartitionFigures) {
-        let Some([log_start, last_stable, high_watermark, log_end, log_bytes]) = &self.gauges
-        else {
-            return;
-        };
+        let Some(gauges) = &self.gauges else { return };
         let offset = |offset: Offset| amount(u64::try_from(offset.get()).unwrap_or_default());
-        log_start.set(offset(figures.log_start));
-        last_stable.set(offset(figures.last_stable_offset));
-        high_watermark.set(offset(figures.high_watermark));
-        log_end.set(offset(figures.log_end));
-        log_bytes.set(amount(figures.log_bytes));
+        gauges.log_start.set(offset(figures.log_start));
+        gauges.last_stable.set(offset(figures.last_stable_offset));
+        gauges.high_watermark.set(offset(figures.high_watermark));
+        gauges.log_end.set(offset(figures.log_end));
+        gauges.log_bytes.set(amount(figures.log_bytes));
     }
 }
 

@@ -3,54 +3,42 @@
 use std::fmt::{Display, Write};
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 
-use thalweg_base::metrics::{Kind, Metric, Unit};
+use thalweg_base::declare_metrics;
+use thalweg_base::metrics::Metric;
 use thalweg_foundation::MutexExt;
 use thalweg_operations::migration::{CopyState, MigrationStatus};
 use thalweg_protocol::TimestampMs;
 
 use crate::context::Figures;
 
-macro_rules! metrics {
-    ($($name:ident = $kind:ident, $text:literal, $unit:ident, [$($label:literal),*], $help:literal;)*) => {
-        $(
-            const $name: &Metric = &Metric {
-                name: $text,
-                kind: Kind::$kind,
-                unit: Unit::$unit,
-                labels: &[$($label),*],
-                help: $help,
-            };
-        )*
-
-        /// All metrics of a copier.
-        pub const METRICS: &[&Metric] = &[$($name),*];
-    };
-}
-
-metrics! {
-    TOPICS = Gauge, "thalweg_migrate_topics", Count, ["state"], "Mirrors in each state.";
-    STOPPED = Gauge, "thalweg_migrate_topic_stopped", Count, ["topic", "reason"],
-        "1 for each mirror that has stopped; the reason is its state.";
-    LAG_RECORDS = Gauge, "thalweg_migrate_lag_records", Count, ["topic"],
-        "Offsets that the source had beyond the mirror's ends at the last fetch.";
-    LAG_SECONDS = Gauge, "thalweg_migrate_lag_seconds", Seconds, ["topic"],
-        "The time since the mirror last had all records of the source. It also grows while the source is unreachable.";
-    COPIED_BYTES = Counter, "thalweg_migrate_copied_bytes_total", Bytes, [],
-        "Bytes of the batches that this copier has appended.";
-    COPIED_RECORDS = Counter, "thalweg_migrate_copied_records_total", Count, [],
-        "Records and markers that this copier has appended.";
-    SKIPPED = Counter, "thalweg_migrate_skipped_records_total", Count, ["topic"],
-        "Offsets that the source has deleted before they were copied.";
-    ROUND_AGE = Gauge, "thalweg_migrate_round_age_seconds", Seconds, ["round"],
-        "The time since the last complete round for topics, or for groups.";
-    ERRORS = Counter, "thalweg_migrate_errors_total", Count, ["side"],
-        "Failed requests to the source or the target, counted for each partition.";
-    IN_BOTH = Gauge, "thalweg_migrate_groups_in_both_clusters", Count, [],
-        "Groups that have moved to the target, and have committed in the source within ten minutes.";
-    AFTER_PROMOTION = Gauge, "thalweg_migrate_records_after_promotion", Count, ["topic"],
-        "Offsets that only the source has, in a promoted topic.";
-    DIFFERENCES = Gauge, "thalweg_migrate_differences", Count, [],
-        "Topics, groups and ACLs that are neither copied nor excluded, and promoted topics with records left in the source.";
+declare_metrics! {
+    /// All metrics of a copier.
+    pub const METRICS {
+        TOPICS: Gauge = "thalweg_migrate_topics", Count, ["state"],
+            "Mirrors in each state.";
+        STOPPED: Gauge = "thalweg_migrate_topic_stopped", Count, ["topic", "reason"],
+            "1 for each mirror that has stopped; the reason is its state.";
+        LAG_RECORDS: Gauge = "thalweg_migrate_lag_records", Count, ["topic"],
+            "Offsets that the source had beyond the mirror's ends at the last fetch.";
+        LAG_SECONDS: Gauge = "thalweg_migrate_lag_seconds", Seconds, ["topic"],
+            "The time since the mirror last had all records of the source. It also grows while the source is unreachable.";
+        COPIED_BYTES: Counter = "thalweg_migrate_copied_bytes_total", Bytes, [],
+            "Bytes of the batches that this copier has appended.";
+        COPIED_RECORDS: Counter = "thalweg_migrate_copied_records_total", Count, [],
+            "Records and markers that this copier has appended.";
+        SKIPPED: Counter = "thalweg_migrate_skipped_records_total", Count, ["topic"],
+            "Offsets that the source has deleted before they were copied.";
+        ROUND_AGE: Gauge = "thalweg_migrate_round_age_seconds", Seconds, ["round"],
+            "The time since the last complete round for topics, or for groups.";
+        ERRORS: Counter = "thalweg_migrate_errors_total", Count, ["side"],
+            "Failed requests to the source or the target, counted for each partition.";
+        IN_BOTH: Gauge = "thalweg_migrate_groups_in_both_clusters", Count, [],
+            "Groups that have moved to the target, and have committed in the source within ten minutes.";
+        AFTER_PROMOTION: Gauge = "thalweg_migrate_records_after_promotion", Count, ["topic"],
+            "Offsets that only the source has, in a promoted topic.";
+        DIFFERENCES: Gauge = "thalweg_migrate_differences", Count, [],
+            "Topics, groups and ACLs that are neither copied nor excluded, and promoted topics with records left in the source.";
+    }
 }
 
 /// The names of topics and states need no escaping.
@@ -64,7 +52,7 @@ impl Text {
         series: impl IntoIterator<Item = (Vec<&'a str>, V)>,
     ) {
         let Metric { name, help, .. } = metric;
-        let kind = if metric.kind == Kind::Counter { "counter" } else { "gauge" };
+        let kind = metric.kind.name();
         _ = writeln!(self.0, "# HELP {name} {help}\n# TYPE {name} {kind}");
         for (values, value) in series {
             let labels =

@@ -1,18 +1,23 @@
-//! The reference of a broker's metrics, from their declarations.
+//! The reference of the metrics of a broker and of a copier, from their declarations.
 
-use thalweg_broker::metrics::{ALL, Kind};
+use thalweg_broker::metrics::{ALL, Metric};
 
 use super::page::{Page, codes, table};
 
+fn table_of(metrics: &[&Metric]) -> String {
+    let rows = metrics.iter().map(|metric| {
+        let kind = metric.kind.name().to_owned();
+        [codes([metric.name]), kind, codes(metric.labels), metric.help.to_owned()]
+    });
+    table(["metric", "kind", "labels", "meaning"], rows)
+}
+
 #[test]
 fn page_of_metrics_is_current() {
-    let rows = ALL.iter().map(|metric| {
-        let kind = match metric.kind {
-            Kind::Counter => "counter",
-            Kind::Gauge => "gauge",
-            Kind::Histogram(_) => "histogram",
-        };
-        [codes([metric.name]), kind.to_owned(), codes(metric.labels), metric.help.to_owned()]
-    });
-    Page::read("metrics").compare(&table(["metric", "kind", "labels", "meaning"], rows));
+    Page::read("metrics").compare(&table_of(&ALL));
+}
+
+#[test]
+fn metrics_of_the_copier_are_current() {
+    Page::read("migration-reference").compare(&table_of(thalweg_migration::METRICS));
 }

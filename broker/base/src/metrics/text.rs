@@ -1,16 +1,28 @@
 //! Prometheus' text format, version 0.0.4.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::Ordering;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use metrics_exporter_prometheus::formatting::{
     sanitize_label_value, write_help_line, write_metric_line, write_type_line,
 };
 
-use super::histogram::Counts;
-use super::names::{Kind, Metric, Unit};
-use super::number::Number;
+use super::declaration::{Metric, Unit};
+use super::histogram::{Counts, Histogram};
+
+/// The content type of this text.
+pub const CONTENT_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";
+
+/// The value of one series.
+#[derive(Clone, Debug)]
+pub(super) enum Number {
+    Whole(Arc<AtomicU64>),
+    /// The bits of an `f64`.
+    Real(Arc<AtomicU64>),
+    Samples(Histogram),
+}
 
 /// The labels of one series, each as `name="value"`.
 pub(super) type Labels = Vec<String>;
@@ -20,13 +32,8 @@ pub(super) fn write_metric(text: &mut String, metric: &Metric, series: &BTreeMap
     if series.is_empty() {
         return;
     }
-    let kind = match metric.kind {
-        Kind::Counter => "counter",
-        Kind::Gauge => "gauge",
-        Kind::Histogram(_) => "histogram",
-    };
     write_help_line(text, metric.name, metric.help);
-    write_type_line(text, metric.name, kind);
+    write_type_line(text, metric.name, metric.kind.name());
     for (labels, number) in series {
         match number {
             Number::Whole(whole) => {
@@ -60,7 +67,7 @@ fn write_sample(
     labels: &Labels,
     value: impl std::fmt::Display,
 ) {
-    // The names in `names` include the unit.
+    // The declared names include the unit.
     write_metric_line(text, metric.name, suffix, labels, None::<(&str, &str)>, value, None);
 }
 
@@ -72,9 +79,8 @@ fn in_unit(unit: Unit, sample: u64) -> String {
     }
 }
 
-/// The labels of one series of `metric`.
+/// The first labels of `metric`, with these values.
 pub(super) fn labels(metric: &Metric, values: &[&str]) -> Labels {
-    assert_eq!(metric.labels.len(), values.len(), "{} has other labels", metric.name);
     let label = |(name, value): (&&str, &&str)| {
         // `sanitize_label_value` mistakes two backslashes for a single escaped one. Without this,
         // two directories or groups could get the same series, and Prometheus would reject the
@@ -83,82 +89,4 @@ pub(super) fn labels(metric: &Metric, values: &[&str]) -> Labels {
         format!("{name}=\"{value}\"")
     };
     metric.labels.iter().zip(values).map(label).collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use std::time::Duration;
-
-    use super::super::names;
-    use super::super::registry::Registry;
-
-    /// Pins the text that dashboards, rules and scripts of users read.
-    const EXACT: &str = r#"# HELP process_cpu_seconds_total CPU time of this process, user and system.
-# TYPE process_cpu_seconds_total counter
-process_cpu_seconds_total 0.25
-# HELP thalweg_compaction_seconds Duration of successful runs, including throttling.
-# TYPE thalweg_compaction_seconds histogram
-thalweg_compaction_seconds_bucket{le="0.01"} 1
-thalweg_compaction_seconds_bucket{le="0.05"} 1
-thalweg_compaction_seconds_bucket{le="0.1"} 1
-thalweg_compaction_seconds_bucket{le="0.5"} 1
-thalweg_compaction_seconds_bucket{le="1"} 1
-thalweg_compaction_seconds_bucket{le="5"} 2
-thalweg_compaction_seconds_bucket{le="10"} 2
-thalweg_compaction_seconds_bucket{le="30"} 2
-thalweg_compaction_seconds_bucket{le="60"} 2
-thalweg_compaction_seconds_bucket{le="300"} 2
-thalweg_compaction_seconds_bucket{le="600"} 2
-thalweg_compaction_seconds_bucket{le="1800"} 2
-thalweg_compaction_seconds_bucket{le="3600"} 2
-thalweg_compaction_seconds_bucket{le="+Inf"} 3
-thalweg_compaction_seconds_sum 4002.000000001
-thalweg_compaction_seconds_count 3
-# HELP thalweg_log_directory_state 1 for the state that it is in, 0 for the others.
-# TYPE thalweg_log_directory_state gauge
-thalweg_log_directory_state{directory="/b",state="offline"} 0
-thalweg_log_directory_state{directory="/b",state="online"} 1
-# HELP thalweg_sync_logs Logs in one group commit.
-# TYPE thalweg_sync_logs histogram
-thalweg_sync_logs_bucket{directory="/b",le="1"} 0
-thalweg_sync_logs_bucket{directory="/b",le="2"} 0
-thalweg_sync_logs_bucket{directory="/b",le="4"} 1
-thalweg_sync_logs_bucket{directory="/b",le="8"} 1
-thalweg_sync_logs_bucket{directory="/b",le="16"} 1
-thalweg_sync_logs_bucket{directory="/b",le="32"} 1
-thalweg_sync_logs_bucket{directory="/b",le="64"} 1
-thalweg_sync_logs_bucket{directory="/b",le="128"} 1
-thalweg_sync_logs_bucket{directory="/b",le="256"} 1
-thalweg_sync_logs_bucket{directory="/b",le="512"} 1
-thalweg_sync_logs_bucket{directory="/b",le="1024"} 1
-thalweg_sync_logs_bucket{directory="/b",le="4096"} 1
-thalweg_sync_logs_bucket{directory="/b",le="16384"} 1
-thalweg_sync_logs_bucket{directory="/b",le="+Inf"} 1
-thalweg_sync_logs_sum{directory="/b"} 3
-thalweg_sync_logs_count{directory="/b"} 1
-# HELP thalweg_syncs_total Group commits: logs synced to disk together.
-# TYPE thalweg_syncs_total counter
-thalweg_syncs_total{directory="/\\"} 1
-thalweg_syncs_total{directory="/\\\""} 2
-thalweg_syncs_total{directory="/\\\\"} 3
-thalweg_syncs_total{directory="/\\\n\"ä"} 18446744073709551615
-"#;
-
-    #[test]
-    fn exact_text() {
-        let registry = Registry::new();
-        registry.measured(names::PROCESS_CPU, &[]).set(0.25);
-        let runs = registry.histogram(names::COMPACTION_SECONDS, &[]);
-        for run in [Duration::from_nanos(1), Duration::from_secs(2), Duration::from_secs(4_000)] {
-            runs.record_time(run);
-        }
-        registry.gauge(names::DIRECTORY_STATE, &["/b", "online"]).set(1);
-        registry.gauge(names::DIRECTORY_STATE, &["/b", "offline"]).set(0);
-        registry.histogram(names::SYNC_LOGS, &["/b"]).record(3);
-        let paths = [("/\\", 1), ("/\\\"", 2), ("/\\\\", 3), ("/\\\n\"ä", u64::MAX)];
-        for (path, syncs) in paths {
-            registry.counter(names::SYNCS, &[path]).increment(syncs);
-        }
-        assert_eq!(registry.render(), EXACT);
-    }
 }

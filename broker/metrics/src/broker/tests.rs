@@ -1,12 +1,10 @@
 use std::time::Duration;
 
+use thalweg_base::config::Login;
 use thalweg_protocol::{ErrorCode, Offset};
 
 use super::*;
-use crate::config::Login;
-use crate::metrics::{
-    DirectoryState, LoginOutcome, PartitionFigures, Phase, QuotaKind, TlsFailure,
-};
+use crate::{DirectoryState, LoginOutcome, PartitionFigures, Phase, QuotaKind, TlsFailure};
 
 fn metrics(partition_series_max: u32, topic_series_max: u32) -> Arc<Metrics> {
     let config =
@@ -270,4 +268,14 @@ fn process_figures_are_not_zero() {
         let line = text.lines().find(|line| line.starts_with(&format!("{name} "))).unwrap();
         assert_ne!(line, format!("{name} 0"));
     }
+}
+
+#[test]
+fn end_of_a_topic_keeps_those_with_a_longer_name() {
+    let metrics = metrics(10, 10);
+    let _longer = metrics.topic(&topic("events-2"));
+    drop(metrics.topic(&topic("events")));
+    let text = metrics.render();
+    has(&text, "thalweg_produced_records_total{topic=\"events-2\"} 0");
+    assert!(!text.contains("topic=\"events\""));
 }
