@@ -108,7 +108,9 @@ pub struct PeerTimes {
 impl PeerTimes {
     /// The answers that prove something. A slow answer would agree with too many clocks.
     fn prompt(&self) -> impl Iterator<Item = &PeerTime> {
-        self.answers.iter().filter(|it| it.received.since(it.sent) <= CLOCK_DIFFERENCE_MAX)
+        self.answers
+            .iter()
+            .filter(|answer| answer.received.since(answer.sent) <= CLOCK_DIFFERENCE_MAX)
     }
 
     fn agreeing_with(&self, offset: i64) -> usize {

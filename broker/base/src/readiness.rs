@@ -24,6 +24,14 @@ struct Reason {
     text: String,
 }
 
+/// A part's entry in the list of problems.
+#[derive(Debug)]
+pub struct ListedReason {
+    pub kind: ProblemKind,
+    pub part: String,
+    pub text: String,
+}
+
 impl Readiness {
     pub fn new() -> Self {
         Self::default()
@@ -71,11 +79,13 @@ impl Readiness {
         self.parts(true)
     }
 
-    /// The kind, the part and the reason of each entry for the list of problems.
-    pub fn listed(&self) -> Vec<(ProblemKind, String, String)> {
+    /// The entries for the list of problems.
+    pub fn listed(&self) -> Vec<ListedReason> {
         let parts = self.reasons.locked();
-        let listed = parts.iter().filter_map(|(part, it)| Some((it.kind?, part, it)));
-        listed.map(|(kind, part, reason)| (kind, part.clone(), reason.text.clone())).collect()
+        let listed = parts.iter().filter_map(|(part, reason)| {
+            Some(ListedReason { kind: reason.kind?, part: part.clone(), text: reason.text.clone() })
+        });
+        listed.collect()
     }
 
     fn set(&self, part: String, reason: Reason) {

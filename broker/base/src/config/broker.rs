@@ -6,15 +6,13 @@ use std::path::PathBuf;
 
 use thalweg_protocol::{BrokerId, ClusterId};
 
-use super::balance::Balance;
-use super::groups::GroupsConfig;
+use super::groups::{GroupsConfig, TransactionsConfig};
 use super::http::{HttpApiMode, SchemaRegistryConfig};
 use super::listener::{Address, Listener, Voter};
-use super::security::{AccessConfig, AuditConfig, OidcConfig, Text, TlsConfig};
+use super::security::{AccessConfig, AuditConfig, OidcConfig, Text, TlsConfig, words};
 use super::setting::{Allowed, Key, Raw, Section, Value, settings};
 use super::tiering::TieringConfig;
 use super::topic_entries::TopicOverrides;
-use super::transactions::TransactionsConfig;
 use super::wanted_topic::WantedTopic;
 use crate::{ByteSize, Millis};
 
@@ -516,3 +514,31 @@ impl Value for String {
         format!("{self:?}")
     }
 }
+
+/// The share of a disk's capacity for logs above which the balancer puts no replica there.
+pub const DISK_FULL_PERCENT: u8 = 85;
+
+words! {
+    /// How much the balancer does without an operator. Each mode includes the modes before it.
+    pub enum Balance {
+        /// Finishes moves, and drains brokers.
+        Off = "off",
+        /// Adds missing replicas, replaces lost replicas, and elects preferred leaders.
+        Heal = "heal",
+        /// Evens out replicas and leaders over brokers, racks and disks.
+        On = "on",
+    }
+}
+
+/// The defaults of a broker in a user's test: `thalweg serve --temporary` and `thalweg-test`.
+/// Each setting whose default differs from that of a server, with its value.
+pub const TEST_DEFAULTS: [(&str, &str); 6] = [
+    ("listeners", "127.0.0.1:0"),
+    ("http_address", "127.0.0.1:0"),
+    ("storage.free_bytes_min", "1MiB"),
+    // Clients that wait for records delay the stop by this time.
+    ("drain_ms_max", "100ms"),
+    ("groups.initial_delay_ms", "0ms"),
+    // The first group, queue or transaction waits until these partitions are created.
+    ("groups.offsets_partitions", "1"),
+];

@@ -46,7 +46,8 @@ impl Defaults {
 
     /// The values that are set, by their full names.
     pub fn entries(&self) -> BTreeMap<String, String> {
-        let creates = self.auto_create_topics.map(|it| (AUTO_CREATE_TOPICS.into(), it.to_string()));
+        let creates =
+            self.auto_create_topics.map(|creates| (AUTO_CREATE_TOPICS.into(), creates.to_string()));
         let topics = self.topics.iter().map(|(key, value)| (Self::name_of(key), value.clone()));
         creates.into_iter().chain(topics).collect()
     }

@@ -5,7 +5,7 @@ use std::path::Path;
 use toml::de::{DeTable, DeValue};
 
 use super::error::{ConfigError, Origin};
-use super::setting::{Raw, SourceSetting};
+use super::setting::{Raw, RawField, SourceSetting};
 
 /// Parses `text` and returns its settings, in the order of their lines. `path` is only used in
 /// messages.
@@ -18,8 +18,13 @@ pub(super) fn parse(path: &Path, text: &str) -> Result<Vec<SourceSetting>, Confi
     })?;
     let mut settings = Vec::new();
     flatten(&lines, "", document.get_ref(), &mut settings);
-    settings.sort_by_key(|(_, line, _)| *line);
-    let written = |(key, line, raw)| SourceSetting { key, raw, origin: at(line), alias: None };
+    settings.sort_by_key(|field| field.line);
+    let written = |RawField { name, line, raw }| SourceSetting {
+        key: name,
+        raw,
+        origin: at(line),
+        alias: None,
+    };
     Ok(settings.into_iter().map(written).collect())
 }
 
@@ -37,12 +42,7 @@ impl Lines<'_> {
 
 /// Joins the names of tables with dots, so that `[limits]` with `a = 1` and `limits.a = 1` are the
 /// same.
-fn flatten(
-    lines: &Lines<'_>,
-    prefix: &str,
-    table: &DeTable<'_>,
-    settings: &mut Vec<(String, usize, Raw)>,
-) {
+fn flatten(lines: &Lines<'_>, prefix: &str, table: &DeTable<'_>, settings: &mut Vec<RawField>) {
     for (key, value) in table {
         let name = if prefix.is_empty() {
             key.get_ref().to_string()
@@ -51,7 +51,10 @@ fn flatten(
         };
         match value.get_ref() {
             DeValue::Table(inner) => flatten(lines, &name, inner, settings),
-            other => settings.push((name, lines.number(key.span().start), raw(lines, other))),
+            other => {
+                let line = lines.number(key.span().start);
+                settings.push(RawField { name, line, raw: raw(lines, other) });
+            }
         }
     }
 }
@@ -68,11 +71,12 @@ fn raw(lines: &Lines<'_>, value: &DeValue<'_>) -> Raw {
             Raw::List(items.iter().map(|item| raw(lines, item.get_ref())).collect())
         }
         DeValue::Table(table) => {
-            let field = |key: &toml::Spanned<_>, value: &toml::Spanned<_>| {
-                let name: &toml::de::DeString<'_> = key.get_ref();
-                (name.to_string(), lines.number(key.span().start), raw(lines, value.get_ref()))
-            };
-            Raw::Table(table.iter().map(|(key, value)| field(key, value)).collect())
+            let fields = table.iter().map(|(key, value)| RawField {
+                name: key.get_ref().to_string(),
+                line: lines.number(key.span().start),
+                raw: raw(lines, value.get_ref()),
+            });
+            Raw::Table(fields.collect())
         }
     }
 }

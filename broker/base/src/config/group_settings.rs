@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use thalweg_protocol::{Isolation, TopicName};
 
-use super::declared::DeclaredSetting;
+use super::description::DeclaredSetting;
 use super::nearest::nearest;
 use super::topic_description::{DescribedSetting, SettingSource};
 use super::topic_values::SettingType::{self, Boolean, Int, Text};
@@ -67,49 +67,49 @@ struct Key {
 #[rustfmt::skip]
 const KEYS: &[Key] = &[
     Key { name: DEAD_LETTER_COPY, kind: Boolean, default: "false",
-        apply: |it, text| switch(text, ["false", "true"], &mut it.copies_dead_records),
+        apply: |group, text| switch(text, ["false", "true"], &mut group.copies_dead_records),
         doc: "Whether a dead letter has the key, the value and the headers of its record." },
     Key { name: DEAD_LETTER_TOPIC, kind: Text, default: "",
-        apply: |it, text| topic(text, &mut it.dead_letter_topic),
+        apply: |group, text| topic(text, &mut group.dead_letter_topic),
         doc: "The topic for records that are rejected or out of attempts. Without a topic, they are dropped." },
     Key { name: "share.assignment.interval.ms", kind: Int, default: "1000",
         apply: |_, text| time(text, &(0..=HOUR_MS), &mut Duration::default()),
         doc: "Without effect: each heartbeat returns the member's current partitions." },
     Key { name: "share.auto.offset.reset", kind: Text, default: "latest",
-        apply: |it, text| offset_reset(text, &mut it.offset_reset),
+        apply: |group, text| offset_reset(text, &mut group.offset_reset),
         doc: "Where the queue begins in a topic without start offsets: earliest, latest, or a time ago such as by_duration:PT1H." },
     Key { name: "share.delivery.count.limit", kind: Int, default: "5",
-        apply: |it, text| count(text, &(0..=32_767), &mut it.attempts_max),
+        apply: |group, text| count(text, &(0..=32_767), &mut group.attempts_max),
         doc: "The most deliveries of a record. 0 is unlimited, so that a key never skips a failing record." },
     Key { name: "share.heartbeat.interval.ms", kind: Int, default: "5000",
-        apply: |it, text| time(text, &(100..=HOUR_MS), &mut it.heartbeat_interval),
+        apply: |group, text| time(text, &(100..=HOUR_MS), &mut group.heartbeat_interval),
         doc: "The time between the heartbeats of a member; at most a third of the session timeout applies." },
     Key { name: "share.isolation.level", kind: Text, default: "read_uncommitted",
-        apply: |it, text| switch(text, ["read_uncommitted", "read_committed"], &mut it.reads_committed),
+        apply: |group, text| switch(text, ["read_uncommitted", "read_committed"], &mut group.reads_committed),
         doc: "With read_committed, aborted records are skipped, and all records wait behind an open transaction." },
     Key { name: "share.ordering", kind: Text, default: "none",
-        apply: |it, text| switch(text, ["none", "key"], &mut it.orders_by_key),
+        apply: |group, text| switch(text, ["none", "key"], &mut group.orders_by_key),
         doc: "With key, a record is delivered only when all earlier records of its key in the partition are finished." },
     Key { name: "share.partition.max.record.locks", kind: Int, default: "2000",
-        apply: |it, text| count(text, &(1..=20_000), &mut it.locks_max),
+        apply: |group, text| count(text, &(1..=20_000), &mut group.locks_max),
         doc: "The most records of one partition that are locked at a time." },
     Key { name: QUEUE_PAUSED, kind: Boolean, default: "false",
-        apply: |it, text| switch(text, ["false", "true"], &mut it.is_paused),
+        apply: |group, text| switch(text, ["false", "true"], &mut group.is_paused),
         doc: "Whether the queue delivers no records. Workers stay connected, and finish the records that they have." },
     Key { name: "share.record.lock.duration.ms", kind: Int, default: "30000",
-        apply: |it, text| time(text, &(1_000..=12 * HOUR_MS), &mut it.lock_duration),
+        apply: |group, text| time(text, &(1_000..=12 * HOUR_MS), &mut group.lock_duration),
         doc: "The time in which a worker must acknowledge a record or renew its lock." },
     Key { name: "share.renew.acknowledge.enable", kind: Boolean, default: "true",
-        apply: |it, text| switch(text, ["false", "true"], &mut it.allows_renewal),
+        apply: |group, text| switch(text, ["false", "true"], &mut group.allows_renewal),
         doc: "Whether workers may renew their locks." },
     Key { name: "share.retry.backoff.max.ms", kind: Int, default: "900000",
-        apply: |it, text| time(text, &BACKOFF_MS, &mut it.backoff_max),
+        apply: |group, text| time(text, &BACKOFF_MS, &mut group.backoff_max),
         doc: "The longest back-off." },
     Key { name: "share.retry.backoff.ms", kind: Int, default: "0",
-        apply: |it, text| time(text, &BACKOFF_MS, &mut it.backoff),
+        apply: |group, text| time(text, &BACKOFF_MS, &mut group.backoff),
         doc: "The delay after the first failed attempt. It doubles with each attempt, and up to 10 % are added." },
     Key { name: "share.session.timeout.ms", kind: Int, default: "45000",
-        apply: |it, text| time(text, &(1_000..=HOUR_MS), &mut it.session_timeout),
+        apply: |group, text| time(text, &(1_000..=HOUR_MS), &mut group.session_timeout),
         doc: "The time without a heartbeat after which a member is removed, within the broker's limits for sessions." },
 ];
 
@@ -255,7 +255,7 @@ fn offset_reset(text: &str, target: &mut OffsetReset) -> Result<String, String> 
 /// Parses `PnDTnHnMn.nS`, the part of ISO 8601 that Kafka accepts.
 fn iso_duration(text: &str) -> Option<Duration> {
     let text = text.to_ascii_uppercase();
-    let amounts = text.strip_prefix('P').filter(|it| !it.is_empty() && !it.ends_with('T'))?;
+    let amounts = text.strip_prefix('P').filter(|rest| !rest.is_empty() && !rest.ends_with('T'))?;
     let (days, time) = amounts.split_once('T').unwrap_or((amounts, ""));
     let sum = |mut rest: &str, units: &[(char, u32)]| {
         let mut sum = Duration::ZERO;

@@ -7,7 +7,7 @@ use std::str::FromStr;
 use thalweg_protocol::BrokerId;
 
 use super::security::ListenerSecurity;
-use super::setting::{Raw, Value};
+use super::setting::{Raw, RawField, Value};
 
 /// A host and a port: `127.0.0.1:9092`, `broker-1.example:9092`, `[::1]:9092`.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -140,9 +140,17 @@ impl Listener {
             vec![("address", self.address.to_string()), ("protocol", self.protocol.to_string())];
         fields.extend(self.advertised.iter().map(|address| ("advertised", address.to_string())));
         fields.extend(own.shown());
-        fields.extend(own.key_password.iter().map(|it| ("key_password", it.expose().to_owned())));
-        fields.extend(own.ca_password.iter().map(|it| ("ca_password", it.expose().to_owned())));
-        let field = |(name, value): (&str, String)| (name.to_owned(), 0, Raw::Text(value));
+        fields.extend(
+            own.key_password.iter().map(|password| ("key_password", password.expose().to_owned())),
+        );
+        fields.extend(
+            own.ca_password.iter().map(|password| ("ca_password", password.expose().to_owned())),
+        );
+        let field = |(name, value): (&str, String)| RawField {
+            name: name.to_owned(),
+            line: 0,
+            raw: Raw::Text(value),
+        };
         Raw::Table(fields.into_iter().map(field).collect())
     }
 
@@ -150,7 +158,7 @@ impl Listener {
     fn read_one(raw: &Raw) -> Option<Self> {
         let mut fields = match raw {
             Raw::Table(fields) => {
-                fields.iter().map(|(name, _, raw)| (name.as_str(), raw.clone())).collect()
+                fields.iter().map(|field| (field.name.as_str(), field.raw.clone())).collect()
             }
             other => Self::split(other.text()?)?,
         };
@@ -174,7 +182,10 @@ impl Listener {
     /// The fields of a listener that is written as a text. Passwords are refused, because such a
     /// text may be an option.
     fn split(text: &str) -> Option<Vec<(&str, Raw)>> {
-        let (place, options) = text.split_once('?').map_or((text, None), |it| (it.0, Some(it.1)));
+        let (place, options) = match text.split_once('?') {
+            Some((place, options)) => (place, Some(options)),
+            None => (text, None),
+        };
         let (protocol, address) = place.split_once("://").unwrap_or(("auto", place));
         let mut fields = vec![("protocol", protocol), ("address", address)];
         for option in options.into_iter().flat_map(|options| options.split('&')) {
@@ -213,12 +224,12 @@ impl Voter {
     fn read_one(raw: &Raw) -> Option<Self> {
         let (id, address) = match raw {
             Raw::Table(fields) => {
-                let field = |name: &str| fields.iter().find(|(key, ..)| key == name);
+                let field = |name: &str| fields.iter().find(|field| field.name == name);
                 if fields.len() != 2 {
                     return None;
                 }
-                let id = i32::try_from(field("id")?.2.integer()?).ok()?;
-                (id, field("address")?.2.text()?.parse().ok()?)
+                let id = i32::try_from(field("id")?.raw.integer()?).ok()?;
+                (id, field("address")?.raw.text()?.parse().ok()?)
             }
             other => {
                 let (id, address) = other.text()?.split_once('@')?;

@@ -7,16 +7,12 @@
 //! Invariant: every [`BrokerConfig`] and [`TopicConfig`] contains only values within their ranges.
 
 mod applied_defaults;
-mod balance;
 mod broker;
 mod budgets;
-mod declared;
 mod defaults;
 mod description;
-mod disagreement;
 mod error;
 mod file;
-mod for_tests;
 mod group_settings;
 mod groups;
 mod http;
@@ -27,7 +23,6 @@ mod nearest;
 mod opened;
 mod overlay;
 mod protection;
-mod sample;
 mod security;
 mod setting;
 mod tiering;
@@ -38,30 +33,27 @@ mod topic_extras;
 mod topic_mirror;
 mod topic_resolution;
 mod topic_values;
-mod transactions;
 mod validate;
 mod wanted_topic;
 
-pub use applied_defaults::AppliedDefaults;
-pub use balance::{Balance, DISK_FULL_PERCENT};
-pub use broker::{BrokerConfig, Limits, LogConfig, LogFormat, MetricsConfig, StorageConfig};
-pub use declared::DeclaredSetting;
+pub use applied_defaults::{AppliedDefaults, Disagreement};
+pub use broker::{
+    Balance, BrokerConfig, DISK_FULL_PERCENT, Limits, LogConfig, LogFormat, MetricsConfig,
+    StorageConfig, TEST_DEFAULTS,
+};
 pub use defaults::{AUTO_CREATE_TOPICS, Defaults};
-pub use description::ConfiguredSetting;
-pub use disagreement::Disagreement;
+pub use description::{ConfiguredSetting, DeclaredSetting, SECTIONS};
 pub use error::{ConfigError, ConfigErrors, Origin, TopicConfigError};
-pub use for_tests::TEST_DEFAULTS;
 pub use group_settings::{
     DEAD_LETTER_COPY, DEAD_LETTER_TOPIC, GroupSettings, OffsetReset, QUEUE_PAUSED,
 };
-pub use groups::{GroupRetention, GroupsConfig};
+pub use groups::{GroupRetention, GroupsConfig, TransactionsConfig};
 pub use http::{HttpApiMode, SchemaRegistryConfig};
 pub use kafka::{Machine, Property, counterparts_table, is_named_properties, parse_properties};
 pub use likely_seconds::LikelySeconds;
 pub use listener::{Address, AddressError, Listener, Protocol, Voter};
 pub use opened::{METADATA_FOLDER, OPENED_FILE};
 pub use overlay::Sources;
-pub use sample::SECTIONS;
 pub use security::{
     AccessConfig, AccessMode, AuditConfig, CertificateName, InlinePassword, KeyFiles,
     ListenerSecurity, Login, Logins, OidcConfig, Password, ServerTls, Text, TlsConfig, TlsMode,
@@ -76,5 +68,4 @@ pub use topic_mirror::{MirrorSettings, MirrorState};
 pub use topic_values::{
     CleanupPolicy, Durability, Ratio, SettingType, StoredCompression, TimestampType,
 };
-pub use transactions::TransactionsConfig;
 pub use wanted_topic::WantedTopic;

@@ -7,13 +7,20 @@ pub(super) fn nearest<'a>(typed: &str, known: impl Iterator<Item = &'a str>) -> 
     let far = (typed.chars().count() / 3).max(2);
     known
         .map(|name| (closeness(typed, name), name))
-        .filter(|((close, _), _)| *close <= far)
+        .filter(|(closeness, _)| closeness.mistakes <= far)
         .min_by_key(|(closeness, _)| *closeness)
         .map(|(_, name)| name)
 }
 
-/// The number of differing letters, then that for the whole name, which breaks ties.
-fn closeness(typed: &str, name: &str) -> (usize, usize) {
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Closeness {
+    /// The number of differing letters.
+    mistakes: usize,
+    /// Their number in the whole name, which breaks ties.
+    whole: usize,
+}
+
+fn closeness(typed: &str, name: &str) -> Closeness {
     // A correct name in a missing or wrong section counts as two more mistakes. Ignore this for
     // short names, which are often similar by chance.
     const SHORT: usize = 4;
@@ -22,9 +29,9 @@ fn closeness(typed: &str, name: &str) -> (usize, usize) {
     let typed_in = &typed[within(typed)..];
     let name_in = &name[within(name)..];
     if typed_in.len() < SHORT {
-        return (whole, whole);
+        return Closeness { mistakes: whole, whole };
     }
-    (whole.min(distance(typed_in, name_in) + 2), whole)
+    Closeness { mistakes: whole.min(distance(typed_in, name_in) + 2), whole }
 }
 
 /// The number of letters to insert, delete, replace or swap to get from `a` to `b`. `-` and `_` are

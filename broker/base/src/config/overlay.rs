@@ -289,7 +289,7 @@ fn malformed_pair(pair: &str) -> ConfigError {
 
 /// The start of `text` that can be the name of a setting.
 fn leading_name(text: &str) -> &str {
-    let ends_name = |it: char| !it.is_ascii_alphanumeric() && !matches!(it, '.' | '_' | '-');
+    let ends_name = |sign: char| !sign.is_ascii_alphanumeric() && !matches!(sign, '.' | '_' | '-');
     text.split(ends_name).next().unwrap_or_default()
 }
 
@@ -393,7 +393,7 @@ fn exposed_password(settings: &[SourceSetting]) -> Option<String> {
 fn has_password(key: &str, raw: &Raw) -> bool {
     match raw {
         Raw::List(items) => items.iter().any(|item| has_password(key, item)),
-        Raw::Table(fields) => fields.iter().any(|(key, _, raw)| has_password(key, raw)),
+        Raw::Table(fields) => fields.iter().any(|field| has_password(&field.name, &field.raw)),
         _ => key.ends_with("_password") && raw.text() != Some(""),
     }
 }

@@ -12,7 +12,8 @@ impl BrokerConfig {
     /// The files for accepting TLS on a listener; `None` if TLS is off there.
     pub fn listener_tls(&self, listener: &Listener) -> Option<ServerTls> {
         let tls = listener.security.apply(&self.tls).server()?;
-        let is_login = listener.security.logins.is_none_or(|it| it.contains(Login::Certificate));
+        let is_login =
+            listener.security.logins.is_none_or(|logins| logins.contains(Login::Certificate));
         if tls.mode == TlsMode::Mutual || is_login {
             return Some(tls);
         }
@@ -32,7 +33,7 @@ impl BrokerConfig {
     /// The reason why the HTTP port serves neither the HTTP API nor the console, if so.
     pub fn http_api_refusal(&self) -> Option<String> {
         let has_own_security =
-            self.listeners.iter().any(|it| it.security != ListenerSecurity::default());
+            self.listeners.iter().any(|listener| listener.security != ListenerSecurity::default());
         let mut addresses =
             self.http_address.iter().chain(self.listeners.iter().map(|it| &it.address));
         let obstacle = match self.http_api {
@@ -100,7 +101,7 @@ impl BrokerConfig {
     /// protection and gives none is an error, too.
     pub fn security_errors(&self) -> Vec<String> {
         let mut wrong: Vec<String> = tls_errors(&self.tls, "tls.mode", "tls.").collect();
-        let has_client_cas = |it: &Listener| it.security.client_ca_file.is_some();
+        let has_client_cas = |listener: &Listener| listener.security.client_ca_file.is_some();
         if self.tls.crl_file.is_some()
             && self.tls.client_ca_file.is_none()
             && !self.listeners.iter().any(has_client_cas)
@@ -249,7 +250,9 @@ impl BrokerConfig {
             warnings.push(warning.to_owned());
         }
         let takes_passwords = |listener: &Listener| {
-            self.logins(listener).iter().any(|it| it.is_mechanism() && it != Login::OauthBearer)
+            self.logins(listener)
+                .iter()
+                .any(|login| login.is_mechanism() && login != Login::OauthBearer)
         };
         if mode != AccessMode::Open
             && self.access.admin_password_file.is_some()

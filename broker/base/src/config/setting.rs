@@ -20,10 +20,18 @@ pub(super) enum Raw {
     Bool(bool),
     /// A list in the file.
     List(Vec<Raw>),
-    /// A table in the file, with the line of each key.
-    Table(Vec<(String, usize, Raw)>),
+    /// A table in the file.
+    Table(Vec<RawField>),
     /// A type that no setting has, such as a date, as it was written.
     Other(String),
+}
+
+/// A key of a table in the file, with its value.
+#[derive(Clone, Debug, PartialEq)]
+pub(super) struct RawField {
+    pub(super) name: String,
+    pub(super) line: usize,
+    pub(super) raw: Raw,
 }
 
 impl Raw {
@@ -210,7 +218,7 @@ pub(super) fn read<V: Value>(raw: &Raw, allowed: &Allowed) -> Result<V, Refused>
 /// Checks the keys of a table in a list, to report a misspelt one separately.
 fn within(item: &Raw, known: &[&str]) -> Result<(), Refused> {
     let Raw::Table(fields) = item else { return Ok(()) };
-    for (name, line, _) in fields {
+    for RawField { name, line, .. } in fields {
         if !known.contains(&name.as_str()) {
             let nearest = nearest(name, known.iter().copied()).map(str::to_owned);
             return Err(Refused::Within { key: name.clone(), line: *line, nearest });

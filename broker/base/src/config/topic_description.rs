@@ -131,7 +131,9 @@ impl TopicSources {
         };
         if self.own.contains_key(key.name) {
             described.source = SettingSource::Topic;
-            described.fallbacks.extend(key.default.map(|it| (SettingSource::Default, it.into())));
+            described
+                .fallbacks
+                .extend(key.default.map(|value| (SettingSource::Default, value.into())));
         } else if key.name == FLUSH_MESSAGES {
             described.value = config.durability.flush_messages().to_string();
             if let Some((source, _)) = self.defaults(DURABILITY).next()
@@ -150,6 +152,8 @@ impl TopicSources {
         let broker = self.broker.get(name);
         let applies = self.kept.get(name).is_none_or(|kept| Some(kept) == cluster.or(broker));
         let values = [(SettingSource::Cluster, cluster), (SettingSource::Broker, broker)];
-        values.into_iter().filter_map(move |(source, it)| Some((source, it.filter(|_| applies)?)))
+        values
+            .into_iter()
+            .filter_map(move |(source, value)| Some((source, value.filter(|_| applies)?)))
     }
 }

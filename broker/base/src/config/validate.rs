@@ -35,7 +35,12 @@ pub(super) fn broker(config: &BrokerConfig) -> Vec<String> {
         ));
     }
     for (index, topic) in config.create_topics.iter().enumerate() {
-        if config.create_topics.iter().take(index).any(|it| it.name == topic.name && it != topic) {
+        if config
+            .create_topics
+            .iter()
+            .take(index)
+            .any(|earlier| earlier.name == topic.name && earlier != topic)
+        {
             wrong.push(format!("create_topics: topic {} is named twice", topic.name));
         }
     }

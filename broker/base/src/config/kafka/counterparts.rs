@@ -28,72 +28,80 @@ pub(super) enum Conversion {
     Switch,
 }
 
-/// Kafka's name, Thalweg's name, and the conversion.
-pub(super) type Counterpart = (&'static str, &'static str, Conversion);
+/// A setting of Kafka, and the setting that it stands for.
+pub(super) struct Counterpart {
+    pub(super) kafkas: &'static str,
+    pub(super) ours: &'static str,
+    pub(super) conversion: Conversion,
+}
+
+const fn row(kafkas: &'static str, ours: &'static str, conversion: Conversion) -> Counterpart {
+    Counterpart { kafkas, ours, conversion }
+}
 
 /// Of several rows for one setting of Thalweg, the first that is set applies, as in Kafka.
 #[rustfmt::skip]
 pub(super) const COUNTERPARTS: &[Counterpart] = &[
-    ("node.id", "node_id", Id),
-    ("broker.id", "node_id", Id),
-    ("broker.rack", "rack", Same),
-    ("log.dirs", "data_dirs", Paths),
-    ("log.dir", "data_dirs", Paths),
-    ("num.partitions", "default_partitions", Same),
-    ("default.replication.factor", "default_replication_factor", Same),
-    ("auto.create.topics.enable", "auto_create_topics", Same),
-    ("delete.topic.enable", "delete_topics", Switch),
-    ("create.topics", "create_topics", Same),
-    ("broker.session.timeout.ms", "broker_session_timeout_ms", Limit),
-    ("replica.lag.time.max.ms", "replica_lag_ms_max", Limit),
-    ("socket.request.max.bytes", "limits.frame_bytes_max", Limit),
-    ("fetch.max.bytes", "limits.fetch_bytes_max", Limit),
-    ("max.connections", "limits.connections_max", Limit),
-    ("max.connections.per.ip", "limits.connections_per_address_max", Limit),
-    ("connections.max.idle.ms", "limits.connection_idle_ms_max", Signed),
-    ("log.retention.check.interval.ms", "storage.retention_check_interval_ms", Limit),
-    ("log.cleaner.backoff.ms", "storage.compaction_check_interval_ms", Limit),
-    ("log.cleaner.dedupe.buffer.size", "storage.compaction_memory_max", Limit),
-    ("log.cleaner.io.max.bytes.per.second", "storage.compaction_bytes_per_second_max", Limit),
-    ("group.initial.rebalance.delay.ms", "groups.initial_delay_ms", Limit),
-    ("group.min.session.timeout.ms", "groups.classic_session_timeout_ms_min", Limit),
-    ("group.max.session.timeout.ms", "groups.session_timeout_ms_max", Limit),
-    ("group.consumer.session.timeout.ms", "groups.consumer_session_timeout_ms", Limit),
-    ("group.max.size", "groups.members_max", Limit),
-    ("offset.metadata.max.bytes", "groups.metadata_bytes_max", Limit),
-    ("offsets.topic.num.partitions", "groups.offsets_partitions", Same),
-    ("offsets.retention.minutes", "groups.offsets_retention_ms", Minutes),
-    ("offsets.retention.check.interval.ms", "groups.cleanup_interval_ms", Limit),
-    ("transaction.max.timeout.ms", "transactions.timeout_ms_max", Limit),
-    ("transactional.id.expiration.ms", "transactions.id_expiration_ms", Limit),
-    ("log.retention.ms", "topic_defaults.retention.ms", Signed),
-    ("log.retention.minutes", "topic_defaults.retention.ms", Minutes),
-    ("log.retention.hours", "topic_defaults.retention.ms", Hours),
-    ("log.retention.bytes", "topic_defaults.retention.bytes", Signed),
-    ("log.local.retention.ms", "topic_defaults.local.retention.ms", Same),
-    ("log.local.retention.bytes", "topic_defaults.local.retention.bytes", Same),
-    ("log.roll.ms", "topic_defaults.segment.ms", Same),
-    ("log.roll.hours", "topic_defaults.segment.ms", Hours),
-    ("log.segment.bytes", "topic_defaults.segment.bytes", Same),
-    ("log.index.interval.bytes", "topic_defaults.index.interval.bytes", Same),
-    ("log.preallocate", "topic_defaults.preallocate", Same),
-    ("log.flush.interval.ms", "topic_defaults.flush.ms", Same),
-    ("log.cleanup.policy", "topic_defaults.cleanup.policy", Same),
-    ("log.cleaner.delete.retention.ms", "topic_defaults.delete.retention.ms", Same),
-    ("log.cleaner.min.cleanable.ratio", "topic_defaults.min.cleanable.dirty.ratio", Same),
-    ("log.cleaner.min.compaction.lag.ms", "topic_defaults.min.compaction.lag.ms", Same),
-    ("log.cleaner.max.compaction.lag.ms", "topic_defaults.max.compaction.lag.ms", Same),
-    ("log.message.timestamp.type", "topic_defaults.message.timestamp.type", Same),
-    ("log.message.timestamp.before.max.ms", "topic_defaults.message.timestamp.before.max.ms", Same),
-    ("log.message.timestamp.after.max.ms", "topic_defaults.message.timestamp.after.max.ms", Same),
-    ("log.message.timestamp.difference.max.ms", "topic_defaults.message.timestamp.before.max.ms", Same),
-    ("log.message.timestamp.difference.max.ms", "topic_defaults.message.timestamp.after.max.ms", Same),
-    ("message.max.bytes", "topic_defaults.max.message.bytes", Same),
-    ("min.insync.replicas", "topic_defaults.min.insync.replicas", Same),
-    ("compression.type", "topic_defaults.compression.type", Same),
-    ("compression.gzip.level", "topic_defaults.compression.gzip.level", Same),
-    ("compression.zstd.level", "topic_defaults.compression.zstd.level", Same),
-    ("producer.id.expiration.ms", "topic_defaults.producer.id.expiration.ms", Same),
+    row("node.id", "node_id", Id),
+    row("broker.id", "node_id", Id),
+    row("broker.rack", "rack", Same),
+    row("log.dirs", "data_dirs", Paths),
+    row("log.dir", "data_dirs", Paths),
+    row("num.partitions", "default_partitions", Same),
+    row("default.replication.factor", "default_replication_factor", Same),
+    row("auto.create.topics.enable", "auto_create_topics", Same),
+    row("delete.topic.enable", "delete_topics", Switch),
+    row("create.topics", "create_topics", Same),
+    row("broker.session.timeout.ms", "broker_session_timeout_ms", Limit),
+    row("replica.lag.time.max.ms", "replica_lag_ms_max", Limit),
+    row("socket.request.max.bytes", "limits.frame_bytes_max", Limit),
+    row("fetch.max.bytes", "limits.fetch_bytes_max", Limit),
+    row("max.connections", "limits.connections_max", Limit),
+    row("max.connections.per.ip", "limits.connections_per_address_max", Limit),
+    row("connections.max.idle.ms", "limits.connection_idle_ms_max", Signed),
+    row("log.retention.check.interval.ms", "storage.retention_check_interval_ms", Limit),
+    row("log.cleaner.backoff.ms", "storage.compaction_check_interval_ms", Limit),
+    row("log.cleaner.dedupe.buffer.size", "storage.compaction_memory_max", Limit),
+    row("log.cleaner.io.max.bytes.per.second", "storage.compaction_bytes_per_second_max", Limit),
+    row("group.initial.rebalance.delay.ms", "groups.initial_delay_ms", Limit),
+    row("group.min.session.timeout.ms", "groups.classic_session_timeout_ms_min", Limit),
+    row("group.max.session.timeout.ms", "groups.session_timeout_ms_max", Limit),
+    row("group.consumer.session.timeout.ms", "groups.consumer_session_timeout_ms", Limit),
+    row("group.max.size", "groups.members_max", Limit),
+    row("offset.metadata.max.bytes", "groups.metadata_bytes_max", Limit),
+    row("offsets.topic.num.partitions", "groups.offsets_partitions", Same),
+    row("offsets.retention.minutes", "groups.offsets_retention_ms", Minutes),
+    row("offsets.retention.check.interval.ms", "groups.cleanup_interval_ms", Limit),
+    row("transaction.max.timeout.ms", "transactions.timeout_ms_max", Limit),
+    row("transactional.id.expiration.ms", "transactions.id_expiration_ms", Limit),
+    row("log.retention.ms", "topic_defaults.retention.ms", Signed),
+    row("log.retention.minutes", "topic_defaults.retention.ms", Minutes),
+    row("log.retention.hours", "topic_defaults.retention.ms", Hours),
+    row("log.retention.bytes", "topic_defaults.retention.bytes", Signed),
+    row("log.local.retention.ms", "topic_defaults.local.retention.ms", Same),
+    row("log.local.retention.bytes", "topic_defaults.local.retention.bytes", Same),
+    row("log.roll.ms", "topic_defaults.segment.ms", Same),
+    row("log.roll.hours", "topic_defaults.segment.ms", Hours),
+    row("log.segment.bytes", "topic_defaults.segment.bytes", Same),
+    row("log.index.interval.bytes", "topic_defaults.index.interval.bytes", Same),
+    row("log.preallocate", "topic_defaults.preallocate", Same),
+    row("log.flush.interval.ms", "topic_defaults.flush.ms", Same),
+    row("log.cleanup.policy", "topic_defaults.cleanup.policy", Same),
+    row("log.cleaner.delete.retention.ms", "topic_defaults.delete.retention.ms", Same),
+    row("log.cleaner.min.cleanable.ratio", "topic_defaults.min.cleanable.dirty.ratio", Same),
+    row("log.cleaner.min.compaction.lag.ms", "topic_defaults.min.compaction.lag.ms", Same),
+    row("log.cleaner.max.compaction.lag.ms", "topic_defaults.max.compaction.lag.ms", Same),
+    row("log.message.timestamp.type", "topic_defaults.message.timestamp.type", Same),
+    row("log.message.timestamp.before.max.ms", "topic_defaults.message.timestamp.before.max.ms", Same),
+    row("log.message.timestamp.after.max.ms", "topic_defaults.message.timestamp.after.max.ms", Same),
+    row("log.message.timestamp.difference.max.ms", "topic_defaults.message.timestamp.before.max.ms", Same),
+    row("log.message.timestamp.difference.max.ms", "topic_defaults.message.timestamp.after.max.ms", Same),
+    row("message.max.bytes", "topic_defaults.max.message.bytes", Same),
+    row("min.insync.replicas", "topic_defaults.min.insync.replicas", Same),
+    row("compression.type", "topic_defaults.compression.type", Same),
+    row("compression.gzip.level", "topic_defaults.compression.gzip.level", Same),
+    row("compression.zstd.level", "topic_defaults.compression.zstd.level", Same),
+    row("producer.id.expiration.ms", "topic_defaults.producer.id.expiration.ms", Same),
 ];
 
 /// Kafka's settings that only make a setting of Thalweg together with others, each with that
@@ -122,14 +130,14 @@ const NEVER_ZERO: &[(&str, &str)] = &[
 
 /// Whether one of Kafka's settings has an effect.
 pub(super) fn is_translated(name: &str) -> bool {
-    COUNTERPARTS.iter().any(|(kafkas, ..)| *kafkas == name)
+    COUNTERPARTS.iter().any(|row| row.kafkas == name)
         || PARTS.iter().any(|(kafkas, _)| *kafkas == name)
 }
 
 /// Kafka's settings with their counterparts, as a table in Markdown.
 pub fn counterparts_table() -> String {
     let mut table = "| Kafka | Thalweg |\n|---|---|\n".to_owned();
-    let single = COUNTERPARTS.iter().map(|(kafkas, ours, _)| (*kafkas, *ours));
+    let single = COUNTERPARTS.iter().map(|row| (row.kafkas, row.ours));
     for (kafkas, ours) in PARTS.iter().copied().chain(single) {
         // Writing to a string cannot fail.
         _ = writeln!(table, "| `{kafkas}` | `{ours}` |");
@@ -203,7 +211,7 @@ fn is_on(property: &Property, warnings: &mut Vec<String>) -> bool {
 /// Also reads Java's notation of large floating-point numbers, such as `1.7976931348623157E308`.
 fn whole_number(text: &str) -> Option<i64> {
     text.parse().ok().or_else(|| {
-        let number = text.parse().ok().filter(|it: &f64| *it >= 1.0 && it.fract() == 0.0)?;
+        let number = text.parse().ok().filter(|real: &f64| *real >= 1.0 && real.fract() == 0.0)?;
         Some(format!("{number:.0}").parse().unwrap_or(i64::MAX))
     })
 }

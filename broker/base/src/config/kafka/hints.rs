@@ -1,6 +1,6 @@
 //! Advice for a name of Kafka where only Thalweg's names count.
 
-use super::counterparts::{COUNTERPARTS, Conversion, PARTS};
+use super::counterparts::{COUNTERPARTS, Conversion, Counterpart, PARTS};
 use super::security::{counterpart, is_about_security};
 
 /// The beginnings of frequent names without a counterpart. A similar name of Thalweg would mean
@@ -27,7 +27,8 @@ pub(in crate::config) fn hint(key: &str) -> Option<String> {
     let prefixes = ["kafka.cfg.", "kafka.", "topic.defaults."];
     let name = prefixes.iter().find_map(|prefix| key.strip_prefix(prefix)).unwrap_or(&key);
     let is_meant = |kafkas: &str| kafkas == name || kafkas.strip_prefix("log.") == Some(name);
-    if let Some((_, ours, conversion)) = COUNTERPARTS.iter().find(|(kafkas, ..)| is_meant(kafkas)) {
+    let row = COUNTERPARTS.iter().find(|row| is_meant(row.kafkas));
+    if let Some(Counterpart { ours, conversion, .. }) = row {
         let unit = match conversion {
             Conversion::Minutes => ", which needs the unit, as in 30min",
             Conversion::Hours => ", which needs the unit, as in 24h",

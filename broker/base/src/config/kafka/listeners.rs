@@ -106,7 +106,8 @@ impl KafkaListeners {
         }
         let mut internal = PLAINTEXT.to_owned();
         let by_name = settings.take("inter.broker.listener.name");
-        let is_listener = |it: &Property| bound.contains_key(&it.value.to_ascii_uppercase());
+        let is_listener =
+            |property: &Property| bound.contains_key(&property.value.to_ascii_uppercase());
         let by_protocol = settings.get(BY_PROTOCOL).is_some_and(is_listener);
         if let Some(property) =
             by_name.or_else(|| by_protocol.then(|| settings.take(BY_PROTOCOL))?)
@@ -202,9 +203,9 @@ fn take_implied(
     map: Option<&Property>,
     default_host: &str,
 ) -> Result<Option<(Property, Named)>, ConfigError> {
-    let of_image = advertising.filter(|it| {
-        it.name == "advertised.listeners"
-            && matches!(&it.origin, Origin::Environment(name) if !name.starts_with(BITNAMI_PREFIX))
+    let of_image = advertising.filter(|property| {
+        property.name == "advertised.listeners"
+            && matches!(&property.origin, Origin::Environment(name) if !name.starts_with(BITNAMI_PREFIX))
     });
     let host = if of_image.is_none() { settings.take("host.name") } else { None };
     let port = if of_image.is_none() { settings.take("port") } else { None };
@@ -296,10 +297,10 @@ fn listener(bound: &Address, advertised: Option<&Address>, machine: &Machine) ->
     };
     let address = Address::new(host, bound.port);
     let needs_name = address != *bound || address.is_unspecified();
-    let advertised = advertised.or(needs_name.then_some(bound)).map(|it| {
-        let has_host = !it.host.is_empty() && !it.is_unspecified();
-        let host = if has_host { &it.host } else { &machine.name };
-        Address::new(host, if it.port == 0 { bound.port } else { it.port })
+    let advertised = advertised.or(needs_name.then_some(bound)).map(|address| {
+        let has_host = !address.host.is_empty() && !address.is_unspecified();
+        let host = if has_host { &address.host } else { &machine.name };
+        Address::new(host, if address.port == 0 { bound.port } else { address.port })
     });
     Listener { advertised, ..Listener::at(address) }
 }

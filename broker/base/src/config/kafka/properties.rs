@@ -24,7 +24,9 @@ pub fn is_named_properties(path: &Path) -> bool {
 pub(in crate::config) fn is_properties(path: &Path, text: &str) -> bool {
     let is_own_toml = file::parse(path, text)
         .is_ok_and(|settings| settings.iter().all(|setting| is_setting(&setting.key)));
-    if is_own_toml || path.extension().is_some_and(|it| it.eq_ignore_ascii_case("toml")) {
+    if is_own_toml
+        || path.extension().is_some_and(|extension| extension.eq_ignore_ascii_case("toml"))
+    {
         return false;
     }
     if is_named_properties(path) {

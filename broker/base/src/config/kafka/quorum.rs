@@ -52,12 +52,13 @@ impl Quorum {
             let listeners = listeners?;
             let controller = &listeners.controller.as_ref()?.listener;
             let all = listeners.all().map(|it| &it.listener);
-            let own = all.flat_map(|it| it.advertised.iter().chain([&it.address]));
+            let own =
+                all.flat_map(|listener| listener.advertised.iter().chain([&listener.address]));
             let hosts: Vec<&String> = own.map(|it| &it.host).chain([&machine.name]).collect();
-            self.addresses().find(|it| {
-                let is_own_host = hosts.iter().any(|host| host.eq_ignore_ascii_case(&it.host));
-                it.port == controller.address.port
-                    && (is_own_host || it.is_loopback() || it.is_unspecified())
+            self.addresses().find(|voter| {
+                let is_own_host = hosts.iter().any(|host| host.eq_ignore_ascii_case(&voter.host));
+                voter.port == controller.address.port
+                    && (is_own_host || voter.is_loopback() || voter.is_unspecified())
             })
         })
     }
@@ -88,8 +89,9 @@ pub(super) fn check_roles(settings: &mut KafkaSettings) -> Result<(), ConfigErro
 pub(super) fn check_zookeeper(settings: &KafkaSettings) -> Result<Option<String>, ConfigError> {
     const ADVICE: &str = "set `join` (THALWEG_JOIN) on all brokers to the list of their addresses";
     let Some(zookeeper) = settings.get("zookeeper.connect") else { return Ok(None) };
-    let needs_others = |it: &&Property| {
-        it.name.ends_with("replication.factor") && it.value.parse().is_ok_and(|n: u32| n > 1)
+    let needs_others = |property: &&Property| {
+        property.name.ends_with("replication.factor")
+            && property.value.parse().is_ok_and(|n: u32| n > 1)
     };
     match settings.iter().find(needs_others) {
         Some(factor) => Err(zookeeper.error(&format!(

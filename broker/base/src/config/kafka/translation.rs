@@ -2,7 +2,7 @@
 
 use thalweg_protocol::BrokerId;
 
-use super::counterparts::COUNTERPARTS;
+use super::counterparts::{COUNTERPARTS, Counterpart};
 use super::given::KafkaSettings;
 use super::listeners::{KafkaListeners, Machine};
 use super::quorum::{Quorum, check_roles, check_zookeeper};
@@ -15,16 +15,35 @@ use crate::config::setting::{Collected, Raw, SourceSetting};
 
 const QUOTAS: &str = "clients have only the quotas of `thalweg quota`";
 
-/// Limits and features without a counterpart that keep no client out, each with the value that
-/// changes nothing, and with what happens here.
-const LOST_LIMITS: &[(&str, &str, &str)] = &[
-    ("client.quota.callback.class", "", QUOTAS),
-    ("log.cleaner.enable", "true", "topics with cleanup.policy=compact are compacted"),
-    ("max.connection.creation.rate", "2147483647", "the rate of new connections is not limited"),
-    ("max.connections.per.ip.overrides", "", "all addresses have the same limit of connections"),
-    ("quota.consumer.default", "9223372036854775807", QUOTAS),
-    ("quota.producer.default", "9223372036854775807", QUOTAS),
-    (
+/// A limit or feature without a counterpart that keeps no client out.
+struct LostLimit {
+    name: &'static str,
+    /// The value that changes nothing.
+    unlimited: &'static str,
+    /// The behaviour of Thalweg, for the warning.
+    consequence: &'static str,
+}
+
+const fn lost(name: &'static str, unlimited: &'static str, consequence: &'static str) -> LostLimit {
+    LostLimit { name, unlimited, consequence }
+}
+
+const LOST_LIMITS: &[LostLimit] = &[
+    lost("client.quota.callback.class", "", QUOTAS),
+    lost("log.cleaner.enable", "true", "topics with cleanup.policy=compact are compacted"),
+    lost(
+        "max.connection.creation.rate",
+        "2147483647",
+        "the rate of new connections is not limited",
+    ),
+    lost(
+        "max.connections.per.ip.overrides",
+        "",
+        "all addresses have the same limit of connections",
+    ),
+    lost("quota.consumer.default", "9223372036854775807", QUOTAS),
+    lost("quota.producer.default", "9223372036854775807", QUOTAS),
+    lost(
         "remote.log.storage.system.enable",
         "false",
         "Kafka's plugins are not used, and topics can be tiered only with tiering.url",
@@ -50,9 +69,11 @@ pub(in crate::config) fn translate(
     translation.make_room_for_requests();
     translation.check_folder();
     let Translation { given, collected, .. } = translation;
-    for (name, unlimited, consequence) in LOST_LIMITS {
-        if let Some(it) = given.get(name).filter(|it| !it.value.eq_ignore_ascii_case(unlimited)) {
-            collected.warnings.push(format!("{}: despite {name}, {consequence}", it.origin));
+    for LostLimit { name, unlimited, consequence } in LOST_LIMITS {
+        if let Some(property) = given.get(name)
+            && !property.value.eq_ignore_ascii_case(unlimited)
+        {
+            collected.warnings.push(format!("{}: despite {name}, {consequence}", property.origin));
         }
     }
     collected.warnings.extend(given.ignored());
@@ -81,7 +102,7 @@ impl Translation<'_> {
     /// remains as ignored.
     fn counterparts(&mut self) {
         let mut applied = Vec::new();
-        for &(name, key, conversion) in COUNTERPARTS {
+        for &Counterpart { kafkas: name, ours: key, conversion } in COUNTERPARTS {
             let is_set = self.own(key).is_some() || applied.iter().any(|(_, set)| *set == key);
             let Some(property) = self.given.get(name).filter(|_| !is_set) else { continue };
             let raw = if key == "create_topics" {
@@ -114,9 +135,9 @@ impl Translation<'_> {
     fn make_room_for_requests(&mut self) {
         let memory = Limits::default().request_memory_bytes_max.bytes();
         let settings = &mut self.collected.settings;
-        let larger = settings.iter().find(|it| {
-            let bytes = it.raw.integer().and_then(|bytes| u64::try_from(bytes).ok());
-            it.key == "limits.frame_bytes_max" && bytes > Some(memory)
+        let larger = settings.iter().find(|setting| {
+            let bytes = setting.raw.integer().and_then(|bytes| u64::try_from(bytes).ok());
+            setting.key == "limits.frame_bytes_max" && bytes > Some(memory)
         });
         if let Some(frame) = larger.cloned() {
             let key = "limits.request_memory_bytes_max".to_owned();
@@ -128,7 +149,10 @@ impl Translation<'_> {
     /// its own, at which a volume may be mounted.
     fn check_folder(&mut self) {
         let is_translated = |key: &str| {
-            self.collected.settings.iter().any(|it| it.key == key && it.alias.is_some())
+            self.collected
+                .settings
+                .iter()
+                .any(|setting| setting.key == key && setting.alias.is_some())
         };
         if is_translated("listeners")
             && !is_translated("data_dirs")

@@ -55,32 +55,47 @@ pub(super) const CLASS: &str =
     "names a Java class, which Thalweg cannot run: remove it only if its checks are not needed";
 const INLINE: &str = "has PEM text inline: save the text in a file, and name that in ssl.keystore.location or ssl.truststore.location";
 
-/// Restrictions without a counterpart, each with the values that restrict nothing, and the advice.
-const UNSUPPORTED: &[(&str, &[&str], &str)] = &[
-    ("alter.config.policy.class.name", &[], CLASS),
-    ("authorizer.class.name", AUTHORIZERS, CLASS),
-    ("create.topic.policy.class.name", &[], CLASS),
-    (
+/// A restriction without a counterpart.
+struct Restriction {
+    name: &'static str,
+    /// The values that restrict nothing.
+    harmless: &'static [&'static str],
+    advice: &'static str,
+}
+
+const fn row(
+    name: &'static str,
+    harmless: &'static [&'static str],
+    advice: &'static str,
+) -> Restriction {
+    Restriction { name, harmless, advice }
+}
+
+const UNSUPPORTED: &[Restriction] = &[
+    row("alter.config.policy.class.name", &[], CLASS),
+    row("authorizer.class.name", AUTHORIZERS, CLASS),
+    row("create.topic.policy.class.name", &[], CLASS),
+    row(
         "principal.builder.class",
         &["org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder"],
         CLASS,
     ),
-    ("sasl.oauthbearer.jwt.validator.class", JWT_VALIDATORS, CLASS),
-    ("sasl.server.callback.handler.class", CALLBACK_HANDLERS, CLASS),
-    (
+    row("sasl.oauthbearer.jwt.validator.class", JWT_VALIDATORS, CLASS),
+    row("sasl.server.callback.handler.class", CALLBACK_HANDLERS, CLASS),
+    row(
         "ssl.cipher.suites",
         &[],
         "cannot be applied: remove it if AES-GCM and ChaCha20-Poly1305 with forward secrecy are all acceptable",
     ),
-    (
+    row(
         "ssl.engine.factory.class",
         &["org.apache.kafka.common.security.ssl.DefaultSslEngineFactory"],
         CLASS,
     ),
-    ("ssl.keystore.certificate.chain", &[], INLINE),
-    ("ssl.keystore.key", &[], INLINE),
-    ("ssl.truststore.certificates", &[], INLINE),
-    (
+    row("ssl.keystore.certificate.chain", &[], INLINE),
+    row("ssl.keystore.key", &[], INLINE),
+    row("ssl.truststore.certificates", &[], INLINE),
+    row(
         "tls.client.auth",
         &["none"],
         "belongs to Bitnami's scripts: set KAFKA_CFG_SSL_CLIENT_AUTH instead",
@@ -120,7 +135,7 @@ pub(in crate::config::kafka) fn is_about_security(name: &str) -> bool {
     counterpart(name).is_some()
         || is(name, TRUST_MANAGER)
         || DEMANDS.iter().any(|(demand, _)| is(name, demand))
-        || UNSUPPORTED.iter().any(|(setting, ..)| is(name, setting))
+        || UNSUPPORTED.iter().any(|row| is(name, row.name))
 }
 
 /// The errors for restrictions without a counterpart.
@@ -129,8 +144,8 @@ pub(super) fn unsupported(settings: &KafkaSettings) -> impl Iterator<Item = Conf
         if let Some(advice) = unsupported_value(property) {
             return Some(property.error(advice));
         }
-        let (_, harmless, advice) =
-            UNSUPPORTED.iter().find(|(name, ..)| is(&property.name, name))?;
+        let Restriction { harmless, advice, .. } =
+            UNSUPPORTED.iter().find(|row| is(&property.name, row.name))?;
         (!harmless.contains(&property.value.as_str())).then(|| property.error(advice))
     })
 }

@@ -13,14 +13,18 @@ pub(super) fn leave_open(
     listeners: Option<&KafkaListeners>,
     may_open: bool,
 ) -> bool {
-    let is_secured = listeners.is_some_and(|it| it.all().any(|it| it.has_tls || it.has_sasl));
+    let is_secured = listeners.is_some_and(|listeners| {
+        listeners.all().any(|listener| listener.has_tls || listener.has_sasl)
+    });
     let Some(reason) = allowance(lookup).filter(|_| !is_secured) else { return false };
     let mode = lookup.own.iter().rfind(|it| it.key == "access.mode");
     let is_wanted = mode.is_some_and(|it| it.raw.text() == Some("open"));
     if !is_wanted {
         // Such a setting shows that the operator expects users and rights.
         let mut settings = lookup.own.iter().chain(&lookup.collected.settings);
-        if settings.any(|it| it.key.starts_with("access.") || it.key.starts_with("oidc.")) {
+        if settings
+            .any(|setting| setting.key.starts_with("access.") || setting.key.starts_with("oidc."))
+        {
             return false;
         }
         if !may_open {
@@ -47,5 +51,5 @@ fn allowance<'a>(lookup: &Lookup<'a>) -> Option<&'a Property> {
     let has_anonymous =
         |supers: &&Property| supers.value.split(';').any(|it| it.trim() == "User:ANONYMOUS");
     let supers = lookup.given.get("super.users").filter(has_anonymous);
-    everyone.filter(|it| it.value.eq_ignore_ascii_case("true")).or(supers)
+    everyone.filter(|property| property.value.eq_ignore_ascii_case("true")).or(supers)
 }

@@ -58,7 +58,9 @@ pub(super) fn translate_tokens(
         };
         let property = find(first);
         let value = property.map(|it| &it.value);
-        if let Some(other) = listeners.iter().find(|it| find(it).map(|it| &it.value) != value) {
+        if let Some(other) =
+            listeners.iter().find(|listener| find(listener).map(|it| &it.value) != value)
+        {
             return Err(source.error(&format!(
                 "has another {name} on {} than on {}, but Thalweg checks tokens in the same way on all listeners",
                 other.name, first.name

@@ -72,7 +72,8 @@ impl Store {
         let password_file = get(&format!("{kind}.credentials")).map(in_image);
         let setting =
             if kind == "keystore" { "tls.key_password_file" } else { "tls.ca_password_file" };
-        if let Some(password) = password.filter(|it| has_providers && it.value.contains("${"))
+        if let Some(password) =
+            password.filter(|password| has_providers && password.value.contains("${"))
             && !lookup.has_own(setting)
         {
             return Err(password.error(&format!(
@@ -166,12 +167,13 @@ pub(super) fn translate_ssl(
         let ssl = Ssl::of(lookup, &source, listener)?;
         let own = &mut listener.listener.security;
         own.tls = Some(ssl.mode).filter(|mode| *mode != common_mode);
-        if let Some(keys) = ssl.keys.filter(|it| Some(it) != common.keys.as_ref()) {
+        if let Some(keys) = ssl.keys.filter(|own| Some(own) != common.keys.as_ref()) {
             own.cert_file = Some(keys.file);
             own.key_password_file = keys.password_file;
             own.key_password = keys.password;
         }
-        if let Some(trust) = ssl.client_trust.filter(|it| Some(it) != common.client_trust.as_ref())
+        if let Some(trust) =
+            ssl.client_trust.filter(|own| Some(own) != common.client_trust.as_ref())
         {
             own.client_ca_file = Some(trust.file);
             own.ca_password_file = trust.password_file;

@@ -27,7 +27,7 @@ pub(in crate::config::kafka) fn translate_security(
     let mut lookup = Lookup { given, own, collected, used: Vec::new() };
     let authorizer = lookup.get("authorizer.class.name");
     check_demands(&lookup, authorizer.is_some(), listeners.as_deref())?;
-    let with_sasl = listeners.as_deref().filter(|it| it.all().any(|it| it.has_sasl));
+    let with_sasl = listeners.as_deref().filter(|listeners| listeners.all().any(|it| it.has_sasl));
     let is_open = authorizer.is_some() && leave_open(&mut lookup, listeners.as_deref(), may_open);
     let enforcing =
         authorizer.filter(|_| !is_open).cloned().or_else(|| with_sasl.map(|it| it.source.clone()));
@@ -57,8 +57,10 @@ fn check_demands(
     has_authorizer: bool,
     listeners: Option<&KafkaListeners>,
 ) -> Result<(), ConfigError> {
-    let secured =
-        listeners.into_iter().flat_map(KafkaListeners::all).find(|it| it.has_tls || it.has_sasl);
+    let secured = listeners
+        .into_iter()
+        .flat_map(KafkaListeners::all)
+        .find(|listener| listener.has_tls || listener.has_sasl);
     if let Some((listeners, secured)) = listeners.zip(secured)
         && lookup.has_own("listeners")
     {
@@ -173,8 +175,8 @@ fn translate_logins(
         }
         listener.listener.security.logins = Some(logins);
     }
-    let has_tokens = |it: &&KafkaListener| {
-        it.listener.security.logins.is_some_and(|logins| logins.contains(Login::OauthBearer))
+    let has_tokens = |kafka: &&KafkaListener| {
+        kafka.listener.security.logins.is_some_and(|logins| logins.contains(Login::OauthBearer))
     };
     translate_tokens(lookup, &source, &listeners.all().filter(has_tokens).collect::<Vec<_>>())
 }
@@ -199,8 +201,11 @@ fn logins(
 /// unnoticed.
 fn warn_of_replaced_modes(lookup: &mut Lookup<'_>) {
     for key in ["tls.mode", "access.mode"] {
-        let translated =
-            lookup.collected.settings.iter().rfind(|it| it.key == key && it.alias.is_some());
+        let translated = lookup
+            .collected
+            .settings
+            .iter()
+            .rfind(|setting| setting.key == key && setting.alias.is_some());
         let own = lookup.own.iter().rfind(|it| it.key == key);
         if let Some((translated, own)) = translated.zip(own)
             && translated.raw.text() != own.raw.text()
