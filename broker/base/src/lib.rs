@@ -1,7 +1,7 @@
 //! The basics that all parts of a broker share: clocks, CPU time of processes, readiness,
 //! supervised tasks, parallel and blocking work, and sizes and times as text. Above these lie the
-//! settings ([`config`]), [`metrics`] and sockets ([`transport`]). [`GroupPosition`] and
-//! [`Problem`] are here because brokers and tools share them.
+//! settings ([`config`]), the mechanism of [`metrics`], and sockets ([`transport`]).
+//! [`GroupPosition`] and [`Problem`] are here because brokers and tools share them.
 //!
 //! This package is internal to Thalweg: any release may change its API.
 //!
@@ -29,7 +29,7 @@ mod tasks;
 pub mod transport;
 mod units;
 
-pub use blocking::{block_here, run_blocking};
+pub use blocking::{block_here, run_blocking, run_blocking_unboxed};
 pub use clock::{Clock, ManualClock, Monotonic, SystemClock};
 pub use clock_trust::{CLOCK_DIFFERENCE_MAX, ExpiryPause, PeerTime, PeerTimes, StoredClock};
 pub use future_set::FutureSet;
@@ -45,7 +45,7 @@ pub use queue_progress::{
     QUEUE_LOOK_AHEAD, QueueFigures, QueueProgress, QueueSummary, SavedProgress,
 };
 pub use read_pool::ReadPool;
-pub use readiness::Readiness;
+pub use readiness::{ListedReason, Readiness};
 pub use system::set_thread_niceness;
 pub use tasks::{TaskFailure, Tasks};
 pub use thalweg_foundation::readable_size;

@@ -1,8 +1,11 @@
 //! Runs work that waits for the disk on several threads.
 
 use std::panic::resume_unwind;
+use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::thread::{Builder, ScopedJoinHandle};
+use std::thread::Builder;
+
+use thalweg_foundation::MutexExt;
 
 /// Calls `work` for each item on at most `threads_max` threads, and waits for all. The results are
 /// in the order of the items. A panic in `work` is propagated. The calling thread works too, so the
@@ -16,28 +19,38 @@ pub fn parallel_for_each<T: Sync, R: Send>(
     if threads <= 1 {
         return items.iter().map(work).collect();
     }
+    let results: Vec<Mutex<Option<R>>> = items.iter().map(|_| Mutex::new(None)).collect();
+    for_each_index(items.len(), threads, &|index| {
+        let result = work(&items[index]);
+        *results[index].locked() = Some(result);
+    });
+    results.iter().map(|result| result.locked().take().expect("each item has run")).collect()
+}
+
+/// Has no type parameters, so that the code for threads is compiled once.
+fn for_each_index(count: usize, threads: usize, work: &(dyn Fn(usize) + Sync)) {
     // Each thread takes the next item when it has finished one, so that a large log does not delay
     // those after it.
     let next = AtomicUsize::new(0);
     let take = || {
-        let mut done = Vec::with_capacity(items.len().div_ceil(threads));
         loop {
-            let place = next.fetch_add(1, Ordering::Relaxed);
-            let Some(item) = items.get(place) else { return done };
-            done.push((place, work(item)));
+            let index = next.fetch_add(1, Ordering::Relaxed);
+            if index >= count {
+                break;
+            }
+            work(index);
         }
     };
-    let mut done: Vec<(usize, R)> = std::thread::scope(|scope| {
+    std::thread::scope(|scope| {
         let thread = |_| Builder::new().spawn_scoped(scope, take).ok();
         let threads: Vec<_> = (1..threads).map_while(thread).collect();
-        let mut done = take();
-        for thread in threads.into_iter().map(ScopedJoinHandle::join) {
-            done.extend(thread.unwrap_or_else(|panic| resume_unwind(panic)));
+        take();
+        for thread in threads {
+            if let Err(panic) = thread.join() {
+                resume_unwind(panic);
+            }
         }
-        done
     });
-    done.sort_unstable_by_key(|(place, _)| *place);
-    done.into_iter().map(|(_, result)| result).collect()
 }
 
 #[cfg(test)]

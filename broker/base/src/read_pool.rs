@@ -5,7 +5,7 @@ use std::sync::Arc;
 use metrics::Gauge;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-use crate::blocking::run_blocking;
+use crate::blocking::run_blocking_unboxed;
 use crate::metrics::UnderWay;
 
 /// Runs a limited number of blocking reads at a time. Others wait for their turn.
@@ -30,7 +30,7 @@ impl ReadPool {
             drop(turn);
             value
         };
-        run_blocking(held).await
+        run_blocking_unboxed(held).await
     }
 
     async fn turn(&self) -> (OwnedSemaphorePermit, UnderWay) {

@@ -51,7 +51,23 @@ impl Tasks {
     }
 
     /// Runs `future` under `name` on `runtime`. The result is `None` if it panicked.
+    ///
+    /// Boxes the future, so that Tokio's code for a task is compiled only for each type of output.
     pub fn spawn<F>(
+        &self,
+        name: &'static str,
+        runtime: &Handle,
+        future: F,
+    ) -> JoinHandle<Option<F::Output>>
+    where
+        F: Future + Send + 'static,
+        F::Output: Send + 'static,
+    {
+        self.spawn_unboxed(name, runtime, future.boxed())
+    }
+
+    /// Like [`Self::spawn`] without its allocation, for short tasks on the path of records.
+    pub fn spawn_unboxed<F>(
         &self,
         name: &'static str,
         runtime: &Handle,
@@ -84,6 +100,14 @@ impl Tasks {
         &self,
         name: &'static str,
         work: impl FnOnce() + Send + 'static,
+    ) -> io::Result<std::thread::JoinHandle<()>> {
+        self.spawn_boxed_thread(name, Box::new(work))
+    }
+
+    fn spawn_boxed_thread(
+        &self,
+        name: &'static str,
+        work: Box<dyn FnOnce() + Send>,
     ) -> io::Result<std::thread::JoinHandle<()>> {
         let tasks = self.clone();
         std::thread::Builder::new().name(name.to_owned()).spawn(move || {
