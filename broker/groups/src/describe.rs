@@ -8,6 +8,7 @@ use thalweg_base::SavedProgress;
 use thalweg_protocol::{GroupEpoch, Offset, TopicPartition};
 
 use crate::error::GroupError;
+use crate::group::Group;
 use crate::member::Member;
 use crate::offsets::own_epoch;
 use crate::options::{GroupContext, Topics};
@@ -18,7 +19,7 @@ use crate::request::{
     CommittedOffset, DescribedGroup, DescribedMember, DescribedOffset, GroupState, ListedGroup,
     Subscription,
 };
-use crate::state::{Group, Groups};
+use crate::state::Groups;
 
 /// The figures of one group, for the metrics.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -39,75 +40,73 @@ pub struct GroupFigures {
     pub queue: Option<Vec<SavedProgress>>,
 }
 
-impl Groups {
-    /// Lists the groups in one of these states, by name. An empty list means all states.
-    pub(crate) fn list(&self, states: &[GroupState]) -> Vec<ListedGroup> {
-        let wanted = |state: GroupState| states.is_empty() || states.contains(&state);
-        let listed = self.groups.iter().map(|(name, group)| ListedGroup {
-            group: name.to_string(),
-            kind: group.kind(),
+/// Lists the groups in one of these states, by name. An empty list means all states.
+pub(crate) fn list(groups: &Groups, states: &[GroupState]) -> Vec<ListedGroup> {
+    let wanted = |state: GroupState| states.is_empty() || states.contains(&state);
+    let listed = groups.table.iter().map(|(name, group)| ListedGroup {
+        group: name.to_string(),
+        kind: group.kind(),
+        state: group.state(),
+        epoch: group.epoch(),
+        protocol_type: group.classic.protocol_type().to_owned(),
+        members: group.count(),
+    });
+    let mut listed: Vec<_> = listed.filter(|group| wanted(group.state)).collect();
+    listed.sort_by(|a, b| a.group.cmp(&b.group));
+    listed
+}
+
+/// Describes one group, without its lag.
+pub(crate) fn describe(
+    groups: &mut Groups,
+    name: &str,
+    context: &GroupContext<'_>,
+) -> Result<DescribedGroup, GroupError> {
+    crate::limits::check_group(name)?;
+    let unknown = || GroupError::UnknownGroup { group: name.to_owned() };
+    let group = groups.table.get_mut(name).ok_or_else(unknown)?;
+    let commits_per_minute = group.figures.commits_per_minute(context.now);
+    let stall_ms = group.figures.stall(context.now).as_millis();
+    let described = |(id, member): (&Name, &Member)| describe_member(id, member, context);
+    let assignor = group.stored.as_ref().map(|stored| stored.assignor.clone());
+    let members = group.members.iter().map(described);
+    Ok(DescribedGroup {
+        group: name.to_owned(),
+        kind: group.kind(),
+        state: group.state(),
+        epoch: group.epoch(),
+        assignor: assignor.unwrap_or_default(),
+        protocol_type: group.classic.protocol_type().to_owned(),
+        members: members.chain(group.describe_classic(context)).collect(),
+        offsets: group.describe_offsets(context.topics),
+        rebalances: group.figures.rebalances,
+        stall_ms: u64::try_from(stall_ms).unwrap_or(u64::MAX),
+        commits_per_minute,
+        hidden_topics: 0,
+    })
+}
+
+/// The figures of all groups.
+pub(crate) fn figures(groups: &Groups, context: &GroupContext<'_>) -> Vec<GroupFigures> {
+    let figures = |(name, group): (&Name, &Group)| {
+        let read = group.read_partitions(&group.classic_owners(context.topics), context.topics);
+        let is_here =
+            |at: &TopicPartition| !(group.is_copied(*at) && context.topics.is_mirror(at.topic));
+        let read: Partitions = read.iter().filter(is_here).collect();
+        let committed = |at| (at, group.committed(at).map_or(Offset::NONE, |it| it.offset));
+        let progress = || read.iter().filter_map(|at| group.progress(at)).collect();
+        GroupFigures {
+            group: Arc::clone(name),
             state: group.state(),
-            epoch: group.epoch(),
-            protocol_type: group.classic.protocol_type().to_owned(),
             members: group.count(),
-        });
-        let mut listed: Vec<_> = listed.filter(|group| wanted(group.state)).collect();
-        listed.sort_by(|a, b| a.group.cmp(&b.group));
-        listed
-    }
-
-    /// Describes one group, without its lag.
-    pub(crate) fn describe(
-        &mut self,
-        name: &str,
-        context: &GroupContext<'_>,
-    ) -> Result<DescribedGroup, GroupError> {
-        crate::limits::check_group(name)?;
-        let unknown = || GroupError::UnknownGroup { group: name.to_owned() };
-        let group = self.groups.get_mut(name).ok_or_else(unknown)?;
-        let commits_per_minute = group.figures.commits_per_minute(context.now);
-        let stall_ms = group.figures.stall(context.now).as_millis();
-        let described = |(id, member): (&Name, &Member)| describe_member(id, member, context);
-        let assignor = group.stored.as_ref().map(|stored| stored.assignor.clone());
-        let members = group.members.iter().map(described);
-        Ok(DescribedGroup {
-            group: name.to_owned(),
-            kind: group.kind(),
-            state: group.state(),
-            epoch: group.epoch(),
-            assignor: assignor.unwrap_or_default(),
-            protocol_type: group.classic.protocol_type().to_owned(),
-            members: members.chain(group.describe_classic(context)).collect(),
-            offsets: group.describe_offsets(context.topics),
             rebalances: group.figures.rebalances,
-            stall_ms: u64::try_from(stall_ms).unwrap_or(u64::MAX),
-            commits_per_minute,
-            hidden_topics: 0,
-        })
-    }
-
-    /// The figures of all groups.
-    pub fn figures(&self, context: &GroupContext<'_>) -> Vec<GroupFigures> {
-        let figures = |(name, group): (&Name, &Group)| {
-            let read = group.read_partitions(&group.classic_owners(context.topics), context.topics);
-            let is_here =
-                |at: &TopicPartition| !(group.is_copied(*at) && context.topics.is_mirror(at.topic));
-            let read: Partitions = read.iter().filter(is_here).collect();
-            let committed = |at| (at, group.committed(at).map_or(Offset::NONE, |it| it.offset));
-            let progress = || read.iter().filter_map(|at| group.progress(at)).collect();
-            GroupFigures {
-                group: Arc::clone(name),
-                state: group.state(),
-                members: group.count(),
-                rebalances: group.figures.rebalances,
-                stall: group.figures.stall(context.now),
-                commits: group.figures.commits,
-                offsets: read.iter().map(committed).collect(),
-                queue: group.is_queue().then(progress),
-            }
-        };
-        self.groups.iter().map(figures).collect()
-    }
+            stall: group.figures.stall(context.now),
+            commits: group.figures.commits,
+            offsets: read.iter().map(committed).collect(),
+            queue: group.is_queue().then(progress),
+        }
+    };
+    groups.table.iter().map(figures).collect()
 }
 
 impl Group {

@@ -8,74 +8,56 @@ use thalweg_foundation::invariant;
 use thalweg_foundation::invariants::Violation;
 use thalweg_protocol::TopicPartition;
 
+use crate::group::Group;
+use crate::pending_offsets::PendingOffsets;
 use crate::record::Record;
-use crate::state::{Group, Groups};
 use crate::stored::Current;
+use crate::table::GroupTable;
 
-impl Groups {
-    /// The first violated invariant. If there is one, no record of the last round may be written,
-    /// none of its responses may be sent, and these groups must be dropped.
-    pub const fn violation(&self) -> Option<&Violation> {
-        self.violation.as_ref()
-    }
-
-    /// Checks a new record before it is applied.
-    pub(crate) fn check_invariants(&self, record: &Record) -> Result<(), Violation> {
-        let (Record::Group(name, _) | Record::Current(name, ..)) = record else { return Ok(()) };
-        let Some(group) = self.groups.get(name) else { return Ok(()) };
-        match record {
-            Record::Group(_, Some(stored)) => {
-                let old = group.epoch();
-                let new = stored.epoch;
-                invariant!(new >= old, "a group's epoch never falls", name, old, new);
-            }
-            Record::Group(_, None) => {
-                let members = group.members.len() + group.classic.members.len();
-                let offsets = group.offsets.len() + self.pending_offsets.count(name);
-                invariant!(
-                    members + offsets == 0,
-                    "only an empty group ends",
-                    name,
-                    members,
-                    offsets
-                );
-            }
-            Record::Current(_, member, Some(current)) => {
-                check_owners(name, group, member, current)?;
-            }
-            _ => {}
+/// Checks a new record before it is applied.
+pub(crate) fn check_invariants(
+    table: &GroupTable,
+    pending_offsets: &PendingOffsets,
+    record: &Record,
+) -> Result<(), Violation> {
+    let (Record::Group(name, _) | Record::Current(name, ..)) = record else { return Ok(()) };
+    let Some(group) = table.get(name) else { return Ok(()) };
+    match record {
+        Record::Group(_, Some(stored)) => {
+            let old = group.epoch();
+            let new = stored.epoch;
+            invariant!(new >= old, "a group's epoch never falls", name, old, new);
         }
-        Ok(())
+        Record::Group(_, None) => {
+            let members = group.members.len() + group.classic.members.len();
+            let offsets = group.offsets.len() + pending_offsets.count(name);
+            invariant!(members + offsets == 0, "only an empty group ends", name, members, offsets);
+        }
+        Record::Current(_, member, Some(current)) => {
+            check_owners(name, group, member, current)?;
+        }
+        _ => {}
     }
+    Ok(())
+}
 
-    /// In a debug build, compares the totals and owners with the members. Takes as long as a look
-    /// at all groups.
-    pub(crate) fn check_totals(&mut self) {
-        if cfg!(debug_assertions) && self.violation.is_none() {
-            self.violation = self.compare_totals().err();
+/// Compares the totals and the owners with the members of all groups.
+pub(crate) fn compare_totals(table: &GroupTable) -> Result<(), Violation> {
+    let mut members = 0;
+    let mut offsets = 0;
+    for (name, group) in table.iter() {
+        members += group.members.len() + group.classic.members.len();
+        offsets += group.offsets.len();
+        for (partition, owner) in &group.owners {
+            let member = group.members.get(&owner.member);
+            let owns = member.is_some_and(|member| has(&member.current, *partition));
+            invariant!(owns, "an owner has its partition", name, partition, owner);
         }
     }
-
-    fn compare_totals(&self) -> Result<(), Violation> {
-        let mut counted = (0, 0);
-        for (name, group) in &self.groups {
-            counted.0 += group.members.len() + group.classic.members.len();
-            counted.1 += group.offsets.len();
-            for (partition, owner) in &group.owners {
-                let member = group.members.get(&owner.member);
-                let owns = member.is_some_and(|member| has(&member.current, *partition));
-                invariant!(owns, "an owner has its partition", name, partition, owner);
-            }
-        }
-        let totals = (self.members, self.offset_topics.values().map(|topic| topic.offsets).sum());
-        invariant!(
-            totals == counted,
-            "members and offsets add up to their totals",
-            totals,
-            counted
-        );
-        Ok(())
-    }
+    let counted = (members, offsets);
+    let totals = (table.members(), table.offset_topics.offsets());
+    invariant!(totals == counted, "members and offsets add up to their totals", totals, counted);
+    Ok(())
 }
 
 /// Checks that `member` gains no partition that another member has not released.

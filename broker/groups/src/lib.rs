@@ -7,6 +7,11 @@
 //! applying records, both live and when loading. Sessions, drain timers, waiting requests and
 //! counters restart with each load.
 //!
+//! The state is in `state`, `table` and `group`. The rules are functions that read it and write
+//! records: `membership` and `rebalance` for consumers and workers, `classic` for Kafka's classic
+//! protocol, `offsets`, `copied_offsets` and `pending_offsets` for commits, and `queue` for saves.
+//! `shard_state` passes each request to its rule, and `round` completes them together.
+//!
 //! Invariants: a partition has at most one owner in a group, and gets a new one only after the old
 //! one has released it or was fenced; a commit is accepted only in its member's current epoch;
 //! loading restores exactly the stored state. The modules `transaction`, `pending_offsets` and
@@ -20,31 +25,32 @@ mod describe;
 mod ended;
 mod error;
 mod figures;
+mod group;
 mod invariants;
 mod kind;
 mod limits;
 mod member;
 mod membership;
+mod offset_topics;
 mod offsets;
 mod options;
 mod partitions;
 mod pattern;
 mod pending;
 mod pending_offsets;
+mod queue;
 mod rebalance;
 mod record;
 mod replaced_topics;
 mod request;
 mod round;
-mod sessions;
 mod shard_state;
-mod shards;
-mod queue;
 mod shares;
 mod state;
 mod stored;
 mod subscribed;
 mod subscription;
+mod table;
 mod transaction;
 mod viewer;
 
@@ -57,9 +63,14 @@ pub use describe::GroupFigures;
 pub use error::GroupError;
 pub use kind::{GroupKind, Role};
 pub use limits::{check_group, check_queue_name};
+pub use membership::{Fenced, SESSION_CHECK};
 pub use options::{GroupContext, GroupOptions, TopicChanges, TopicFacts, Topics};
 pub use partitions::Partitions;
 pub use pending_offsets::{LastMarker, PendingOffset};
+pub use queue::{
+    Basis, ENTRIES_BYTES_MAX, ExportedSaves, Opened, QueueCall, QueueReply, QueueStart, QueueStep,
+    SUMMARY_MARK, Save, ScannedEpoch, StepOutcome,
+};
 pub use record::{Name, Record, RecordError};
 pub use request::{
     Answer, AssignedTopic, ClassicBytes, Commit, CommitItem, CommittedOffset, CopiedItem,
@@ -68,13 +79,7 @@ pub use request::{
     Subscription, TransactionalCommit,
 };
 pub use round::Round;
-pub use sessions::{Fenced, SESSION_CHECK};
-pub use shard_state::ShardState;
-pub use shards::shard_of;
-pub use queue::{
-    Basis, ENTRIES_BYTES_MAX, ExportedSaves, Opened, QueueCall, QueueReply, QueueStart,
-    SUMMARY_MARK, Save, ScannedEpoch, QueueStep, StepOutcome,
-};
+pub use shard_state::{ShardState, shard_of};
 pub use shares::{OtherShards, ShareKind, UserCounts};
 pub use state::Groups;
 pub use stored::{Current, StoredGroup, StoredMember};

@@ -3,9 +3,10 @@
 use std::ops::RangeInclusive;
 
 use crate::error::GroupError;
+use crate::group::Group;
 use crate::options::GroupContext;
 use crate::request::{Commit, Heartbeat};
-use crate::state::{Group, Groups};
+use crate::state::Groups;
 
 /// The maximum length of a group's name, in bytes: that of any text in Kafka's protocol.
 const GROUP_BYTES_MAX: usize = 32_767;
@@ -110,57 +111,50 @@ pub(crate) fn needs_upgrade(group: &str, what: &str) -> GroupError {
     GroupError::InvalidRequest { group: shortened(group), what }
 }
 
-impl Groups {
-    /// Checks the limits before a member joins, including those for a new group.
-    pub(crate) fn check_join_limits(
-        &self,
-        beat: &Heartbeat,
-        context: &GroupContext<'_>,
-    ) -> Result<(), GroupError> {
-        let group = beat.group.as_str();
-        let Some(known) = self.groups.get(group) else {
-            self.check_group_limit(group, context)?;
-            return self.check_member_limit(group, context);
-        };
-        if known.members.len() >= self.options.members_max {
-            let members = known.members.len();
-            return Err(GroupError::GroupFull { group: group.to_owned(), members });
-        }
-        self.check_member_limit(group, context)
+/// Checks the limits before a member joins, including those for a new group.
+pub(crate) fn check_join_limits(
+    groups: &Groups,
+    beat: &Heartbeat,
+    context: &GroupContext<'_>,
+) -> Result<(), GroupError> {
+    let group = beat.group.as_str();
+    let Some(known) = groups.table.get(group) else {
+        check_group_limit(groups, group, context)?;
+        return check_member_limit(groups, group, context);
+    };
+    if known.members.len() >= groups.options.members_max {
+        let members = known.members.len();
+        return Err(GroupError::GroupFull { group: group.to_owned(), members });
     }
+    check_member_limit(groups, group, context)
+}
 
-    /// The number of members, of clients that are joining, and of ids that are reserved for them.
-    pub fn members_and_joining(&self) -> usize {
-        self.members() + self.pending.new_members() + self.reserved.len()
+/// Checks the limit on members of all groups.
+pub(crate) fn check_member_limit(
+    groups: &Groups,
+    group: &str,
+    context: &GroupContext<'_>,
+) -> Result<(), GroupError> {
+    let members = groups.members_and_joining() + context.members_elsewhere;
+    if members >= groups.options.members_all_max {
+        return Err(GroupError::TooManyMembers { group: group.to_owned(), members });
     }
+    Ok(())
+}
 
-    /// Checks the limit on members of all groups.
-    pub(crate) fn check_member_limit(
-        &self,
-        group: &str,
-        context: &GroupContext<'_>,
-    ) -> Result<(), GroupError> {
-        let members = self.members_and_joining() + context.members_elsewhere;
-        if members >= self.options.members_all_max {
-            return Err(GroupError::TooManyMembers { group: group.to_owned(), members });
-        }
-        Ok(())
+/// Checks that this group may be created.
+pub(crate) fn check_group_limit(
+    groups: &Groups,
+    group: &str,
+    context: &GroupContext<'_>,
+) -> Result<(), GroupError> {
+    if !context.is_upgraded && !EARLIER_GROUP_BYTES.contains(&group.len()) {
+        return Err(needs_upgrade(group, "a name that is empty or has more than 255 bytes"));
     }
-
-    /// Checks that this group may be created.
-    pub(crate) fn check_group_limit(
-        &self,
-        group: &str,
-        context: &GroupContext<'_>,
-    ) -> Result<(), GroupError> {
-        if !context.is_upgraded && !EARLIER_GROUP_BYTES.contains(&group.len()) {
-            return Err(needs_upgrade(group, "a name that is empty or has more than 255 bytes"));
-        }
-        let groups = self.groups.len() + context.groups_elsewhere;
-        let user = context.user.map(|user| &**user);
-        if !self.creators.has_room(user, groups, self.options.groups_max, context.other_shards) {
-            return Err(GroupError::TooManyGroups { group: group.to_owned(), groups });
-        }
-        Ok(())
+    let count = groups.count() + context.groups_elsewhere;
+    let user = context.user.map(|user| &**user);
+    if !groups.creators.has_room(user, count, groups.options.groups_max, context.other_shards) {
+        return Err(GroupError::TooManyGroups { group: group.to_owned(), groups: count });
     }
+    Ok(())
 }

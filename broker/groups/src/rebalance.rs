@@ -1,8 +1,10 @@
 //! Rebalances: computes targets, revokes partitions, and assigns those that are free.
 //!
 //! ```text
-//! revoked:   the member's epoch increases, and `revoking` contains the partitions to release; nothing is assigned
-//! released:  the member reported it in that epoch, has left, or was fenced; or it knows that epoch, and the topic was deleted
+//! revoked:   the member's epoch increases, and `revoking` contains the partitions to release;
+//!            nothing is assigned
+//! released:  the member reported it in that epoch, has left, or was fenced; or it knows that
+//!            epoch, and the topic was deleted
 //! assigned:  the partitions of its target that have no owner
 //! ```
 //! A member's epoch increases with each revocation, and its reports count only in its current
@@ -16,7 +18,9 @@ use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::{GroupEpoch, MemberEpoch, TopicPartition};
 
 use crate::assignor::{Assignor, Candidate, assignor, default_assignor};
+use crate::classic::try_complete_rebalance;
 use crate::error::GroupError;
+use crate::group::Group;
 use crate::member::Member;
 use crate::membership::EpochClaim;
 use crate::options::{GroupContext, TopicChanges, Topics};
@@ -24,198 +28,194 @@ use crate::partitions::Partitions;
 use crate::pattern::Matched;
 use crate::record::{Name, Record};
 use crate::request::{AssignedTopic, Heartbeat, HeartbeatAnswer};
-use crate::state::{Group, Groups};
+use crate::state::Groups;
 use crate::stored::{Current, StoredGroup};
 use crate::subscribed::Subscribed;
+use crate::subscription::resolve_subscriptions;
 
-impl Groups {
-    /// Computes the targets of all changed groups, once for all changes of a round. Removes groups
-    /// without members and offsets.
-    pub(crate) fn settle(&mut self, context: &GroupContext<'_>) {
-        let mut matched = Matched::new();
-        for name in std::mem::take(&mut self.dirty) {
-            self.try_complete_rebalance(&name, context);
-            let Some(group) = self.groups.get(&name) else { continue };
-            if group.is_empty() {
-                self.settle_empty(&name, context);
-            } else if !group.members.is_empty() {
-                self.resolve(&name, context.topics, &mut matched);
-                self.make_target(&name);
-            }
-            if let Some(group) = self.groups.get_mut(&name) {
-                group.changed = false;
-            }
-            self.count_unowned(&name, context);
+/// Computes the targets of all changed groups, once for all changes of a round. Removes groups
+/// without members and offsets.
+pub(crate) fn settle(groups: &mut Groups, context: &GroupContext<'_>) {
+    let mut matched = Matched::new();
+    for name in std::mem::take(&mut groups.dirty) {
+        try_complete_rebalance(groups, &name, context);
+        let Some(group) = groups.table.get(&name) else { continue };
+        if group.is_empty() {
+            settle_empty(groups, &name, context);
+        } else if !group.members.is_empty() {
+            resolve_subscriptions(groups, &name, context.topics, &mut matched);
+            make_target(groups, &name);
         }
+        if let Some(group) = groups.table.get_mut(&name) {
+            group.changed = false;
+        }
+        count_unowned(groups, &name, context);
     }
+}
 
-    fn settle_empty(&mut self, name: &Name, context: &GroupContext<'_>) {
-        let Some(group) = self.groups.get_mut(name) else { return };
-        group.subscribed = Subscribed::default();
-        group.classic.reset();
-        if group.offsets.is_empty() && !group.is_queue() && self.pending_offsets.count(name) == 0 {
-            self.ended.insert(Arc::clone(name), context.now);
-            return self.forget_group(name);
-        }
-        let Some(stored) = group.stored.clone() else { return };
-        if stored.empty_since.is_none() {
-            let epoch = after(stored.epoch);
-            let stored = StoredGroup { epoch, empty_since: Some(context.wall), ..stored };
-            self.write(Record::Group(Arc::clone(name), Some(stored)));
-        }
+fn settle_empty(groups: &mut Groups, name: &Name, context: &GroupContext<'_>) {
+    let Some(group) = groups.table.get_mut(name) else { return };
+    group.subscribed = Subscribed::default();
+    group.classic.reset();
+    if group.offsets.is_empty() && !group.is_queue() && groups.pending_offsets.count(name) == 0 {
+        groups.ended.insert(Arc::clone(name), context.now);
+        return groups.forget_group(name);
     }
-
-    /// Removes a group without members and offsets.
-    pub(crate) fn forget_group(&mut self, name: &Name) {
-        if self.groups.get(name).is_some_and(|group| group.classic.generation.is_some()) {
-            self.write(Record::Generation(Arc::clone(name), None));
-        }
-        self.write(Record::Group(Arc::clone(name), None));
+    let Some(stored) = group.stored.clone() else { return };
+    if stored.empty_since.is_none() {
+        let epoch = after(stored.epoch);
+        let stored = StoredGroup { epoch, empty_since: Some(context.wall), ..stored };
+        groups.write(Record::Group(Arc::clone(name), Some(stored)));
     }
+}
 
-    fn make_target(&mut self, name: &Name) {
-        let Some(group) = self.groups.get_mut(name) else { return };
-        let Some(stored) = group.stored.clone() else { return };
-        // The members of a queue own nothing.
-        let (targets, assignor) = if group.is_queue() {
-            (Vec::new(), "")
-        } else {
-            let assignor = group.preferred_assignor();
-            (group.assign(assignor), assignor.name())
-        };
-        let moved = !targets.is_empty();
-        if moved || group.changed || stored.empty_since.is_some() {
-            group.figures.rebalances += u64::from(moved);
-            let epoch = after(stored.epoch);
-            let assignor = assignor.to_owned();
-            let stored = StoredGroup { epoch, assignor, empty_since: None, ..stored };
-            self.write(Record::Group(Arc::clone(name), Some(stored)));
-        }
-        for (id, target) in targets {
-            self.write(Record::Target(Arc::clone(name), Arc::clone(&id), Some(target)));
-            self.release_of_absent(name, &id);
-        }
+fn make_target(groups: &mut Groups, name: &Name) {
+    let Some(group) = groups.table.get_mut(name) else { return };
+    let Some(stored) = group.stored.clone() else { return };
+    // The members of a queue own nothing.
+    let (targets, assignor) = if group.is_queue() {
+        (Vec::new(), "")
+    } else {
+        let assignor = group.preferred_assignor();
+        (group.assign(assignor), assignor.name())
+    };
+    let moved = !targets.is_empty();
+    if moved || group.changed || stored.empty_since.is_some() {
+        group.figures.rebalances += u64::from(moved);
+        let epoch = after(stored.epoch);
+        let assignor = assignor.to_owned();
+        let stored = StoredGroup { epoch, assignor, empty_since: None, ..stored };
+        groups.write(Record::Group(Arc::clone(name), Some(stored)));
     }
-
-    /// Releases partitions outside the target of an absent static member immediately, because it
-    /// reads nothing.
-    fn release_of_absent(&mut self, group: &Name, id: &Name) {
-        let Some(member) = self.member(group, id).filter(|member| member.is_away()) else { return };
-        let assigned = member.current.assigned.shared_with(&member.target);
-        if assigned != member.current.assigned {
-            let current = Current { assigned, ..member.current.clone() };
-            self.write(Record::Current(Arc::clone(group), Arc::clone(id), Some(current)));
-        }
+    for (id, target) in targets {
+        groups.write(Record::Target(Arc::clone(name), Arc::clone(&id), Some(target)));
+        release_of_absent(groups, name, &id);
     }
+}
 
-    /// Brings a member one step closer to its target, and returns its assignment.
-    pub(crate) fn advance(
-        &mut self,
-        beat: &Heartbeat,
-        claim: EpochClaim,
-        context: &GroupContext<'_>,
-    ) -> Result<HeartbeatAnswer, GroupError> {
-        let unknown =
-            || GroupError::UnknownMember { group: beat.group.clone(), member: beat.member.clone() };
-        let group = self.groups.get_mut(beat.group.as_str()).ok_or_else(unknown)?;
-        let epoch = group.epoch();
-        let (id, member) = group.members.get_key_value(beat.member.as_str()).ok_or_else(unknown)?;
-        let id = Arc::clone(id);
-        let mut counts = claim == EpochClaim::Current;
-        if planted(Defect::TrustStaleReport) {
-            counts = true;
-        }
-        let reported = beat.owned.as_ref().filter(|_| counts);
-        let reported: Option<Partitions> = reported.map(|owned| owned.iter().copied().collect());
-        let has_released = |owned: &Partitions| !owned.touches(&member.current.revoking);
-        let released = match &reported {
-            Some(owned) => has_released(owned),
-            // librdkafka ignores a partition whose topic was deleted before it learned the name,
-            // and never reports its release.
-            None => counts && member.current.revoking.were_deleted(context.topics),
-        };
-        // A join of a known member may be an old message: only return its current state, and
-        // continue with its next heartbeat.
-        let fresh = member.current.epoch == MemberEpoch::JOIN;
-        // Kafka's clients report only changes. One that never received a partition would not report
-        // its release, so repeat the assignment first; but only once, because the client may be
-        // unable to use the partition.
-        let mut repeats = reported.as_ref().is_some_and(|owned| member.has_missed(owned));
-        if planted(Defect::RevokeLostAssignment) {
-            repeats = false;
-        }
-        let advances = (counts && !repeats) || fresh;
-        let next =
-            if advances { group.next(&id, member, epoch, released, context.topics) } else { None };
-        if let Some(member) = group.members.get_mut(&id) {
-            if let Some(reported) = reported {
-                // Do not store a report with more partitions than the member owns: it could use
-                // unlimited memory.
-                let has = member.current.assigned.len() + member.current.revoking.len();
-                member.reported = Some(reported).filter(|reported| reported.len() <= has);
-            }
-            member.is_repeated = repeats || (member.is_repeated && next.is_none());
-            if let Some(next) = &next {
-                let revokes = !next.revoking.is_empty() && next.revoking != member.current.revoking;
-                if revokes {
-                    member.drain = Some(context.now.plus(member.drain_timeout()));
-                } else if next.revoking.is_empty() {
-                    member.drain = None;
-                }
-            }
-        }
-        if let Some(next) = next {
-            let name: Name = beat.group.as_str().into();
-            self.write(Record::Current(Arc::clone(&name), id, Some(next)));
-            self.count_unowned(&name, context);
-        }
-        self.assignment(beat, context).ok_or_else(unknown)
+/// Releases partitions outside the target of an absent static member immediately, because it
+/// reads nothing.
+fn release_of_absent(groups: &mut Groups, group: &Name, id: &Name) {
+    let Some(member) = groups.member(group, id).filter(|member| member.is_away()) else { return };
+    let assigned = member.current.assigned.shared_with(&member.target);
+    if assigned != member.current.assigned {
+        let current = Current { assigned, ..member.current.clone() };
+        groups.write(Record::Current(Arc::clone(group), Arc::clone(id), Some(current)));
     }
+}
 
-    /// The current state of a member. Contains its partitions until it reports that it owns them.
-    fn assignment(
-        &mut self,
-        beat: &Heartbeat,
-        context: &GroupContext<'_>,
-    ) -> Option<HeartbeatAnswer> {
-        let group = self.groups.get_mut(beat.group.as_str())?;
-        let shared = if group.is_queue() { group.queue_assignment(&beat.member, context) } else { None };
-        let member = group.members.get(beat.member.as_str())?;
-        let assigned = shared.as_ref().unwrap_or(&member.current.assigned);
-        let is_known = member.reported.as_ref() == Some(assigned);
-        Some(HeartbeatAnswer {
-            epoch: member.current.epoch,
-            heartbeat_interval_ms: self.options.heartbeat_interval_ms,
-            is_settled: member.is_settled(),
-            target: (!is_known).then(|| by_topic(assigned, context.topics)),
-        })
+/// Brings a member one step closer to its target, and returns its assignment.
+pub(crate) fn advance(
+    groups: &mut Groups,
+    beat: &Heartbeat,
+    claim: EpochClaim,
+    context: &GroupContext<'_>,
+) -> Result<HeartbeatAnswer, GroupError> {
+    let unknown =
+        || GroupError::UnknownMember { group: beat.group.clone(), member: beat.member.clone() };
+    let group = groups.table.get_mut(beat.group.as_str()).ok_or_else(unknown)?;
+    let epoch = group.epoch();
+    let (id, member) = group.members.get_key_value(beat.member.as_str()).ok_or_else(unknown)?;
+    let id = Arc::clone(id);
+    let mut counts = claim == EpochClaim::Current;
+    if planted(Defect::TrustStaleReport) {
+        counts = true;
     }
-
-    /// Computes new targets for groups whose topics were created, deleted or extended.
-    pub(crate) fn resolve_topics(&mut self, changes: &TopicChanges, context: &GroupContext<'_>) {
-        if planted(Defect::IgnoreTopicGrowth) {
-            return;
+    let reported = beat.owned.as_ref().filter(|_| counts);
+    let reported: Option<Partitions> = reported.map(|owned| owned.iter().copied().collect());
+    let has_released = |owned: &Partitions| !owned.touches(&member.current.revoking);
+    let released = match &reported {
+        Some(owned) => has_released(owned),
+        // librdkafka ignores a partition whose topic was deleted before it learned the name,
+        // and never reports its release.
+        None => counts && member.current.revoking.were_deleted(context.topics),
+    };
+    // A join of a known member may be an old message: only return its current state, and
+    // continue with its next heartbeat.
+    let fresh = member.current.epoch == MemberEpoch::JOIN;
+    // Kafka's clients report only changes. One that never received a partition would not report
+    // its release, so repeat the assignment first; but only once, because the client may be
+    // unable to use the partition.
+    let mut repeats = reported.as_ref().is_some_and(|owned| member.has_missed(owned));
+    if planted(Defect::RevokeLostAssignment) {
+        repeats = false;
+    }
+    let advances = (counts && !repeats) || fresh;
+    let next =
+        if advances { group.next(&id, member, epoch, released, context.topics) } else { None };
+    if let Some(member) = group.members.get_mut(&id) {
+        if let Some(reported) = reported {
+            // Do not store a report with more partitions than the member owns: it could use
+            // unlimited memory.
+            let has = member.current.assigned.len() + member.current.revoking.len();
+            member.reported = Some(reported).filter(|reported| reported.len() <= has);
         }
-        let mut names = Vec::new();
-        let mut verdicts = BTreeMap::new();
-        for (name, group) in &mut self.groups {
-            if group.subscribed.outdate(changes, &mut verdicts) {
-                names.push(Arc::clone(name));
-            }
-        }
-        let mut matched = Matched::new();
-        for name in names {
-            if self.resolve(&name, context.topics, &mut matched) {
-                self.change(&name);
+        member.is_repeated = repeats || (member.is_repeated && next.is_none());
+        if let Some(next) = &next {
+            let revokes = !next.revoking.is_empty() && next.revoking != member.current.revoking;
+            if revokes {
+                member.drain = Some(context.now.plus(member.drain_timeout()));
+            } else if next.revoking.is_empty() {
+                member.drain = None;
             }
         }
     }
+    if let Some(next) = next {
+        let name: Name = beat.group.as_str().into();
+        groups.write(Record::Current(Arc::clone(&name), id, Some(next)));
+        count_unowned(groups, &name, context);
+    }
+    assignment(groups, beat, context).ok_or_else(unknown)
+}
 
-    fn count_unowned(&mut self, name: &Name, context: &GroupContext<'_>) {
-        if let Some(group) = self.groups.get_mut(name) {
-            let unowned = group.unowned();
-            group.figures.unowned(unowned, context.now);
+/// The current state of a member. Contains its partitions until it reports that it owns them.
+fn assignment(
+    groups: &mut Groups,
+    beat: &Heartbeat,
+    context: &GroupContext<'_>,
+) -> Option<HeartbeatAnswer> {
+    let group = groups.table.get_mut(beat.group.as_str())?;
+    let shared =
+        if group.is_queue() { group.queue_assignment(&beat.member, context) } else { None };
+    let member = group.members.get(beat.member.as_str())?;
+    let assigned = shared.as_ref().unwrap_or(&member.current.assigned);
+    let is_known = member.reported.as_ref() == Some(assigned);
+    Some(HeartbeatAnswer {
+        epoch: member.current.epoch,
+        heartbeat_interval_ms: groups.options.heartbeat_interval_ms,
+        is_settled: member.is_settled(),
+        target: (!is_known).then(|| by_topic(assigned, context.topics)),
+    })
+}
+
+/// Computes new targets for groups whose topics were created, deleted or extended.
+pub(crate) fn resolve_topics(
+    groups: &mut Groups,
+    changes: &TopicChanges,
+    context: &GroupContext<'_>,
+) {
+    if planted(Defect::IgnoreTopicGrowth) {
+        return;
+    }
+    let mut names = Vec::new();
+    let mut verdicts = BTreeMap::new();
+    for (name, group) in groups.table.iter_mut() {
+        if group.subscribed.outdate(changes, &mut verdicts) {
+            names.push(Arc::clone(name));
         }
+    }
+    let mut matched = Matched::new();
+    for name in names {
+        if resolve_subscriptions(groups, &name, context.topics, &mut matched) {
+            groups.change(&name);
+        }
+    }
+}
+
+fn count_unowned(groups: &mut Groups, name: &Name, context: &GroupContext<'_>) {
+    if let Some(group) = groups.table.get_mut(name) {
+        let unowned = group.unowned();
+        group.figures.unowned(unowned, context.now);
     }
 }
 

@@ -22,8 +22,8 @@ use crate::partitions::Partitions;
 use crate::pending_offsets::{
     LastMarker, PendingOffset, put_last_marker, put_pending, take_last_marker, take_pending,
 };
-use crate::request::CommittedOffset;
 use crate::queue::Save;
+use crate::request::CommittedOffset;
 use crate::stored::{
     Current, StoredGroup, StoredMember, put_current, put_group, put_i64, put_member, put_offset,
     put_partition, put_partitions, take_current, take_group, take_i64, take_member, take_offset,

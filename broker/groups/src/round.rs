@@ -1,17 +1,25 @@
 //! One round of a shard: processes all requests since the last round in order, and returns the
-//! records to write before the responses may be sent.
+//! records to write before the responses may be sent. A load, a tick, a change of topics and a
+//! cleaning are rounds without requests.
+
+use std::sync::Arc;
 
 use thalweg_base::Monotonic;
 use thalweg_foundation::defects::{Defect, planted};
+use thalweg_protocol::{GroupEpoch, MemberEpoch, TimestampMs};
 
 use crate::error::GroupError;
-use crate::membership::EpochClaim;
+use crate::group::new_consumer_group;
+use crate::member::Member;
+use crate::membership::{self, EpochClaim, Fenced};
 use crate::options::{GroupContext, TopicChanges};
-use crate::record::Record;
+use crate::pattern::Matched;
+use crate::record::{Name, Record};
 use crate::request::{Answer, GroupState, Heartbeat, PendingId};
-use crate::sessions::Fenced;
 use crate::state::Groups;
+use crate::stored::StoredGroup;
 use crate::transaction::{Decision, Markers};
+use crate::{classic, describe, offsets, queue, rebalance, replaced_topics, subscription};
 
 /// The result of a round. It must be discarded if the groups have a [violation](Groups::violation).
 #[derive(Debug, Default)]
@@ -43,67 +51,127 @@ pub(crate) enum Step {
     List(Vec<GroupState>),
 }
 
-impl Groups {
-    /// Completes a round whose requests have all begun, so that members have joined and left. Each
-    /// target is computed once for all changes, then the members get their assignments.
-    pub(crate) fn answer(&mut self, begun: Vec<Step>, context: &GroupContext<'_>) -> Round {
-        self.settle(context);
-        let answers = begun.into_iter().map(|step| match step {
-            Step::Answered(answer) => answer,
-            Step::Advance(beat, claim) => {
-                self.advance(&beat, claim, context).map(Answer::Heartbeat)
-            }
-            Step::Describe(name) => {
-                self.describe(&name, context).map(|group| Answer::Described(Box::new(group)))
-            }
-            Step::List(states) => Ok(Answer::Listed(self.list(&states))),
-        });
-        let answers = answers.collect();
-        Round { answers, ..self.take_round() }
-    }
-
-    /// Completes the changes of a round.
-    pub(crate) fn finish_round(&mut self, context: &GroupContext<'_>) -> Round {
-        self.settle(context);
-        self.take_round()
-    }
-
-    fn take_round(&mut self) -> Round {
-        let records = std::mem::take(&mut self.written);
-        Round { records, completed: self.pending.take_completed(), ..Round::default() }
-    }
-
-    /// Expires sessions. All requests received up to `processed_until` were processed, so sessions
-    /// expire against that time.
-    pub(crate) fn tick(&mut self, context: &GroupContext<'_>, processed_until: Monotonic) -> Round {
-        self.processed_until = processed_until;
-        if planted(Defect::NeverFence) {
-            return self.finish_round(context);
+/// Completes a round whose requests have all begun, so that members have joined and left. Each
+/// target is computed once for all changes, then the members get their assignments.
+pub(crate) fn answer(groups: &mut Groups, begun: Vec<Step>, context: &GroupContext<'_>) -> Round {
+    rebalance::settle(groups, context);
+    let answers = begun.into_iter().map(|step| match step {
+        Step::Answered(answer) => answer,
+        Step::Advance(beat, claim) => {
+            rebalance::advance(groups, &beat, claim, context).map(Answer::Heartbeat)
         }
-        let mut fenced = self.expire_members(processed_until);
-        fenced.extend(self.expire_classic(context));
-        Round { fenced, ..self.finish_round(context) }
-    }
+        Step::Describe(name) => describe::describe(groups, &name, context)
+            .map(|group| Answer::Described(Box::new(group))),
+        Step::List(states) => Ok(Answer::Listed(describe::list(groups, &states))),
+    });
+    let answers = answers.collect();
+    Round { answers, ..take_round(groups) }
+}
 
-    /// Adapts the groups after the cluster's topics have changed.
-    pub(crate) fn topics_changed(
-        &mut self,
-        changes: &TopicChanges,
-        context: &GroupContext<'_>,
-    ) -> Round {
-        self.follow_replaced_topics(changes, context);
-        self.resolve_topics(changes, context);
-        self.finish_round(context)
-    }
+/// Completes the changes of a round.
+pub(crate) fn finish_round(groups: &mut Groups, context: &GroupContext<'_>) -> Round {
+    rebalance::settle(groups, context);
+    take_round(groups)
+}
 
-    /// Deletes expired offsets. Checks all groups, so call it rarely.
-    pub(crate) fn clean(&mut self, context: &GroupContext<'_>) -> Round {
-        if context.may_expire {
-            self.expire_offsets(context.wall);
+fn take_round(groups: &mut Groups) -> Round {
+    let records = groups.take_written();
+    Round { records, completed: groups.pending.take_completed(), ..Round::default() }
+}
+
+/// Expires sessions. All requests received up to `processed_until` were processed, so sessions
+/// expire against that time.
+pub(crate) fn tick(
+    groups: &mut Groups,
+    context: &GroupContext<'_>,
+    processed_until: Monotonic,
+) -> Round {
+    groups.processed_until = processed_until;
+    if planted(Defect::NeverFence) {
+        return finish_round(groups, context);
+    }
+    let mut fenced = membership::expire_members(groups, processed_until);
+    fenced.extend(classic::expire_classic(groups, context));
+    Round { fenced, ..finish_round(groups, context) }
+}
+
+/// Adapts the groups after the cluster's topics have changed.
+pub(crate) fn topics_changed(
+    groups: &mut Groups,
+    changes: &TopicChanges,
+    context: &GroupContext<'_>,
+) -> Round {
+    replaced_topics::follow_replaced_topics(groups, changes, context);
+    rebalance::resolve_topics(groups, changes, context);
+    finish_round(groups, context)
+}
+
+/// Deletes expired offsets. Checks all groups, so call it rarely.
+pub(crate) fn clean(groups: &mut Groups, context: &GroupContext<'_>) -> Round {
+    if context.may_expire {
+        offsets::expire_offsets(groups, context.wall);
+    }
+    offsets::expire_topics(groups, context);
+    queue::follow_all_topic_names(groups, context);
+    groups.check_totals();
+    finish_round(groups, context)
+}
+
+/// Completes the load: starts a new session for every member, and recomputes unfinished
+/// targets. Returns the records to write.
+pub(crate) fn loaded(groups: &mut Groups, context: &GroupContext<'_>) -> Vec<Record> {
+    groups.table.offset_topics.remember_names(context.topics);
+    // Skipped damage may have left a creator without its group.
+    let left = groups.creators.iter().filter(|(name, _)| !groups.table.contains(name));
+    for (name, _) in left.collect::<Vec<_>>() {
+        groups.write(Record::GroupCreator(name, None));
+    }
+    let names: Vec<Name> = groups.table.iter().map(|(name, _)| Arc::clone(name)).collect();
+    let mut matched = Matched::new();
+    for name in names {
+        if let Some(group) = groups.table.get_mut(&name) {
+            for member in group.members.values_mut() {
+                member.touch(context.now);
+                if !member.current.revoking.is_empty() {
+                    member.drain = Some(context.now.plus(member.drain_timeout()));
+                }
+            }
+            group.figures.begin(context.now);
         }
-        self.expire_topics(context);
-        self.follow_all_topic_names(context);
-        self.check_totals();
-        self.finish_round(context)
+        repair_torn_group(groups, &name, context.wall);
+        classic::load_classic(groups, &name, context);
+        subscription::resolve_subscriptions(groups, &name, context.topics, &mut matched);
+        groups.dirty.insert(name);
+    }
+    queue::follow_all_topic_names(groups, context);
+    rebalance::settle(groups, context);
+    groups.check_totals();
+    groups.take_written()
+}
+
+/// Repairs groups and members of which a crash between two batches of one round left only some
+/// records.
+fn repair_torn_group(groups: &mut Groups, name: &Name, wall: TimestampMs) {
+    let Some(group) = groups.table.get(name) else { return };
+    // A complete round leaves no member in the epoch in which it joins. The join of this one
+    // was never answered.
+    let is_half = |m: &Member| m.stored.is_none() || m.current.epoch == MemberEpoch::JOIN;
+    let half = |(id, member): (&Name, &Member)| is_half(member).then(|| Arc::clone(id));
+    let halves: Vec<Name> = group.members.iter().filter_map(half).collect();
+    let unnamed = group.stored.is_none();
+    let is_queue = !group.saves.is_empty() || !group.topic_names.is_empty();
+    let classic = group.classic.members.iter().filter(|(_, member)| member.stored.is_none());
+    let classic: Vec<Name> = classic.map(|(id, _)| Arc::clone(id)).collect();
+    for member in classic {
+        groups.forget_classic(name, &member);
+    }
+    for member in halves {
+        groups.forget_member(name, &member);
+        groups.change(name);
+    }
+    if unnamed {
+        let queue = || StoredGroup::queue(GroupEpoch::new(1), wall);
+        let stored = if is_queue { queue() } else { new_consumer_group(Some(wall)) };
+        groups.write(Record::Group(Arc::clone(name), Some(stored)));
     }
 }

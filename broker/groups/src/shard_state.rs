@@ -5,18 +5,21 @@ use std::sync::Arc;
 
 use thalweg_base::Monotonic;
 use thalweg_foundation::invariants::Violation;
+use thalweg_protocol::PartitionIndex;
+use thalweg_protocol::murmur2::partition_for_key;
 
-use crate::describe::GroupFigures;
+use crate::describe::{self, GroupFigures};
 use crate::error::GroupError;
 use crate::kind::Role;
-use crate::membership::Entered;
+use crate::membership::{self, Entered};
 use crate::options::{GroupContext, GroupOptions, TopicChanges};
 use crate::record::{Name, Record};
 use crate::request::{Answer, Heartbeat, PendingId, Request};
-use crate::round::{Round, Step};
+use crate::round::{self, Round, Step};
 use crate::shares::{ShareKind, UserCounts};
 use crate::state::Groups;
 use crate::transaction::{TransactionError, TransactionFigures, TransactionOptions, Transactions};
+use crate::{classic, copied_offsets, offsets, pending_offsets, queue};
 
 /// The state of a shard. Its driver writes the records of each [`Round`], and sends the responses
 /// and markers once those records and all earlier records are committed.
@@ -43,7 +46,7 @@ impl ShardState {
     /// Completes the load: starts sessions and timeouts, and repeats the unconfirmed markers. The
     /// records that were read must be committed.
     pub fn loaded(&mut self, context: &GroupContext<'_>) -> Round {
-        let records = self.groups.loaded(context);
+        let records = round::loaded(&mut self.groups, context);
         self.transactions.loaded(context);
         self.finish(Round { records, ..Round::default() }, context)
     }
@@ -51,7 +54,7 @@ impl ShardState {
     /// Processes requests in order.
     pub fn round(&mut self, requests: Vec<Request>, context: &GroupContext<'_>) -> Round {
         let begun = requests.into_iter().map(|request| self.begin(request, context)).collect();
-        let round = self.groups.answer(begun, context);
+        let round = round::answer(&mut self.groups, begun, context);
         self.finish(round, context)
     }
 
@@ -64,38 +67,48 @@ impl ShardState {
             Request::Heartbeat(beat) => return enter(groups, beat, Role::Consumer, context),
             Request::QueueHeartbeat(beat, role) => return enter(groups, beat, role, context),
             Request::StartQueue(commit, start) => {
-                groups.start_queue(&commit, start, context).map(Answer::Done)
+                queue::start_queue(groups, &commit, start, context).map(Answer::Done)
             }
-            Request::Queue(call) => groups.answer_leader(call, context).map(Answer::Queue),
-            Request::Topics(name) => Ok(Answer::Topics(groups.topics_of(&name))),
-            Request::ExportQueue(name) => groups.export_queue(&name, context).map(Answer::Exported),
+            Request::Queue(call) => queue::answer_leader(groups, call, context).map(Answer::Queue),
+            Request::Topics(name) => Ok(Answer::Topics(queue::topics_of(groups, &name))),
+            Request::ExportQueue(name) => {
+                queue::export_queue(groups, &name, context).map(Answer::Exported)
+            }
             Request::OfUser(user, request) => return self.begin_for(user, *request, context),
             Request::Describe(name) => return Step::Describe(name),
             Request::List(states) => return Step::List(states),
-            Request::Join(join) => groups.join_group(&join, context),
-            Request::Sync(sync) => groups.sync_group(&sync, context),
+            Request::Join(join) => classic::join_group(groups, &join, context),
+            Request::Sync(sync) => classic::sync_group(groups, &sync, context),
             Request::ClassicHeartbeat(beat) => {
-                groups.classic_heartbeat(&beat, context).map(|()| Answer::Renewed)
+                classic::classic_heartbeat(groups, &beat, context).map(|()| Answer::Renewed)
             }
-            Request::Leave(leave) => groups.leave_group(&leave, context).map(Answer::Left),
-            Request::Commit(commit) => groups.commit(&commit, context).map(Answer::Done),
-            Request::CopyOffsets(copy) => groups.copy_offsets(&copy, context).map(Answer::Done),
-            Request::FetchOffsets(fetch) => groups.fetch_offsets(&fetch).map(Answer::Offsets),
-            Request::Delete(name) => groups.delete(&name, context.now).map(|()| Answer::Deleted),
+            Request::Leave(leave) => {
+                classic::leave_group(groups, &leave, context).map(Answer::Left)
+            }
+            Request::Commit(commit) => offsets::commit(groups, &commit, context).map(Answer::Done),
+            Request::CopyOffsets(copy) => {
+                copied_offsets::copy_offsets(groups, &copy, context).map(Answer::Done)
+            }
+            Request::FetchOffsets(fetch) => {
+                offsets::fetch_offsets(groups, &fetch).map(Answer::Offsets)
+            }
+            Request::Delete(name) => {
+                offsets::delete(groups, &name, context.now).map(|()| Answer::Deleted)
+            }
             Request::DeleteOffsets(delete) => {
-                groups.delete_offsets(&delete, context).map(Answer::Done)
+                offsets::delete_offsets(groups, &delete, context).map(Answer::Done)
             }
             Request::CommitInTransaction(commit) => {
-                groups.commit_in_transaction(&commit, context).map(Answer::Done)
+                pending_offsets::commit_in_transaction(groups, &commit, context).map(Answer::Done)
             }
             Request::WriteMarker(outcome) => {
-                Ok(Answer::Marked(groups.write_marker(outcome, context)))
+                Ok(Answer::Marked(pending_offsets::write_marker(groups, outcome, context)))
             }
             Request::SuspectOrphans(time) => {
-                Ok(Answer::Suspects(groups.suspect_orphans(time, context.wall)))
+                Ok(Answer::Suspects(pending_offsets::suspect_orphans(groups, time, context.wall)))
             }
             Request::AbortOrphan(producer, number) => {
-                Ok(Answer::OrphanAborted(groups.abort_orphan(producer, number)))
+                Ok(Answer::OrphanAborted(pending_offsets::abort_orphan(groups, producer, number)))
             }
             Request::Transaction(id, request) => transactions.request(&id, request, context),
             Request::ListTransactions(filter) => {
@@ -132,20 +145,21 @@ impl ShardState {
         if context.is_upgraded {
             self.transactions.tick(context, processed_until);
         }
-        let round = self.groups.tick(context, processed_until);
+        let round = round::tick(&mut self.groups, context, processed_until);
         self.finish(round, context)
     }
 
     /// Forgets pending requests whose clients are gone.
     pub fn abandon(&mut self, requests: &[PendingId], context: &GroupContext<'_>) -> Round {
         self.transactions.abandon(requests);
-        self.groups.abandon(requests, context)
+        classic::abandon(&mut self.groups, requests, context);
+        round::finish_round(&mut self.groups, context)
     }
 
     /// Adapts the groups after the cluster's topics have changed. Groups remember the topics of
     /// their subscriptions, so the driver must report every change.
     pub fn topics_changed(&mut self, changes: &TopicChanges, context: &GroupContext<'_>) -> Round {
-        self.groups.topics_changed(changes, context)
+        round::topics_changed(&mut self.groups, changes, context)
     }
 
     /// Deletes expired offsets, transactional ids and last markers. Checks the whole shard, so call
@@ -153,9 +167,9 @@ impl ShardState {
     pub fn clean(&mut self, context: &GroupContext<'_>) -> Round {
         if context.is_upgraded && context.may_expire {
             self.transactions.expire_ids(context);
-            self.groups.expire_markers(context.wall);
+            pending_offsets::expire_markers(&mut self.groups, context.wall);
         }
-        let round = self.groups.clean(context);
+        let round = round::clean(&mut self.groups, context);
         self.finish(round, context)
     }
 
@@ -195,7 +209,7 @@ impl ShardState {
     }
 
     pub fn group_figures(&self, context: &GroupContext<'_>) -> Vec<GroupFigures> {
-        self.groups.figures(context)
+        describe::figures(&self.groups, context)
     }
 
     pub const fn user_counts(&self, kind: ShareKind) -> &UserCounts {
@@ -216,9 +230,16 @@ impl ShardState {
 }
 
 fn enter(groups: &mut Groups, beat: Heartbeat, role: Role, context: &GroupContext<'_>) -> Step {
-    match groups.enter(&beat, role, context) {
+    match membership::enter(groups, &beat, role, context) {
         Ok(Entered::Member(claim)) => Step::Advance(Box::new(beat), claim),
         Ok(Entered::Left(answer)) => Step::Answered(Ok(Answer::Heartbeat(answer))),
         Err(error) => Step::Answered(Err(error)),
     }
+}
+
+/// The shard of a group in `__consumer_offsets`: the hash of its name modulo the number of shards,
+/// which never changes.
+pub fn shard_of(group: &str, shards: usize) -> PartitionIndex {
+    let count = i32::try_from(shards).unwrap_or(i32::MAX).max(1);
+    partition_for_key(group.as_bytes(), count)
 }

@@ -5,13 +5,13 @@ use std::sync::Arc;
 use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::GroupEpoch;
 
+use super::rebalance::begin_rebalance;
 use super::request::{ClassicHeartbeat, LeaveGroup, Leaver};
-use super::state::Classic;
 use crate::error::GroupError;
 use crate::kind::GroupKind;
 use crate::limits::{check_named_group, shortened};
 use crate::options::GroupContext;
-use crate::record::{Name, Record};
+use crate::record::Name;
 use crate::state::Groups;
 
 /// A member's claim to be in a generation.
@@ -23,158 +23,146 @@ pub(crate) struct Claim<'a> {
     pub(crate) generation: GroupEpoch,
 }
 
-impl Groups {
-    /// Finds a member by its id. The instance id of a static member must still belong to it.
-    pub(super) fn identify(
-        &self,
-        group: &str,
-        member: &str,
-        instance: Option<&str>,
-    ) -> Result<Name, GroupError> {
-        let unknown = || GroupError::UnknownMember {
-            group: shortened(group),
-            member: if member.is_empty() { instance.unwrap_or_default() } else { member }
-                .to_owned(),
-        };
-        let known = self.groups.get(group).ok_or_else(unknown)?;
-        if !known.members.is_empty() {
-            return Err(GroupError::Kind { group: shortened(group), kind: GroupKind::Consumer });
-        }
-        let classic = &known.classic;
-        if let Some(instance) = instance {
-            let holder = classic.holder(instance).ok_or_else(unknown)?;
-            let mut is_replaced = !member.is_empty() && **holder != *member;
-            if planted(Defect::TakeOverLiveInstance) {
-                is_replaced = false;
-            }
-            if is_replaced {
-                return Err(GroupError::FencedInstance {
-                    group: shortened(group),
-                    instance: instance.to_owned(),
-                    member: holder.to_string(),
-                });
-            }
-            if member.is_empty() {
-                return Ok(Arc::clone(holder));
-            }
-        }
-        let joiners = classic.rebalance.as_ref().map(|rebalance| &rebalance.joiners);
-        let joining = joiners.and_then(|joiners| joiners.get_key_value(member));
-        let id = classic.members.get_key_value(member).map(|(id, _)| id);
-        id.or(joining.map(|(id, _)| id)).map(Arc::clone).ok_or_else(unknown)
+/// Finds a member by its id. The instance id of a static member must still belong to it.
+pub(super) fn identify(
+    groups: &Groups,
+    group: &str,
+    member: &str,
+    instance: Option<&str>,
+) -> Result<Name, GroupError> {
+    let unknown = || GroupError::UnknownMember {
+        group: shortened(group),
+        member: if member.is_empty() { instance.unwrap_or_default() } else { member }.to_owned(),
+    };
+    let known = groups.table.get(group).ok_or_else(unknown)?;
+    if !known.members.is_empty() {
+        return Err(GroupError::Kind { group: shortened(group), kind: GroupKind::Consumer });
     }
-
-    /// Checks that the member is in the current generation, and extends its session. Returns the
-    /// names of group and member.
-    pub(crate) fn enter_generation(
-        &mut self,
-        claim: Claim<'_>,
-        context: &GroupContext<'_>,
-    ) -> Result<(Name, Name), GroupError> {
-        let id = self.identify(claim.group, claim.member, claim.instance)?;
-        let name: Name = claim.group.into();
-        let group = self.groups.get_mut(&name);
-        let current = group.as_ref().map_or(GroupEpoch::new(0), |group| group.epoch());
-        let Some(member) = group.and_then(|group| group.classic.members.get_mut(&id)) else {
-            // A new member with a pending join is in no generation yet.
-            return Err(GroupError::Rebalancing { group: claim.group.to_owned() });
-        };
-        if planted(Defect::IgnoreGeneration) {
-            member.touch(context.now);
-            return Ok((name, id));
+    let classic = &known.classic;
+    if let Some(instance) = instance {
+        let holder = classic.holder(instance).ok_or_else(unknown)?;
+        let mut is_replaced = !member.is_empty() && **holder != *member;
+        if planted(Defect::TakeOverLiveInstance) {
+            is_replaced = false;
         }
-        if claim.generation != current {
-            return Err(GroupError::WrongGeneration {
-                group: claim.group.to_owned(),
-                member: claim.member.to_owned(),
-                found: claim.generation,
-                current,
+        if is_replaced {
+            return Err(GroupError::FencedInstance {
+                group: shortened(group),
+                instance: instance.to_owned(),
+                member: holder.to_string(),
             });
         }
-        member.touch(context.now);
-        Ok((name, id))
-    }
-
-    /// Processes a heartbeat. During a rebalance it extends the session, too, but the member must
-    /// join again.
-    pub(crate) fn classic_heartbeat(
-        &mut self,
-        beat: &ClassicHeartbeat,
-        context: &GroupContext<'_>,
-    ) -> Result<(), GroupError> {
-        check_named_group(&beat.group)?;
-        let claim = Claim {
-            group: &beat.group,
-            member: &beat.member,
-            instance: beat.instance.as_deref(),
-            generation: beat.generation,
-        };
-        let (group, _) = self.enter_generation(claim, context)?;
-        if self.groups.get(&group).is_some_and(|group| group.classic.is_rebalancing()) {
-            return Err(GroupError::Rebalancing { group: beat.group.clone() });
+        if member.is_empty() {
+            return Ok(Arc::clone(holder));
         }
-        Ok(())
     }
-
-    /// Removes members that leave.
-    pub(crate) fn leave_group(
-        &mut self,
-        leave: &LeaveGroup,
-        context: &GroupContext<'_>,
-    ) -> Result<Vec<Result<(), GroupError>>, GroupError> {
-        check_named_group(&leave.group)?;
-        let group: Name = leave.group.as_str().into();
-        let leavers = leave.members.iter();
-        Ok(leavers.map(|leaver| self.leave_classic(&group, leaver, context)).collect())
-    }
-
-    fn leave_classic(
-        &mut self,
-        group: &Name,
-        leaver: &Leaver,
-        context: &GroupContext<'_>,
-    ) -> Result<(), GroupError> {
-        if self.reserved.remove(group, &leaver.member) {
-            // The rebalance may only have waited for this member.
-            self.dirty.insert(Arc::clone(group));
-            return Ok(());
-        }
-        let id = self.identify(group, &leaver.member, leaver.instance.as_deref())?;
-        self.remove_classic(group, &id, context);
-        Ok(())
-    }
-
-    /// Removes a member that has left or expired. The others must join again.
-    pub(super) fn remove_classic(&mut self, group: &Name, id: &Name, context: &GroupContext<'_>) {
-        let Some(classic) = self.groups.get_mut(group).map(|group| &mut group.classic) else {
-            return;
-        };
-        let refused = classic.take_pending(id);
-        let is_member = classic.members.contains_key(id);
-        let protocol_type = classic.protocol_type().to_owned();
-        for pending in refused {
-            let group = group.to_string();
-            let member = id.to_string();
-            self.pending.complete(pending, Err(GroupError::UnknownMember { group, member }));
-        }
-        if is_member {
-            self.begin_rebalance(group, &protocol_type, context);
-            self.forget_classic(group, id);
-        }
-        self.dirty.insert(Arc::clone(group));
-    }
-
-    /// Removes a member with one tombstone for each of its records.
-    pub(crate) fn forget_classic(&mut self, group: &Name, member: &Name) {
-        self.write(Record::Assignment(Arc::clone(group), Arc::clone(member), None));
-        self.write(Record::ClassicMember(Arc::clone(group), Arc::clone(member), None));
-    }
+    let joiners = classic.rebalance.as_ref().map(|rebalance| &rebalance.joiners);
+    let joining = joiners.and_then(|joiners| joiners.get_key_value(member));
+    let id = classic.members.get_key_value(member).map(|(id, _)| id);
+    id.or(joining.map(|(id, _)| id)).map(Arc::clone).ok_or_else(unknown)
 }
 
-impl Classic {
-    /// Members with their clients, for messages.
-    pub(crate) fn named(&self) -> impl Iterator<Item = String> {
-        self.newest()
-            .map(|(id, stored)| format!("{id} ({} at {})", stored.client.name, stored.client.host))
+/// Checks that the member is in the current generation, and extends its session. Returns the
+/// names of group and member.
+pub(crate) fn enter_generation(
+    groups: &mut Groups,
+    claim: Claim<'_>,
+    context: &GroupContext<'_>,
+) -> Result<(Name, Name), GroupError> {
+    let id = identify(groups, claim.group, claim.member, claim.instance)?;
+    let name: Name = claim.group.into();
+    let group = groups.table.get_mut(&name);
+    let current = group.as_ref().map_or(GroupEpoch::new(0), |group| group.epoch());
+    let Some(member) = group.and_then(|group| group.classic.members.get_mut(&id)) else {
+        // A new member with a pending join is in no generation yet.
+        return Err(GroupError::Rebalancing { group: claim.group.to_owned() });
+    };
+    if planted(Defect::IgnoreGeneration) {
+        member.touch(context.now);
+        return Ok((name, id));
     }
+    if claim.generation != current {
+        return Err(GroupError::WrongGeneration {
+            group: claim.group.to_owned(),
+            member: claim.member.to_owned(),
+            found: claim.generation,
+            current,
+        });
+    }
+    member.touch(context.now);
+    Ok((name, id))
+}
+
+/// Processes a heartbeat. During a rebalance it extends the session, too, but the member must
+/// join again.
+pub(crate) fn classic_heartbeat(
+    groups: &mut Groups,
+    beat: &ClassicHeartbeat,
+    context: &GroupContext<'_>,
+) -> Result<(), GroupError> {
+    check_named_group(&beat.group)?;
+    let claim = Claim {
+        group: &beat.group,
+        member: &beat.member,
+        instance: beat.instance.as_deref(),
+        generation: beat.generation,
+    };
+    let (group, _) = enter_generation(groups, claim, context)?;
+    if groups.table.get(&group).is_some_and(|group| group.classic.is_rebalancing()) {
+        return Err(GroupError::Rebalancing { group: beat.group.clone() });
+    }
+    Ok(())
+}
+
+/// Removes members that leave.
+pub(crate) fn leave_group(
+    groups: &mut Groups,
+    leave: &LeaveGroup,
+    context: &GroupContext<'_>,
+) -> Result<Vec<Result<(), GroupError>>, GroupError> {
+    check_named_group(&leave.group)?;
+    let group: Name = leave.group.as_str().into();
+    let leavers = leave.members.iter();
+    Ok(leavers.map(|leaver| leave_classic(groups, &group, leaver, context)).collect())
+}
+
+fn leave_classic(
+    groups: &mut Groups,
+    group: &Name,
+    leaver: &Leaver,
+    context: &GroupContext<'_>,
+) -> Result<(), GroupError> {
+    if groups.reserved.remove(group, &leaver.member) {
+        // The rebalance may only have waited for this member.
+        groups.dirty.insert(Arc::clone(group));
+        return Ok(());
+    }
+    let id = identify(groups, group, &leaver.member, leaver.instance.as_deref())?;
+    remove_classic(groups, group, &id, context);
+    Ok(())
+}
+
+/// Removes a member that has left or expired. The others must join again.
+pub(super) fn remove_classic(
+    groups: &mut Groups,
+    group: &Name,
+    id: &Name,
+    context: &GroupContext<'_>,
+) {
+    let Some(classic) = groups.table.get_mut(group).map(|group| &mut group.classic) else {
+        return;
+    };
+    let refused = classic.take_pending(id);
+    let is_member = classic.members.contains_key(id);
+    let protocol_type = classic.protocol_type().to_owned();
+    for pending in refused {
+        let group = group.to_string();
+        let member = id.to_string();
+        groups.pending.complete(pending, Err(GroupError::UnknownMember { group, member }));
+    }
+    if is_member {
+        begin_rebalance(groups, group, &protocol_type, context);
+        groups.forget_classic(group, id);
+    }
+    groups.dirty.insert(Arc::clone(group));
 }

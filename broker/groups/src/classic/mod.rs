@@ -2,13 +2,17 @@
 //! from the broker.
 //!
 //! ```text
-//! no group, Empty     -> PreparingRebalance:  a member joins; the first rebalance waits for more members
-//! PreparingRebalance  -> CompletingRebalance: all known members have joined, or the longest rebalance timeout has
-//!                                             expired; dynamic members that have not joined are then removed
+//! no group, Empty     -> PreparingRebalance:  a member joins; the first rebalance waits for more
+//!                                             members
+//! PreparingRebalance  -> CompletingRebalance: all known members have joined, or the longest
+//!                                             rebalance timeout has expired; dynamic members that
+//!                                             have not joined are then removed
 //! PreparingRebalance  -> Empty:               no member is left
 //! CompletingRebalance -> Stable:              the leader has sent the assignments
-//! CompletingRebalance, Stable -> PreparingRebalance: a member joins, changes its protocols, leaves or expires; the
-//!                                             leader joins again; a member does not fetch its assignment in time
+//! CompletingRebalance,
+//! Stable              -> PreparingRebalance:  a member joins, changes its protocols, leaves or
+//!                                             expires; the leader joins again; a member does not
+//!                                             fetch its assignment in time
 //! ```
 //! The state follows from the records: [`StoredGeneration`] says whether the members must join
 //! again, and each assignment names its generation. So a coordinator that loads a group continues
@@ -21,23 +25,24 @@
 //! every pending request is completed or abandoned, once.
 
 mod consumer_protocol;
-mod describe;
 mod expiry;
+mod group;
 mod join;
 mod membership;
 mod rebalance;
-mod replaced;
-mod replay;
 mod request;
 mod reserved;
 mod state;
 mod stored;
 mod support;
 mod sync;
-mod take_over;
 #[cfg(test)]
 mod tests;
 
+pub(crate) use expiry::{abandon, expire_classic, load_classic};
+pub(crate) use join::join_group;
+pub(crate) use membership::{classic_heartbeat, leave_group};
+pub(crate) use rebalance::try_complete_rebalance;
 pub use request::{
     ClassicHeartbeat, JoinGroup, Joined, JoinedMember, LeaveGroup, Leaver, MemberProtocol,
     SyncGroup, Synced,
@@ -49,3 +54,4 @@ pub(crate) use stored::{
     put_assignment, put_classic_member, put_generation, take_assignment, take_classic_member,
     take_generation,
 };
+pub(crate) use sync::{check_classic_writer, sync_group};

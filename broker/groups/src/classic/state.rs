@@ -10,7 +10,7 @@ use thalweg_protocol::GroupEpoch;
 use super::request::MemberProtocol;
 use super::stored::{StoredAssignment, StoredClassicMember, StoredGeneration};
 use super::support::ProtocolSupport;
-use crate::record::Name;
+use crate::record::{Name, Record};
 use crate::request::{GroupState, PendingId};
 
 #[cfg(test)]
@@ -229,7 +229,10 @@ impl Classic {
     /// Whether all stored members and all pending joins support the protocol.
     pub(super) fn all_support(&self, protocol: &str) -> bool {
         self.support.is_unanimous(protocol)
-            && self.rebalance.as_ref().is_none_or(|rebalance| rebalance.support.is_unanimous(protocol))
+            && self
+                .rebalance
+                .as_ref()
+                .is_none_or(|rebalance| rebalance.support.is_unanimous(protocol))
     }
 
     /// Whether the running rebalance has outlasted the timeouts of all members.
@@ -262,6 +265,55 @@ impl Classic {
     pub(super) fn rebalance_timeout(&self) -> Duration {
         let timeouts = self.newest().map(|(_, stored)| stored.rebalance_timeout_ms);
         Duration::from_millis(timeouts.max().unwrap_or(0).into())
+    }
+
+    /// Members with their clients, for messages.
+    pub(crate) fn named(&self) -> impl Iterator<Item = String> {
+        self.newest()
+            .map(|(id, stored)| format!("{id} ({} at {})", stored.client.name, stored.client.host))
+    }
+
+    /// Counts the protocols and the instance id of a member that is about to be stored.
+    pub(crate) fn index_member(&mut self, id: &Name, stored: &StoredClassicMember) {
+        if let Some(instance) = &stored.instance {
+            self.instances.insert(instance.clone(), Arc::clone(id));
+        }
+        self.support.add(stored);
+        if let Some(before) = self.members.get(id).and_then(|member| member.stored.as_ref()) {
+            self.support.remove(before);
+        }
+    }
+
+    pub(crate) fn remove_member(&mut self, id: &Name) -> Option<ClassicMember> {
+        let gone = self.members.remove(id)?;
+        if let Some(stored) = &gone.stored {
+            self.support.remove(stored);
+        }
+        if let Some(instance) = gone.instance()
+            && self.instances.get(instance) == Some(id)
+        {
+            self.instances.remove(instance);
+        }
+        Some(gone)
+    }
+
+    /// The shortest list of records that gives the stored state, in order.
+    pub(crate) fn stored(&self, group: &Name) -> Vec<Record> {
+        let mut records = Vec::new();
+        if let Some(generation) = &self.generation {
+            records.push(Record::Generation(Arc::clone(group), Some(generation.clone())));
+        }
+        for (id, member) in &self.members {
+            let names = || (Arc::clone(group), Arc::clone(id));
+            let (group, id) = names();
+            records.push(Record::ClassicMember(group, id, member.stored.clone()));
+            let (group, id) = names();
+            let assignment = member.assignment.clone();
+            records.extend(
+                assignment.map(|assignment| Record::Assignment(group, id, Some(assignment))),
+            );
+        }
+        records
     }
 }
 

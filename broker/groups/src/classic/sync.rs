@@ -8,9 +8,9 @@ use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::GroupEpoch;
 
 use super::consumer_protocol::{CONSUMER, EMPTY_ASSIGNMENT};
-use super::join::MEMBER_BYTES_MAX;
-use super::membership::Claim;
-use super::request::{SyncGroup, Synced};
+use super::join::{MEMBER_BYTES_MAX, check_bytes};
+use super::membership::{Claim, enter_generation};
+use super::request::SyncGroup;
 use super::stored::{StoredAssignment, own};
 use crate::error::GroupError;
 use crate::limits::check_named_group;
@@ -18,153 +18,119 @@ use crate::options::GroupContext;
 use crate::pending::Waiter;
 use crate::record::{Name, Record};
 use crate::request::{Answer, Commit};
-use crate::state::{Group, Groups};
+use crate::state::Groups;
 
-impl Groups {
-    /// Returns a member's assignment. Pending until the leader has sent it.
-    pub(crate) fn sync_group(
-        &mut self,
-        sync: &SyncGroup,
-        context: &GroupContext<'_>,
-    ) -> Result<Answer, GroupError> {
-        check_named_group(&sync.group)?;
-        let claim = Claim {
-            group: &sync.group,
-            member: &sync.member,
-            instance: sync.instance.as_deref(),
-            generation: sync.generation,
-        };
-        let (name, id) = self.enter_generation(claim, context)?;
-        let rebalancing = || GroupError::Rebalancing { group: sync.group.clone() };
-        let group = self.groups.get_mut(&name).ok_or_else(rebalancing)?;
-        group.check_protocol(sync)?;
-        if group.classic.is_rebalancing() {
-            return Err(rebalancing());
-        }
-        let leads = group.classic.leader() == &*id;
-        if let Some(synced) = group.synced(&id) {
-            return Ok(Answer::Synced(synced));
-        }
-        if leads {
-            self.check_bytes(&sync.group, context)?;
-            self.assign(&name, sync, context)?;
-            let synced = self.groups.get_mut(&name).and_then(|group| group.synced(&id));
-            return synced.map(Answer::Synced).ok_or_else(rebalancing);
-        }
-        let group = Arc::clone(&name);
-        let member = Arc::clone(&id);
-        let pending = self.pending.begin(Waiter { group, member, is_new: false, bytes: 0 });
-        let member =
-            self.groups.get_mut(&name).and_then(|group| group.classic.members.get_mut(&id));
-        if let Some(before) = member.and_then(|member| member.syncing.replace(pending)) {
-            self.pending.complete(before, Err(rebalancing()));
-        }
-        Ok(Answer::Pending(pending))
+/// Returns a member's assignment. Pending until the leader has sent it.
+pub(crate) fn sync_group(
+    groups: &mut Groups,
+    sync: &SyncGroup,
+    context: &GroupContext<'_>,
+) -> Result<Answer, GroupError> {
+    check_named_group(&sync.group)?;
+    let claim = Claim {
+        group: &sync.group,
+        member: &sync.member,
+        instance: sync.instance.as_deref(),
+        generation: sync.generation,
+    };
+    let (name, id) = enter_generation(groups, claim, context)?;
+    let rebalancing = || GroupError::Rebalancing { group: sync.group.clone() };
+    let group = groups.table.get_mut(&name).ok_or_else(rebalancing)?;
+    group.check_protocol(sync)?;
+    if group.classic.is_rebalancing() {
+        return Err(rebalancing());
     }
-
-    /// Checks a commit by a classic member. Members may save their progress until they join the
-    /// next generation, but not before the new assignments are known.
-    pub(crate) fn check_classic_writer(
-        &mut self,
-        commit: &Commit,
-        is_transactional: bool,
-        context: &GroupContext<'_>,
-    ) -> Result<(), GroupError> {
-        let known = self.groups.get(commit.group.as_str());
-        if commit.member.is_empty() || known.is_none_or(|known| known.classic.is_empty()) {
-            return Ok(());
-        }
-        let claim = Claim {
-            group: &commit.group,
-            member: &commit.member,
-            instance: commit.instance.as_deref(),
-            generation: GroupEpoch::new(commit.epoch.get()),
-        };
-        let (group, id) = self.enter_generation(claim, context)?;
-        let Some(known) = self.groups.get(&group) else { return Ok(()) };
-        let member = known.classic.members.get(&id);
-        let has_assignment = member.is_some_and(|m| m.assigned(known.epoch()).is_some());
-        // A refusal would make the client abort its transaction.
-        if !has_assignment && !known.classic.is_rebalancing() && !is_transactional {
-            return Err(GroupError::Rebalancing { group: commit.group.clone() });
-        }
-        Ok(())
+    let leads = group.classic.leader() == &*id;
+    if let Some(synced) = group.synced(&id) {
+        return Ok(Answer::Synced(synced));
     }
-
-    /// Stores the assignments of all members, and completes their pending requests.
-    fn assign(
-        &mut self,
-        name: &Name,
-        sync: &SyncGroup,
-        context: &GroupContext<'_>,
-    ) -> Result<(), GroupError> {
-        let mut sent: HashMap<&str, &Bytes> = HashMap::with_capacity(sync.assignments.len());
-        for (member, assignment) in &sync.assignments {
-            if assignment.len() > MEMBER_BYTES_MAX {
-                let bytes = assignment.len();
-                let what = format!(
-                    "the assignment of {member:?} has {bytes} bytes, the maximum is {MEMBER_BYTES_MAX}"
-                );
-                return Err(GroupError::InvalidRequest { group: sync.group.clone(), what });
-            }
-            sent.insert(member, assignment);
-        }
-        let Some(group) = self.groups.get(name) else { return Ok(()) };
-        let generation = group.epoch();
-        let is_consumer = group.classic.protocol_type() == CONSUMER;
-        let members: Vec<Name> = group.classic.members.keys().cloned().collect();
-        for id in &members {
-            // Some clients cannot decode zero bytes.
-            let nothing = if is_consumer { EMPTY_ASSIGNMENT } else { Bytes::new() };
-            let assignment = sent.get(&**id).filter(|bytes| !bytes.is_empty());
-            let assignment = assignment.map_or(nothing, |bytes| own(bytes));
-            let stored = StoredAssignment { generation, assignment };
-            self.write(Record::Assignment(Arc::clone(name), Arc::clone(id), Some(stored)));
-        }
-        for id in &members {
-            let Some(group) = self.groups.get_mut(name) else { continue };
-            let Some(member) = group.classic.members.get_mut(id) else { continue };
-            let Some(pending) = member.syncing.take() else { continue };
-            // Some clients send no heartbeats while they wait.
-            member.touch(context.now);
-            if planted(Defect::LoseSyncs) {
-                continue;
-            }
-            let synced = group.synced(id).map(Answer::Synced);
-            let rebalancing = || GroupError::Rebalancing { group: sync.group.clone() };
-            self.pending.complete(pending, synced.ok_or_else(rebalancing));
-        }
-        Ok(())
+    if leads {
+        check_bytes(groups, &sync.group, context)?;
+        assign(groups, &name, sync, context)?;
+        let synced = groups.table.get_mut(&name).and_then(|group| group.synced(&id));
+        return synced.map(Answer::Synced).ok_or_else(rebalancing);
     }
+    let group = Arc::clone(&name);
+    let member = Arc::clone(&id);
+    let pending = groups.pending.begin(Waiter { group, member, is_new: false, bytes: 0 });
+    let member = groups.table.get_mut(&name).and_then(|group| group.classic.members.get_mut(&id));
+    if let Some(before) = member.and_then(|member| member.syncing.replace(pending)) {
+        groups.pending.complete(before, Err(rebalancing()));
+    }
+    Ok(Answer::Pending(pending))
 }
 
-impl Group {
-    /// The assignment of a member in this generation, which the member then knows.
-    fn synced(&mut self, id: &Name) -> Option<Synced> {
-        let generation = self.epoch();
-        let protocol_type = self.classic.protocol_type().to_owned();
-        let protocol = self.stored.as_ref().map_or("", |stored| &stored.assignor).to_owned();
-        let member = self.classic.members.get_mut(id)?;
-        let mut assigned = member.assignment.as_ref().filter(|it| it.generation == generation);
-        if planted(Defect::ReturnOldAssignment) {
-            assigned = member.assignment.as_ref();
-        }
-        let assignment = assigned?.assignment.clone();
-        member.must_sync = false;
-        Some(Synced { protocol_type, protocol, assignment })
+/// Checks a commit by a classic member. Members may save their progress until they join the
+/// next generation, but not before the new assignments are known.
+pub(crate) fn check_classic_writer(
+    groups: &mut Groups,
+    commit: &Commit,
+    is_transactional: bool,
+    context: &GroupContext<'_>,
+) -> Result<(), GroupError> {
+    let known = groups.table.get(commit.group.as_str());
+    if commit.member.is_empty() || known.is_none_or(|known| known.classic.is_empty()) {
+        return Ok(());
     }
+    let claim = Claim {
+        group: &commit.group,
+        member: &commit.member,
+        instance: commit.instance.as_deref(),
+        generation: GroupEpoch::new(commit.epoch.get()),
+    };
+    let (group, id) = enter_generation(groups, claim, context)?;
+    let Some(known) = groups.table.get(&group) else { return Ok(()) };
+    let member = known.classic.members.get(&id);
+    let has_assignment = member.is_some_and(|m| m.assigned(known.epoch()).is_some());
+    // A refusal would make the client abort its transaction.
+    if !has_assignment && !known.classic.is_rebalancing() && !is_transactional {
+        return Err(GroupError::Rebalancing { group: commit.group.clone() });
+    }
+    Ok(())
+}
 
-    /// Checks the protocol that the member knows from its join.
-    fn check_protocol(&self, sync: &SyncGroup) -> Result<(), GroupError> {
-        let protocol = self.stored.as_ref().map_or("", |stored| &stored.assignor);
-        let known =
-            [(&sync.protocol_type, self.classic.protocol_type()), (&sync.protocol, protocol)];
-        for (found, current) in known {
-            if let Some(found) = found.as_ref().filter(|found| *found != current) {
-                let what = format!("it uses protocol {current:?}, not {found:?}");
-                return Err(GroupError::Protocols { group: sync.group.clone(), what });
-            }
+/// Stores the assignments of all members, and completes their pending requests.
+fn assign(
+    groups: &mut Groups,
+    name: &Name,
+    sync: &SyncGroup,
+    context: &GroupContext<'_>,
+) -> Result<(), GroupError> {
+    let mut sent: HashMap<&str, &Bytes> = HashMap::with_capacity(sync.assignments.len());
+    for (member, assignment) in &sync.assignments {
+        if assignment.len() > MEMBER_BYTES_MAX {
+            let bytes = assignment.len();
+            let what = format!(
+                "the assignment of {member:?} has {bytes} bytes, the maximum is {MEMBER_BYTES_MAX}"
+            );
+            return Err(GroupError::InvalidRequest { group: sync.group.clone(), what });
         }
-        Ok(())
+        sent.insert(member, assignment);
     }
+    let Some(group) = groups.table.get(name) else { return Ok(()) };
+    let generation = group.epoch();
+    let is_consumer = group.classic.protocol_type() == CONSUMER;
+    let members: Vec<Name> = group.classic.members.keys().cloned().collect();
+    for id in &members {
+        // Some clients cannot decode zero bytes.
+        let nothing = if is_consumer { EMPTY_ASSIGNMENT } else { Bytes::new() };
+        let assignment = sent.get(&**id).filter(|bytes| !bytes.is_empty());
+        let assignment = assignment.map_or(nothing, |bytes| own(bytes));
+        let stored = StoredAssignment { generation, assignment };
+        groups.write(Record::Assignment(Arc::clone(name), Arc::clone(id), Some(stored)));
+    }
+    for id in &members {
+        let Some(group) = groups.table.get_mut(name) else { continue };
+        let Some(member) = group.classic.members.get_mut(id) else { continue };
+        let Some(pending) = member.syncing.take() else { continue };
+        // Some clients send no heartbeats while they wait.
+        member.touch(context.now);
+        if planted(Defect::LoseSyncs) {
+            continue;
+        }
+        let synced = group.synced(id).map(Answer::Synced);
+        let rebalancing = || GroupError::Rebalancing { group: sync.group.clone() };
+        groups.pending.complete(pending, synced.ok_or_else(rebalancing));
+    }
+    Ok(())
 }

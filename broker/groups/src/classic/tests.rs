@@ -8,10 +8,12 @@ use bytes::Bytes;
 use thalweg_base::Monotonic;
 use thalweg_protocol::{LeaderEpoch, Offset, TimestampMs, TopicId, TopicPartition};
 
+use super::join::join_group;
 use super::request::{JoinGroup, MemberProtocol};
 use super::state::VISITS;
 use crate::client_info::ClientInfo;
 use crate::options::{GroupContext, GroupOptions, TopicFacts, Topics};
+use crate::round::finish_round;
 use crate::state::Groups;
 
 struct NoTopics;
@@ -91,18 +93,18 @@ fn rebalance_visits_each_member_a_few_times() {
     let options = GroupOptions { initial_delay: Duration::ZERO, ..GroupOptions::default() };
     let mut groups = Groups::new(Arc::new(options));
     for number in 0..MEMBERS {
-        groups.join_group(&first_join(number), &CONTEXT).unwrap();
+        join_group(&mut groups, &first_join(number), &CONTEXT).unwrap();
     }
-    assert_eq!(groups.finish_round(&CONTEXT).completed.len(), MEMBERS);
+    assert_eq!(finish_round(&mut groups, &CONTEXT).completed.len(), MEMBERS);
 
     VISITS.set(0);
-    groups.join_group(&first_join(MEMBERS), &CONTEXT).unwrap();
+    join_group(&mut groups, &first_join(MEMBERS), &CONTEXT).unwrap();
     for number in 0..MEMBERS {
-        assert!(groups.finish_round(&CONTEXT).completed.is_empty());
+        assert!(finish_round(&mut groups, &CONTEXT).completed.is_empty());
         let first = first_join(number);
         let again = JoinGroup { member: first.new_member.clone(), ..first };
-        groups.join_group(&again, &CONTEXT).unwrap();
+        join_group(&mut groups, &again, &CONTEXT).unwrap();
     }
-    assert_eq!(groups.finish_round(&CONTEXT).completed.len(), MEMBERS + 1);
+    assert_eq!(finish_round(&mut groups, &CONTEXT).completed.len(), MEMBERS + 1);
     assert!(VISITS.get() <= 10 * MEMBERS, "{} visits", VISITS.get());
 }

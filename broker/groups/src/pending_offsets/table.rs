@@ -100,9 +100,9 @@ impl PendingOffsets {
     /// The shortest list of records that gives this state, in order.
     pub(crate) fn stored(&self) -> impl Iterator<Item = Record> {
         let lists = self.lists.iter().flat_map(|(group, lists)| {
-            lists
-                .iter()
-                .map(|(at, list)| Record::PendingOffsets(Arc::clone(group), *at, Some(list.clone())))
+            lists.iter().map(|(at, list)| {
+                Record::PendingOffsets(Arc::clone(group), *at, Some(list.clone()))
+            })
         });
         lists.chain(self.last_markers.iter().map(|(id, last)| Record::LastMarker(*id, Some(*last))))
     }

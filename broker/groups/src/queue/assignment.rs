@@ -24,7 +24,11 @@ const SILENCE_MAX: Duration = Duration::from_secs(11);
 
 impl Group {
     /// The partitions from which a member of a queue should fetch.
-    pub(crate) fn queue_assignment(&mut self, id: &str, context: &GroupContext<'_>) -> Option<Partitions> {
+    pub(crate) fn queue_assignment(
+        &mut self,
+        id: &str,
+        context: &GroupContext<'_>,
+    ) -> Option<Partitions> {
         let member = self.members.get(id)?;
         let all = Partitions::of_topics(&*member.topics, context.topics);
         if !member.is_share_consumer {

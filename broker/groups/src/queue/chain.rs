@@ -28,7 +28,8 @@ impl SaveChain {
         };
         self.slots.insert(slot);
         // Compaction leaves deltas whose snapshot or predecessor is gone.
-        let mut follows = self.newest().is_some_and(|newest| save.follows == Basis::Save { id: newest.id });
+        let mut follows =
+            self.newest().is_some_and(|newest| save.follows == Basis::Save { id: newest.id });
         if planted(Defect::StoreAnySave) {
             follows = true;
         }

@@ -70,8 +70,10 @@ impl Transactions {
     pub(crate) fn expire_ids(&mut self, context: &GroupContext<'_>) {
         let time = self.options.id_expiration;
         let wall = context.wall;
-        let expired =
-            self.ids.iter().filter(|(_, entry)| entry.is_idle() && age(entry.stored.updated, wall) >= time);
+        let expired = self
+            .ids
+            .iter()
+            .filter(|(_, entry)| entry.is_idle() && age(entry.stored.updated, wall) >= time);
         let mut expired: Vec<Name> = expired.map(|(id, _)| Arc::clone(id)).collect();
         // Sort them, so that equal histories write equal records.
         expired.sort();

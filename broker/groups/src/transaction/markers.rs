@@ -10,7 +10,7 @@ use thalweg_protocol::{ProducerId, TopicId, TopicPartition, TransactionNumber};
 use super::request::{Cause, Confirmation, Decision, Markers};
 use super::state::Transactions;
 use super::stored::{NUMBER_HIGH, StoredTransaction, age};
-use crate::offsets::ABSENT_MAX;
+use crate::offset_topics::ABSENT_MAX;
 use crate::options::GroupContext;
 use crate::record::Name;
 

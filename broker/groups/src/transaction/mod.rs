@@ -6,7 +6,8 @@
 //! ```text
 //! unknown -> idle:    an init assigns a producer id
 //! idle    -> open:    a participant is enlisted; the transaction gets the next number
-//! open    -> ending:  an end, an init or the timeout decides; the markers are sent once the decision is committed
+//! open    -> ending:  an end, an init or the timeout decides; the markers are sent once the
+//!                     decision is committed
 //! ending  -> idle:    every participant has confirmed its marker
 //! idle    -> unknown: the id expires, early if the broker has its maximum of ids
 //! ```

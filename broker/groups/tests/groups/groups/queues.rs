@@ -4,7 +4,7 @@ use bytes::Bytes;
 use thalweg_base::QueueProgress;
 use thalweg_groups::{
     Answer, Basis, Commit, CommitItem, DeleteOffsets, GroupContext, GroupOptions, QueueCall,
-    QueueReply, QueueStart, Record, Request, Save, QueueStep, StepOutcome,
+    QueueReply, QueueStart, QueueStep, Record, Request, Save, StepOutcome,
 };
 use thalweg_protocol::{LeaderEpoch, MemberEpoch, Offset, TopicId, TopicPartition};
 

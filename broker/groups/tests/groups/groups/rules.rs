@@ -248,7 +248,8 @@ pub fn lost_assignment_is_repeated_before_its_revocation() {
 #[test]
 fn deleted_partitions_are_released_without_a_report() {
     let mut tester = Tester::new();
-    let (kept, _) = (tester.topic("kept", 1), tester.topic("deleted", 1));
+    let kept = tester.topic("kept", 1);
+    tester.topic("deleted", 1);
     let joined = tester.beat(join("a", &["kept", "deleted", "later"])).unwrap();
     tester.beat(owns("a", joined.epoch.get(), &[at(kept, 0)])).unwrap();
     tester.world.delete("deleted");

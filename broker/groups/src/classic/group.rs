@@ -1,0 +1,190 @@
+//! A group as its classic members and its descriptions see it.
+//!
+//! Reads the subscriptions and assignments of consumers; the partitions of other members are
+//! unknown.
+
+use std::collections::{BTreeSet, HashMap};
+use std::sync::Arc;
+
+use thalweg_foundation::defects::{Defect, planted};
+use thalweg_protocol::{MemberEpoch, PartitionIndex, TopicId, TopicPartition};
+
+use super::consumer_protocol::{CONSUMER, assigned_partitions, subscribed_topics};
+use super::rebalance::preferred_protocol;
+use super::request::{Joined, JoinedMember, SyncGroup, Synced};
+use super::state::{Classic, ClassicMember};
+use super::stored::StoredClassicMember;
+use crate::error::GroupError;
+use crate::group::Group;
+use crate::options::{GroupContext, TopicFacts, Topics};
+use crate::partitions::Partitions;
+use crate::rebalance::by_topic;
+use crate::record::Name;
+use crate::request::{ClassicBytes, DescribedMember, Subscription};
+
+impl Group {
+    /// The classic members, including those that are joining.
+    pub(crate) fn describe_classic(&self, context: &GroupContext<'_>) -> Vec<DescribedMember> {
+        let protocol = self.stored.as_ref().map_or("", |stored| &stored.assignor);
+        let described = |(id, stored): (&Name, &StoredClassicMember)| {
+            let member = self.classic.members.get(id);
+            let heartbeat = member.map_or(context.now, |member| member.last_heartbeat);
+            let age = context.now.since(heartbeat).as_millis();
+            // Before its first generation, a member has no chosen protocol.
+            let chosen = stored.protocol(protocol).or_else(|| stored.protocols.first());
+            let subscription = chosen.map(|chosen| chosen.subscription.clone()).unwrap_or_default();
+            let assigned = member.and_then(|member| member.assigned(self.epoch()));
+            let owned = member.map(|member| self.owned(member, context.topics)).unwrap_or_default();
+            let owned = by_topic(&owned, context.topics);
+            let topics = self.is_consumer().then(|| subscribed_topics(&subscription)).flatten();
+            DescribedMember {
+                member: id.to_string(),
+                instance: stored.instance.clone(),
+                client: stored.client.clone(),
+                epoch: member.map_or(MemberEpoch::JOIN, |_| MemberEpoch::new(self.epoch().get())),
+                session_timeout_ms: stored.session_timeout_ms,
+                heartbeat_age_ms: u64::try_from(age).unwrap_or(u64::MAX),
+                subscription: Subscription {
+                    names: topics.unwrap_or_default().into_iter().collect(),
+                    pattern: None,
+                },
+                target: owned.clone(),
+                owned,
+                classic: Some(ClassicBytes {
+                    subscription,
+                    assignment: assigned.map(|a| a.assignment.clone()).unwrap_or_default(),
+                }),
+            }
+        };
+        self.classic.newest().map(described).collect()
+    }
+
+    fn is_consumer(&self) -> bool {
+        self.classic.protocol_type() == CONSUMER
+    }
+
+    /// The owner of each partition according to the current assignment.
+    pub(crate) fn classic_owners(&self, topics: &dyn Topics) -> HashMap<TopicPartition, Name> {
+        let owned = |(id, member): (&Name, &ClassicMember)| {
+            let id = Arc::clone(id);
+            let owned: Vec<_> = self.owned(member, topics).iter().collect();
+            owned.into_iter().map(move |at| (at, Arc::clone(&id)))
+        };
+        self.classic.members.iter().flat_map(owned).collect()
+    }
+
+    /// The existing partitions in a member's assignment.
+    fn owned(&self, member: &ClassicMember, topics: &dyn Topics) -> Partitions {
+        let assigned = member.assigned(self.epoch()).filter(|_| self.is_consumer());
+        let assigned = assigned.and_then(|assigned| assigned_partitions(&assigned.assignment));
+        let of_topic = |(name, partitions): (String, Vec<_>)| {
+            let facts = topics.named(&name);
+            let exists = move |facts: TopicFacts, partition: i32| {
+                usize::try_from(partition).is_ok_and(|number| number < facts.partitions)
+            };
+            partitions.into_iter().filter_map(move |partition: PartitionIndex| {
+                let facts = facts.filter(|facts| exists(*facts, partition.get()))?;
+                Some(TopicPartition::new(facts.id, partition))
+            })
+        };
+        assigned.into_iter().flatten().flat_map(of_topic).collect()
+    }
+
+    /// Whether a classic member may read the topic. Subscriptions that cannot be read may contain
+    /// any topic.
+    pub(crate) fn may_read(&self, topic: TopicId, topics: &dyn Topics) -> bool {
+        let Some(name) = topics.name_of(topic) else { return false };
+        let reads = |stored: &StoredClassicMember| {
+            let subscriptions = stored.protocols.iter().map(|protocol| &protocol.subscription);
+            let read: Option<Vec<BTreeSet<String>>> =
+                subscriptions.map(subscribed_topics).collect();
+            let read = read.filter(|_| self.is_consumer());
+            read.is_none_or(|read| read.iter().any(|topics| topics.contains(name)))
+        };
+        self.classic.newest().any(|(_, stored)| reads(stored))
+    }
+
+    /// The response to the join of a member of the current generation.
+    pub(super) fn joined(&self, id: &Name) -> Joined {
+        let Classic { members, .. } = &self.classic;
+        let leader = self.classic.leader().to_owned();
+        let protocol = self.stored.as_ref().map_or("", |stored| &stored.assignor);
+        let seen = |(id, member): (&Name, &ClassicMember)| {
+            let stored = member.stored.as_ref()?;
+            let subscription = stored.protocol(protocol).map(|p| p.subscription.clone());
+            Some(JoinedMember {
+                member: id.to_string(),
+                instance: stored.instance.clone(),
+                subscription: subscription.unwrap_or_default(),
+            })
+        };
+        let members =
+            if leader == **id { members.iter().filter_map(seen).collect() } else { vec![] };
+        Joined {
+            generation: self.epoch(),
+            protocol_type: self.classic.protocol_type().to_owned(),
+            protocol: protocol.to_owned(),
+            leader,
+            member: id.to_string(),
+            members,
+            skips_assignment: false,
+        }
+    }
+
+    /// The assignment of a member in this generation, which the member then knows.
+    pub(super) fn synced(&mut self, id: &Name) -> Option<Synced> {
+        let generation = self.epoch();
+        let protocol_type = self.classic.protocol_type().to_owned();
+        let protocol = self.stored.as_ref().map_or("", |stored| &stored.assignor).to_owned();
+        let member = self.classic.members.get_mut(id)?;
+        let mut assigned = member.assignment.as_ref().filter(|it| it.generation == generation);
+        if planted(Defect::ReturnOldAssignment) {
+            assigned = member.assignment.as_ref();
+        }
+        let assignment = assigned?.assignment.clone();
+        member.must_sync = false;
+        Some(Synced { protocol_type, protocol, assignment })
+    }
+
+    /// Checks the protocol that the member knows from its join.
+    pub(super) fn check_protocol(&self, sync: &SyncGroup) -> Result<(), GroupError> {
+        let protocol = self.stored.as_ref().map_or("", |stored| &stored.assignor);
+        let known =
+            [(&sync.protocol_type, self.classic.protocol_type()), (&sync.protocol, protocol)];
+        for (found, current) in known {
+            if let Some(found) = found.as_ref().filter(|found| *found != current) {
+                let what = format!("it uses protocol {current:?}, not {found:?}");
+                return Err(GroupError::Protocols { group: sync.group.clone(), what });
+            }
+        }
+        Ok(())
+    }
+
+    /// The members that have an assignment in this generation.
+    pub(super) fn assigned_members(&self) -> Vec<Name> {
+        let generation = self.epoch();
+        let members = self.classic.members.iter();
+        let assigned = members.filter(|(_, member)| member.assigned(generation).is_some());
+        assigned.map(|(id, _)| Arc::clone(id)).collect()
+    }
+
+    /// Whether a member can be replaced without changing the assignment.
+    pub(super) fn can_replace(&self, before: &Name, stored: &StoredClassicMember) -> bool {
+        let chosen = self.stored.as_ref().map_or("", |stored| &stored.assignor);
+        let others = self.classic.newest().filter(|(id, _)| *id != before).map(|(_, other)| other);
+        let all: Vec<&StoredClassicMember> = others.chain([stored]).collect();
+        if preferred_protocol(&all).as_deref() != Some(chosen) {
+            return false;
+        }
+        let old = self.classic.members.get(before).and_then(|member| member.stored.as_ref());
+        let subscription = |member: &StoredClassicMember| {
+            member.protocol(chosen).map(|protocol| protocol.subscription.clone())
+        };
+        let old = old.and_then(subscription);
+        let new = subscription(stored);
+        // The bytes also contain what the old process owned, so they differ even if the topics are
+        // the same.
+        let topics = |bytes: Option<_>| bytes.and_then(|bytes| subscribed_topics(&bytes));
+        old == new || (self.classic.protocol_type() == CONSUMER && topics(old) == topics(new))
+    }
+}

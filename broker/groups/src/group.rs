@@ -1,0 +1,212 @@
+//! One group of any kind: its members, the owners of its partitions, its offsets and its saves.
+//!
+//! ```text
+//! no group    -> Empty:       a commit without a member
+//! no group    -> Assigning:   a member joins
+//! Empty       -> Assigning:   a member joins
+//! Assigning   -> Reconciling: the target is computed, at the end of the round
+//! Reconciling -> Stable:      every member owns exactly its target
+//! Stable      -> Assigning:   a member joins, leaves or changes its subscription, or its topics
+//!                             change
+//! any         -> Empty:       the last member leaves; its offsets remain for their retention time
+//! Empty       -> no group:    the last offset is deleted, or there was none
+//! ```
+
+use std::collections::{BTreeMap, HashMap};
+use std::sync::Arc;
+
+use thalweg_base::{QueueProgress, SavedProgress};
+use thalweg_foundation::defects::{Defect, planted};
+use thalweg_protocol::{
+    GroupEpoch, LeaderEpoch, MemberEpoch, Offset, TimestampMs, TopicId, TopicPartition,
+};
+
+use crate::assignor::default_assignor;
+use crate::classic::Classic;
+use crate::figures::Figures;
+use crate::kind::GroupKind;
+use crate::member::Member;
+use crate::partitions::Partitions;
+use crate::queue::{Save, SaveChain, Spread};
+use crate::record::Name;
+use crate::request::{CommittedOffset, GroupState};
+use crate::stored::StoredGroup;
+use crate::subscribed::Subscribed;
+
+/// The maximum number of members that an error names.
+const NAMED_MAX: usize = 10;
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Group {
+    /// `None` only while its records are being read.
+    pub(crate) stored: Option<StoredGroup>,
+    pub(crate) members: BTreeMap<Name, Member>,
+    pub(crate) offsets: HashMap<TopicPartition, CommittedOffset>,
+    /// The owner of each partition, including revoked ones that were not released yet.
+    pub(crate) owners: HashMap<TopicPartition, Owner>,
+    /// The number of entries in `owners` for each topic that has any.
+    owned_counts: BTreeMap<TopicId, usize>,
+    /// The member of each instance id.
+    pub(crate) instances: HashMap<String, Name>,
+    pub(crate) subscribed: Subscribed,
+    /// Whether members or subscriptions have changed since the target was computed.
+    pub(crate) changed: bool,
+    /// The members of a classic group.
+    pub(crate) classic: Classic,
+    /// The saves of a queue.
+    pub(crate) saves: BTreeMap<TopicPartition, SaveChain>,
+    /// The topics of a queue by name, including deleted topics.
+    pub(crate) topic_names: BTreeMap<Name, TopicId>,
+    pub(crate) spread: Spread,
+    pub(crate) figures: Figures,
+}
+
+/// The member that owns a partition.
+#[derive(Clone, Debug)]
+pub(crate) struct Owner {
+    pub(crate) member: Name,
+    /// The member's epoch when it got the partition, or a later one if the group was loaded since.
+    pub(crate) since: MemberEpoch,
+}
+
+impl Group {
+    pub(crate) fn epoch(&self) -> GroupEpoch {
+        self.stored.as_ref().map_or(GroupEpoch::new(0), |stored| stored.epoch)
+    }
+
+    pub(crate) fn kind(&self) -> GroupKind {
+        self.stored.as_ref().map_or(GroupKind::Consumer, |stored| stored.kind)
+    }
+
+    /// Whether it has no members of either kind.
+    pub(crate) fn is_empty(&self) -> bool {
+        self.members.is_empty() && self.classic.is_empty()
+    }
+
+    /// The number of its members.
+    pub(crate) fn count(&self) -> usize {
+        self.members.len() + self.classic.count()
+    }
+
+    pub(crate) fn state(&self) -> GroupState {
+        if self.members.is_empty() {
+            self.classic.state(self.epoch())
+        } else if self.changed {
+            GroupState::Assigning
+        } else if self.members.values().all(Member::is_settled) {
+            GroupState::Stable
+        } else {
+            GroupState::Reconciling
+        }
+    }
+
+    /// The number of subscribed partitions without an owner.
+    pub(crate) fn unowned(&self) -> usize {
+        if self.kind() == GroupKind::Queue {
+            return 0;
+        }
+        let owned = |topic: &TopicId| self.owned_counts.get(topic).copied().unwrap_or(0);
+        let topics = self.subscribed.topics().iter();
+        topics.map(|(topic, partitions)| partitions.saturating_sub(owned(topic))).sum()
+    }
+
+    /// Replaces the partitions that a member owns.
+    pub(crate) fn set_owned(&mut self, id: &Name, owned: &Partitions, epoch: MemberEpoch) {
+        let before = self.members.get(id).map(Member::owned).unwrap_or_default();
+        for at in before.minus(owned).iter() {
+            if self.is_owner(id, at) {
+                self.owners.remove(&at);
+                if let Some(count) = self.owned_counts.get_mut(&at.topic).filter(|it| **it > 1) {
+                    *count -= 1;
+                } else {
+                    self.owned_counts.remove(&at.topic);
+                }
+            }
+        }
+        for at in owned.iter().filter(|at| !self.is_owner(id, *at)).collect::<Vec<_>>() {
+            if self.owners.insert(at, Owner { member: Arc::clone(id), since: epoch }).is_none() {
+                *self.owned_counts.entry(at.topic).or_default() += 1;
+            }
+        }
+    }
+
+    /// Whether a member owns a partition.
+    pub(crate) fn is_owner(&self, member: &str, at: TopicPartition) -> bool {
+        self.owners.get(&at).is_some_and(|owner| *owner.member == *member)
+    }
+
+    /// Whether the member has owned the partition without interruption since this epoch.
+    pub(crate) fn has_owned(&self, member: &str, at: TopicPartition, epoch: MemberEpoch) -> bool {
+        self.owners.get(&at).is_some_and(|owner| *owner.member == *member && owner.since <= epoch)
+    }
+
+    /// The offset at which the group continues in a partition. Kafka's clients commit negative
+    /// offsets to have none.
+    pub(crate) fn committed(&self, at: TopicPartition) -> Option<&CommittedOffset> {
+        self.offsets.get(&at).filter(|committed| committed.offset >= Offset::ZERO)
+    }
+
+    /// The time since which the group has no members; `None` if it has some.
+    pub(crate) fn empty_since(&self, wall: TimestampMs) -> Option<TimestampMs> {
+        if planted(Defect::ExpireLiveGroup) {
+            return Some(TimestampMs::new(0));
+        }
+        if !self.is_empty() {
+            return None;
+        }
+        self.stored.as_ref().map(|stored| stored.empty_since.unwrap_or(wall))
+    }
+
+    /// The names of some members with their clients, so that an operator can find them.
+    pub(crate) fn named_members(&self) -> Vec<String> {
+        let named = |(id, member): (&Name, &Member)| {
+            let client = member.stored.as_ref().map(|stored| &stored.client);
+            client.map_or_else(|| id.to_string(), |c| format!("{id} ({} at {})", c.name, c.host))
+        };
+        let all = self.members.iter().map(named).chain(self.classic.named());
+        let mut names: Vec<String> = all.take(NAMED_MAX).collect();
+        if self.count() > NAMED_MAX {
+            names.push(format!("and {} more", self.count() - NAMED_MAX));
+        }
+        names
+    }
+
+    pub(crate) fn is_queue(&self) -> bool {
+        self.kind() == GroupKind::Queue
+    }
+
+    pub(crate) fn newest_save(&self, at: TopicPartition) -> Option<&Save> {
+        self.saves.get(&at).and_then(SaveChain::newest)
+    }
+
+    /// Whether a leader has saved the partition.
+    pub(crate) fn has_own_save(&self, at: TopicPartition) -> bool {
+        self.newest_save(at).is_some_and(|save| !save.is_copied())
+    }
+
+    /// Whether a copier has committed the offset, and may replace it.
+    pub(crate) fn is_copied(&self, at: TopicPartition) -> bool {
+        self.committed(at).is_some_and(|committed| committed.leader_epoch == LeaderEpoch::COPIED)
+            && !self.has_own_save(at)
+    }
+
+    /// The progress of a queue in a partition; `None` for other groups.
+    pub(crate) fn progress(&self, at: TopicPartition) -> Option<SavedProgress> {
+        let unsaved = || QueueProgress::at(self.committed(at).map_or(Offset::NONE, |it| it.offset));
+        self.is_queue().then(|| SavedProgress {
+            counts: self.newest_save(at).map_or_else(unsaved, |save| save.progress),
+            summary: self.newest_save(at).and_then(Save::summary),
+            is_copied: self.is_copied(at),
+        })
+    }
+}
+
+/// The stored state of a new consumer group.
+pub(crate) fn new_consumer_group(empty_since: Option<TimestampMs>) -> StoredGroup {
+    StoredGroup {
+        kind: GroupKind::Consumer,
+        epoch: GroupEpoch::new(0),
+        assignor: default_assignor().name().to_owned(),
+        empty_since,
+    }
+}

@@ -1,0 +1,98 @@
+//! The topics in which the groups of a shard have committed offsets.
+//!
+//! Knows when such a topic is deleted or replaced, without a look at each group.
+
+use std::collections::{HashMap, HashSet};
+use std::time::Duration;
+
+use thalweg_base::Monotonic;
+use thalweg_protocol::TopicId;
+
+use crate::options::{TopicChanges, TopicFacts, Topics};
+use crate::record::Name;
+
+/// The time after which a missing topic counts as deleted. It must exceed the delay of any broker's
+/// metadata.
+pub(crate) const ABSENT_MAX: Duration = Duration::from_mins(1);
+
+#[derive(Debug, Default)]
+pub(crate) struct OffsetTopics {
+    by_id: HashMap<TopicId, OffsetTopic>,
+    /// The times since which topics are missing in the metadata.
+    absent: HashMap<TopicId, Monotonic>,
+}
+
+#[derive(Debug, Default)]
+struct OffsetTopic {
+    /// The number of its offsets in all groups.
+    offsets: usize,
+    /// Its name, unless it was missing already when its offsets were loaded.
+    name: Option<Name>,
+}
+
+impl OffsetTopics {
+    pub(crate) fn add_offset(&mut self, id: TopicId) {
+        self.by_id.entry(id).or_default().offsets += 1;
+    }
+
+    pub(crate) fn remove_offset(&mut self, id: TopicId) {
+        if let Some(topic) = self.by_id.get_mut(&id) {
+            topic.offsets -= 1;
+            if topic.offsets == 0 {
+                self.by_id.remove(&id);
+            }
+        }
+    }
+
+    /// The number of offsets in all topics.
+    pub(crate) fn offsets(&self) -> usize {
+        self.by_id.values().map(|topic| topic.offsets).sum()
+    }
+
+    /// Remembers the name of a topic, because nobody knows it once the topic is deleted.
+    pub(crate) fn remember_name(&mut self, id: TopicId, topics: &dyn Topics) {
+        if let Some(topic) = self.by_id.get_mut(&id)
+            && topic.name.is_none()
+        {
+            topic.name = topics.name_of(id).map(Name::from);
+        }
+    }
+
+    pub(crate) fn remember_names(&mut self, topics: &dyn Topics) {
+        for (id, topic) in &mut self.by_id {
+            topic.name = topics.name_of(*id).map(Name::from);
+        }
+    }
+
+    /// Whether the topic has offsets, but no remembered name.
+    pub(crate) fn lacks_name(&self, id: TopicId) -> bool {
+        self.by_id.get(&id).is_some_and(|topic| topic.name.is_none())
+    }
+
+    /// The deleted topics whose names these changes have given to newer topics.
+    pub(crate) fn replaced(
+        &self,
+        changes: &TopicChanges,
+        topics: &dyn Topics,
+    ) -> HashMap<TopicId, TopicFacts> {
+        let replacement = |(id, topic): (&TopicId, &OffsetTopic)| {
+            let name = topic.name.as_deref().filter(|name| changes.names.contains(*name))?;
+            let newer = topics.named(name)?;
+            // With old metadata, the name may still belong to the deleted topic.
+            let is_replaced = newer.id != *id && topics.was_deleted(*id);
+            is_replaced.then_some((*id, newer))
+        };
+        self.by_id.iter().filter_map(replacement).collect()
+    }
+
+    /// Notes which topics are missing now. Returns those that count as deleted.
+    pub(crate) fn note_absent(&mut self, topics: &dyn Topics, now: Monotonic) -> HashSet<TopicId> {
+        let is_missing = |id: &TopicId| topics.with_id(*id).is_none();
+        self.absent.retain(|id, _| self.by_id.contains_key(id) && is_missing(id));
+        for id in self.by_id.keys().copied().filter(is_missing) {
+            self.absent.entry(id).or_insert(now);
+        }
+        let deleted = self.absent.iter().filter(|(_, since)| now.since(**since) >= ABSENT_MAX);
+        deleted.map(|(id, _)| *id).collect()
+    }
+}
