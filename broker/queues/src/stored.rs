@@ -94,14 +94,10 @@ pub(crate) fn put_entry(
 ) {
     target.extend_from_slice(&offset.get().to_be_bytes());
     let Some(entry) = entry else { return target.push(GONE) };
-    let member = match entry.lock().map(|lock| &lock.holder) {
-        None | Some(Holder::Receipt) => None,
-        Some(Holder::Member(member)) => Some(Holder::hash_of(member)),
-        Some(Holder::Former(hash)) => Some(*hash),
-    };
+    let holder = entry.lock().map(|lock| &lock.holder);
     // Kafka's clients do not acknowledge at the next leader. Only key order and the limit of
     // attempts make their locks worth waiting for.
-    let is_worthless = member.is_some()
+    let is_worthless = matches!(holder, Some(Holder::Member(_) | Holder::Former(_)))
         && entry.hash.is_none()
         && entry.attempts_left(format.attempts_max) != Some(0);
     let state = match entry.state {
@@ -112,7 +108,11 @@ pub(crate) fn put_entry(
         State::Dead(_) => DEAD,
         State::Cursor => CURSOR,
     };
-    let member = member.filter(|_| state == LOCKED && format.has_flags);
+    let member = match holder.filter(|_| state == LOCKED && format.has_flags) {
+        None | Some(Holder::Receipt) => None,
+        Some(Holder::Member(member)) => Some(Holder::hash_of(member)),
+        Some(Holder::Former(hash)) => Some(*hash),
+    };
     let flag = |is_set: bool, flag: u8| if is_set { flag } else { 0 };
     let flags = flag(entry.hash.is_some(), HAS_HASH)
         | flag(entry.redriven_after.is_some(), IS_REDRIVEN)
