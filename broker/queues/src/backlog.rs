@@ -23,6 +23,9 @@ use crate::chunk::{Chunk, DecodedBatch, RecordFacts};
 use crate::entries::{Entries, Entry, State, offsets_of};
 use crate::keys::{KeyLists, Next};
 
+/// The most entries whose index a debug build compares in each step.
+const REINDEXED_MAX: usize = 32;
+
 #[derive(Debug)]
 pub(crate) struct Backlog {
     pub(crate) entries: Entries,
@@ -174,7 +177,7 @@ impl Backlog {
             let head = self.keys.head(hash);
             let unheld: Vec<_> = offsets_of(&index.unheld, hash).chain(head).collect();
             let is_locked =
-                |it: &Offset| self.entries.get(*it).is_some_and(|it| it.lock().is_some());
+                |offset: &Offset| self.entries.get(*offset).and_then(Entry::lock).is_some();
             let lowest = offsets_of(&index.redriven_keys, hash).next().or(head);
             let turn = unheld.iter().copied().find(is_locked).or(lowest);
             for offset in unheld.into_iter().chain(turn) {
@@ -377,6 +380,10 @@ impl Backlog {
             let keys = self.keys.count();
             let hashed = entries.values().filter_map(Entry::head_of).count();
             invariant!(keys == hashed, "each key has one entry", keys, hashed);
+        }
+        if cfg!(debug_assertions) && count <= REINDEXED_MAX {
+            self.entries.check_index()?;
+            self.keys.check_lists()?;
         }
         Ok(())
     }

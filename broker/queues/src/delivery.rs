@@ -54,10 +54,17 @@ impl Room {
 /// The acquired records of one partition, in ascending order.
 #[derive(Debug, Default)]
 pub(crate) struct DeliveryBuilder {
-    /// Each batch with the leader epoch and the indexes of its records.
-    batches: Vec<(Arc<DecodedBatch>, LeaderEpoch, Vec<usize>)>,
+    batches: Vec<Selection>,
     acquired: Vec<AcquiredRange>,
     bytes: usize,
+}
+
+/// The acquired records of one batch.
+#[derive(Debug)]
+struct Selection {
+    batch: Arc<DecodedBatch>,
+    leader_epoch: LeaderEpoch,
+    indexes: Vec<usize>,
 }
 
 impl DeliveryBuilder {
@@ -76,9 +83,13 @@ impl DeliveryBuilder {
     ) {
         self.bytes += self.cost(batch, index);
         if !self.ends_with(batch) {
-            self.batches.push((Arc::clone(batch), epoch(), Vec::new()));
+            self.batches.push(Selection {
+                batch: Arc::clone(batch),
+                leader_epoch: epoch(),
+                indexes: Vec::new(),
+            });
         }
-        let Some((_, leader_epoch, indexes)) = self.batches.last_mut() else { return };
+        let Some(Selection { leader_epoch, indexes, .. }) = self.batches.last_mut() else { return };
         indexes.push(index);
         let offset = batch.records[index].offset;
         let leader_epoch = *leader_epoch;
@@ -100,14 +111,14 @@ impl DeliveryBuilder {
 
     pub(crate) fn build(self) -> Option<Delivery> {
         let mut records = Vec::with_capacity(self.bytes);
-        for (batch, _, indexes) in &self.batches {
+        for Selection { batch, indexes, .. } in &self.batches {
             batch.write(indexes, &mut records);
         }
         (!records.is_empty()).then(|| Delivery { records: records.into(), acquired: self.acquired })
     }
 
     fn ends_with(&self, batch: &Arc<DecodedBatch>) -> bool {
-        self.batches.last().is_some_and(|(last, ..)| Arc::ptr_eq(last, batch))
+        self.batches.last().is_some_and(|last| Arc::ptr_eq(&last.batch, batch))
     }
 }
 

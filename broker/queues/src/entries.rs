@@ -4,8 +4,10 @@
 //! scan      -> Available, or Delayed if its time of delivery is in the future
 //! redrive   -> Available
 //! Available -> Locked:    acquired; the number of attempts rises
-//! Available -> Delayed:   it follows an earlier record of its key, and its time of delivery is in the future
-//! Available -> Held:      another entry of its key has the turn, because a record of the key is redriven
+//! Available -> Delayed:   it follows an earlier record of its key, and its time of delivery is in
+//!                         the future
+//! Available -> Held:      another entry of its key has the turn, because a record of the key is
+//!                         redriven
 //! Held      -> Available: it has the turn
 //! Delayed   -> Available: it is due, or an operator retries it
 //! Locked    -> Locked:    renewed
@@ -13,7 +15,8 @@
 //! Locked    -> Delayed:   failed: released, or the lock expires
 //! Locked    -> Available: returned, or failed without a back-off
 //! Locked    -> Available: its response was never sent; the number of attempts falls again
-//! Locked    -> Dead:      rejected, or the last attempt fails; an operator's skip also leads here from other states
+//! Locked    -> Dead:      rejected, or the last attempt fails; an operator's skip also leads here
+//!                         from other states
 //! Dead      -> finished:  the dead letter is committed, or none is configured
 //! finished  -> Cursor:    further records of its key may follow, and a rescan must find them
 //! ```
@@ -23,6 +26,8 @@ use std::ops::RangeBounds;
 use std::sync::Arc;
 
 use thalweg_base::Monotonic;
+use thalweg_foundation::invariant;
+use thalweg_foundation::invariants::Violation;
 use thalweg_protocol::{Offset, TimestampMs};
 
 use crate::request::Member;
@@ -156,7 +161,7 @@ pub(crate) struct Entries {
 }
 
 /// The offsets of the entries by their state.
-#[derive(Debug, Default)]
+#[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct Index {
     /// The available entries that are not suspect.
     pub(crate) available: BTreeSet<Offset>,
@@ -257,6 +262,17 @@ impl Entries {
 
     pub(crate) fn take_changes(&mut self) -> BTreeSet<Offset> {
         std::mem::take(&mut self.changed)
+    }
+
+    /// Builds the index anew, so it visits every entry.
+    pub(crate) fn check_index(&self) -> Result<(), Violation> {
+        let mut expected = Index::default();
+        for (offset, entry) in &self.by_offset {
+            expected.add(*offset, entry);
+        }
+        let index = &self.index;
+        invariant!(*index == expected, "each entry is indexed by its state", index, expected);
+        Ok(())
     }
 }
 

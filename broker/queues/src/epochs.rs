@@ -1,9 +1,28 @@
-//! Finds the part of a scan that still holds at another leader.
+//! Decides where a queue continues when the log is no longer the log that it has scanned.
 //!
-//! An unclean election or a lost disk may replace records that were scanned, even by records of an
-//! earlier epoch that another election had lost. One leader writes all records of an epoch. So two
-//! logs are equal up to the last offset at which both have the same epoch. Below the local start,
-//! only the batches in the store tell their epochs.
+//! A saved queue counts each record below its scanned end as finished, unless an entry stands for
+//! it. An unclean election or a lost disk may put other records at those offsets, and no worker
+//! would ever get them. So an open lowers the scanned end to the offset at which the logs diverge.
+//!
+//! Leader epochs reveal that offset. One leader writes all records of an epoch, so two logs that
+//! have the same epoch at an offset are equal up to there:
+//!
+//! ```text
+//!     offset              0 1 2 3 4 5 6 7
+//!     epoch, as scanned   1 1 1 3 3 3
+//!     epoch, now          1 1 1 2 2 4 4 4
+//!                               ^     ^ scanned end
+//!                               the logs diverge: the scan continues here
+//! ```
+//!
+//! A replacement may have an earlier epoch than the scanned record, as offsets 3 and 4 do, if
+//! another election had lost it. So the last epoch is not enough, and a snapshot stores the first
+//! offset of each epoch ([`epochs_below`]). An open compares them in two steps:
+//!
+//! 1. [`ScannedLog::common_end_on_disk`] uses the epochs of the local log, without a read.
+//! 2. Below the local start, only the batches in the store tell their epochs. While
+//!    [`ScannedLog::needs_store`] holds, the queue reads such a batch, and asks
+//!    [`ScannedLog::has_record`].
 
 use thalweg_foundation::defects::{Defect, planted};
 use thalweg_groups::{Basis, Opened, ScannedEpoch};
@@ -14,58 +33,7 @@ use crate::context::{LogFacts, Logs};
 /// The most epochs in a snapshot.
 const EPOCHS_MAX: usize = 1_000;
 
-/// The log as an earlier leader has scanned it.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Scanned<'a> {
-    end: Offset,
-    /// No scanned record has a later epoch; -1 if nothing is known.
-    epoch: LeaderEpoch,
-    /// The newest first. Records below the oldest were deleted or in the store, where they never
-    /// change.
-    epochs: &'a [ScannedEpoch],
-}
-
-impl<'a> Scanned<'a> {
-    /// `first` is the offset at which to begin if the stored state has none.
-    pub(crate) fn of(opened: &'a Opened, first: Offset) -> Self {
-        let (end, epoch) = match (opened.saves.last(), opened.basis) {
-            (Some(save), _) => (save.progress.end, save.end_epoch),
-            (None, Basis::Commit { offset, .. }) if offset >= Offset::ZERO => {
-                (offset, opened.commit_epoch)
-            }
-            (None, _) => (first, LeaderEpoch::UNCHECKED),
-        };
-        Self {
-            end,
-            epoch,
-            epochs: opened.saves.first().map_or(&[], |snapshot| &snapshot.epochs[..]),
-        }
-    }
-
-    /// The offset up to which the scan holds, as far as the epochs on the disk tell.
-    pub(crate) fn local_end(self, logs: &dyn Logs, at: TopicPartition, log: LogFacts) -> Offset {
-        if planted(Defect::IgnoreLostTail) {
-            return self.end;
-        }
-        let epoch_end = logs.epoch_end(at, self.epoch).filter(|_| self.epoch >= LeaderEpoch::FIRST);
-        let end = self.end.min(log.log_end).min(epoch_end.unwrap_or(self.end));
-        common_end(logs, at, end, self.epochs)
-    }
-
-    /// Whether the record before `end` may have been replaced, and only the store has its epoch.
-    pub(crate) fn needs_store(self, end: Offset, log: LogFacts) -> bool {
-        (LeaderEpoch::FIRST..log.unclean_epoch).contains(&self.epoch)
-            && (log.log_start..log.local_start).contains(&end.plus(-1))
-    }
-
-    /// Whether the record at `offset`, which now has `epoch`, is the record that was scanned.
-    pub(crate) fn has(self, offset: Offset, epoch: LeaderEpoch) -> bool {
-        let scanned = self.epochs.iter().find(|it| it.start <= offset);
-        epoch <= self.epoch && scanned.is_none_or(|it| it.epoch == epoch)
-    }
-}
-
-/// The epochs of the records below `end`, the newest first.
+/// The epochs of the local records below `end`, the newest first, for a snapshot.
 pub(crate) fn epochs_below(
     logs: &dyn Logs,
     at: TopicPartition,
@@ -73,30 +41,98 @@ pub(crate) fn epochs_below(
 ) -> Vec<ScannedEpoch> {
     let mut epochs = Vec::new();
     while epochs.len() < EPOCHS_MAX
-        && let Some(epoch) = logs.epoch_at(at, end.plus(-1))
-        && let Some(start) = logs.epoch_end(at, LeaderEpoch::new(epoch.get() - 1))
-        && start < end
+        && let Some(last) = last_epoch_below(logs, at, end)
     {
-        epochs.push(ScannedEpoch { epoch, start });
-        end = start;
+        epochs.push(last);
+        end = last.start;
     }
     epochs
 }
 
-/// The offset, at most `end`, up to which the log equals the log that had these epochs.
-fn common_end(
-    logs: &dyn Logs,
-    at: TopicPartition,
-    mut end: Offset,
-    epochs: &[ScannedEpoch],
-) -> Offset {
-    for &ScannedEpoch { epoch, start } in epochs {
-        end = end.min(logs.epoch_end(at, epoch).unwrap_or(end));
-        // Below the local start, the records are deleted, or the store decides.
-        if start < end && logs.epoch_at(at, end.plus(-1)).is_none_or(|found| found == epoch) {
-            break;
+/// The epoch of the record before `end`; `None` if that record is not on the disk.
+fn last_epoch_below(logs: &dyn Logs, at: TopicPartition, end: Offset) -> Option<ScannedEpoch> {
+    let epoch = logs.epoch_at(at, end.plus(-1))?;
+    // An epoch starts where all earlier epochs end.
+    let start = logs.epoch_end(at, LeaderEpoch::new(epoch.get() - 1))?;
+    (start < end).then_some(ScannedEpoch { epoch, start })
+}
+
+/// The log as it was when the queue scanned it, as far as the stored state tells.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct ScannedLog<'a> {
+    /// The offset after the last scanned record.
+    end: Offset,
+    /// No scanned record has a later epoch. Negative if nothing is known.
+    last_epoch: LeaderEpoch,
+    /// The newest first. Records below the oldest were deleted or in the store, where they never
+    /// change.
+    epochs: &'a [ScannedEpoch],
+}
+
+impl<'a> ScannedLog<'a> {
+    /// `first` is the offset at which to begin if the queue has neither a save nor a commit.
+    pub(crate) fn of(opened: &'a Opened, first: Offset) -> Self {
+        // A new epoch forces a new snapshot, so its epochs also hold for its deltas.
+        if let (Some(snapshot), Some(newest)) = (opened.saves.first(), opened.saves.last()) {
+            return Self {
+                end: newest.progress.end,
+                last_epoch: newest.end_epoch,
+                epochs: &snapshot.epochs,
+            };
         }
-        end = end.min(start);
+        match opened.basis {
+            Basis::Commit { offset, .. } if offset >= Offset::ZERO => {
+                Self { end: offset, last_epoch: opened.commit_epoch, epochs: &[] }
+            }
+            _ => Self { end: first, last_epoch: LeaderEpoch::UNCHECKED, epochs: &[] },
+        }
     }
-    end
+
+    /// The offset up to which the present log has the scanned records, by the epochs on its disk.
+    pub(crate) fn common_end_on_disk(
+        self,
+        logs: &dyn Logs,
+        at: TopicPartition,
+        log: LogFacts,
+    ) -> Offset {
+        if planted(Defect::IgnoreLostTail) {
+            return self.end;
+        }
+        let exclude_later_than = |epoch: LeaderEpoch, end: Offset| {
+            logs.epoch_end(at, epoch).map_or(end, |epoch_end| epoch_end.min(end))
+        };
+        let mut end = self.end.min(log.log_end);
+        if self.last_epoch >= LeaderEpoch::FIRST {
+            end = exclude_later_than(self.last_epoch, end);
+        }
+        // Go back, epoch by epoch, until the record before `end` has the same epoch in both logs.
+        for scanned in self.epochs {
+            end = exclude_later_than(scanned.epoch, end);
+            if end <= scanned.start {
+                continue;
+            }
+            // The disk has no epoch for a record that is deleted, or that only the store has.
+            let present = logs.epoch_at(at, end.plus(-1));
+            if present.is_none_or(|epoch| epoch == scanned.epoch) {
+                break;
+            }
+            // The present log has no record of this epoch.
+            end = scanned.start;
+        }
+        end
+    }
+
+    /// Whether the record before `end` may have been replaced, and only the store has its epoch.
+    pub(crate) fn needs_store(self, end: Offset, log: LogFacts) -> bool {
+        let precedes_unclean_election =
+            (LeaderEpoch::FIRST..log.unclean_epoch).contains(&self.last_epoch);
+        let is_only_in_store = (log.log_start..log.local_start).contains(&end.plus(-1));
+        precedes_unclean_election && is_only_in_store
+    }
+
+    /// Whether the record at `offset`, which now has `epoch`, is the record that was scanned.
+    pub(crate) fn has_record(self, offset: Offset, epoch: LeaderEpoch) -> bool {
+        let scanned = self.epochs.iter().find(|scanned| scanned.start <= offset);
+        epoch <= self.last_epoch && scanned.is_none_or(|scanned| scanned.epoch == epoch)
+    }
 }

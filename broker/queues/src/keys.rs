@@ -8,6 +8,8 @@ use std::cmp::Reverse;
 use std::collections::{BTreeSet, HashMap, VecDeque};
 use std::ops::RangeInclusive;
 
+use thalweg_foundation::invariant;
+use thalweg_foundation::invariants::Violation;
 use thalweg_protocol::Offset;
 
 use crate::chunk::RecordFacts;
@@ -72,7 +74,7 @@ impl KeyLists {
 
     /// The number of listed records behind a key's entry, and whether further records may wait.
     pub(crate) fn behind(&self, hash: u64) -> (usize, bool) {
-        self.by_hash.get(&hash).map_or((0, false), |key| (key.waiting.len(), key.end.is_some()))
+        self.by_hash.get(&hash).map_or((0, false), |list| (list.waiting.len(), list.end.is_some()))
     }
 
     /// The lowest end among the incomplete lists with fewer than `length` offsets.
@@ -191,7 +193,7 @@ impl KeyLists {
         while self.listed > enough {
             let lists = self.by_hash.iter().filter(|(_, list)| !list.waiting.is_empty());
             let mut longest: Vec<_> =
-                lists.map(|(hash, key)| (Reverse(key.waiting.len()), *hash)).collect();
+                lists.map(|(hash, list)| (Reverse(list.waiting.len()), *hash)).collect();
             longest.sort_unstable();
             // Shorter lists wait for the next pass, so that a stuck key loses its offsets first.
             let half = longest.first().map_or(0, |(length, _)| length.0 / 2);
@@ -216,5 +218,19 @@ impl KeyLists {
         self.incomplete.insert((end, hash));
         self.listed -= lost;
         self.unlisted += lost as u64;
+    }
+
+    /// Visits every key.
+    pub(crate) fn check_lists(&self) -> Result<(), Violation> {
+        let mut counted = 0;
+        for (hash, list) in &self.by_hash {
+            counted += list.waiting.len();
+            // Otherwise no rescan would find the later records of the key.
+            let is_known = list.end.is_none_or(|end| self.incomplete.contains(&(end, *hash)));
+            invariant!(is_known, "an incomplete list awaits a rescan", hash);
+        }
+        let listed = self.listed;
+        invariant!(listed == counted, "the lists add up to their total", listed, counted);
+        Ok(())
     }
 }

@@ -89,7 +89,10 @@ impl Letters {
             ("__dlq.errors.delivery.count", letter.attempts.to_string()),
             ("__dlq.errors.message", format!("{}{note}", letter.message)),
         ];
-        let copied = record.iter().flat_map(|it| &it.headers).map(|header| (header.key_text(), header.value));
+        let copied = record
+            .iter()
+            .flat_map(|it| &it.headers)
+            .map(|header| (header.key_text(), header.value));
         // The record may itself be a letter, or a letter that was published again.
         let copied = copied.filter(|(key, _)| !key.starts_with(OWN_HEADERS));
         let own = own.iter().map(|(key, value)| (Cow::Borrowed(*key), Some(value.as_bytes())));

@@ -8,15 +8,16 @@
 //! ```text
 //! Closed   -> Opening:   a request or a wake-up needs the partition, and a call goes to the shard
 //! Opening  -> Locating:  the stored state has arrived
-//! Locating -> Open:      the state has an offset, or share.auto.offset.reset has given one; without a save, the settings
-//!                        are known to be at least as new as the state
+//! Locating -> Open:      the state has an offset, or share.auto.offset.reset has given one;
+//!                        without a save, the settings are known to be at least as new as the state
 //! any      -> Closed:    the shard refuses, or the leader epoch changes
-//! any      -> gone:      this broker no longer leads, or the queue partition has been idle for a minute
+//! any      -> gone:      this broker no longer leads, or the partition has been idle for a minute
 //! ```
 
 mod calls;
 mod commands;
 mod fetches;
+mod invariants;
 mod unsent;
 
 use std::collections::BTreeMap;
@@ -29,13 +30,14 @@ use thalweg_groups::{Opened, QueueCall};
 use thalweg_protocol::native::ApiError;
 use thalweg_protocol::{Offset, TopicPartition};
 
+use self::invariants::check_invariants;
 use crate::chunk::Chunk;
 use crate::context::QueueContext;
 use crate::effect::{Effect, QueuePartitionId};
 use crate::memory::Memory;
+use crate::queue_partition::QueuePartition;
 use crate::request::{Acknowledgement, Delivery, Member, QueueError, Request, RequestId};
 use crate::requests::{Granted, Pending, Requests};
-use crate::queue_partition::QueuePartition;
 use crate::tally::Tally;
 
 /// The longest time between two steps while a request waits for something that no event announces.
@@ -50,8 +52,8 @@ pub struct Queue {
     tracked: BTreeMap<TopicPartition, Tracked>,
     requests: Requests,
     call: Option<Call>,
-    /// The number of queue partitions that were begun.
-    shares: u64,
+    /// The number in the newest [`QueuePartitionId`].
+    last_number: u64,
     random: fastrand::Rng,
     memory: Arc<Memory>,
     /// The time until which the fetches of members end at once, because another leader has a
@@ -135,12 +137,27 @@ enum Location {
 struct Call {
     message: QueueCall,
     /// The queue partition of each step.
-    shares: Vec<QueuePartitionId>,
+    partitions: Vec<QueuePartitionId>,
     /// The time of the next attempt; `None` while an attempt is in flight.
     repeats: Option<Monotonic>,
 }
 
 impl Tracked {
+    fn new(id: QueuePartitionId, now: Monotonic) -> Self {
+        Self {
+            id,
+            stage: Stage::Closed(now),
+            fetches: Fetches::default(),
+            may_add_topic: false,
+            may_begin: false,
+            is_woken: false,
+            expects_fetch: false,
+            deferred: Vec::new(),
+            used: now,
+            called: Monotonic::ZERO,
+        }
+    }
+
     /// Whether a request waits for the queue partition.
     const fn is_wanted(&self) -> bool {
         self.fetches.waiting > 0 || !self.deferred.is_empty()
@@ -156,18 +173,18 @@ impl Tracked {
         let idle_end = Some(self.used.plus(IDLE_MAX)).filter(|end| *end > context.now);
         let idle_end = idle_end.unwrap_or(context.now.plus(IDLE_MAX));
         match &self.stage {
-            Stage::Open(share) => {
+            Stage::Open(partition) => {
                 let latest =
                     if self.deferred.is_empty() { idle_end } else { context.now.plus(TICK) };
-                share.next_change(context).map_or(latest, |change| change.min(latest))
+                partition.next_change(context).map_or(latest, |change| change.min(latest))
             }
             Stage::Closed(_) if !self.needs_open() => idle_end,
             _ => context.now.plus(TICK),
         }
     }
 
-    fn share(&mut self) -> Option<&mut QueuePartition> {
-        if let Stage::Open(share) = &mut self.stage { Some(share) } else { None }
+    fn open_partition(&mut self) -> Option<&mut QueuePartition> {
+        if let Stage::Open(partition) = &mut self.stage { Some(partition) } else { None }
     }
 }
 
@@ -184,7 +201,7 @@ impl Queue {
             tracked: BTreeMap::new(),
             requests: Requests::default(),
             call: None,
-            shares: 0,
+            last_number: 0,
             random: fastrand::Rng::with_seed(seed),
             memory,
             hurries_until: Monotonic::ZERO,
@@ -203,7 +220,7 @@ impl Queue {
         }
         if let Some(member) = closed {
             self.end_fetches_of(&member);
-            self.open_shares().for_each(|share| share.close_session(&member, context));
+            self.open_partitions().for_each(|partition| partition.close_session(&member, context));
         }
         self.begin_fetch(id, context);
     }
@@ -238,15 +255,15 @@ impl Queue {
 
     /// Returns the records of a response that could not be sent. Their attempts do not count.
     pub fn on_unsent(&mut self, at: TopicPartition, delivery: &Delivery) {
-        if let Some(share) = self.tracked.get_mut(&at).and_then(Tracked::share) {
-            share.take_back(delivery);
+        if let Some(partition) = self.tracked.get_mut(&at).and_then(Tracked::open_partition) {
+            partition.take_back(delivery);
         }
     }
 
     /// The connection of a member's session has ended.
     pub fn lose_session(&mut self, member: &Member, context: &QueueContext<'_>) {
         self.end_fetches_of(member);
-        self.open_shares().for_each(|share| share.lose_session(member, context));
+        self.open_partitions().for_each(|partition| partition.lose_session(member, context));
     }
 
     /// The result of an [`Effect::Read`].
@@ -257,7 +274,7 @@ impl Queue {
         context: &QueueContext<'_>,
     ) {
         match self.tracked_as(id).map(|tracked| &mut tracked.stage) {
-            Some(Stage::Open(share)) => share.on_read(result, context),
+            Some(Stage::Open(partition)) => partition.on_read(result, context),
             Some(Stage::Locating(opened, _, location)) => {
                 if let Err(error) = location.compare(opened, result) {
                     self.untrack(id.at, &error);
@@ -279,9 +296,14 @@ impl Queue {
     }
 
     /// The result of an [`Effect::AppendLetters`].
-    pub fn on_letters(&mut self, id: QueuePartitionId, is_committed: bool, context: &QueueContext<'_>) {
-        if let Some(share) = self.tracked_as(id).and_then(Tracked::share) {
-            share.on_letters(is_committed, context);
+    pub fn on_letters(
+        &mut self,
+        id: QueuePartitionId,
+        is_committed: bool,
+        context: &QueueContext<'_>,
+    ) {
+        if let Some(partition) = self.tracked_as(id).and_then(Tracked::open_partition) {
+            partition.on_letters(is_committed, context);
         }
     }
 
@@ -298,7 +320,7 @@ impl Queue {
         self.serve(context);
         self.begin_work(context);
         self.end_fetches(context);
-        self.open_shares().try_for_each(|share| share.check_invariants())?;
+        check_invariants(self)?;
         self.call_shard(context);
         self.respond(context);
         Ok(std::mem::take(&mut self.effects))
@@ -327,12 +349,13 @@ impl Queue {
     /// The events since the last call.
     pub fn take_tally(&mut self) -> Tally {
         let mut tally = std::mem::take(&mut self.tally);
-        self.open_shares().for_each(|share| tally.add(&std::mem::take(&mut share.tally)));
+        self.open_partitions()
+            .for_each(|partition| tally.add(&std::mem::take(&mut partition.tally)));
         tally
     }
 
-    fn open_shares(&mut self) -> impl Iterator<Item = &mut QueuePartition> {
-        self.tracked.values_mut().filter_map(Tracked::share)
+    fn open_partitions(&mut self) -> impl Iterator<Item = &mut QueuePartition> {
+        self.tracked.values_mut().filter_map(Tracked::open_partition)
     }
 
     fn tracked_as(&mut self, id: QueuePartitionId) -> Option<&mut Tracked> {
@@ -347,20 +370,9 @@ impl Queue {
             return Ok(());
         }
         let leader_epoch = context.logs.facts(at).map_err(QueueError::Log)?.leader_epoch;
-        self.shares += 1;
-        let tracked = Tracked {
-            id: QueuePartitionId { at, leader_epoch, number: self.shares },
-            stage: Stage::Closed(now),
-            fetches: Fetches::default(),
-            may_add_topic: false,
-            may_begin: false,
-            is_woken: false,
-            expects_fetch: false,
-            deferred: Vec::new(),
-            used: now,
-            called: Monotonic::ZERO,
-        };
-        self.tracked.insert(at, tracked);
+        self.last_number += 1;
+        let id = QueuePartitionId { at, leader_epoch, number: self.last_number };
+        self.tracked.insert(at, Tracked::new(id, now));
         Ok(())
     }
 
@@ -375,10 +387,12 @@ impl Queue {
             let tracked = self.tracked.get_mut(&at).ok_or(QueueError::Unconfirmed)?;
             tracked.may_begin |=
                 !matches!(acknowledgement, Acknowledgement::List(_) | Acknowledgement::Change(_));
-            if let (Stage::Open(share), Acknowledgement::Receipt(..) | Acknowledgement::Ranges(_)) =
-                (&mut tracked.stage, acknowledgement)
+            if let (
+                Stage::Open(partition),
+                Acknowledgement::Receipt(..) | Acknowledgement::Ranges(_),
+            ) = (&mut tracked.stage, acknowledgement)
             {
-                return share.acknowledge(
+                return partition.acknowledge(
                     (id, index),
                     pending.member.as_ref(),
                     acknowledgement,
@@ -411,21 +425,21 @@ impl Queue {
             tracked.used = context.now;
         }
         if context.now.since(tracked.used) >= IDLE_MAX
-            && tracked.share().is_none_or(|it| it.is_idle())
+            && tracked.open_partition().is_none_or(|it| it.is_idle())
         {
             self.close(at, context.now);
             self.tracked.remove(&at);
             return;
         }
-        if tracked.share().is_none() {
+        if tracked.open_partition().is_none() {
             self.locate(at, log, context);
         }
         let Some(tracked) = self.tracked.get_mut(&at) else { return };
-        let Stage::Open(share) = &mut tracked.stage else { return };
+        let Stage::Open(partition) = &mut tracked.stage else { return };
         if std::mem::take(&mut tracked.is_woken) {
-            share.begin_look_ahead(context.now);
+            partition.begin_look_ahead(context.now);
         }
-        share.update(log, context);
+        partition.update(log, context);
         self.run_commands(at, context);
     }
 
@@ -433,11 +447,13 @@ impl Queue {
     /// acknowledgements stay unconfirmed.
     fn close(&mut self, at: TopicPartition, reopens: Monotonic) {
         let Some(tracked) = self.tracked.get_mut(&at) else { return };
-        self.shares += 1;
-        tracked.id.number = self.shares;
-        if let Stage::Open(share) = std::mem::replace(&mut tracked.stage, Stage::Closed(reopens)) {
-            self.tally.add(&share.tally);
-            for ticket in share.into_tickets() {
+        self.last_number += 1;
+        tracked.id.number = self.last_number;
+        if let Stage::Open(partition) =
+            std::mem::replace(&mut tracked.stage, Stage::Closed(reopens))
+        {
+            self.tally.add(&partition.tally);
+            for ticket in partition.into_tickets() {
                 self.requests.complete_part(ticket.request);
             }
         }
@@ -471,9 +487,9 @@ impl Queue {
                 continue;
             }
             let Some(mut pending) = self.requests.remove(id) else { continue };
-            for Granted { share, delivery, expires } in std::mem::take(&mut pending.granted) {
+            for Granted { partition, delivery, expires } in std::mem::take(&mut pending.granted) {
                 pending.note_locks(expires);
-                pending.response.partitions.push((share.at, Ok(delivery)));
+                pending.response.partitions.push((partition.at, Ok(delivery)));
             }
             let Pending { mut response, expires, .. } = pending;
             response.lock = expires.map_or(context.settings.lock_duration, |it| it.since(now));

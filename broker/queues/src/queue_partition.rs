@@ -17,8 +17,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use thalweg_base::{Monotonic, QueueSummary};
+use thalweg_foundation::invariant;
 use thalweg_foundation::invariants::Violation;
-use thalweg_groups::{Opened, Save, QueueStep};
+use thalweg_groups::{Opened, QueueStep, Save};
 use thalweg_protocol::codec::DecodeError;
 use thalweg_protocol::native::ApiError;
 use thalweg_protocol::{Offset, TimestampMs};
@@ -29,7 +30,7 @@ use self::locks::IdleCall;
 use crate::backlog::Backlog;
 use crate::cache::BatchCache;
 use crate::context::{LogFacts, QueueContext};
-use crate::effect::{Read, QueuePartitionId};
+use crate::effect::{QueuePartitionId, Read};
 use crate::entries::State;
 use crate::history::History;
 use crate::memory::{Claim, Memory};
@@ -76,7 +77,7 @@ pub(crate) struct QueuePartition {
     /// The time since which all reads from the store have missed or failed.
     store_late_since: Option<Monotonic>,
     /// The last read that has met damage, until such a read succeeds.
-    damage: Option<(Purpose, Offset, ApiError)>,
+    damage: Option<Damage>,
     /// The time until which the scan goes on without a worker.
     look_ahead_end: Monotonic,
     needs: Needs,
@@ -123,6 +124,14 @@ enum Purpose {
     Probe,
 }
 
+/// A read that has met a damaged batch.
+#[derive(Debug)]
+struct Damage {
+    purpose: Purpose,
+    from: Offset,
+    error: ApiError,
+}
+
 /// A part of a response that waits for a save.
 #[derive(Debug)]
 pub(crate) struct Ticket {
@@ -160,7 +169,8 @@ impl QueuePartition {
         opened: &Opened,
         end: Offset,
         log: LogFacts,
-        (seed, memory): (u64, &Arc<Memory>),
+        seed: u64,
+        memory: &Arc<Memory>,
         context: &QueueContext<'_>,
     ) -> Result<Self, DecodeError> {
         let newest = opened.saves.last();
@@ -429,7 +439,20 @@ impl QueuePartition {
         self.in_flight.into_iter().flat_map(|it| it.tickets).chain(self.unsaved)
     }
 
+    /// The tickets that wait for the step in flight, or for the next save.
+    pub(crate) fn tickets(&self) -> impl Iterator<Item = &Ticket> {
+        self.in_flight.iter().flat_map(|step| &step.tickets).chain(&self.unsaved)
+    }
+
+    pub(crate) const fn awaits_reply(&self) -> bool {
+        self.in_flight.is_some()
+    }
+
     pub(crate) fn check_invariants(&self) -> Result<(), Violation> {
+        let made = self.saver.made();
+        let confirmed = self.confirmed_saves;
+        let expected = confirmed..=confirmed + u64::from(self.awaits_reply());
+        invariant!(expected.contains(&made), "a save is confirmed or in flight", made, confirmed);
         self.backlog.check_invariants()
     }
 }

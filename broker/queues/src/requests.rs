@@ -7,6 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use thalweg_base::Monotonic;
+use thalweg_foundation::invariant;
+use thalweg_foundation::invariants::Violation;
 use thalweg_protocol::TopicPartition;
 
 use crate::effect::QueuePartitionId;
@@ -39,7 +41,7 @@ pub(crate) struct Pending {
 
 #[derive(Debug)]
 pub(crate) struct Granted {
-    pub(crate) share: QueuePartitionId,
+    pub(crate) partition: QueuePartitionId,
     pub(crate) delivery: Delivery,
     pub(crate) expires: Monotonic,
 }
@@ -157,11 +159,19 @@ impl Requests {
         ids.range(from..).next().copied()
     }
 
+    /// The requests whose fetches wait for a partition.
+    pub(crate) fn fetching_from(&self, at: TopicPartition) -> impl Iterator<Item = &Pending> {
+        let fetching = self.fetching.iter().filter_map(|id| self.pending.get(id));
+        fetching.filter(move |pending| pending.partitions().binary_search(&at).is_ok())
+    }
+
     /// The members whose fetches wait for a partition.
     pub(crate) fn members_fetching(&self, at: TopicPartition) -> impl Iterator<Item = &Member> {
-        let fetching = self.fetching.iter().filter_map(|id| self.pending.get(id));
-        let waiting = fetching.filter(move |pending| pending.partitions().binary_search(&at).is_ok());
-        waiting.filter_map(|pending| pending.member.as_ref())
+        self.fetching_from(at).filter_map(|pending| pending.member.as_ref())
+    }
+
+    pub(crate) fn count(&self) -> usize {
+        self.pending.len()
     }
 
     pub(crate) fn ids(&self) -> Vec<RequestId> {
@@ -180,5 +190,15 @@ impl Requests {
 
     pub(crate) fn next_timer(&self) -> Option<Monotonic> {
         self.timers.first().map(|(time, _)| *time)
+    }
+
+    pub(crate) fn check_invariants(&self) -> Result<(), Violation> {
+        for id in self.fetching.iter().chain(&self.holding) {
+            invariant!(self.pending.contains_key(id), "a waiting request has no response yet", id);
+        }
+        for id in self.acquiring.iter().chain(&self.impatient) {
+            invariant!(self.fetching.contains(id), "only a fetch acquires or ends early", id);
+        }
+        Ok(())
     }
 }

@@ -30,8 +30,8 @@ pub(crate) struct Content<'a> {
 pub(crate) struct Saver {
     /// The newest save that was made, or the basis of the open.
     basis: Basis,
-    /// The slot and the scanned end of the newest save; `None` before the first save.
-    newest: Option<(u8, Offset)>,
+    /// `None` before the first save.
+    newest: Option<NewestSave>,
     /// The leader epoch of the record before the scanned end of the newest save, if the log had
     /// that record.
     end_epoch: Option<LeaderEpoch>,
@@ -39,6 +39,14 @@ pub(crate) struct Saver {
     deltas_bytes: usize,
     /// The number of saves that were made.
     made: u64,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct NewestSave {
+    /// 0 for a snapshot; its deltas count on from there.
+    slot: u8,
+    /// The scanned end.
+    end: Offset,
 }
 
 impl Saver {
@@ -55,12 +63,13 @@ impl Saver {
     }
 
     pub(crate) fn has_changes(&self, backlog: &Backlog) -> bool {
-        backlog.entries.has_changes() || self.newest.is_none_or(|(_, end)| end != backlog.end())
+        backlog.entries.has_changes()
+            || self.newest.is_none_or(|newest| newest.end != backlog.end())
     }
 
     pub(crate) fn save(
         &mut self,
-        share: QueuePartitionId,
+        partition: QueuePartitionId,
         id: u64,
         Content { backlog, history, preamble, lock }: Content<'_>,
         context: &QueueContext<'_>,
@@ -70,10 +79,11 @@ impl Saver {
         let start = backlog.start();
         let end = backlog.end();
         let changed = backlog.entries.take_changes();
-        let end_epoch = context.logs.epoch_at(share.at, end.plus(-1));
+        let end_epoch = context.logs.epoch_at(partition.at, end.plus(-1));
         let is_same_epoch = std::mem::replace(&mut self.end_epoch, end_epoch) == end_epoch;
-        let before = self.newest.filter(|newest| is_same_epoch && newest.0 < context.limits.deltas_max);
-        let mut slot = before.map_or(0, |it| it.0 + 1);
+        let before =
+            self.newest.filter(|newest| is_same_epoch && newest.slot < context.limits.deltas_max);
+        let mut slot = before.map_or(0, |before| before.slot + 1);
         let mut entries = begin_entries(preamble, &history.take_unsaved());
         let mut epochs = Vec::new();
         if slot > 0 {
@@ -86,7 +96,7 @@ impl Saver {
             }
         }
         if slot == 0 {
-            epochs = epochs_below(context.logs, share.at, end);
+            epochs = epochs_below(context.logs, partition.at, end);
             entries = begin_entries(preamble, &history.all());
             for (offset, entry) in backlog.entries.by_offset() {
                 put_entry(&mut entries, *offset, Some(entry), format);
@@ -94,16 +104,17 @@ impl Saver {
             self.snapshot_bytes = entries.len();
             self.deltas_bytes = 0;
         }
-        (self.newest, self.made) = (Some((slot, end)), self.made + 1);
+        self.newest = Some(NewestSave { slot, end });
+        self.made += 1;
         Save {
             id,
             follows: std::mem::replace(&mut self.basis, Basis::Save { id }),
-            leader_epoch: share.leader_epoch,
+            leader_epoch: partition.leader_epoch,
             slot,
             start,
             // If that record is deleted, this leader's epoch still shows where a later leader has
             // replaced the log.
-            end_epoch: end_epoch.unwrap_or(share.leader_epoch),
+            end_epoch: end_epoch.unwrap_or(partition.leader_epoch),
             epochs,
             lock_ms: u32::try_from(lock.as_micros().div_ceil(1_000)).unwrap_or(u32::MAX),
             progress: backlog.progress(),

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use thalweg_base::config::OffsetReset;
 use thalweg_foundation::defects::{Defect, planted};
-use thalweg_groups::{Basis, Opened, QueueCall, QueueReply, Save, QueueStep, StepOutcome};
+use thalweg_groups::{Basis, Opened, QueueCall, QueueReply, QueueStep, Save, StepOutcome};
 use thalweg_protocol::native::ApiError;
 use thalweg_protocol::{ErrorCode, Isolation, Offset, TimestampMs, TopicPartition};
 
@@ -13,10 +13,10 @@ use super::{Call, Location, Queue, Stage, Tracked};
 use crate::chunk::Chunk;
 use crate::context::{LogFacts, QueueContext};
 use crate::effect::{Effect, Read};
-use crate::epochs::Scanned;
+use crate::epochs::ScannedLog;
+use crate::queue_partition::{LockTerm, Part, QueuePartition, Ticket};
 use crate::request::{Acknowledgement, QueueError};
 use crate::requests::Granted;
-use crate::queue_partition::{LockTerm, Part, QueuePartition, Ticket};
 
 /// The size of the saves in a call from which further saves wait for the next call.
 const CALL_BYTES_MAX: usize = 2 * 1024 * 1024;
@@ -36,7 +36,7 @@ impl Queue {
                 let unsaved = self
                     .tracked
                     .get_mut(&at)
-                    .and_then(Tracked::share)
+                    .and_then(Tracked::open_partition)
                     .map(|it| it.skip_save(context));
                 if let Some((tickets, term)) = unsaved {
                     self.grant(at, tickets, term, context);
@@ -51,7 +51,7 @@ impl Queue {
         }
         let needs_call = |tracked: &Tracked| match &tracked.stage {
             Stage::Closed(reopens) => *reopens <= now && tracked.needs_open(),
-            Stage::Open(share) => share.needs_call(tracked.is_wanted(), now),
+            Stage::Open(partition) => partition.needs_call(tracked.is_wanted(), now),
             Stage::Opening | Stage::Locating(..) => false,
         };
         if !self.tracked.values().any(needs_call) {
@@ -61,7 +61,7 @@ impl Queue {
         let mut by_turn: Vec<_> = self.tracked.values_mut().collect();
         by_turn.sort_by_key(|tracked| tracked.called);
         let mut steps = Vec::new();
-        let mut shares = Vec::new();
+        let mut partitions = Vec::new();
         let mut bytes = 0;
         for tracked in by_turn {
             let is_wanted = tracked.is_wanted();
@@ -72,14 +72,16 @@ impl Queue {
                 let may_add_topic = tracked.may_add_topic;
                 Some(QueueStep::Open { leader_epoch, may_add_topic })
             } else {
-                tracked.share().and_then(|share| share.begin_step(is_wanted, context))
+                tracked
+                    .open_partition()
+                    .and_then(|partition| partition.begin_step(is_wanted, context))
             };
             let Some(step) = step else { continue };
             if let QueueStep::Save { save } = &step {
                 bytes += save.bytes();
             }
             tracked.called = now;
-            shares.push(tracked.id);
+            partitions.push(tracked.id);
             steps.push((tracked.id.at, step));
             if bytes >= CALL_BYTES_MAX || steps.len() >= STEPS_MAX {
                 break;
@@ -87,14 +89,14 @@ impl Queue {
         }
         let message = QueueCall { group: self.group.clone(), steps };
         self.effects.push(Effect::Call(message.clone()));
-        self.call = Some(Call { message, shares, repeats: None });
+        self.call = Some(Call { message, partitions, repeats: None });
     }
 
     /// The result of an [`Effect::Call`].
     pub fn on_reply(&mut self, result: Result<QueueReply, ApiError>, context: &QueueContext<'_>) {
         let Some(mut call) = self.call.take() else { return };
         let QueueReply { outcomes, is_full } = match result {
-            Ok(reply) if reply.outcomes.len() == call.shares.len() => reply,
+            Ok(reply) if reply.outcomes.len() == call.partitions.len() => reply,
             Err(error) if is_final(error.code) => return self.fail_all(&error),
             _ => {
                 call.repeats = Some(context.now.plus(PAUSE));
@@ -102,7 +104,7 @@ impl Queue {
                 return;
             }
         };
-        for (id, outcome) in call.shares.into_iter().zip(outcomes) {
+        for (id, outcome) in call.partitions.into_iter().zip(outcomes) {
             if outcome == StepOutcome::Hurry {
                 self.hurry(context.now);
             }
@@ -111,8 +113,8 @@ impl Queue {
                 (StepOutcome::Opened { state }, Stage::Opening) => {
                     tracked.stage = Stage::Locating(state, context.now, Location::Unknown);
                 }
-                (StepOutcome::Confirmed | StepOutcome::Hurry, Stage::Open(share)) => {
-                    if let Some((tickets, term)) = share.confirm(is_full, context.now) {
+                (StepOutcome::Confirmed | StepOutcome::Hurry, Stage::Open(partition)) => {
+                    if let Some((tickets, term)) = partition.confirm(is_full, context.now) {
                         self.grant(id.at, tickets, term, context);
                     }
                 }
@@ -160,12 +162,12 @@ impl Queue {
         context: &QueueContext<'_>,
     ) {
         let Some(tracked) = self.tracked.get_mut(&at) else { return };
-        let Stage::Open(share) = &mut tracked.stage else { return };
+        let Stage::Open(partition) = &mut tracked.stage else { return };
         for Ticket { request, part } in tickets {
             let pending = self.requests.complete_part(request);
             match part {
                 Part::Acknowledged(index, renewed) => {
-                    let granted = share.grant_renewal(&renewed, term, context.now);
+                    let granted = partition.grant_renewal(&renewed, term, context.now);
                     let Some(pending) = pending else { continue };
                     if let (Ok(expires), false) = (&granted, renewed.is_empty()) {
                         pending.note_locks(*expires);
@@ -174,9 +176,9 @@ impl Queue {
                 }
                 Part::Acquired(delivery) => {
                     let granted =
-                        share.grant_delivery(&delivery, pending.is_some(), term, context.now);
+                        partition.grant_delivery(&delivery, pending.is_some(), term, context.now);
                     if let Some((pending, expires)) = pending.zip(granted) {
-                        pending.granted.push(Granted { share: tracked.id, delivery, expires });
+                        pending.granted.push(Granted { partition: tracked.id, delivery, expires });
                         self.requests.holding.insert(request);
                     }
                 }
@@ -229,12 +231,12 @@ impl Queue {
             _ => return,
         };
         // An unclean election or a lost disk may have replaced records that were scanned.
-        let scanned = Scanned::of(opened, first);
+        let scanned = ScannedLog::of(opened, first);
         let (end, step) = match *location {
             Location::Comparing { .. } => return,
             Location::Lowered { end, step } => (end, step),
             Location::Compared(end) => (end, 1),
-            _ => (scanned.local_end(context.logs, at, log), 1),
+            _ => (scanned.common_end_on_disk(context.logs, at, log), 1),
         };
         if *location != Location::Compared(end) && scanned.needs_store(end, log) {
             let step = step.min(end.since(log.log_start));
@@ -243,20 +245,14 @@ impl Queue {
                 Read { from: end.plus(-step), bytes_max: 1, isolation: Isolation::ReadUncommitted };
             return self.effects.push(Effect::Read(tracked.id, read));
         }
-        match QueuePartition::open(
-            tracked.id,
-            opened,
-            end,
-            log,
-            (self.random.u64(..), &self.memory),
-            context,
-        ) {
-            Ok(mut share) => {
-                share.update(log, context);
+        let seed = self.random.u64(..);
+        match QueuePartition::open(tracked.id, opened, end, log, seed, &self.memory, context) {
+            Ok(mut partition) => {
+                partition.update(log, context);
                 for member in self.requests.members_fetching(at) {
-                    share.shorten_former_locks(member, context.now);
+                    partition.shorten_former_locks(member, context.now);
                 }
-                tracked.stage = Stage::Open(Box::new(share));
+                tracked.stage = Stage::Open(Box::new(partition));
                 for (id, index) in std::mem::take(&mut tracked.deferred) {
                     self.requests.complete_part(id);
                     self.acknowledge(id, index, context);
@@ -288,7 +284,7 @@ impl Location {
         let offset = end.plus(-step);
         let nearer = Self::Lowered { end, step: step / 2 };
         *self = match result.map(|chunk| chunk.first) {
-            Ok(Some((base, epoch))) if !Scanned::of(opened, end).has(offset, epoch) => {
+            Ok(Some((base, epoch))) if !ScannedLog::of(opened, end).has_record(offset, epoch) => {
                 Self::Lowered { end: base.min(offset), step: step.saturating_mul(2) }
             }
             Ok(Some(_)) if step == 1 => Self::Compared(end),

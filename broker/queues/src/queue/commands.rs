@@ -13,20 +13,20 @@ impl Queue {
     /// Runs the commands of an open queue partition. A pending change holds back the later changes.
     pub(super) fn run_commands(&mut self, at: TopicPartition, context: &QueueContext<'_>) {
         let Some(tracked) = self.tracked.get_mut(&at) else { return };
-        let Stage::Open(share) = &mut tracked.stage else { return };
+        let Stage::Open(partition) = &mut tracked.stage else { return };
         let mut is_held = false;
         tracked.deferred.retain(|&(id, index)| {
             let Some(pending) = self.requests.get_mut(id) else { return false };
             let result = match &pending.acknowledgements[index].1 {
                 Acknowledgement::List(filter) => {
-                    let Poll::Ready(list) = share.list(filter, pending.arrived, context) else {
+                    let Poll::Ready(list) = partition.list(filter, pending.arrived, context) else {
                         return true;
                     };
                     pending.response.reports.push(Report::List(list));
                     Ok(())
                 }
                 Acknowledgement::Change(change) if !is_held => {
-                    match share.change((id, index), change, context) {
+                    match partition.change((id, index), change, context) {
                         Poll::Pending => {
                             is_held = true;
                             return true;

@@ -10,9 +10,9 @@ use thalweg_protocol::native::ApiError;
 use super::{Fetches, Queue, Stage, Tracked};
 use crate::context::QueueContext;
 use crate::delivery::Room;
+use crate::queue_partition::Demand;
 use crate::request::{QueueError, RequestId};
 use crate::requests::Pending;
-use crate::queue_partition::Demand;
 
 /// Kafka's clients acknowledge only between fetches. So their fetch waits no longer while records
 /// wait for their locks.
@@ -52,9 +52,9 @@ impl Queue {
                 tracked.may_add_topic = may_add_topics;
                 tracked.may_begin = true;
                 tracked.expects_fetch = true;
-                if let Some((share, member)) = tracked.share().zip(member.as_ref()) {
-                    share.shorten_former_locks(member, context.now);
-                    has_locks |= share.has_locks_of(member);
+                if let Some((partition, member)) = tracked.open_partition().zip(member.as_ref()) {
+                    partition.shorten_former_locks(member, context.now);
+                    has_locks |= partition.has_locks_of(member);
                 }
             }
         }
@@ -88,7 +88,7 @@ impl Queue {
             tracked.fetches.alone -= usize::from(fetch.acquires && !fetch.shares_process);
             // Kafka's clients would throw the error at their application.
             if let Some(error) =
-                tracked.share().and_then(|it| it.damage()).filter(|_| member.is_none())
+                tracked.open_partition().and_then(|it| it.damage()).filter(|_| member.is_none())
                 && !response.partitions.iter().any(|(failed, _)| failed == at)
             {
                 response.partitions.push((*at, Err(QueueError::Log(error.clone()))));
@@ -104,8 +104,10 @@ impl Queue {
         };
         tracked.fetches = Fetches::default();
         for id in self.requests.fetching.clone() {
-            if let Some(pending) =
-                self.requests.get_mut(id).filter(|pending| pending.partitions().binary_search(&at).is_ok())
+            if let Some(pending) = self
+                .requests
+                .get_mut(id)
+                .filter(|pending| pending.partitions().binary_search(&at).is_ok())
             {
                 pending.fail_partitions(vec![(at, QueueError::Log(error.clone()))]);
                 self.requests.impatient.insert(id);
@@ -116,7 +118,7 @@ impl Queue {
     /// Serves the fetches that acquire, and then wakes those that only wait.
     pub(super) fn serve(&mut self, context: &QueueContext<'_>) {
         let offers = |(at, tracked): (&TopicPartition, &mut Tracked)| {
-            (tracked.fetches.waiting > 0 && tracked.share()?.may_offer(context.settings))
+            (tracked.fetches.waiting > 0 && tracked.open_partition()?.may_offer(context.settings))
                 .then_some(*at)
         };
         let mut offering: BTreeSet<_> = self.tracked.iter_mut().filter_map(offers).collect();
@@ -154,21 +156,21 @@ impl Queue {
             let Some(tracked) = self.tracked.get_mut(at).filter(|_| offering.contains(at)) else {
                 continue;
             };
-            let Stage::Open(share) = &mut tracked.stage else { continue };
-            if fetch.shares_process && share.calls_idle_worker(context) {
+            let Stage::Open(partition) = &mut tracked.stage else { continue };
+            if fetch.shares_process && partition.calls_idle_worker(context) {
                 response.needs_idle_worker = true;
                 break;
             }
             let had_all_room = room.is_empty();
             let is_served = if acquires {
-                share.acquire((id, fetch), member.as_ref(), &mut room, context)
+                partition.acquire((id, fetch), member.as_ref(), &mut room, context)
             } else {
-                share.promise(fetch, context)
+                partition.promise(fetch, context)
             };
             *parts += usize::from(is_served && acquires);
             response.is_ready |= is_served && !acquires;
             tracked.expects_fetch |= is_served;
-            if !is_served && had_all_room && !(fetch.shares_process && share.has_suspects()) {
+            if !is_served && had_all_room && !(fetch.shares_process && partition.has_suspects()) {
                 offering.remove(at);
             }
             if room.records() == 0 || response.is_ready {
@@ -185,22 +187,22 @@ impl Queue {
     /// Begins the reads and sends the letters of all queue partitions. One rescan is in flight, and
     /// they take turns.
     pub(super) fn begin_work(&mut self, context: &QueueContext<'_>) {
-        let mut may_rescan = !self.open_shares().any(|share| share.is_rescanning());
+        let mut may_rescan = !self.open_partitions().any(|partition| partition.is_rescanning());
         let mut partitions: Vec<_> = self.partitions().collect();
         let first = self.random.usize(..partitions.len().max(1));
         partitions.rotate_left(first);
         for at in partitions {
             let Some(tracked) = self.tracked.get_mut(&at) else { continue };
-            let Stage::Open(share) = &mut tracked.stage else { continue };
+            let Stage::Open(partition) = &mut tracked.stage else { continue };
             let expects_fetch = std::mem::take(&mut tracked.expects_fetch);
             let demand = Demand {
                 scans: expects_fetch || tracked.fetches.waiting > 0,
                 loads: expects_fetch || tracked.fetches.acquiring > 0,
                 loads_suspects: expects_fetch || tracked.fetches.alone > 0,
             };
-            share.begin_work(demand, may_rescan, context, &mut self.effects);
-            may_rescan &= !share.is_rescanning();
-            if let Some(error) = share.read_error().cloned() {
+            partition.begin_work(demand, may_rescan, context, &mut self.effects);
+            may_rescan &= !partition.is_rescanning();
+            if let Some(error) = partition.read_error().cloned() {
                 self.fail_fetches(at, &error);
             }
         }
@@ -225,7 +227,7 @@ impl Queue {
     /// Whether a fetch could still get a record from an open or a read.
     fn is_busy(&self, pending: &Pending, now: Monotonic) -> bool {
         pending.partitions().iter().any(|at| match self.tracked.get(at).map(|it| &it.stage) {
-            Some(Stage::Open(share)) => share.is_busy(now),
+            Some(Stage::Open(partition)) => partition.is_busy(now),
             stage => stage.is_some(),
         })
     }
@@ -238,7 +240,7 @@ impl Queue {
             return Some(pending.arrived.plus(HURRIED_WAIT));
         }
         let waits = |at: &TopicPartition| match self.tracked.get(at).map(|tracked| &tracked.stage) {
-            Some(Stage::Open(share)) => share.waits_for(member, context.settings),
+            Some(Stage::Open(partition)) => partition.waits_for(member, context.settings),
             _ => false,
         };
         pending.partitions().iter().any(waits).then(|| pending.arrived.plus(WAIT_WITH_LOCKS))

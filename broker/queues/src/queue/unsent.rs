@@ -6,15 +6,15 @@
 
 use super::{Queue, Tracked};
 use crate::context::QueueContext;
+use crate::queue_partition::{Part, Ticket};
 use crate::request::Member;
 use crate::requests::Granted;
-use crate::queue_partition::{Part, Ticket};
 
 impl Queue {
     pub(super) fn take_back(&mut self, granted: Vec<Granted>) {
-        for Granted { share, delivery, .. } in granted {
-            if let Some(share) = self.tracked_as(share).and_then(Tracked::share) {
-                share.take_back(&delivery);
+        for Granted { partition, delivery, .. } in granted {
+            if let Some(partition) = self.tracked_as(partition).and_then(Tracked::open_partition) {
+                partition.take_back(&delivery);
             }
         }
     }
@@ -38,8 +38,8 @@ impl Queue {
         }
         for tracked in self.tracked.values_mut() {
             tracked.deferred.retain(|(id, _)| self.requests.get(*id).is_some());
-            if let Some(share) = tracked.share() {
-                share.withdraw_tickets(|ticket| self.requests.get(ticket.request).is_none());
+            if let Some(partition) = tracked.open_partition() {
+                partition.withdraw_tickets(|ticket| self.requests.get(ticket.request).is_none());
             }
         }
     }
@@ -53,14 +53,15 @@ impl Queue {
         });
         for id in &ids {
             self.end_wait(*id);
-            let granted = self.requests.get_mut(*id).map(|pending| std::mem::take(&mut pending.granted));
+            let granted =
+                self.requests.get_mut(*id).map(|pending| std::mem::take(&mut pending.granted));
             self.take_back(granted.unwrap_or_default());
         }
         let is_void = |ticket: &Ticket| {
             matches!(ticket.part, Part::Acquired(_)) && ids.binary_search(&ticket.request).is_ok()
         };
-        for share in self.tracked.values_mut().filter_map(Tracked::share) {
-            for id in share.withdraw_tickets(is_void) {
+        for partition in self.tracked.values_mut().filter_map(Tracked::open_partition) {
+            for id in partition.withdraw_tickets(is_void) {
                 self.requests.complete_part(id);
             }
         }

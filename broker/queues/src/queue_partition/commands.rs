@@ -142,7 +142,7 @@ impl QueuePartition {
             if self.backlog.end() > end {
                 continue;
             }
-            if let Some((.., error)) = &self.damage {
+            if let Some(error) = self.damage() {
                 return Poll::Ready(Err(error.clone()));
             }
             if self.backlog.entries.weight() >= self.limits(context).entries_max
@@ -265,7 +265,9 @@ impl QueuePartition {
             .cache
             .find(record.offset)
             .and_then(|(batch, index)| only_record(&batch.only(index)));
-        copy.is_some_and(|copy| job_checksum(copy.key.as_deref(), copy.value.as_deref()) == checksum)
+        copy.is_some_and(|copy| {
+            job_checksum(copy.key.as_deref(), copy.value.as_deref()) == checksum
+        })
     }
 
     /// The count of attempts goes on, so that no receipt from before the death becomes valid again.

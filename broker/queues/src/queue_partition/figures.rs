@@ -11,7 +11,7 @@ use thalweg_base::{Monotonic, QUEUE_LOOK_AHEAD, QueueSummary};
 use thalweg_protocol::TimestampMs;
 use thalweg_protocol::native::QueueLimit;
 
-use super::{Purpose, QueuePartition};
+use super::{Damage, Purpose, QueuePartition};
 use crate::chunk::RecordFacts;
 use crate::context::QueueContext;
 
@@ -75,7 +75,7 @@ impl QueuePartition {
         Some(match self.damage {
             _ if index.locked >= context.settings.locks_max.into() => QueueLimit::Locks,
             // No other read begins before this load has succeeded.
-            Some((Purpose::Load, ..)) => QueueLimit::Damage,
+            Some(Damage { purpose: Purpose::Load, .. }) => QueueLimit::Damage,
             _ if self.first_available().or(self.first_suspect()).is_some() => return None,
             Some(_) => QueueLimit::Damage,
             None if self.store_late_since.is_some_and(is_late)
@@ -107,7 +107,7 @@ impl QueuePartition {
         let ready = index.available.iter().chain(&index.suspects);
         let ready = ready.filter_map(|offset| entries.get(*offset)).map(|entry| entry.since);
         let unscanned =
-            self.ahead.first().and_then(|chunk| chunk.records_from(self.backlog.end()).first());
+            self.ahead.first().and_then(|batch| batch.records_from(self.backlog.end()).first());
         let unscanned =
             unscanned.map(RecordFacts::due_since).filter(|since| *since <= context.wall);
         let known = ready.chain(unscanned).filter(|since| *since != TimestampMs::NONE);

@@ -107,8 +107,9 @@ impl QueuePartition {
 
     /// Whether the lowest available record must come from a store that is late.
     fn awaits_store(&self) -> bool {
-        let is_remote =
-            |offset: &Offset| *offset < self.log.local_start && self.cache.epoch_at(*offset).is_none();
+        let is_remote = |offset: &Offset| {
+            *offset < self.log.local_start && self.cache.epoch_at(*offset).is_none()
+        };
         self.store_resumes.is_some()
             && self.backlog.entries.index().available.first().is_some_and(is_remote)
     }
@@ -452,9 +453,9 @@ impl QueuePartition {
     fn locks_of(&self, member: &Member) -> Vec<(Offset, bool)> {
         let count = self.backlog.entries.index().members.get(member).copied().unwrap_or(0);
         let is_held = |entry: &Entry| {
-            entry
-                .lock()
-                .is_some_and(|lock| matches!(&lock.holder, Holder::Member(holder) if holder == member))
+            entry.lock().is_some_and(
+                |lock| matches!(&lock.holder, Holder::Member(holder) if holder == member),
+            )
         };
         let locks = self.backlog.entries.by_offset().iter().filter(|(_, entry)| is_held(entry));
         locks.take(count).map(|(offset, entry)| (*offset, entry.hash.is_some())).collect()

@@ -13,7 +13,7 @@ use thalweg_protocol::native::ApiError;
 use thalweg_protocol::{ErrorCode, Offset};
 
 use super::commands::{COUNTED_MAX, SKIPPED};
-use super::{Purpose, QueuePartition};
+use super::{Damage, Purpose, QueuePartition};
 use crate::chunk::Chunk;
 use crate::context::{ENTRIES_MIN, Limits, QueueContext};
 use crate::effect::{Effect, Read};
@@ -119,17 +119,17 @@ impl QueuePartition {
     }
 
     pub(crate) fn damage(&self) -> Option<&ApiError> {
-        self.damage.as_ref().map(|(.., error)| error)
+        self.damage.as_ref().map(|damage| &damage.error)
     }
 
     /// Whether the record of this entry cannot be loaded.
     pub(super) fn is_damaged(&self, offset: Offset) -> bool {
-        matches!(self.damage, Some((Purpose::Load, from, _)) if from == offset)
+        matches!(self.damage, Some(Damage { purpose: Purpose::Load, from, .. }) if from == offset)
     }
 
     /// Forgets damage that no record of the queue needs any more.
     fn pass_damage(&mut self) {
-        self.damage.take_if(|(purpose, from, _)| match purpose {
+        self.damage.take_if(|Damage { purpose, from, .. }| match purpose {
             _ if *from < self.log.log_start => true,
             Purpose::Load => self.backlog.entries.get(*from).is_none(),
             Purpose::Scan => self.backlog.end() != *from,
@@ -247,8 +247,9 @@ impl QueuePartition {
     pub(crate) fn on_read(&mut self, result: Result<Chunk, ApiError>, context: &QueueContext<'_>) {
         let Some((purpose, Read { from, isolation, .. })) = self.reading.take() else { return };
         if (self.log.log_start..self.log.local_start).contains(&from) {
-            let is_late =
-                |error: &ApiError| matches!(error.code, ErrorCode::TimedOut | ErrorCode::StorageOffline);
+            let is_late = |error: &ApiError| {
+                matches!(error.code, ErrorCode::TimedOut | ErrorCode::StorageOffline)
+            };
             self.store_resumes =
                 result.as_ref().is_err_and(is_late).then(|| context.now.plus(READ_PAUSE));
             self.store_late_since =
@@ -257,15 +258,17 @@ impl QueuePartition {
                 return;
             }
         }
-        let nothing =
-            || ApiError::new(ErrorCode::OffsetOutOfRange, "the read has returned no batch");
-        let chunk =
-            match result.and_then(|chunk| if chunk.range.is_empty() { Err(nothing()) } else { Ok(chunk) }) {
-                Ok(chunk) if isolation == self.scan.isolation => chunk,
-                Ok(_) => return,
-                Err(error) => return self.on_failed_read(purpose, from, error, context.now),
-            };
-        self.damage.take_if(|(failed, ..)| *failed == purpose);
+        let chunk = match result {
+            Ok(chunk) if chunk.range.is_empty() => {
+                let error =
+                    ApiError::new(ErrorCode::OffsetOutOfRange, "the read has returned no batch");
+                return self.on_failed_read(purpose, from, error, context.now);
+            }
+            Ok(chunk) if isolation == self.scan.isolation => chunk,
+            Ok(_) => return,
+            Err(error) => return self.on_failed_read(purpose, from, error, context.now),
+        };
+        self.damage.take_if(|damage| damage.purpose == purpose);
         if purpose == Purpose::Probe && !chunk.has_record(from) {
             self.needs.probed = Some((from, None));
         }
@@ -297,7 +300,9 @@ impl QueuePartition {
             // A rescan that only counts blocked jobs holds up no job.
             (ErrorCode::Corrupt, Purpose::Rescan)
                 if self.next_cursor().is_none() && !self.has_keys_to_free() => {}
-            (ErrorCode::Corrupt, _) => self.damage = Some((purpose, from, error.clone())),
+            (ErrorCode::Corrupt, _) => {
+                self.damage = Some(Damage { purpose, from, error: error.clone() });
+            }
             _ => {}
         }
         self.read_failure = Some((error, now.plus(READ_PAUSE)));

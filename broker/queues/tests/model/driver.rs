@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use thalweg_base::Monotonic;
 use thalweg_base::config::GroupSettings;
-use thalweg_groups::{QueueCall, QueueReply, Save, QueueStep};
+use thalweg_groups::{QueueCall, QueueReply, QueueStep, Save};
 use thalweg_protocol::native::{
     AcquiredRange, ChangedJob, JobAction, JobOutcome, ListJobsResponse, Verdict,
 };

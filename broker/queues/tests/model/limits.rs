@@ -61,6 +61,7 @@ fn full_shard_pauses_the_scan() {
     assert_eq!(script.queue.take_tally().paused_scans, 1);
 
     // The next comparison with the shard ends the pause.
-    (script.is_shard_full, script.now) = (false, script.now.plus(Duration::from_secs(1)));
+    script.is_shard_full = false;
+    script.now = script.now.plus(Duration::from_secs(1));
     assert_eq!(script.take(150, 1 << 20).len(), 50);
 }

@@ -11,7 +11,7 @@ use thalweg_protocol::native::{ApiError, JobAction, JobOutcome, Verdict};
 use thalweg_protocol::{ErrorCode, LeaderEpoch, Offset, TimestampMs, TopicPartition};
 use thalweg_queues::{
     Acknowledgement, Chunk, Delivery, Effect, Fetch, JobFilter, Letter, Limits, Logs, Queue,
-    QueueContext, Receipt, Report, Request, RequestId, Response, QueuePartitionId,
+    QueueContext, QueuePartitionId, Receipt, Report, Request, RequestId, Response,
 };
 
 use crate::judge::{Job, Judge};
