@@ -100,7 +100,9 @@ impl Registry {
             // The store's registry may have taken an id with two schemas over from another
             // registry.
             let is_own = |own: &&Version| {
-                stored.version(&own.key).is_none_or(|other| other.schema.content != own.schema.content)
+                stored
+                    .version(&own.key)
+                    .is_none_or(|other| other.schema.content != own.schema.content)
             };
             if let Some(other) = self.with_id(version.context(), id).filter(differs).find(is_own) {
                 return Err(format!(

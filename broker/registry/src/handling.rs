@@ -1,7 +1,8 @@
 //! The entry of every call, and the order of a change:
 //!
 //! ```text
-//! replay to the log end -> decide -> append, if the log still ends there -> replay the commit -> respond
+//! replay to the log end -> decide -> append, if the log still ends there
+//!     -> replay the commit -> respond
 //! ```
 //!
 //! A call that writes nothing needs only the committed records, so it is answered while a change is

@@ -21,13 +21,22 @@ pub(crate) struct Family(u64);
 
 impl Family {
     pub(crate) fn of(context: &str, content: &Content) -> Self {
-        let references = content.references.iter().map(|reference| (&reference.name, &reference.subject, reference.version));
+        let references = content
+            .references
+            .iter()
+            .map(|reference| (&reference.name, &reference.subject, reference.version));
         let parts = (context, content.format.name(), references.collect::<BTreeSet<_>>());
         Self(BuildHasherDefault::<DefaultHasher>::new().hash_one(parts))
     }
 }
 
-type Entry = (Family, Option<Identity>, VersionKey);
+/// Sorts by its fields in this order, so that equal schemas are adjacent.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Entry {
+    family: Family,
+    identity: Option<Identity>,
+    key: VersionKey,
+}
 
 /// Has one entry for each version.
 #[derive(Debug, Default)]
@@ -56,9 +65,10 @@ impl Identities {
     /// The versions whose entries have this identity, in the order of their keys.
     pub(crate) fn find(&self, family: Family, identity: Option<Identity>) -> Vec<VersionKey> {
         let index = self.0.locked();
-        let from_first = index.range((family, identity, VersionKey::default())..);
-        let found = from_first.take_while(|entry| (entry.0, entry.1) == (family, identity));
-        found.map(|(_, _, key)| key.clone()).collect()
+        let from_first = index.range(Entry { family, identity, key: VersionKey::default() }..);
+        let found =
+            from_first.take_while(|entry| entry.family == family && entry.identity == identity);
+        found.map(|entry| entry.key.clone()).collect()
     }
 }
 
@@ -72,5 +82,6 @@ impl Clone for Identities {
 fn entries(version: &Version) -> (Entry, Entry) {
     let family = Family::of(version.context(), &version.schema.content);
     let identity = version.schema.identity.get().copied().flatten();
-    ((family, None, version.key.clone()), (family, identity, version.key.clone()))
+    let entry = |identity| Entry { family, identity, key: version.key.clone() };
+    (entry(None), entry(identity))
 }

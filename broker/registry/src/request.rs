@@ -185,7 +185,9 @@ impl<'a> Request<'a> {
         &self,
         visible: Visible,
     ) -> impl DoubleEndedIterator<Item = &'a Version> + use<'a> {
-        self.registry.versions_of(&self.subject).filter(move |version| visible.includes(version.is_deleted))
+        self.registry
+            .versions_of(&self.subject)
+            .filter(move |version| visible.includes(version.is_deleted))
     }
 
     /// The newest of these versions. Without any, the subject does not exist.
@@ -197,7 +199,8 @@ impl<'a> Request<'a> {
         let latest = self.latest(visible)?;
         let Wanted::Number(number) = wanted else { return Ok(latest) };
         let key = VersionKey::new(&self.subject, number);
-        let found = self.registry.version(&key).filter(|version| visible.includes(version.is_deleted));
+        let found =
+            self.registry.version(&key).filter(|version| visible.includes(version.is_deleted));
         found
             .ok_or_else(|| Code::NoVersion.because(format!("Version not found: there is no {key}")))
     }

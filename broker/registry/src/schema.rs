@@ -59,7 +59,10 @@ pub(crate) struct Content {
 impl Content {
     /// The names and targets of the references, for a schema of this context.
     pub(crate) fn links(&self, context: &str) -> BTreeSet<(&str, VersionKey)> {
-        self.references.iter().map(|reference| (reference.name.as_str(), reference.target(context))).collect()
+        self.references
+            .iter()
+            .map(|reference| (reference.name.as_str(), reference.target(context)))
+            .collect()
     }
 }
 
@@ -189,8 +192,9 @@ impl Version {
     pub(crate) fn bytes(&self) -> usize {
         let Content { references, metadata, rules, text, .. } = &self.schema.content;
         let references = references.iter();
-        let references =
-            references.map(|reference| REFERENCE_OVERHEAD_BYTES + reference.name.len() + 2 * reference.subject.len());
+        let references = references.map(|reference| {
+            REFERENCE_OVERHEAD_BYTES + reference.name.len() + 2 * reference.subject.len()
+        });
         let contract = metadata.iter().chain(rules).map(object_bytes);
         let parts: usize = references.chain(contract).sum();
         let names = self.key.subject.as_str().len() + self.user.as_ref().map_or(0, String::len);

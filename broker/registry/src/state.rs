@@ -1,10 +1,10 @@
 //! The state that results from the records of `_schemas`, with its indexes.
 
+mod invariants;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use thalweg_foundation::invariant;
-use thalweg_foundation::invariants::Violation;
 use thalweg_protocol::{LeaderEpoch, Offset};
 use uuid::Uuid;
 
@@ -122,23 +122,6 @@ impl Registry {
         self.ids.forget_mark();
     }
 
-    pub fn check_invariants(&self) -> Result<(), Violation> {
-        let versions = self.versions.len();
-        let ids = self.by_id.len();
-        let guids = self.by_guid.len();
-        let identities = self.by_identity.len();
-        let are_indexed = [ids, guids, identities] == [versions; 3];
-        invariant!(
-            are_indexed,
-            "each version is in each index once",
-            versions,
-            ids,
-            guids,
-            identities
-        );
-        Ok(())
-    }
-
     /// Returns whether the key had a value, as do the other changes.
     fn insert(&mut self, mut version: Version) -> bool {
         let key = version.key.clone();
@@ -146,7 +129,9 @@ impl Registry {
         let holder = self.with_id(version.context(), version.id).next();
         let mut known = holder.into_iter().chain(self.version(&key)).map(|it| &it.schema);
         let own = &version.schema;
-        if let Some(shared) = known.find(|schema| schema.guid == own.guid && schema.content == own.content) {
+        if let Some(shared) =
+            known.find(|schema| schema.guid == own.guid && schema.content == own.content)
+        {
             version.schema = Arc::clone(shared);
         }
         let replaced = self.remove(&key);
@@ -228,7 +213,7 @@ impl Registry {
     }
 
     fn set_mode(&mut self, scope: Subject, mode: Option<Mode>) -> bool {
-        let bytes = MODE_OVERHEAD_BYTES + scope.as_str().len();
+        let bytes = mode_bytes(&scope);
         let had_value = self.modes.remove(&scope).is_some();
         if had_value {
             self.usage.subtract([], bytes);
@@ -459,4 +444,8 @@ impl Registry {
 
 fn context_id(version: &Version) -> ContextId {
     (version.context().into(), version.id)
+}
+
+fn mode_bytes(scope: &Subject) -> usize {
+    MODE_OVERHEAD_BYTES + scope.as_str().len()
 }

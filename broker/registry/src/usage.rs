@@ -44,7 +44,7 @@ impl fmt::Display for Owner {
 }
 
 /// Estimates in bytes. An entry counts once in the total, and in full for each of its owners.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Usage {
     total: usize,
     of_owners: BTreeMap<Owner, usize>,

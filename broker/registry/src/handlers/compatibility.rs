@@ -83,7 +83,8 @@ fn reservation_problems(
     previous: Option<&Version>,
 ) -> Vec<String> {
     let reserved = reserved_names(content);
-    let before = previous.map(|version| reserved_names(&version.schema.content)).unwrap_or_default();
+    let before =
+        previous.map(|version| reserved_names(&version.schema.content)).unwrap_or_default();
     let freed = before.difference(&reserved);
     let freed = freed.map(|name| format!("the property {RESERVED} no longer has {}", quoted(name)));
     let used = definition.field_names().into_iter().filter(|it| reserved.contains(it.as_str()));
@@ -134,13 +135,15 @@ fn problems_with(
     if level.is_backward() {
         let findings = new.check_reading(&old, config.policy()).into_iter();
         problems.extend(
-            findings.map(|finding| format!("reading version {number} with the new schema: {finding}")),
+            findings
+                .map(|finding| format!("reading version {number} with the new schema: {finding}")),
         );
     }
     if level.is_forward() {
         let findings = old.check_reading(new, config.policy()).into_iter();
         problems.extend(
-            findings.map(|finding| format!("reading the new schema with version {number}: {finding}")),
+            findings
+                .map(|finding| format!("reading the new schema with version {number}: {finding}")),
         );
     }
     problems

@@ -32,7 +32,10 @@ fn selected<'a>(
     let versions = request.registry.all_versions().filter(|it| is_selected(&it.key.subject));
     let versions: Vec<_> = versions.collect();
     let subjects = versions.chunk_by(|one, other| one.key.subject == other.key.subject);
-    subjects.filter(|versions| request.may_read(&versions[0].key.subject)).map(<[_]>::to_vec).collect()
+    subjects
+        .filter(|versions| request.may_read(&versions[0].key.subject))
+        .map(<[_]>::to_vec)
+        .collect()
 }
 
 pub(crate) fn contexts(request: &Request<'_>) -> Result<Response, Error> {
@@ -55,7 +58,8 @@ pub(crate) fn schemas(request: &Request<'_>) -> Result<Response, Error> {
     let rule_type = request.query.text("ruleType").filter(|name| !name.is_empty());
     let aliases = if request.query.is_set("aliases") { aliases(request) } else { BTreeMap::new() };
     let has_prefix = prefix_matcher(request);
-    let subjects = selected(request, |subject| has_prefix(subject) || aliases.contains_key(subject));
+    let subjects =
+        selected(request, |subject| has_prefix(subject) || aliases.contains_key(subject));
     let versions = subjects.into_iter().flat_map(|mut versions| {
         versions.retain(|version| visible.includes(version.is_deleted));
         versions.split_off(if is_latest_only { versions.len().saturating_sub(1) } else { 0 })
@@ -90,7 +94,9 @@ pub(crate) fn versions(request: &Request<'_>) -> Result<Response, Error> {
     let visible = request.query.visible();
     request.latest(if visible == Visible::Live { visible } else { Visible::All })?;
     if request.query.is_set("deletedAsNegative") {
-        let signed = |version: &Version| if version.is_deleted { -version.key.number } else { version.key.number };
+        let signed = |version: &Version| {
+            if version.is_deleted { -version.key.number } else { version.key.number }
+        };
         return list(request, request.versions(Visible::All).map(signed));
     }
     list(request, request.versions(visible).map(|version| version.key.number))

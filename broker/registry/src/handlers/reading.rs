@@ -50,7 +50,8 @@ fn uses_in_subject<'a>(request: &Request<'a>, id: i32) -> Vec<&'a Version> {
     let registry = request.registry;
     let asked = registry.aliased(&request.subject).unwrap_or_else(|| request.subject.clone());
     let subjects = [asked.clone()].into_iter().chain(registry.namesakes(&asked));
-    let mut uses = subjects.map(|subject| registry.with_id_in(&subject, id).rev().collect::<Vec<_>>());
+    let mut uses =
+        subjects.map(|subject| registry.with_id_in(&subject, id).rev().collect::<Vec<_>>());
     uses.find(|versions| !versions.is_empty()).unwrap_or_default()
 }
 
@@ -121,7 +122,8 @@ pub(crate) fn by_guid(request: &Request<'_>, guid: Uuid) -> Result<Response, Err
 pub(crate) fn ids_of_guid(request: &Request<'_>, guid: Uuid) -> Result<Response, Error> {
     let name = || format!("schema with guid {guid}");
     first_readable(request, &name, request.registry.with_guid(guid))?;
-    let versions = request.registry.with_guid(guid).filter(|version| request.may_read(&version.key.subject));
+    let versions =
+        request.registry.with_guid(guid).filter(|version| request.may_read(&version.key.subject));
     let ids: BTreeSet<_> = versions.map(|version| (version.context(), version.id)).collect();
     list(request, ids.into_iter().map(|(context, id)| json!({ "context": context, "id": id })))
 }

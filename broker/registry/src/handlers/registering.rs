@@ -122,8 +122,10 @@ fn new_id(request: &Request<'_>) -> Result<i32, Error> {
     let subject = &request.subject;
     let highest = request.next_mark().highest.of(subject.context());
     let namesakes = request.registry.namesakes(subject);
-    let taken: BTreeSet<_> =
-        namesakes.flat_map(|namesake| request.registry.versions_of(&namesake)).map(|it| it.id).collect();
+    let taken: BTreeSet<_> = namesakes
+        .flat_map(|namesake| request.registry.versions_of(&namesake))
+        .map(|it| it.id)
+        .collect();
     (highest..i32::MAX).map(|before| before + 1).find(|id| !taken.contains(id)).ok_or_else(|| {
         Code::NotPermitted.because(format!("the context of {subject} has no ids left; use another"))
     })
@@ -156,7 +158,9 @@ fn import(request: &Request<'_>, submitted: &Submitted<'_>, id: i32) -> Result<D
         return show_registered(request, same).map(Decision::from);
     }
     let holder = registry.with_id(subject.context(), id).next();
-    if holder.is_some_and(|holder| registry.is_ambiguous(holder) || submitted.find_equal([holder]).is_none()) {
+    if holder.is_some_and(|holder| {
+        registry.is_ambiguous(holder) || submitted.find_equal([holder]).is_none()
+    }) {
         return Err(in_use(format!("the id {id} has another schema")));
     }
     if let Some(Version { key, id, .. }) = existing {
@@ -188,8 +192,10 @@ fn new_schema(request: &Request<'_>, submitted: &Submitted<'_>) -> Result<Arc<Sc
 /// Different schemas can have the same hash: it leaves out the format, the context of references,
 /// and the borders between the parts of a contract.
 fn free_guid(request: &Request<'_>, content: &Content) -> Uuid {
-    let targets = || content.references.iter().map(|reference| reference.target(request.subject.context()));
-    let is_other = |version: &Version| version.schema.content != *content || !version.targets().eq(targets());
+    let targets =
+        || content.references.iter().map(|reference| reference.target(request.subject.context()));
+    let is_other =
+        |version: &Version| version.schema.content != *content || !version.targets().eq(targets());
     let mut guid = guid_of(content);
     while request.registry.with_guid(guid).next().is_some_and(is_other) {
         guid = next_guid(guid);

@@ -282,7 +282,9 @@ impl<'a> Submitted<'a> {
         let Request { registry, subject, .. } = self.request;
         let identity = self.definition()?.identity();
         let same = sources::with_identity(registry, subject.context(), &self.content, identity);
-        let usable = same.into_iter().filter(|version| !registry.has_doubtful_id(version) && is_allowed(version));
+        let usable = same
+            .into_iter()
+            .filter(|version| !registry.has_doubtful_id(version) && is_allowed(version));
         Ok(self.find_equal(usable))
     }
 
@@ -314,8 +316,9 @@ impl<'a> Submitted<'a> {
         versions: impl Iterator<Item = &'v Version>,
         identity: fn(&Registry, &Version) -> Option<Identity>,
     ) -> Option<&'v Version> {
-        let versions: Vec<_> =
-            versions.filter(|version| version.schema.content.format == self.content.format).collect();
+        let versions: Vec<_> = versions
+            .filter(|version| version.schema.content.format == self.content.format)
+            .collect();
         let with_text = |text: &str| versions.iter().find(|it| it.schema.content.text == text);
         let exact = with_text(&self.content.text);
         if exact.is_some() || versions.is_empty() {

@@ -263,7 +263,8 @@ impl World<'_> {
         self.totals.lost_changes += self.batch_ends.drain(kept..).count() as u64;
         let end = self.batch_ends.last().copied().unwrap_or(self.committed);
         self.log.records.retain(|stored| stored.offset < end);
-        (self.log.end, self.log.epoch) = (end, self.log.epoch + 1);
+        self.log.end = end;
+        self.log.epoch += 1;
         (self.registry, self.decided, self.appended) = Default::default();
         self.totals.leaders += 1;
         self.commit(kept)?;
