@@ -5,7 +5,6 @@
 //! is tried again later, or at once on request, and does not hold up the others.
 
 mod asked;
-mod stepped;
 mod throttle;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -17,17 +16,14 @@ use std::time::Duration;
 use thalweg_base::{Clock, Tasks, parallel_for_each};
 use thalweg_foundation::MutexExt;
 use thalweg_metrics::CompactionMetrics;
-use thalweg_protocol::{Offset, TimestampMs, TopicPartition};
-use thalweg_storage::{
-    CompactionError, CompactionOptions, CompactionPlan, CompactionRequest, CompactionStats,
-    LogError, compact,
-};
+use thalweg_protocol::{Offset, TopicPartition};
+use thalweg_storage::{CompactionError, CompactionRequest, CompactionStats};
 
 use self::asked::Shared;
 pub use self::asked::{CompactorHandle, Standing};
-pub use self::stepped::SteppedCompactor;
 use self::throttle::Throttle;
-use crate::driver::partition::{Partition, prepare_expiry};
+use crate::driver::partition::Partition;
+use crate::driver::partition::cleanup::prepare_expiry;
 use crate::driver::table::Table;
 
 /// The pause before a log whose run failed is tried again.
@@ -78,6 +74,22 @@ impl Compactor {
         Ok(Self { handle, thread: Some(thread) })
     }
 
+    /// Starts no thread. If `options` limit the speed, a run blocks the caller's thread.
+    pub fn stepped(
+        options: CompactorOptions,
+        table: Arc<Table>,
+        clock: Arc<dyn Clock>,
+        metrics: Arc<CompactionMetrics>,
+    ) -> SteppedCompactor {
+        SteppedCompactor(Worker {
+            options,
+            table,
+            clock,
+            metrics,
+            shared: Arc::new(Shared::default()),
+        })
+    }
+
     /// A handle for requests.
     pub fn handle(&self) -> CompactorHandle {
         self.handle.clone()
@@ -91,6 +103,20 @@ impl Compactor {
             // A panic was counted and logged already.
             drop(thread.join());
         }
+    }
+}
+
+/// Compacts logs on the caller's thread, for simulations.
+pub struct SteppedCompactor(Worker);
+
+impl SteppedCompactor {
+    /// Compacts the logs that are due, and returns them.
+    pub fn run(&self) -> Vec<TopicPartition> {
+        let due = self.0.due();
+        for partition in &due {
+            self.0.compact(partition, false);
+        }
+        due.iter().map(|partition| partition.at()).collect()
     }
 }
 
@@ -335,67 +361,5 @@ fn tell(partition: &Partition, sum: &CompactionStats, took: Duration) {
         tracing::info!(
             %partition, passes, before_bytes, after_bytes, removed_records, ?took, "log compacted"
         );
-    }
-}
-
-impl Partition {
-    /// Whether the topic's log is compacted.
-    pub fn is_compacted(&self) -> bool {
-        self.settings().log.compaction.is_some()
-    }
-
-    /// The plan of a run that would start now; `None` if the topic is not compacted.
-    pub fn plan_compaction(&self, now: TimestampMs) -> Option<CompactionPlan> {
-        let rules: CompactionOptions = self.settings().log.compaction?;
-        let request = CompactionRequest {
-            high_watermark: self.high_watermark(),
-            now,
-            memory_bytes_max: 0,
-            is_asked: false,
-        };
-        Some(self.reader.plan_compaction(&rules, &request))
-    }
-
-    /// Compacts the log. Keeps tombstones that a replica still has to copy.
-    pub fn compact(
-        &self,
-        request: &CompactionRequest,
-        pace: &mut dyn FnMut(u64) -> bool,
-    ) -> Result<CompactionStats, CompactionError> {
-        self.compact_keeping(false, request, pace)
-    }
-
-    /// With `keeps_tombstones`, no tombstone or marker expires.
-    fn compact_keeping(
-        &self,
-        keeps_tombstones: bool,
-        request: &CompactionRequest,
-        pace: &mut dyn FnMut(u64) -> bool,
-    ) -> Result<CompactionStats, CompactionError> {
-        let with_log = |with: &mut dyn FnMut(&mut _)| self.with_log(with);
-        let kept_from =
-            || if keeps_tombstones { Offset::ZERO } else { self.tombstones_kept_from() };
-        compact(&self.reader, &with_log, &kept_from, request, pace)
-    }
-
-    fn has_minimum_lag(&self) -> bool {
-        self.settings().log.compaction.is_some_and(|rules| rules.lag_ms_min > 0)
-    }
-
-    /// Closes the active segment if it is old enough, or at once on request, and has it synced.
-    pub fn close_segment(
-        self: &Arc<Self>,
-        now: TimestampMs,
-        is_asked: bool,
-    ) -> Result<(), LogError> {
-        let mut closed = Ok(false);
-        self.with_log(&mut |log| {
-            closed =
-                if is_asked { log.roll().map(|()| true) } else { log.roll_for_compaction(now) };
-        });
-        if closed? {
-            self.directory.flusher().dirty(self);
-        }
-        Ok(())
     }
 }

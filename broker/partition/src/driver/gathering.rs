@@ -37,21 +37,8 @@ impl Gathering {
     }
 
     /// Returns false after the release.
-    fn hold(&self, partition: &Arc<Partition>) -> bool {
+    pub(super) fn hold(&self, partition: &Arc<Partition>) -> bool {
         let mut partitions = self.partitions.locked();
         partitions.as_mut().map(|partitions| partitions.push(Arc::clone(partition))).is_some()
-    }
-}
-
-impl Partition {
-    /// Has the new records of a leader synced and copied, now or with the release of `gathering`.
-    pub(crate) fn announce(self: &Arc<Self>, gathering: Option<&Gathering>) {
-        if gathering.is_some_and(|gathering| gathering.hold(self)) {
-            return;
-        }
-        self.directory.flusher().dirty(self);
-        if self.role.has_followers() {
-            self.waiters.wake_replicas();
-        }
     }
 }

@@ -1,29 +1,44 @@
 //! The driver of one replica: its log and the pure [`Replica`], each under a mutex, and the values
 //! that they publish.
 //!
-//! Its operations are in `append.rs`, `read.rs`, `role.rs`, `transactions.rs` and `mirror.rs`.
+//! This file has what all operations share: the locks, the steps of the replica with their effects,
+//! and the ways out of service. Only its child modules see the fields:
+//!
+//! | module | job |
+//! |---|---|
+//! | `append` | the writes of a leader: batches, markers, and the batches of a mirror's source |
+//! | `read` | the reads of clients: records, offsets and searches |
+//! | `replication` | taking a role, and both sides of a follower's fetch |
+//! | `cleanup` | removing records: on request, by retention, and by compaction |
+//! | `damage` | serving with damaged records, and repairing them |
+//! | `truncation` | truncating many followers together |
+//! | `log_lock` | the guard of the locked log |
 
-mod tier;
-
-pub use tier::RemoteRead;
+pub(crate) mod append;
+pub(crate) mod cleanup;
+mod damage;
+mod log_lock;
+pub(crate) mod read;
+mod replication;
+pub(crate) mod truncation;
 
 use std::fmt;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, TryLockError};
+use std::time::Duration;
 
 use arc_swap::ArcSwap;
-use thalweg_base::Clock;
+use thalweg_base::{Monotonic, block_here};
 use thalweg_foundation::defects::{Defect, planted};
 use thalweg_foundation::invariants::Violation;
 use thalweg_metrics::{PartitionFigures, PartitionMetrics, TopicSeries};
-use thalweg_protocol::{
-    LeaderEpoch, Offset, ProducerId, Sequence, TimestampMs, TopicName, TopicPartition,
-};
-use thalweg_storage::{
-    DeletedSegments, Log, LogDir, LogError, LogReader, ResumedSequences, SegmentAppend, Urgency,
-};
+use thalweg_protocol::{BrokerId, LeaderEpoch, Offset, TopicName, TopicPartition};
+use thalweg_storage::fs::Waiter;
+use thalweg_storage::object::PendingMarker;
+use thalweg_storage::{Head, Log, LogDir, LogError, LogReader, ResumedSequences, Urgency};
 
-use super::mirror_state::PublishedMirrorState;
+use self::log_lock::LockedLog;
+use super::mirror::PublishedMirrorState;
 use super::published::{PublishedHead, PublishedRole};
 use super::repair_state::RepairState;
 use super::ticks::TicksLeft;
@@ -34,8 +49,14 @@ use crate::disk::sync_target::SyncTarget;
 use crate::error::PartitionError;
 use crate::peers::{FollowerEvents, IsrRequests};
 use crate::settings::Settings;
-use crate::state::high_watermark::Durability;
+use crate::state::effect::Effect;
+use crate::state::following::LogState;
+use crate::state::high_watermark::{Durability, Ends};
+use crate::state::leader::Leader;
 use crate::state::replica::{Input, Replica};
+
+/// The pause between two attempts to lock the log for a new role.
+const LOCK_RETRY: Duration = Duration::from_micros(100);
 
 /// The offsets and the size of a replica's log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -79,23 +100,23 @@ pub struct Partition {
     at: TopicPartition,
     topic: TopicName,
     /// The only writer of the log; `None` once it is closed. Locked before `replica`.
-    pub(crate) log: Mutex<Option<Log>>,
-    pub(crate) replica: Mutex<Replica>,
-    pub(crate) reader: LogReader,
-    pub(crate) directory: Arc<Directory>,
-    pub(crate) settings: ArcSwap<Settings>,
-    pub(crate) waiters: Waiters,
-    pub(crate) resumed_sequences: Mutex<ResumedSequences>,
-    pub(crate) repair_state: RepairState,
+    log: Mutex<Option<Log>>,
+    replica: Mutex<Replica>,
+    reader: LogReader,
+    directory: Arc<Directory>,
+    settings: ArcSwap<Settings>,
+    waiters: Waiters,
+    resumed_sequences: Mutex<ResumedSequences>,
+    repair_state: RepairState,
     /// Written by effects of `replica`, read without a lock.
-    pub(crate) high_watermark: AtomicI64,
-    pub(crate) role: PublishedRole,
+    high_watermark: AtomicI64,
+    role: PublishedRole,
     /// From the same image as the epoch in which this broker leads.
-    pub(crate) mirror: PublishedMirrorState,
+    mirror: PublishedMirrorState,
     head: PublishedHead,
-    pub(crate) ticks: TicksLeft,
-    pub(crate) isr_requests: Arc<dyn IsrRequests>,
-    pub(crate) follower_events: Arc<dyn FollowerEvents>,
+    ticks: TicksLeft,
+    isr_requests: Arc<dyn IsrRequests>,
+    follower_events: Arc<dyn FollowerEvents>,
     /// Whether the flusher already knows of unsynced bytes.
     dirty: Announced,
     /// Whether its topic was deleted.
@@ -103,7 +124,7 @@ pub struct Partition {
     /// Why it is out of service until the next start: a violated invariant, or a panic under one of
     /// its locks.
     offline: OnceLock<String>,
-    pub(crate) traffic: TopicSeries,
+    traffic: TopicSeries,
     figures: PartitionMetrics,
 }
 
@@ -114,6 +135,7 @@ impl fmt::Display for Partition {
     }
 }
 
+/// Parts, settings and offsets.
 impl Partition {
     /// A replica with an open log. It neither leads nor serves before [`Partition::lead`].
     pub fn new(parts: Parts) -> Self {
@@ -182,87 +204,8 @@ impl Partition {
         self.settings.load_full()
     }
 
-    /// Consumers read below it.
-    pub fn high_watermark(&self) -> Offset {
-        Offset::new(self.high_watermark.load(Ordering::Acquire))
-    }
-
-    /// The last sequence of a producer in this log.
-    pub fn last_sequence(&self, producer: ProducerId) -> Option<Sequence> {
-        let log = self.log.lock().ok()?;
-        let (_, batches) = log.as_ref()?.producers().batches(producer)?;
-        batches.last().map(|batch| batch.last)
-    }
-
-    /// Deletes the records below `before`, or all committed ones. The new log start is durable when
-    /// this returns. Blocks on the disk. A tiered partition fails with
-    /// [`PartitionError::StartNotCommitted`] until its head has the new log start.
-    pub fn delete_below(&self, before: Option<Offset>) -> Result<Offset, PartitionError> {
-        let epoch = self.raise_log_start(before)?;
-        self.store_log_start(epoch)
-    }
-
-    /// The first half of [`Partition::delete_below`]. Returns the epoch in which this broker leads.
-    pub(crate) fn raise_log_start(
-        &self,
-        before: Option<Offset>,
-    ) -> Result<LeaderEpoch, PartitionError> {
-        let mut guard = self.lock_log()?;
-        let epoch = self.check_leads(LeaderEpoch::UNCHECKED)?;
-        let high_watermark = self.high_watermark();
-        let before = before.unwrap_or(high_watermark);
-        let mut is_committed = before <= high_watermark;
-        if planted(Defect::DeleteAboveHighWatermark) {
-            is_committed = true;
-        }
-        if !is_committed {
-            return Err(PartitionError::OutOfRange {
-                name: self.to_string(),
-                offset: before,
-                log_start: self.log_start(),
-                high_watermark,
-            });
-        }
-        self.check_start_is_committed(before, epoch)?;
-        let removed =
-            self.open(&mut guard)?.delete_below(before).map_err(|error| self.log_failed(error))?;
-        drop(guard);
-        self.count_removed(&removed);
-        Ok(epoch)
-    }
-
-    /// The second half: makes the log start durable, and returns it.
-    pub(crate) fn store_log_start(&self, epoch: LeaderEpoch) -> Result<Offset, PartitionError> {
-        let log_start = self.reader.local_start();
-        // Read the log start under the checkpoint's lock. Otherwise the later of two concurrent
-        // deletions could write the older value.
-        let starts = std::iter::once(self).filter_map(Self::log_start_row);
-        self.dir()
-            .write_log_starts(starts)
-            .map_err(|error| PartitionError::Checkpoint { name: self.to_string(), error })?;
-        // From now on, a replica that still has these records cannot join the ISR.
-        self.step(&Input::Deleted { epoch, log_start }, |_| {})?;
-        Ok(self.log_start().min(log_start))
-    }
-
-    /// Counts the deletion, and notifies the followers so that they delete the same records.
-    /// Consumers learn the new log start.
-    pub(crate) fn count_removed(&self, removed: &DeletedSegments) {
-        self.directory.metrics().removed_segments.increment(removed.segments as u64);
-        self.waiters.wake_readers();
-        self.waiters.wake_replicas();
-    }
-
-    pub fn describe(&self) -> Description {
-        let log_start = self.log_start();
-        let high_watermark = self.high_watermark();
-        Description {
-            log_start,
-            last_stable_offset: self.reader.last_stable_offset(high_watermark),
-            high_watermark,
-            log_end: self.reader.log_end(),
-            bytes: self.reader.bytes_on_disk(),
-        }
+    pub fn durability(&self) -> Durability {
+        self.settings.load().durability
     }
 
     /// Applies new settings of the topic.
@@ -285,49 +228,357 @@ impl Partition {
         self.step(&Input::DurabilityChanged(Durability::Synced), |_| {})
     }
 
-    /// Its row in the checkpoint of log starts; call it under the checkpoint's lock. `None` during
-    /// a truncation, which may have written a newer row already.
-    pub(crate) fn log_start_row(&self) -> Option<(TopicPartition, Offset)> {
-        Some((self.at, self.reader.local_start_to_checkpoint()?))
+    /// `None` without tiering, and until the first leader has created the head.
+    pub fn head(&self) -> Option<Head> {
+        self.head.get()
     }
 
-    /// The time of the last append to each segment; empty if the log is closed or poisoned.
-    pub fn segment_appends(&self) -> Vec<SegmentAppend> {
-        let log = self.log.lock().ok();
-        log.and_then(|log| log.as_ref().map(Log::segment_appends)).unwrap_or_default()
+    /// Sets the head of an image. Call it before [`lead`](Self::lead) gets the epoch of the same
+    /// image.
+    pub fn set_head(&self, head: Option<Head>) {
+        let has_new_start = self.head.set(head);
+        if has_new_start {
+            self.waiters.wake_readers();
+        }
     }
 
-    /// Rolls and deletes segments by age and size. Returns the number of deleted segments.
-    pub fn clean(&self, clock: &dyn Clock) -> Result<usize, PartitionError> {
-        // Before the lock, because it may read a whole segment.
-        self.reader.examine_future_times(clock.stamp(), self.settings().log.timestamp_type);
-        let mut guard = self.lock_log()?;
-        let log = self.open(&mut guard)?;
-        let now = prepare_expiry(log, clock);
-        if let Some(now) = now {
-            log.expire_producers(now);
+    /// Sets the pending markers of the head. Call it with [`set_head`](Self::set_head) before
+    /// [`lead`](Self::lead).
+    pub fn set_pending_markers(&self, markers: &[PendingMarker]) {
+        self.head.set_pending_markers(markers);
+    }
+
+    /// The first offset that clients can read. The records below the
+    /// [local start](thalweg_storage::LogReader::local_start) are only in the store.
+    pub fn log_start(&self) -> Offset {
+        self.head.log_start().unwrap_or_else(|| self.reader.local_start())
+    }
+
+    /// Consumers with `read_committed` read below it. It is between the log start and the high
+    /// watermark.
+    pub fn last_stable_offset(&self) -> Offset {
+        self.reader.last_stable_offset(self.high_watermark())
+    }
+
+    /// Consumers read below it.
+    pub fn high_watermark(&self) -> Offset {
+        Offset::new(self.high_watermark.load(Ordering::Acquire))
+    }
+
+    /// The records below it are synced, committed and decided, so no object that has them is ever
+    /// contradicted.
+    pub fn uploadable_end(&self) -> Offset {
+        let mut committed_end = self.high_watermark();
+        let mut decided_end = self.reader.last_stable_offset(committed_end);
+        if planted(Defect::UploadUncommitted) {
+            committed_end = self.reader.log_end();
+            decided_end = self.reader.log_end();
         }
-        self.traffic.displaced_producers.increment(log.take_displaced_producers());
-        if !self.leads_in(LeaderEpoch::FIRST) {
-            // A follower deletes the same records as its leader.
-            return Ok(0);
+        if planted(Defect::UploadUndecided) {
+            decided_end = committed_end;
         }
-        if self.check_state_is_whole().is_err() {
-            // No replica repairs deleted batches, so their producers would stay unknown.
-            return Ok(0);
+        decided_end.min(committed_end).min(self.reader.synced_end())
+    }
+
+    pub fn describe(&self) -> Description {
+        let log_start = self.log_start();
+        let high_watermark = self.high_watermark();
+        Description {
+            log_start,
+            last_stable_offset: self.reader.last_stable_offset(high_watermark),
+            high_watermark,
+            log_end: self.reader.log_end(),
+            bytes: self.reader.bytes_on_disk(),
         }
-        let bounds = self.deletion_bounds();
-        let local_start = log.local_start();
-        let failed = |error| self.log_failed(error);
-        // The log start of a tiered partition rises first, possibly under an earlier leader.
-        let mut removed = log.delete_below(bounds.deleted_end).map_err(failed)?;
-        let expired = log.apply_retention(now, bounds.retention_end).map_err(failed)?;
-        removed.segments += expired.segments;
-        drop(guard);
-        if removed.segments > 0 || self.reader.local_start() > local_start {
-            self.count_removed(&removed);
+    }
+
+    /// Updates the metrics; returns the size of the log.
+    pub fn show(&self) -> u64 {
+        let Description {
+            log_start,
+            last_stable_offset,
+            high_watermark,
+            log_end,
+            bytes: log_bytes,
+        } = self.describe();
+        self.figures.show(&PartitionFigures {
+            log_start,
+            last_stable_offset,
+            high_watermark,
+            log_end,
+            log_bytes,
+        });
+        log_bytes
+    }
+}
+
+/// The lock of the log.
+impl Partition {
+    fn lock_log(&self) -> Result<LockedLog<'_>, PartitionError> {
+        let operation = self.directory.begin_change();
+        // The holder may wait for the descriptors of connections, which close only while their
+        // tasks run.
+        let is_waiting = self.dir().fs().waiter().is_some_and(Waiter::is_waiting);
+        let log = if is_waiting { block_here(|| self.log.lock()) } else { self.log.lock() };
+        LockedLog::new(self, log.map_err(|_| self.poisoned())?, operation)
+    }
+
+    /// Locks the log for a new role. If its disk hangs, fails instead of waiting, so that the
+    /// replicas on other disks get their roles. Until the next attempt the replica does not lead,
+    /// and its waiting requests fail.
+    fn lock_log_for_role(&self) -> Result<LockedLog<'_>, PartitionError> {
+        let locked = self.lock_log_unless_hanging();
+        if matches!(locked, Err(PartitionError::DiskHangs { .. })) {
+            self.role.stop_leading();
+            self.waiters.fail();
         }
-        Ok(removed.segments)
+        locked
+    }
+
+    /// Like [`lock_log`](Self::lock_log), but fails instead of waiting for a disk that hangs.
+    fn lock_log_unless_hanging(&self) -> Result<LockedLog<'_>, PartitionError> {
+        let operation = self.directory.begin_change();
+        loop {
+            match self.log.try_lock() {
+                Ok(log) => return LockedLog::new(self, log, operation),
+                Err(TryLockError::Poisoned(_)) => return Err(self.poisoned()),
+                Err(TryLockError::WouldBlock) if self.directory.hangs() => {
+                    return Err(PartitionError::DiskHangs { name: self.to_string() });
+                }
+                // The mutex has no lock with a deadline.
+                Err(TryLockError::WouldBlock) => std::thread::park_timeout(LOCK_RETRY),
+            }
+        }
+    }
+
+    /// Calls `with` with the locked log; returns false if the log is closed or poisoned.
+    pub(crate) fn with_log(&self, with: &mut dyn FnMut(&mut Log)) -> bool {
+        self.lock_log().is_ok_and(|mut log| log.as_mut().map(with).is_some())
+    }
+
+    /// The locked log, unless it is closed.
+    fn open<'a>(&self, log: &'a mut Option<Log>) -> Result<&'a mut Log, PartitionError> {
+        log.as_mut().ok_or_else(|| PartitionError::Offline {
+            name: self.to_string(),
+            reason: "its log is closed".to_owned(),
+        })
+    }
+
+    fn log_failed(&self, error: LogError) -> PartitionError {
+        PartitionError::Log { name: self.to_string(), error }
+    }
+
+    /// The state of the log. Without the `log` lock only its synced end is reliable.
+    fn log_state(&self) -> LogState {
+        // Read the synced end first, so that it is never above the log end.
+        let synced_end = self.reader.synced_end();
+        let ends = Ends { log_end: self.reader.log_end(), synced_end };
+        let last_epoch = self.reader.latest_epoch().unwrap_or(LeaderEpoch::UNCHECKED);
+        LogState { log_start: self.reader.local_start(), ends, last_epoch }
+    }
+}
+
+/// The steps of the pure replica, and their effects.
+impl Partition {
+    /// Applies an input to the replica, publishes its high watermark, and calls `then` before the
+    /// lock is released.
+    fn step(&self, input: &Input<'_>, then: impl FnOnce(&Replica)) -> Result<(), PartitionError> {
+        self.step_locked(self.replica.lock().map_err(|_| self.poisoned())?, input, then)
+    }
+
+    fn step_locked(
+        &self,
+        mut replica: MutexGuard<'_, Replica>,
+        input: &Input<'_>,
+        then: impl FnOnce(&Replica),
+    ) -> Result<(), PartitionError> {
+        let mut effects = Vec::new();
+        if self.ticks.is_idle() {
+            // Only the first input of an idle replica locks the list.
+            let now = self.directory.ticks.insert(self.at());
+            replica.step(&Input::Tick { now }, &mut effects);
+        }
+        self.ticks.note_input(input);
+        replica.step(input, &mut effects);
+        if let Some(violation) = replica.violation().cloned() {
+            drop(replica);
+            return Err(self.violated(violation));
+        }
+        self.publish_high_watermark(&replica);
+        then(&replica);
+        drop(replica);
+        self.carry_out(effects);
+        Ok(())
+    }
+
+    /// Publishes the replica's high watermark, also a lower one after a truncation.
+    fn publish_high_watermark(&self, replica: &Replica) {
+        let Some(mut high_watermark) = replica.high_watermark() else { return };
+        if planted(Defect::KeepHighWatermark) {
+            high_watermark = high_watermark.max(self.high_watermark());
+        }
+        if high_watermark != self.high_watermark() {
+            self.high_watermark.store(high_watermark.get(), Ordering::Release);
+            self.reader.note_change();
+            // The log forgets the markers that are committed now, even if no consumer ever asks.
+            self.reader.last_stable_offset(high_watermark);
+            let followed = replica.follower().map(|follower| follower.following().epoch);
+            if followed.is_some_and(|epoch| self.role.has_follower_reads_in(epoch)) {
+                self.waiters.wake_readers();
+            }
+        }
+    }
+
+    /// Executes the effects after the lock was released. Late execution does no harm, because the
+    /// current state decides.
+    pub(crate) fn carry_out(&self, effects: Vec<Effect>) {
+        for effect in effects {
+            match effect {
+                Effect::AdvanceHighWatermark { to } => {
+                    if planted(Defect::AckByOldHighWatermark) {
+                        let answered = self.waiters.committed(&AtomicI64::new(to.get()));
+                        self.traffic.acknowledged_batches.increment(answered);
+                        self.waiters.wake_readers();
+                        continue;
+                    }
+                    // Readers first, so that a fetch that follows the acknowledgement finds the
+                    // notification.
+                    self.waiters.wake_readers();
+                    let answered = self.waiters.committed(&self.high_watermark);
+                    self.traffic.acknowledged_batches.increment(answered);
+                    if self.has_redirected() {
+                        self.waiters.wake_replicas();
+                    }
+                }
+                Effect::LogStartsChanged => self.waiters.wake_readers(),
+                Effect::RefuseWaiters => self.waiters.not_enough_replicas(),
+                Effect::FailWaiters => {
+                    if planted(Defect::AckOnResigning) {
+                        self.waiters.committed(&AtomicI64::new(i64::MAX));
+                        continue;
+                    }
+                    self.waiters.fail();
+                }
+                Effect::ProposeIsr(proposal) => self.isr_requests.propose(self.at(), proposal),
+                Effect::ReportSynced { epoch, synced_end } => {
+                    self.follower_events.synced(self.at(), epoch, synced_end);
+                }
+            }
+        }
+    }
+
+    /// A sync has ended.
+    pub(crate) fn synced(&self, ended: Offset) {
+        let Ok(replica) = self.replica.lock() else { return drop(self.poisoned()) };
+        // Read the synced end under the lock: since the sync, the log may have been truncated and
+        // another leader elected.
+        let mut synced_end = self.reader.synced_end();
+        if planted(Defect::CountOldSync) {
+            synced_end = ended;
+        }
+        // After an error the partition is offline, and its waiting requests have failed.
+        drop(self.step_locked(replica, &Input::Synced { synced_end }, |_| {}));
+    }
+
+    /// Applies the passage of time. Returns when the next tick is due, if that is soon.
+    pub fn tick(&self, now: Monotonic) -> Option<Monotonic> {
+        self.reader.expire_recent_batches();
+        let mut hold_ends = None;
+        let stepped = self.step(&Input::Tick { now }, |replica| {
+            hold_ends = replica.leader().and_then(Leader::hold_ends);
+        });
+        stepped.ok().and(hold_ends)
+    }
+
+    /// Ticks a replica that was taken from the list, and lists it again unless it is idle now.
+    pub(crate) fn tick_listed(&self, now: Monotonic) -> Option<Monotonic> {
+        let due = self.tick(now);
+        let replica = self.replica.lock().ok()?;
+        if self.ticks.count_down(&replica) {
+            self.directory.ticks.insert(self.at());
+        }
+        due
+    }
+}
+
+/// The checks of the role, with which operations begin.
+impl Partition {
+    /// Whether this broker leads in this epoch or a later one.
+    pub fn leads_in(&self, epoch: LeaderEpoch) -> bool {
+        self.role.leader_epoch() >= epoch
+    }
+
+    /// Whether this broker follows in this epoch or a later one.
+    pub fn follows_in(&self, epoch: LeaderEpoch) -> bool {
+        let replica = self.replica.lock().unwrap_or_else(PoisonError::into_inner);
+        replica.follower().is_some_and(|follower| follower.following().epoch >= epoch)
+    }
+
+    /// The epoch in which this broker leads; an error if the request's epoch differs.
+    pub fn check_leads(&self, found: LeaderEpoch) -> Result<LeaderEpoch, PartitionError> {
+        let current = self.role.leader_epoch();
+        if current == LeaderEpoch::UNCHECKED {
+            self.check_online()?;
+            return Err(self.not_leader());
+        }
+        if planted(Defect::IgnoreLeaderEpoch) {
+            return Ok(current);
+        }
+        if found == LeaderEpoch::UNCHECKED || found == current {
+            return Ok(current);
+        }
+        Err(self.wrong_epoch(found, current))
+    }
+
+    /// Rejects results of another epoch, and everything once the replica has halted. The caller
+    /// holds the `log` lock, under which the role changes.
+    fn check_follows(&self, epoch: LeaderEpoch) -> Result<(), PartitionError> {
+        let replica = self.replica.lock().map_err(|_| self.poisoned())?;
+        let name = || self.to_string();
+        match replica.follower() {
+            Some(follower) if follower.following().epoch != epoch => {
+                Err(self.wrong_epoch(epoch, follower.following().epoch))
+            }
+            Some(follower) if follower.is_halted() => Err(PartitionError::Halted {
+                name: name(),
+                epoch,
+                high_watermark: follower.high_watermark(),
+            }),
+            Some(_) => Ok(()),
+            None => Err(PartitionError::NotFollower { name: name(), epoch }),
+        }
+    }
+
+    /// An error that names the leader and its epoch, so that the client can go there at once.
+    fn not_leader(&self) -> PartitionError {
+        let replica = self.replica.lock().unwrap_or_else(PoisonError::into_inner);
+        let following = replica.follower().map(|follower| *follower.following());
+        PartitionError::NotLeader {
+            name: self.to_string(),
+            leader: following.map_or(BrokerId::NONE, |it| it.leader),
+            epoch: following.map_or(LeaderEpoch::UNCHECKED, |it| it.epoch),
+        }
+    }
+
+    fn wrong_epoch(&self, found: LeaderEpoch, current: LeaderEpoch) -> PartitionError {
+        let name = self.to_string();
+        if found < current {
+            PartitionError::FencedEpoch { name, found, current }
+        } else {
+            PartitionError::UnknownEpoch { name, found, current }
+        }
+    }
+}
+
+/// The ways out of service.
+impl Partition {
+    /// Closes the log for good: later appends and reads fail.
+    pub fn close(&self) -> Result<(), PartitionError> {
+        self.resign();
+        self.directory.flusher().forget(self.at);
+        let closed = self.lock_log()?.take().map(Log::close).transpose();
+        closed.map_err(|error| self.log_failed(error))?;
+        Ok(())
     }
 
     /// Takes a deleted partition out of use before its folder is removed: removes it from the
@@ -347,32 +598,6 @@ impl Partition {
         self.deleted.load(Ordering::Acquire)
     }
 
-    /// Closes the log for good: later appends and reads fail.
-    pub fn close(&self) -> Result<(), PartitionError> {
-        self.resign();
-        self.directory.flusher().forget(self.at);
-        let closed = self.lock_log()?.take().map(Log::close).transpose();
-        closed.map_err(|error| self.log_failed(error))?;
-        Ok(())
-    }
-
-    /// Calls `with` with the locked log; returns false if the log is closed or poisoned.
-    pub(crate) fn with_log(&self, with: &mut dyn FnMut(&mut Log)) -> bool {
-        self.lock_log().is_ok_and(|mut log| log.as_mut().map(with).is_some())
-    }
-
-    /// The locked log, unless it is closed.
-    pub(crate) fn open<'a>(&self, log: &'a mut Option<Log>) -> Result<&'a mut Log, PartitionError> {
-        log.as_mut().ok_or_else(|| PartitionError::Offline {
-            name: self.to_string(),
-            reason: "its log is closed".to_owned(),
-        })
-    }
-
-    pub(crate) fn log_failed(&self, error: LogError) -> PartitionError {
-        PartitionError::Log { name: self.to_string(), error }
-    }
-
     /// The error after a panic that may have left the log inconsistent. The log is not used again.
     pub(crate) fn poisoned(&self) -> PartitionError {
         self.go_offline("an earlier fault left it in doubt; restart the broker".to_owned())
@@ -380,7 +605,7 @@ impl Partition {
 
     /// Takes the replica offline after a violation in its log or its state. Call it without the
     /// `replica` lock.
-    pub(crate) fn violated(&self, violation: Violation) -> PartitionError {
+    fn violated(&self, violation: Violation) -> PartitionError {
         let reason =
             format!("{violation}; report this bug with the broker's log, and restart the broker");
         self.replica.lock().unwrap_or_else(PoisonError::into_inner).stop(violation);
@@ -404,44 +629,10 @@ impl Partition {
         self.offline.get().map(String::as_str)
     }
 
-    pub(crate) fn check_online(&self) -> Result<(), PartitionError> {
+    fn check_online(&self) -> Result<(), PartitionError> {
         let Some(reason) = self.offline_reason() else { return Ok(()) };
         Err(PartitionError::Offline { name: self.to_string(), reason: reason.to_owned() })
     }
-
-    /// Updates the metrics; returns the size of the log.
-    pub fn show(&self) -> u64 {
-        let Description {
-            log_start,
-            last_stable_offset,
-            high_watermark,
-            log_end,
-            bytes: log_bytes,
-        } = self.describe();
-        self.figures.show(&PartitionFigures {
-            log_start,
-            last_stable_offset,
-            high_watermark,
-            log_end,
-            log_bytes,
-        });
-        log_bytes
-    }
-
-    pub fn durability(&self) -> Durability {
-        self.settings.load().durability
-    }
-}
-
-/// Brings the log's times up to date, and returns the time against which its records and producers
-/// may expire. The caller holds the log, so no append has a later time.
-pub(crate) fn prepare_expiry(log: &mut Log, clock: &dyn Clock) -> Option<TimestampMs> {
-    let now = clock.expiry_time();
-    if let Some(now) = now {
-        log.lower_future_times(now);
-    }
-    log.sample_append_time(now.unwrap_or_else(|| clock.stamp()));
-    now
 }
 
 impl SyncTarget for Partition {

@@ -7,10 +7,10 @@ use std::num::NonZero;
 use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
-use thalweg_base::run_blocking;
+use thalweg_base::run_blocking_unboxed;
 use thalweg_foundation::MutexExt;
 use thalweg_protocol::TimestampMs;
-use thalweg_protocol::batch::{BatchHeader, Recompressor};
+use thalweg_protocol::batch::Recompressor;
 use thalweg_storage::CheckedBatch;
 use tokio::sync::Semaphore;
 
@@ -70,16 +70,7 @@ impl Recompression {
             lock().push(recompressor);
             batch
         };
-        run_blocking(job).await
-    }
-}
-
-impl Partition {
-    /// The codec in which the topic stores this batch; `None` if the batch stays as it is.
-    pub fn codec_for(&self, records: &[u8]) -> Option<Codec> {
-        let codec = self.settings.load().codec?;
-        let header = BatchHeader::decode(records).ok()?;
-        (header.attributes.compression() != Ok(codec.0)).then_some(codec)
+        run_blocking_unboxed(job).await
     }
 }
 

@@ -300,6 +300,12 @@ impl Table {
         offline.collect()
     }
 
+    /// Ticks the replicas that are not idle. Returns when the next tick is due, if that is soon.
+    pub fn tick(&self, now: Monotonic) -> Option<Monotonic> {
+        let listed = self.directories().iter().flat_map(|directory| directory.ticks.take(now));
+        listed.filter_map(|at| self.get(at).ok()?.tick_listed(now)).min()
+    }
+
     /// Adds a usable partition.
     pub fn insert(&self, partition: Arc<Partition>) {
         let at = partition.at();

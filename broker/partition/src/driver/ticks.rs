@@ -10,45 +10,11 @@
 
 use std::sync::atomic::{AtomicU8, Ordering};
 
-use thalweg_base::Monotonic;
-
-use super::partition::Partition;
-use super::table::Table;
 use crate::state::leader::Leader;
 use crate::state::replica::{Input, Replica};
 
 /// Two whole ticks free the recent batches of a log, and one more may overlap with the append.
 const TICKS_UNTIL_IDLE: u8 = 3;
-
-impl Table {
-    /// Ticks the replicas that are not idle. Returns when the next tick is due, if that is soon.
-    pub fn tick(&self, now: Monotonic) -> Option<Monotonic> {
-        let listed = self.directories().iter().flat_map(|directory| directory.ticks.take(now));
-        listed.filter_map(|at| self.get(at).ok()?.tick_listed(now)).min()
-    }
-}
-
-impl Partition {
-    /// Applies the passage of time. Returns when the next tick is due, if that is soon.
-    pub fn tick(&self, now: Monotonic) -> Option<Monotonic> {
-        self.reader.expire_recent_batches();
-        let mut hold_ends = None;
-        let stepped = self.step(&Input::Tick { now }, |replica| {
-            hold_ends = replica.leader().and_then(Leader::hold_ends);
-        });
-        stepped.ok().and(hold_ends)
-    }
-
-    /// Ticks a replica that was taken from the list, and lists it again unless it is idle now.
-    fn tick_listed(&self, now: Monotonic) -> Option<Monotonic> {
-        let due = self.tick(now);
-        let replica = self.replica.lock().ok()?;
-        if self.ticks.count_down(&replica) {
-            self.directory.ticks.insert(self.at());
-        }
-        due
-    }
-}
 
 /// The ticks until a replica is idle, or 0 if it is. Used under the `replica` lock.
 #[derive(Debug, Default)]

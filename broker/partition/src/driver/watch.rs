@@ -90,3 +90,15 @@ impl Reader {
         self.watches.iter().for_each(Watch::rearm);
     }
 }
+
+/// Waits for a condition that changes with the commits, the role or the log start of a partition.
+pub(crate) async fn wait_until(partition: &Arc<Partition>, holds: impl Fn() -> bool) {
+    if holds() {
+        return;
+    }
+    let reader = Reader::new(vec![Arc::clone(partition)]);
+    // Check again after each registration: a change may have come just before it.
+    while !holds() {
+        reader.changed().await;
+    }
+}

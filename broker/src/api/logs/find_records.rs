@@ -8,8 +8,8 @@
 //!    fetch quota.
 //! 2. `broker/src/api/search_pool.rs` queues the request for one of two threads, or refuses it if
 //!    the queue is full.
-//! 3. `broker/partition/src/driver/search.rs` checks the leader epoch before and after the search,
-//!    so that no hit comes from a log that was truncated meanwhile.
+//! 3. `broker/partition/src/driver/partition/read.rs` checks the leader epoch before and after the
+//!    search, so that no hit comes from a log that was truncated meanwhile.
 //! 4. The log is searched from the newest offset down, through its key indexes where they are
 //!    valid. The response has copies of the hits, and the offset at which the next request resumes.
 //! 5. `broker/src/server/connection/throttling.rs` charges the bytes that were read.

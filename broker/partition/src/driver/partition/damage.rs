@@ -8,7 +8,7 @@ use thalweg_base::Monotonic;
 use thalweg_protocol::{BrokerId, LeaderEpoch, Offset, TimestampMs};
 use thalweg_storage::{BadRange, FindRecords, Log, Read, ReadError, RepairError, repair};
 
-use super::partition::Partition;
+use super::Partition;
 use crate::error::PartitionError;
 use crate::state::following::{FollowerState, LeaderOffsets};
 use crate::state::history::{DamagedRange, ReplicaPosition};
@@ -83,13 +83,13 @@ impl Partition {
         self.damage().iter().any(|range| !self.repair_state.is_lost(range.from))
     }
 
-    pub(crate) fn may_repair_at(&self, offset: Offset) -> bool {
+    pub(super) fn may_repair_at(&self, offset: Offset) -> bool {
         self.role.has_followers() && !self.repair_state.is_lost(offset)
     }
 
     /// Refuses writes during the first attempts of a repair, if the state of the producers lacks
     /// damaged batches or an epoch is disputed. The retry of such a batch would be stored twice.
-    pub(crate) fn check_state_is_whole(&self) -> Result<(), PartitionError> {
+    pub(super) fn check_state_is_whole(&self) -> Result<(), PartitionError> {
         let disputed = self.reader.disputed_batches().into_iter().map(|batch| batch.base_offset);
         let mut awaited = self.skipped_until_repair().into_iter().chain(disputed);
         let holds = |offset: &Offset| self.may_repair_at(*offset) && !self.repair_state.is_late();
@@ -113,7 +113,7 @@ impl Partition {
 
     /// The offset of damaged batches that the state of the producers lacks, and that another
     /// replica may have.
-    pub(crate) fn skipped_until_repair(&self) -> Option<Offset> {
+    pub(super) fn skipped_until_repair(&self) -> Option<Offset> {
         let mut skipped = self.reader.skipped_damage().into_iter().map(|range| range.from);
         skipped.find(|offset| self.may_repair_at(*offset))
     }
@@ -123,7 +123,7 @@ impl Partition {
         self.repair_state.note_late();
     }
 
-    pub(crate) fn is_repair_late(&self) -> bool {
+    pub(super) fn is_repair_late(&self) -> bool {
         self.is_damaged() && self.repair_state.is_late()
     }
 

@@ -14,8 +14,8 @@ use thalweg_foundation::MutexExt;
 use thalweg_protocol::{LeaderEpoch, Offset, TimestampMs};
 use thalweg_storage::{EpochEnd, Log, RunJobs, Truncation, truncate_logs};
 
+use super::Partition;
 use super::log_lock::LockedLog;
-use super::partition::Partition;
 use crate::error::PartitionError;
 use crate::state::following::FollowerState;
 use crate::state::high_watermark::Durability;
