@@ -1,9 +1,11 @@
-//! The store of tiered topics: buckets and folders, the objects in them, and the cache.
+//! The side of tiering that faces the store: its requests, the objects in it, and their cache.
+//!
+//! *Tiering* moves the older records of a topic to the *store*, which is a bucket or a folder.
 //!
 //! This package is internal to Thalweg: any release may change its API.
 //!
 //! ```text
-//!     Cache -> Objects -> StoreClient -> Backend (S3, GCS, Azure, a folder), or the simulated store
+//!     Cache -> Objects -> StoreClient -> Backend (S3, GCS, Azure, a folder), or SimStore
 //!     blocks   lists      deadlines      one attempt
 //! ```
 //!
@@ -13,6 +15,7 @@
 
 mod backend;
 mod cache;
+mod checked;
 mod objects;
 mod store;
 #[cfg(test)]

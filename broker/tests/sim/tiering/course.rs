@@ -161,6 +161,10 @@ impl World {
     /// Checks the store, and the broker on this machine after an event.
     pub fn check_tiering(&mut self, index: usize) -> CheckResult {
         let Some(course) = &mut self.tiering else { return Ok(()) };
+        let access = self.machines[index].tiering.as_ref();
+        if let Some(objects) = access.and_then(|access| access.objects.as_ref()) {
+            objects.check_invariants().map_err(|violation| violation.to_string())?;
+        }
         course.checks.check((&self.machines, index), &mut self.invariants, &mut self.totals)?;
         let image = self.invariants.image();
         if let Some(deleted) = course.passing.take_if(|at| image.partition(*at).is_none()) {

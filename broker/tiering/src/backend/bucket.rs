@@ -1,4 +1,4 @@
-//! Sets up `object_store` for the bucket of one of the three clouds. Reads files, but sends no
+//! Sets up `object_store` for a store in one of the three clouds. Reads files, but sends no
 //! request.
 
 use std::sync::Arc;

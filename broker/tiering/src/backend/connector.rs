@@ -87,7 +87,8 @@ impl Connector {
         if matches!(&*self.guard, Guard::Only(allowed) if !allowed.contains(&origin)) {
             return Err(origin.failure(Cause::Forbidden, "not contacted"));
         }
-        let host = uri.authority().and_then(|it| HeaderValue::from_str(it.as_str()).ok());
+        let host =
+            uri.authority().and_then(|authority| HeaderValue::from_str(authority.as_str()).ok());
         request.headers_mut().entry(HOST).or_insert(host.ok_or_else(invalid)?);
         let agent = HeaderValue::from_static(concat!("thalweg/", env!("CARGO_PKG_VERSION")));
         request.headers_mut().insert(USER_AGENT, agent);
@@ -103,7 +104,7 @@ impl Connector {
         let mut connection = self.connection_to(&origin).await?;
         let response = connection.sender.send_request(request).await;
         let (head, body) =
-            response.map_err(|it| origin.failure(Cause::Unreachable, it))?.into_parts();
+            response.map_err(|error| origin.failure(Cause::Unreachable, error))?.into_parts();
         let bytes_max = if head.status.is_success() { BODY_BYTES_MAX } else { ERROR_BYTES_MAX };
         let body = receive(Limited::new(body, bytes_max)).await;
         if body.is_ok() {
@@ -112,7 +113,7 @@ impl Connector {
         if !head.status.is_success() {
             return Err(Failure::of_response(head.status, &body.unwrap_or_default()));
         }
-        let body = Full::new(body.map_err(|it| origin.failure(Cause::Unreachable, it))?);
+        let body = Full::new(body.map_err(|error| origin.failure(Cause::Unreachable, error))?);
         Ok(Response::from_parts(head, HttpResponseBody::new(body.map_err(|never| match never {}))))
     }
 
@@ -123,7 +124,7 @@ impl Connector {
             }
         }
         let opened = handshake(TokioIo::new(self.open(origin).await?)).await;
-        let (sender, driver) = opened.map_err(|it| origin.failure(Cause::Unreachable, it))?;
+        let (sender, driver) = opened.map_err(|error| origin.failure(Cause::Unreachable, error))?;
         // The responses report the errors of their connection.
         let driver = tokio::spawn(async move { drop(driver.await) });
         Ok(Connection { origin: origin.clone(), sender, last_use: Instant::now(), driver })
@@ -144,7 +145,8 @@ impl Connector {
         }
         let tls =
             self.tls.clone().ok_or_else(|| origin.failure(Cause::Untrusted, "no CA is known"))?;
-        let name = server_name(&origin.host).map_err(|it| origin.failure(Cause::Untrusted, it))?;
+        let name =
+            server_name(&origin.host).map_err(|error| origin.failure(Cause::Untrusted, error))?;
         Stream::connect(socket, tls, name).await.map_err(|error| {
             let error = HandshakeError::from(error);
             let cause =

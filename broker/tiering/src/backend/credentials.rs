@@ -22,8 +22,8 @@ pub(super) struct Credentials(BTreeMap<String, String>);
 impl Credentials {
     pub(super) fn read(path: &Path) -> Result<Self, OpenError> {
         let mut text = String::new();
-        let read =
-            File::open(path).and_then(|it| it.take(FILE_BYTES_MAX + 1).read_to_string(&mut text));
+        let read = File::open(path)
+            .and_then(|file| file.take(FILE_BYTES_MAX + 1).read_to_string(&mut text));
         let parsed = match read {
             Err(error) => Err(format!("cannot read the file: {error}")),
             Ok(bytes) if bytes as u64 > FILE_BYTES_MAX => {
@@ -49,13 +49,13 @@ impl Credentials {
             }
             let assignment = line.strip_prefix("export ").unwrap_or(line).split_once('=');
             let Some((name, value)) =
-                assignment.and_then(|(name, it)| Some((name, unquoted(it.trim())?)))
+                assignment.and_then(|(name, value)| Some((name, unquoted(value.trim())?)))
             else {
                 return Err(format!(
                     "line {number}: expected NAME=value, with both quotes or none"
                 ));
             };
-            if !value.chars().all(|it| it == ' ' || it.is_ascii_graphic()) {
+            if !value.chars().all(|character| character == ' ' || character.is_ascii_graphic()) {
                 return Err(format!(
                     "line {number}: the value has a character that no key has; copy the key again"
                 ));

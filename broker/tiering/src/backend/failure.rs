@@ -25,7 +25,10 @@ impl Failure {
         let body = String::from_utf8_lossy(body);
         let code = body.split_once("<Code>").and_then(|(_, rest)| rest.split_once("</Code>"));
         let is_word = |code: &&str| {
-            code.len() <= 64 && code.chars().all(|it| it.is_ascii_alphanumeric() || it == '.')
+            code.len() <= 64
+                && code
+                    .chars()
+                    .all(|character| character.is_ascii_alphanumeric() || character == '.')
         };
         let code = code.map(|(code, _)| code).filter(is_word).unwrap_or_default();
         let cause = match (status.as_u16(), code) {

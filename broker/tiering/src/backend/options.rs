@@ -158,5 +158,8 @@ fn parse_plain(option: &'static str, text: &str, forms: &str) -> Result<Url, Ope
 
 /// Whether the name of a bucket, a region or an account can be a part of an address.
 pub(super) fn is_name(text: &str) -> bool {
-    !text.is_empty() && text.chars().all(|it| it.is_ascii_alphanumeric() || "-._".contains(it))
+    !text.is_empty()
+        && text
+            .chars()
+            .all(|character| character.is_ascii_alphanumeric() || "-._".contains(character))
 }

@@ -33,11 +33,12 @@ impl Origin {
 
     pub(super) async fn connect(&self) -> Result<TcpStream, Failure> {
         let addresses = lookup_host((self.host.trim_matches(['[', ']']), self.port)).await;
-        let addresses = addresses.map_err(|it| self.failure(Cause::Unreachable, it))?.collect();
+        let addresses =
+            addresses.map_err(|error| self.failure(Cause::Unreachable, error))?.collect();
         let socket = connect_first(addresses, TcpStream::connect, |_| false).await;
         let socket = socket.unwrap_or_else(|| Err(io::Error::other("the name has no address")));
         let socket = socket.and_then(|socket| socket.set_nodelay(true).map(|()| socket));
-        socket.map_err(|it| self.failure(Cause::Unreachable, it))
+        socket.map_err(|error| self.failure(Cause::Unreachable, error))
     }
 }
 

@@ -1,4 +1,4 @@
-//! The four requests, with the same behaviour for buckets and folders.
+//! The four requests, with the same behaviour for every kind of store.
 
 use std::fs::File;
 use std::sync::{Arc, RwLock};
@@ -18,7 +18,7 @@ use crate::store::{
     Cause, Condition, Content, Listed, Listing, Operation, Part, Reply, Store, StoreError, Version,
 };
 
-/// A bucket or a folder. Makes one attempt without a deadline: use it through a
+/// A real store. Makes one attempt without a deadline: use it through a
 /// [`StoreClient`](crate::StoreClient).
 pub struct Backend {
     options: StoreOptions,
@@ -65,9 +65,11 @@ impl Backend {
     where
         F: Future<Output = Result<T, Failure>> + Send,
     {
-        let (target, key) = (self.target.read_locked().clone(), key.to_owned());
+        let target = self.target.read_locked().clone();
+        let key = key.to_owned();
         Box::pin(async move {
-            let failed = |it: Failure| StoreError::new(operation, &key, it.cause, it.detail);
+            let failed =
+                |failure: Failure| StoreError::new(operation, &key, failure.cause, failure.detail);
             let address = target.address(operation, &key).await.map_err(failed)?;
             run(address).await.map_err(failed)
         })
@@ -220,7 +222,9 @@ impl Address {
         let listed = self.store.list_with_delimiter(Some(&self.path)).await;
         let listed = listed.map_err(|error| self.without_object(error.into()))?;
         let name = |path: &Path| path.filename().map(str::to_owned);
-        let object = |it: &ObjectMeta| Some(Listed { name: name(&it.location)?, bytes: it.size });
+        let object = |object: &ObjectMeta| {
+            Some(Listed { name: name(&object.location)?, bytes: object.size })
+        };
         // Consoles create an empty object with the name of a folder.
         let objects =
             listed.objects.iter().filter(|it| it.location != self.path).filter_map(object);

@@ -12,8 +12,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use thalweg_base::Monotonic;
-use thalweg_base::metrics::{StoreMetrics, amount};
 use thalweg_foundation::MutexExt;
+use thalweg_foundation::invariants::Violation;
+use thalweg_metrics::{StoreMetrics, amount};
 use thalweg_protocol::{Isolation, LeaderEpoch, Offset, TimestampMs};
 use thalweg_storage::object::{Block, BlockEntry, BlockRead, Trailer, partition_folder};
 use thalweg_storage::{LogSlice, Read, ReadError, TimedOffset};
@@ -21,9 +22,10 @@ use tokio::time::{Instant, sleep};
 
 use super::early_trailers::EarlyTrailers;
 use super::ledger::{
-    CHARGE_MIN, Claim, Ledger, Lookup, Position, Purpose, REQUEST_BYTES_MAX, Stage,
+    CHARGE_MIN, Claim, Ledger, Lookup, Position, Purpose, REQUEST_BYTES_MAX, RequestAhead, Stage,
 };
 use super::misses::{Misses, POSITIONS_MAX};
+use crate::checked::{Checked, Invariants};
 use crate::objects::{Chain, Objects, RemoteError, check_range};
 use crate::store::{Cause, Operation, Part, Store, StoreClient, StoreError};
 
@@ -82,7 +84,7 @@ struct Shared {
     objects: Objects,
     early_trailers: EarlyTrailers,
     began: Instant,
-    state: Mutex<State>,
+    state: Checked<State>,
     run_bytes_max: u64,
     /// Held while a run is copied into its blocks, and so is in memory twice. The ledger leaves
     /// room for one run.
@@ -99,6 +101,13 @@ struct State {
     misses: Misses,
 }
 
+impl Invariants for State {
+    fn check_invariants(&self) -> Result<(), Violation> {
+        self.ledger.check_invariants()?;
+        self.misses.check_invariants()
+    }
+}
+
 impl Cache {
     pub fn new(client: StoreClient, bytes_max: usize) -> Self {
         let trailer_bytes = bytes_max / TRAILERS_DIVISOR;
@@ -112,7 +121,7 @@ impl Cache {
             run_bytes_max,
             copying: Mutex::default(),
             began: Instant::now(),
-            state: Mutex::new(State { ledger, misses: Misses::default() }),
+            state: Checked::new(State { ledger, misses: Misses::default() }),
             line: tokio::sync::Mutex::default(),
             queue_line: tokio::sync::Mutex::default(),
         };
@@ -299,8 +308,8 @@ impl Shared {
     async fn read_ahead(self: Arc<Self>, demand: Demand, from: Offset, window: u64) {
         loop {
             let due = self.state.locked().ledger.next_ahead(demand.position.at(from), window);
-            let Some((offset, bytes)) = due.filter(|(offset, _)| demand.chain.contains(*offset))
-            else {
+            let due = due.filter(|request| demand.chain.contains(request.offset));
+            let Some(RequestAhead { offset, bytes }) = due else {
                 return;
             };
             // The reader will get the error when it arrives there.
@@ -326,12 +335,10 @@ impl Shared {
     fn claim_run(&self, demand: &Demand, entries: &[BlockEntry], bytes: u64) -> Vec<BlockEntry> {
         let is_queue_waiting =
             demand.purpose == Purpose::Queue && self.queue_line.try_lock().is_err();
-        let (Ok(_turn), false, Some(first)) =
-            (self.line.try_lock(), is_queue_waiting, entries.first())
-        else {
-            return Vec::new();
-        };
-        let (mut state, now) = (self.state.locked(), self.now());
+        let Ok(_turn) = self.line.try_lock() else { return Vec::new() };
+        let Some(first) = entries.first().filter(|_| !is_queue_waiting) else { return Vec::new() };
+        let mut state = self.state.locked();
+        let now = self.now();
         let is_claimed = |entry: &&BlockEntry| {
             (*entry == first || entry.range.end - first.range.start <= bytes)
                 && state.ledger.claim(demand.position, entry, demand.purpose, Stage::Ahead, now)

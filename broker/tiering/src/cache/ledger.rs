@@ -17,8 +17,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use thalweg_base::Monotonic;
+use thalweg_foundation::invariant;
+use thalweg_foundation::invariants::Violation;
 use thalweg_protocol::{LeaderEpoch, Offset, TopicPartition};
 use thalweg_storage::object::{Block, BlockEntry};
+
+use crate::checked::{Invariants, VISITED_MAX};
 
 const UNREAD_TIME_MAX: Duration = Duration::from_secs(10);
 
@@ -76,6 +80,21 @@ struct Slot {
     expires: Monotonic,
     /// The bytes to keep ahead of this block; 0 until it was read to its end.
     window: u64,
+}
+
+/// A block that may be evicted. The least is evicted first.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Victim {
+    rank: Stage,
+    expires: Monotonic,
+    end: Position,
+    charge: u64,
+}
+
+/// A request for about `bytes` from `offset` on, for which no reader waits yet.
+pub(super) struct RequestAhead {
+    pub(super) offset: Offset,
+    pub(super) bytes: u64,
 }
 
 pub(super) enum Lookup {
@@ -145,14 +164,16 @@ impl Ledger {
         Some(slot.window)
     }
 
-    /// The offset and the size of the next request that keeps `window` bytes ahead of `position`,
-    /// if a request is due.
-    pub(super) fn next_ahead(&self, mut position: Position, window: u64) -> Option<(Offset, u64)> {
+    /// The next request that keeps `window` bytes ahead of `position`, if a request is due.
+    pub(super) fn next_ahead(&self, mut position: Position, window: u64) -> Option<RequestAhead> {
         let mut ahead = 0;
         let request = window / REQUESTS_AHEAD;
         while ahead + request <= window {
-            let Some(end) = self.end_of(position) else { return Some((position.offset, request)) };
-            (position, ahead) = (end, ahead + self.slots.get(&end)?.charge);
+            let Some(end) = self.end_of(position) else {
+                return Some(RequestAhead { offset: position.offset, bytes: request });
+            };
+            ahead += self.slots.get(&end)?.charge;
+            position = end;
         }
         None
     }
@@ -230,14 +251,14 @@ impl Ledger {
             let rank = if slot.expires <= now { Stage::Finished } else { slot.stage };
             let counts = !among_queues || slot.purpose == Purpose::Queue;
             let may_go = counts && rank < stage && slot.block.as_ref().is_some_and(is_free);
-            may_go.then_some((rank, slot.expires, *end, slot.charge))
+            may_go.then_some(Victim { rank, expires: slot.expires, end: *end, charge: slot.charge })
         });
         let mut victims: Vec<_> = ranked.collect();
-        if victims.iter().map(|(.., charge)| charge).sum::<u64>() < excess {
+        if victims.iter().map(|victim| victim.charge).sum::<u64>() < excess {
             return false;
         }
         victims.sort_unstable();
-        for (_, _, end, charge) in victims {
+        for Victim { end, charge, .. } in victims {
             if excess == 0 {
                 break;
             }
@@ -251,5 +272,83 @@ impl Ledger {
         let Some(slot) = self.slots.remove(&end) else { return };
         self.bytes -= slot.charge;
         self.queue_bytes -= if slot.purpose == Purpose::Queue { slot.charge } else { 0 };
+    }
+}
+
+impl Invariants for Ledger {
+    fn check_invariants(&self) -> Result<(), Violation> {
+        let Self { bytes_max, bytes, queue_bytes, .. } = *self;
+        let blocks = self.slots.len();
+        let fits = bytes <= bytes_max || blocks == 1;
+        invariant!(fits, "only a single block exceeds the limit", bytes, bytes_max, blocks);
+        invariant!(queue_bytes <= bytes, "bytes of queues <= bytes", queue_bytes, bytes);
+        if blocks > VISITED_MAX {
+            return Ok(());
+        }
+
+        let charged: u64 = self.slots.values().map(|slot| slot.charge).sum();
+        invariant!(bytes == charged, "bytes = charges of all blocks", bytes, charged);
+        let of_queues = self.slots.values().filter(|slot| slot.purpose == Purpose::Queue);
+        let charged: u64 = of_queues.clone().map(|slot| slot.charge).sum();
+        invariant!(queue_bytes == charged, "bytes of queues = their charges", queue_bytes, charged);
+        let fits = queue_bytes <= bytes_max / 2 || of_queues.count() == 1;
+        invariant!(fits, "queues have half the limit, or one block", queue_bytes, bytes_max);
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use thalweg_foundation::invariants::panic_on_this_thread;
+    use thalweg_protocol::{PartitionIndex, TopicId};
+
+    use super::*;
+
+    /// A ledger for four blocks, to which `blocks` are added without making room.
+    fn forced(blocks: i64, purpose: Purpose) -> Ledger {
+        let partition = TopicPartition::new(TopicId::NONE, PartitionIndex::new(0));
+        let mut ledger = Ledger::new(4 * CHARGE_MIN);
+        for first in (0..blocks).map(Offset::new) {
+            let end =
+                Position { partition, leader_epoch: LeaderEpoch::FIRST, offset: first.next() };
+            let slot = Slot {
+                first,
+                charge: CHARGE_MIN,
+                purpose,
+                block: None,
+                stage: Stage::Wanted,
+                expires: Monotonic::default(),
+                window: 0,
+            };
+            ledger.slots.insert(end, slot);
+            ledger.bytes += CHARGE_MIN;
+        }
+        if purpose == Purpose::Queue {
+            ledger.queue_bytes = ledger.bytes;
+        }
+        ledger
+    }
+
+    #[test]
+    #[should_panic(expected = "only a single block exceeds the limit")]
+    fn block_beyond_the_limit_is_a_violation() {
+        panic_on_this_thread();
+        forced(5, Purpose::Consumer).check_invariants().unwrap();
+    }
+
+    #[test]
+    #[should_panic(expected = "queues have half the limit")]
+    fn queues_beyond_their_half_are_a_violation() {
+        panic_on_this_thread();
+        forced(3, Purpose::Queue).check_invariants().unwrap();
+    }
+
+    #[test]
+    #[should_panic(expected = "bytes = charges of all blocks")]
+    fn leaked_charge_is_a_violation() {
+        panic_on_this_thread();
+        let mut ledger = forced(2, Purpose::Consumer);
+        ledger.slots.pop_first();
+        ledger.check_invariants().unwrap();
     }
 }

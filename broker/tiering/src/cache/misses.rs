@@ -6,8 +6,11 @@ use std::task::Waker;
 use std::time::Duration;
 
 use thalweg_base::Monotonic;
+use thalweg_foundation::invariant;
+use thalweg_foundation::invariants::Violation;
 
 use super::ledger::Position;
+use crate::checked::{Invariants, VISITED_MAX};
 use crate::objects::RemoteError;
 
 /// Further readers get a retriable error.
@@ -32,16 +35,34 @@ struct Wait {
     wakers: Vec<Waker>,
     /// The time of the last request.
     asked: Monotonic,
-    /// The error of the load before, with the time from which it counts again.
-    earlier: Option<(RemoteError, Monotonic)>,
+    earlier: Option<EarlierError>,
+}
+
+/// The error of the load before the current load.
+#[derive(Debug)]
+struct EarlierError {
+    error: RemoteError,
+    /// The time from which readers get it again.
+    from: Monotonic,
+}
+
+#[derive(Debug)]
+struct FailedLoad {
+    error: RemoteError,
+    /// The time from which a reader starts a new load.
+    until: Monotonic,
+}
+
+impl FailedLoad {
+    fn is_remembered(&self, now: Monotonic) -> bool {
+        now < self.until.plus(ERROR_KEPT)
+    }
 }
 
 #[derive(Debug, Default)]
 pub(super) struct Misses {
     waiting: BTreeMap<Position, Wait>,
-    /// Each error with the time from which a reader starts a new load. It is forgotten
-    /// [`ERROR_KEPT`] after that time.
-    failed: BTreeMap<Position, (RemoteError, Monotonic)>,
+    failed: BTreeMap<Position, FailedLoad>,
 }
 
 impl Misses {
@@ -61,12 +82,12 @@ impl Misses {
         now: Monotonic,
     ) -> Option<Waker> {
         let Wait { wakers, asked, .. } = self.waiting.entry(position).or_insert_with(|| {
-            let recent =
-                self.failed.remove(&position).filter(|(_, until)| now < until.plus(ERROR_KEPT));
+            let recent = self.failed.remove(&position).filter(|load| load.is_remembered(now));
+            let from = now.plus(RETRY_AWAITED);
             Wait {
                 wakers: Vec::new(),
                 asked: now,
-                earlier: recent.map(|(error, _)| (error, now.plus(RETRY_AWAITED))),
+                earlier: recent.map(|load| EarlierError { error: load.error, from }),
             }
         });
         *asked = now;
@@ -77,12 +98,12 @@ impl Misses {
     }
 
     pub(super) fn error(&mut self, position: Position, now: Monotonic) -> Option<RemoteError> {
-        if let Some(Wait { earlier: Some((error, from)), .. }) = self.waiting.get(&position) {
-            return (now >= *from).then(|| error.clone());
+        if let Some(Wait { earlier: Some(earlier), .. }) = self.waiting.get(&position) {
+            return (now >= earlier.from).then(|| earlier.error.clone());
         }
-        let (error, until) = self.failed.get_mut(&position).filter(|(_, until)| now < *until)?;
-        *until = now.plus(ERROR_REPEATED).min(*until);
-        Some(error.clone())
+        let load = self.failed.get_mut(&position).filter(|load| now < load.until)?;
+        load.until = now.plus(ERROR_REPEATED).min(load.until);
+        Some(load.error.clone())
     }
 
     /// The time of the last request for these positions, if a reader waits for any of them.
@@ -97,16 +118,55 @@ impl Misses {
         error: Option<&RemoteError>,
         now: Monotonic,
     ) -> Vec<Waker> {
-        self.failed.retain(|_, (_, until)| now < until.plus(ERROR_KEPT));
+        self.failed.retain(|_, load| load.is_remembered(now));
         let mut wakers = Vec::new();
         for (position, waiting) in self.waiting.extract_if(positions, |_, _| true) {
             wakers.extend(waiting.wakers);
-            self.failed
-                .extend(error.map(|error| (position, (error.clone(), now.plus(ERROR_KEPT)))));
+            if let Some(error) = error {
+                let load = FailedLoad { error: error.clone(), until: now.plus(ERROR_KEPT) };
+                self.failed.insert(position, load);
+            }
         }
         while self.failed.len() > POSITIONS_MAX {
             self.failed.pop_first();
         }
         wakers
+    }
+}
+
+impl Invariants for Misses {
+    fn check_invariants(&self) -> Result<(), Violation> {
+        let waiting = self.waiting.len();
+        let failed = self.failed.len();
+        invariant!(waiting.max(failed) <= POSITIONS_MAX, "positions are bounded", waiting, failed);
+        for (position, wait) in self.waiting.iter().take(VISITED_MAX) {
+            let wakers = wait.wakers.len();
+            invariant!(wakers > 0, "the end of a wait wakes a reader", position);
+            invariant!(wakers <= WAKERS_MAX, "wakers are bounded", position, wakers);
+            let has_failed = self.failed.contains_key(position);
+            invariant!(!has_failed, "a new load replaces the failed load", position);
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use thalweg_foundation::invariants::panic_on_this_thread;
+    use thalweg_protocol::{LeaderEpoch, Offset, PartitionIndex, TopicId, TopicPartition};
+
+    use super::*;
+
+    #[test]
+    #[should_panic(expected = "the end of a wait wakes a reader")]
+    fn lost_waker_is_a_violation() {
+        panic_on_this_thread();
+        let partition = TopicPartition::new(TopicId::NONE, PartitionIndex::new(0));
+        let position =
+            Position { partition, leader_epoch: LeaderEpoch::FIRST, offset: Offset::ZERO };
+        let mut misses = Misses::default();
+        misses.wait(position, Waker::noop(), Monotonic::default());
+        misses.waiting.get_mut(&position).unwrap().wakers.clear();
+        misses.check_invariants().unwrap();
     }
 }

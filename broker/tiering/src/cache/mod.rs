@@ -1,4 +1,4 @@
-//! The cache of blocks, through which consumers, queues and lookups by time read remote records.
+//! The cache of blocks, through which consumers, queues and lookups by time read from the store.
 //!
 //! `ledger.rs` decides which blocks get memory, `misses.rs` keeps the readers that wait, and
 //! `driver.rs` runs the loads. `early_trailers.rs` loads trailers for which nobody waits.

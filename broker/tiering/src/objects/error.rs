@@ -1,4 +1,4 @@
-//! The reasons why remote records cannot be read.
+//! The reasons why records in the store cannot be read.
 
 use std::io;
 use std::ops::Range;
@@ -35,7 +35,7 @@ impl RemoteError {
         match self {
             Self::Store(error) => ReadError::Io {
                 action: "read",
-                path: "remote records".into(),
+                path: "records in the store".into(),
                 source: io::Error::other(error),
             },
             Self::Damaged { key, offsets, .. } | Self::Lost { key, offsets } => {

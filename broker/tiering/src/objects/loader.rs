@@ -8,7 +8,8 @@ use std::sync::{Arc, Mutex};
 use bytes::Bytes;
 use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, Shared};
-use thalweg_foundation::MutexExt;
+use thalweg_foundation::invariants::Violation;
+use thalweg_foundation::{MutexExt, invariant};
 use thalweg_protocol::{Offset, TopicPartition};
 use thalweg_storage::checkpoint::Damage;
 use thalweg_storage::object::{
@@ -17,6 +18,7 @@ use thalweg_storage::object::{
 
 use super::error::RemoteError;
 use super::names;
+use crate::checked::{Checked, Invariants, VISITED_MAX};
 use crate::store::{Cause, Part, Store, StoreError};
 
 /// The most results of searches by name that are kept.
@@ -27,9 +29,24 @@ type TrailerLoad = Shared<BoxFuture<'static, Result<Arc<Trailer>, RemoteError>>>
 
 pub(super) struct Loader {
     pub(super) store: Arc<dyn Store>,
-    trailers: Mutex<Trailers>,
-    /// By successor. A listing of a long history takes many requests.
-    predecessors: Mutex<BTreeMap<(TopicPartition, Seams, ObjectName), Option<ObjectRef>>>,
+    trailers: Checked<Trailers>,
+    /// A listing of a long history takes many requests.
+    predecessors: Mutex<BTreeMap<Successor, Option<ObjectRef>>>,
+}
+
+/// An object whose predecessor was searched by name.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Successor {
+    partition: TopicPartition,
+    seams: Seams,
+    name: ObjectName,
+}
+
+struct CachedTrailer {
+    load: TrailerLoad,
+    /// Its key in `by_use`.
+    last_use: u64,
+    bytes: usize,
 }
 
 /// Drops the trailers that were not used for the longest time.
@@ -38,22 +55,22 @@ struct Trailers {
     bytes_max: usize,
     bytes: usize,
     uses: u64,
-    /// Each load with the number of its last use, and its size.
-    loads: BTreeMap<(TopicPartition, ObjectName), (TrailerLoad, u64, usize)>,
+    loads: BTreeMap<(TopicPartition, ObjectName), CachedTrailer>,
     by_use: BTreeMap<u64, (TopicPartition, ObjectName)>,
 }
 
 impl Trailers {
     fn remove(&mut self, key: &(TopicPartition, ObjectName)) -> Option<TrailerLoad> {
-        let (load, used, bytes) = self.loads.remove(key)?;
-        self.by_use.remove(&used);
+        let CachedTrailer { load, last_use, bytes } = self.loads.remove(key)?;
+        self.by_use.remove(&last_use);
         self.bytes -= bytes;
         Some(load)
     }
 
     fn insert(&mut self, key: (TopicPartition, ObjectName), load: TrailerLoad, bytes: usize) {
-        (self.uses, self.bytes) = (self.uses + 1, self.bytes + bytes);
-        self.loads.insert(key, (load, self.uses, bytes));
+        self.uses += 1;
+        self.bytes += bytes;
+        self.loads.insert(key, CachedTrailer { load, last_use: self.uses, bytes });
         self.by_use.insert(self.uses, key);
         while self.bytes > self.bytes_max
             && let Some((_, oldest)) = self.by_use.pop_first()
@@ -63,10 +80,35 @@ impl Trailers {
     }
 }
 
+impl Invariants for Trailers {
+    fn check_invariants(&self) -> Result<(), Violation> {
+        let Self { bytes_max, bytes, .. } = *self;
+        invariant!(bytes <= bytes_max, "trailers stay within their limit", bytes, bytes_max);
+        let cached = self.loads.len();
+        let ordered = self.by_use.len();
+        invariant!(cached == ordered, "each trailer can be evicted", cached, ordered);
+        if cached > VISITED_MAX {
+            return Ok(());
+        }
+
+        let sizes: usize = self.loads.values().map(|trailer| trailer.bytes).sum();
+        invariant!(bytes == sizes, "bytes = sizes of all trailers", bytes, sizes);
+        for (key, CachedTrailer { last_use, .. }) in &self.loads {
+            let is_ordered = self.by_use.get(last_use) == Some(key);
+            invariant!(is_ordered, "trailers are ordered by their last use", key, last_use);
+        }
+        Ok(())
+    }
+}
+
 impl Loader {
     pub(super) fn new(store: Arc<dyn Store>, bytes_max: usize) -> Self {
-        let trailers = Mutex::new(Trailers { bytes_max, ..Trailers::default() });
+        let trailers = Checked::new(Trailers { bytes_max, ..Trailers::default() });
         Self { store, trailers, predecessors: Mutex::default() }
+    }
+
+    pub(super) fn check_invariants(&self) -> Result<(), Violation> {
+        self.trailers.check_invariants()
     }
 
     /// Readers of the same trailer share its load.
@@ -101,7 +143,7 @@ impl Loader {
     }
 
     pub(super) fn forget_names(&self, partition: TopicPartition) {
-        self.predecessors.locked().retain(|(other, ..), _| *other != partition);
+        self.predecessors.locked().retain(|successor, _| successor.partition != partition);
     }
 
     /// Whether the trailer is loaded or being loaded.
@@ -139,7 +181,8 @@ impl Loader {
         seams: &Seams,
         successor: ObjectName,
     ) -> Result<Option<ObjectRef>, StoreError> {
-        if let Some(known) = self.predecessors.locked().get(&(partition, *seams, successor)) {
+        let key = Successor { partition, seams: *seams, name: successor };
+        if let Some(known) = self.predecessors.locked().get(&key) {
             return Ok(*known);
         }
         let found = names::predecessor(&*self.store, partition, seams, successor).await?;
@@ -148,7 +191,7 @@ impl Loader {
         if known.len() >= PREDECESSORS_MAX {
             known.clear();
         }
-        known.insert((partition, *seams, successor), found);
+        known.insert(key, found);
         Ok(found)
     }
 }
@@ -222,4 +265,30 @@ pub(super) async fn load<T>(
         is_repeated = true;
     };
     Err(RemoteError::Damaged { key, offsets, problem })
+}
+
+#[cfg(test)]
+mod tests {
+    use thalweg_foundation::invariants::panic_on_this_thread;
+    use thalweg_protocol::{LeaderEpoch, PartitionIndex, TopicId};
+
+    use super::*;
+
+    #[test]
+    #[should_panic(expected = "each trailer can be evicted")]
+    fn trailer_without_a_last_use_is_a_violation() {
+        panic_on_this_thread();
+        let partition = TopicPartition::new(TopicId::NONE, PartitionIndex::new(0));
+        let name = ObjectName {
+            first: Offset::ZERO,
+            end: Offset::new(1),
+            epoch: LeaderEpoch::FIRST,
+            random: 0,
+        };
+        let load = std::future::pending::<Result<Arc<Trailer>, RemoteError>>();
+        let mut trailers = Trailers { bytes_max: 100, ..Trailers::default() };
+        trailers.insert((partition, name), load.boxed().shared(), 10);
+        trailers.by_use.clear();
+        trailers.check_invariants().unwrap();
+    }
 }

@@ -2,6 +2,9 @@
 //!
 //! Uses no clock and starts no task. Over a store that replies at once every future is ready at
 //! once, so the simulator runs this code unchanged.
+//!
+//! The loads of lists, trailers and blocks return boxed futures, so that the packages above do not
+//! compile them again.
 
 mod error;
 mod loader;

@@ -79,5 +79,7 @@ pub(super) async fn trailer_by_name(
     let length = u64::from(length).min(footer.object_bytes);
     let trailer = Trailer::decode(&store.get(&key, Part::Suffix(length)).await?.bytes).ok();
     let expected = (partition, name, footer.object_bytes);
-    Ok(trailer.filter(|it| (it.partition, it.object.name, it.object.bytes) == expected))
+    Ok(trailer.filter(|trailer| {
+        (trailer.partition, trailer.object.name, trailer.object.bytes) == expected
+    }))
 }

@@ -3,6 +3,8 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
+use thalweg_foundation::invariants::Violation;
 use thalweg_protocol::{Isolation, Offset, TimestampMs, TopicPartition};
 use thalweg_storage::object::{
     Block, BlockEntry, BlockRead, BuiltObject, ObjectList, ObjectName, ObjectRef, Trailer,
@@ -33,7 +35,7 @@ pub struct Oldest {
 }
 
 impl Oldest {
-    /// The size of all remote batches.
+    /// The size of all batches in the store.
     pub fn bytes(&self) -> u64 {
         self.objects.iter().map(|object| object.batch_bytes).sum::<u64>() + self.later_bytes
     }
@@ -54,6 +56,11 @@ impl Objects {
 
     pub fn store(&self) -> &Arc<dyn Store> {
         &self.loader.store
+    }
+
+    /// Checks the accounts of the cache of trailers.
+    pub fn check_invariants(&self) -> Result<(), Violation> {
+        self.loader.check_invariants()
     }
 
     /// Stores an object and reads its trailer back. After a failure, upload the same object again.
@@ -119,31 +126,41 @@ impl Objects {
     }
 
     /// Reads the trailer from the store, never from a cache.
-    pub async fn stored_trailer(
-        &self,
+    pub fn stored_trailer<'a>(
+        &'a self,
         partition: TopicPartition,
-        object: &ObjectRef,
-    ) -> Result<Trailer, RemoteError> {
-        load_trailer(&**self.store(), partition, object).await
+        object: &'a ObjectRef,
+    ) -> BoxFuture<'a, Result<Trailer, RemoteError>> {
+        Box::pin(load_trailer(&**self.store(), partition, object))
     }
 
     /// The list that the next object gets.
-    pub async fn list_after(&self, chain: &Chain) -> Result<ObjectList, RemoteError> {
-        if chain.last.name.first <= chain.log_start {
-            return Ok(ObjectList::default().with(chain.last));
-        }
-        // A cached list may name objects that were lost, and have been replaced.
-        match self.stored_trailer(chain.partition, &chain.last).await {
-            // Damaged objects must not stop all later uploads. A list may begin at any object.
-            Err(RemoteError::Damaged { .. }) => {
-                let before =
-                    predecessor(&**self.store(), chain.partition, &chain.seams, chain.last.name)
-                        .await?;
-                let before = before.filter(|it| it.object.name.end == chain.last.name.first);
-                Ok(before.map(|trailer| trailer.list()).unwrap_or_default().with(chain.last))
+    pub fn list_after<'a>(
+        &'a self,
+        chain: &'a Chain,
+    ) -> BoxFuture<'a, Result<ObjectList, RemoteError>> {
+        Box::pin(async move {
+            if chain.last.name.first <= chain.log_start {
+                return Ok(ObjectList::default().with(chain.last));
             }
-            loaded => Ok(loaded?.list()),
-        }
+            // A cached list may name objects that were lost, and have been replaced.
+            match self.stored_trailer(chain.partition, &chain.last).await {
+                // Damaged objects must not stop all later uploads. A list may begin at any object.
+                Err(RemoteError::Damaged { .. }) => {
+                    let before = predecessor(
+                        &**self.store(),
+                        chain.partition,
+                        &chain.seams,
+                        chain.last.name,
+                    )
+                    .await?;
+                    let before =
+                        before.filter(|trailer| trailer.object.name.end == chain.last.name.first);
+                    Ok(before.map(|trailer| trailer.list()).unwrap_or_default().with(chain.last))
+                }
+                loaded => Ok(loaded?.list()),
+            }
+        })
     }
 
     /// The list for an object that begins at `first`, within the chain.
@@ -196,15 +213,21 @@ impl Objects {
 
     /// The trailer of the object with `offset`, which must lie between the log start and the remote
     /// end.
-    pub async fn find(&self, chain: &Chain, offset: Offset) -> Result<Arc<Trailer>, RemoteError> {
-        assert!(chain.contains(offset), "offset {offset} is not in {chain:?}");
-        let mut object = Walk::new(&self.loader, chain, offset).next().await?;
-        if object.is_some_and(|object| object.is_hole()) {
-            // Somebody may have put the missing objects back.
-            self.loader.forget_names(chain.partition);
-            object = Walk::new(&self.loader, chain, offset).next().await?;
-        }
-        self.loader.trailer(chain.partition, object.expect("objects leave no gap")).await
+    pub fn find<'a>(
+        &'a self,
+        chain: &'a Chain,
+        offset: Offset,
+    ) -> BoxFuture<'a, Result<Arc<Trailer>, RemoteError>> {
+        Box::pin(async move {
+            assert!(chain.contains(offset), "offset {offset} is not in {chain:?}");
+            let mut object = Walk::new(&self.loader, chain, offset).next().await?;
+            if object.is_some_and(|object| object.is_hole()) {
+                // Somebody may have put the missing objects back.
+                self.loader.forget_names(chain.partition);
+                object = Walk::new(&self.loader, chain, offset).next().await?;
+            }
+            self.loader.trailer(chain.partition, object.expect("objects leave no gap")).await
+        })
     }
 
     /// Looks at `count` objects from `from` on, and returns the first offset of each whose trailer
@@ -236,8 +259,12 @@ impl Objects {
         block.await.map_err(|error| error.into_read_error(read.from))?.read(read)
     }
 
-    pub async fn block(&self, trailer: &Trailer, entry: &BlockEntry) -> Result<Block, RemoteError> {
-        self.loader.block(trailer, entry).await
+    pub fn block<'a>(
+        &'a self,
+        trailer: &'a Trailer,
+        entry: &'a BlockEntry,
+    ) -> BoxFuture<'a, Result<Block, RemoteError>> {
+        Box::pin(self.loader.block(trailer, entry))
     }
 
     /// Reads the object from the store, never from a cache, and reports its first damage from the

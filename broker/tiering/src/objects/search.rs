@@ -48,8 +48,8 @@ impl RemoteSearch<'_> {
         let mut bytes = 0;
         let steps = steps.into_iter().flatten().take_while(|step| {
             let Step::Load(_, entry) = step else { return true };
-            blocks = blocks + 1;
-            bytes = bytes + entry.bytes();
+            blocks += 1;
+            bytes += entry.bytes();
             blocks == 1 || blocks <= BLOCKS_AT_ONCE && bytes <= self.bytes_max
         });
         let loads: Vec<_> = steps.map(|step| self.take(objects, step)).collect();

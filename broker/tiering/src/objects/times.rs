@@ -1,4 +1,4 @@
-//! Finds remote records by their time, from the lists and one block. Timestamps need not rise.
+//! Finds records in the store by time, from the lists and one block. Timestamps need not rise.
 //!
 //! The caller provides the blocks: `block_at` returns the block with an offset, which lies within
 //! the chain.

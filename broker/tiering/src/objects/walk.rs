@@ -5,6 +5,7 @@
 //! object, which it may have to find by its name. The offsets between the two become a
 //! [hole](ObjectRef::hole).
 
+use futures_util::future::BoxFuture;
 use thalweg_protocol::{Offset, TimestampMs, TopicPartition};
 use thalweg_storage::Head;
 use thalweg_storage::object::{ListEntry, ObjectRef, Seams};
@@ -105,36 +106,43 @@ impl<'a> Walk<'a> {
 
     /// The entries of lower levels that a collapsed entry stands for, as far as the walk needs
     /// them.
-    pub(super) async fn expand(&self, entry: &ListEntry) -> Result<Vec<ListEntry>, RemoteError> {
-        let from = self.from.max(entry.first);
-        let last = entry.last;
-        if from >= last.name.first {
-            return Ok(vec![ListEntry::single(last)]);
-        }
-        let damaged = |problem: &str| {
-            let key = last.name.key(self.partition);
-            RemoteError::Damaged {
-                key,
-                offsets: from..last.name.first,
-                problem: problem.to_owned(),
+    pub(super) fn expand<'b>(
+        &'b self,
+        entry: &'b ListEntry,
+    ) -> BoxFuture<'b, Result<Vec<ListEntry>, RemoteError>> {
+        Box::pin(async move {
+            let from = self.from.max(entry.first);
+            let last = entry.last;
+            if from >= last.name.first {
+                return Ok(vec![ListEntry::single(last)]);
             }
-        };
-        let mut parts: Vec<_> = match self.loader.trailer(self.partition, last).await {
-            Ok(trailer) => trailer.entries().collect(),
-            Err(RemoteError::Damaged { .. }) if !self.is_strict => vec![ListEntry::single(last)],
-            Err(error) => return Err(error),
-        };
-        parts.retain(|part| part.end() > from);
-        if parts.iter().any(|part| part.level >= entry.level) {
-            return Err(damaged("its list does not fit the later lists"));
-        }
-        match parts.as_mut_slice() {
-            [first, ..] if first.first <= from => {}
-            [first, _, ..] => *first = unlisted(from, first.last),
-            _ if self.is_strict => return Err(damaged("its list lacks earlier objects")),
-            _ => drop(parts.splice(..0, self.find_by_names(from, &last).await?)),
-        }
-        Ok(parts)
+            let damaged = |problem: &str| {
+                let key = last.name.key(self.partition);
+                RemoteError::Damaged {
+                    key,
+                    offsets: from..last.name.first,
+                    problem: problem.to_owned(),
+                }
+            };
+            let mut parts: Vec<_> = match self.loader.trailer(self.partition, last).await {
+                Ok(trailer) => trailer.entries().collect(),
+                Err(RemoteError::Damaged { .. }) if !self.is_strict => {
+                    vec![ListEntry::single(last)]
+                }
+                Err(error) => return Err(error),
+            };
+            parts.retain(|part| part.end() > from);
+            if parts.iter().any(|part| part.level >= entry.level) {
+                return Err(damaged("its list does not fit the later lists"));
+            }
+            match parts.as_mut_slice() {
+                [first, ..] if first.first <= from => {}
+                [first, _, ..] => *first = unlisted(from, first.last),
+                _ if self.is_strict => return Err(damaged("its list lacks earlier objects")),
+                _ => drop(parts.splice(..0, self.find_by_names(from, &last).await?)),
+            }
+            Ok(parts)
+        })
     }
 
     /// The entries from the offset `from` up to `successor`.

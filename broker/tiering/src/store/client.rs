@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use thalweg_base::metrics::StoreMetrics;
+use thalweg_metrics::StoreMetrics;
 use thalweg_storage::object::CATALOG_FOLDER;
 use tokio::runtime::{Builder, Handle, Runtime};
 use tokio::sync::{Semaphore, oneshot};

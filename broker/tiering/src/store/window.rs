@@ -5,26 +5,41 @@
 //! It grows while uploads wait and end early, and is halved when an upload ends late or not at all.
 //! One upload may always run.
 
-use std::sync::Mutex;
 use std::time::Duration;
 
-use thalweg_foundation::MutexExt;
+use thalweg_foundation::invariant;
+use thalweg_foundation::invariants::Violation;
 use tokio::sync::Notify;
+
+use crate::checked::{Checked, Invariants};
 
 const FIRST_BYTES: u64 = 8 << 20;
 
 #[derive(Debug)]
 pub(super) struct Window {
-    state: Mutex<State>,
+    state: Checked<State>,
     /// Held by the upload that enters next. Tokio's mutex serves in order.
     line: tokio::sync::Mutex<()>,
     left: Notify,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct State {
     bytes_max: u64,
+    /// `bytes_max` when the last upload entered. Halving the window stops no upload.
+    entry_bytes_max: u64,
     bytes: u64,
+    uploads: usize,
+}
+
+impl Invariants for State {
+    fn check_invariants(&self) -> Result<(), Violation> {
+        let Self { entry_bytes_max, bytes, uploads, .. } = *self;
+        invariant!(uploads > 0 || bytes == 0, "ended uploads hold no bytes", bytes);
+        let fits = bytes <= entry_bytes_max || uploads == 1;
+        invariant!(fits, "only a single upload exceeds the window", bytes, entry_bytes_max);
+        Ok(())
+    }
 }
 
 /// The bytes of one upload in the window, until it is dropped.
@@ -35,7 +50,7 @@ pub(super) struct Share<'a> {
 
 impl Window {
     pub(super) fn new() -> Self {
-        let state = Mutex::new(State { bytes_max: FIRST_BYTES, bytes: 0 });
+        let state = Checked::new(State { bytes_max: FIRST_BYTES, ..State::default() });
         Self { state, line: tokio::sync::Mutex::default(), left: Notify::new() }
     }
 
@@ -52,7 +67,9 @@ impl Window {
         let mut state = self.state.locked();
         let fits = state.bytes == 0 || state.bytes + bytes <= state.bytes_max;
         if fits {
+            state.entry_bytes_max = state.bytes_max;
             state.bytes += bytes;
+            state.uploads += 1;
         }
         fits
     }
@@ -73,7 +90,10 @@ impl Share<'_> {
 
 impl Drop for Share<'_> {
     fn drop(&mut self) {
-        self.window.state.locked().bytes -= self.bytes;
+        let mut state = self.window.state.locked();
+        state.bytes -= self.bytes;
+        state.uploads -= 1;
+        drop(state);
         self.window.left.notify_one();
     }
 }
@@ -81,6 +101,7 @@ impl Drop for Share<'_> {
 #[cfg(test)]
 mod tests {
     use futures_util::future::join_all;
+    use thalweg_foundation::invariants::panic_on_this_thread;
     use tokio::time::{Instant, sleep};
 
     use super::*;
@@ -120,5 +141,23 @@ mod tests {
     async fn window_grows_on_a_fast_link() {
         let (_, total) = send(100 * BYTES, Duration::from_secs(1)).await;
         assert!(total < Duration::from_secs(8), "{total:?}");
+    }
+
+    #[test]
+    #[should_panic(expected = "only a single upload exceeds the window")]
+    fn overfull_window_is_a_violation() {
+        panic_on_this_thread();
+        let state =
+            State { bytes_max: BYTES, entry_bytes_max: BYTES, bytes: 2 * BYTES, uploads: 2 };
+        state.check_invariants().unwrap();
+    }
+
+    #[test]
+    #[cfg(debug_assertions)]
+    #[should_panic(expected = "ended uploads hold no bytes")]
+    fn violation_is_found_at_the_end_of_its_step() {
+        panic_on_this_thread();
+        let window = Window::new();
+        window.state.locked().bytes = BYTES;
     }
 }
