@@ -135,18 +135,18 @@ impl Node {
         let durability = self.partition.durability();
         old.delete().unwrap();
         old.dir().delete_folder(old.at()).unwrap();
-        self.partition = replica(self.me, 0, durability, &old.directory, &self.told);
+        self.partition = replica(self.me, 0, durability, old.directory(), &self.told);
     }
 
     /// Closes the log and opens it again, as a restart does. The replica has no role afterwards.
     pub(super) fn restart(&mut self) {
         let old = Arc::clone(&self.partition);
         old.close().unwrap();
-        self.table().checkpoint(&old.directory);
+        self.table().checkpoint(old.directory());
         let settings = Settings::clone(&old.settings());
         let (log, _) = Log::open(old.dir(), old.at(), settings.log.clone(), NOW).unwrap();
         let opened = (log, old.high_watermark());
-        self.partition = serve(self.me, opened, settings, &old.directory, &self.told, &metrics());
+        self.partition = serve(self.me, opened, settings, old.directory(), &self.told, &metrics());
     }
 
     /// The sole replica of another partition, in the same directory.
