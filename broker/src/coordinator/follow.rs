@@ -3,19 +3,18 @@
 use std::collections::HashMap;
 use std::sync::{Arc, RwLock};
 
+use thalweg_foundation::RwLockExt;
+use thalweg_groups::Request;
 use thalweg_protocol::{BrokerId, LeaderEpoch, PartitionIndex, TopicPartition};
 use tokio::runtime::Handle;
 use tokio::sync::mpsc::error::TrySendError;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio_util::sync::CancellationToken;
 
-use super::job::Job;
-use super::queued::Queued;
-use super::shard::Shard;
+use super::serving::Job;
+use super::shard::{Queued, Shard};
 use super::shard_options::ShardOptions;
 use crate::cluster::{Image, OFFSETS_TOPIC};
-use thalweg_foundation::RwLockExt;
-use thalweg_groups::Request;
 
 /// The shards that are led here, and what their workers need.
 #[derive(Debug)]

@@ -5,17 +5,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::Either;
+use thalweg_groups::{Answer, Request, shard_of};
 use thalweg_protocol::{BrokerId, ErrorCode, PartitionIndex, TopicPartition};
 use tokio::sync::mpsc::error::TrySendError;
 
 use super::error::CoordinatorError;
 use super::follow::{ShardHandle, Shared};
-use super::queued::Queued;
-use super::shard::QUEUE_MAX;
+use super::shard::{QUEUE_MAX, Queued};
 use super::shard_options::ShardOptions;
 use crate::cluster::{Image, MetadataError, NewTopic, OFFSETS_TOPIC, Topic};
 use crate::partition::refusal_of_all;
-use thalweg_groups::{Answer, Request, shard_of};
 
 /// Cheap to clone; clones share their state.
 #[derive(Clone, Debug)]

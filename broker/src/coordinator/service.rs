@@ -20,11 +20,11 @@ use super::calls::{CallShards, Calls};
 use super::counts::Totals;
 use super::error::CoordinatorError;
 use super::follow::{Shared, follow};
-use super::job::Job;
 use super::lag::Lag;
 use super::log_ends::AskLogEnds;
 use super::messages::{ShardCall, ShardReply};
 use super::router::Router;
+use super::serving::Job;
 use super::shard::QUEUE_MAX;
 use super::shard_options::ShardOptions;
 use super::transactions::{Orphans, Permits, send_markers};
@@ -288,7 +288,8 @@ impl Coordinator {
         self.calls.clone()
     }
 
-    /// The wake-ups for queues from now on, each with the partitions that are led here and have work.
+    /// The wake-ups for queues from now on, each with the partitions that are led here and have
+    /// work.
     pub(crate) fn queue_wakes(&self) -> broadcast::Receiver<(String, Vec<TopicPartition>)> {
         self.router.options().wakes.subscribe()
     }

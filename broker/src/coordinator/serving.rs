@@ -7,6 +7,10 @@ use std::time::Duration;
 
 use thalweg_foundation::defects::{Defect, planted};
 use thalweg_foundation::invariants::Violation;
+use thalweg_groups::{
+    Answer, Cause, Decision, GroupError, GroupFigures, PendingId, Record, Request, Round,
+    SESSION_CHECK, ShardState, TransactionError, TransactionFigures,
+};
 use thalweg_protocol::{LeaderEpoch, MemberEpoch, Offset};
 use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot};
 use tokio::time::Instant;
@@ -14,7 +18,6 @@ use tokio_util::sync::CancellationToken;
 
 use super::counts::{Counts, ShardCounts};
 use super::heartbeat_watermark::HeartbeatWatermark;
-use super::job::{Job, ShardFigures};
 use super::load::Loaded;
 use super::shard_options::ShardOptions;
 use super::shares::ShardShares;
@@ -23,10 +26,6 @@ use super::writer::{Answered, ROUNDS_MAX, Reply, WriteFailure, Writer, Written};
 use crate::base::run_blocking;
 use crate::cluster::Image;
 use crate::partition::Partition;
-use thalweg_groups::{
-    Answer, Cause, Decision, GroupError, PendingId, Record, Request, Round, SESSION_CHECK,
-    ShardState, TransactionError,
-};
 
 /// The maximum number of requests in one round.
 const ROUND_MAX: usize = 1_024;
@@ -344,6 +343,20 @@ fn outlives_timeout(request: &Request) -> bool {
         Request::ClassicHeartbeat(_) | Request::Leave(_) | Request::Confirm(_) => true,
         _ => false,
     }
+}
+
+/// An entry in a shard's queue.
+#[derive(Debug)]
+pub(super) enum Job {
+    Ask(Box<Request>, Reply),
+    /// Requests the figures for the metrics; the result is `None` while the shard is loading.
+    Figures(oneshot::Sender<Option<ShardFigures>>),
+}
+
+#[derive(Debug)]
+pub(super) struct ShardFigures {
+    pub(super) groups: Vec<GroupFigures>,
+    pub(super) transactions: TransactionFigures,
 }
 
 #[cfg(test)]

@@ -115,7 +115,7 @@ impl Writer {
             }
         };
         let answering = answer(commits, shard, failure, release.clone());
-        self.tasks.spawn("group answers", &Handle::current(), answering);
+        self.tasks.spawn_unboxed("group answers", &Handle::current(), answering);
         let mut end = Offset::ZERO;
         while let Some(round) = rounds.recv().await {
             if planted(Defect::MarkBeforeDecision) {

@@ -1,21 +1,25 @@
 //! The thread that passes images to the [`Assignment`], its jobs to the [`FolderThread`], and its
 //! results to the controller and the fetchers.
+//!
+//! The [`FolderThread`] runs the jobs of the assignment, one at a time.
 
+use std::io;
 use std::sync::Arc;
+use std::thread::JoinHandle;
 use std::time::Duration;
 
 use futures_util::future::{BoxFuture, OptionFuture};
 use thalweg_protocol::{BrokerEpoch, BrokerId};
 use tokio::runtime::Handle;
+use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 
-use super::assignment::{Assignment, AssignmentOptions, FinishedJob};
+use super::assignment::{Assignment, AssignmentOptions, FinishedJob, Job};
 use super::catch_up_rate::CatchUpRate;
 use super::fetch_state::FetchOptions;
 use super::fetcher_options::FetcherOptions;
 use super::fetchers::{Fetchers, FollowerReports};
 use super::figures::show_figures;
-use super::folder_thread::FolderThread;
 use super::healer::Healer;
 use super::isr_requests::IsrRequestQueue;
 use super::leaders::Leaders;
@@ -243,4 +247,42 @@ fn submit(metadata: MetadataHandle, requests: Vec<ControllerRequest>) -> BoxFutu
             }
         }
     })
+}
+
+/// Its channels are never full, because the next job needs the result of the previous job.
+pub(crate) struct FolderThread {
+    jobs: mpsc::Sender<Job>,
+    finished: mpsc::Receiver<FinishedJob>,
+    thread: JoinHandle<()>,
+}
+
+impl FolderThread {
+    /// `threads` reports a panic. Open logs still get their roles afterwards.
+    pub(crate) fn start(threads: &Tasks) -> io::Result<Self> {
+        let (jobs, mut waiting) = mpsc::channel::<Job>(1);
+        let (results, finished) = mpsc::channel(1);
+        let thread = threads.spawn_thread("folders", move || {
+            while let Some(job) = waiting.blocking_recv() {
+                drop(results.blocking_send(job.run()));
+            }
+        })?;
+        Ok(Self { jobs, finished, thread })
+    }
+
+    fn begin(&self, job: Job) {
+        assert!(self.jobs.try_send(job).is_ok(), "the thread has finished its previous job");
+    }
+
+    /// Waits for the end of a job; `None` after a panic.
+    async fn finished(&mut self) -> Option<FinishedJob> {
+        self.finished.recv().await
+    }
+
+    /// Waits for the running job, if there is any, and ends the thread.
+    fn stop(mut self) -> Option<FinishedJob> {
+        drop(self.jobs);
+        // A panic of the thread was counted and logged already.
+        drop(self.thread.join());
+        self.finished.try_recv().ok()
+    }
 }

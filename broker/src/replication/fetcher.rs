@@ -1,24 +1,26 @@
 //! The task that copies logs from one leader broker: sends the fetches of [`FetchState`], and
 //! executes its steps.
 
-use std::sync::Arc;
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt, StreamExt};
+use thalweg_foundation::MutexExt;
 use thalweg_protocol::BrokerId;
 use tokio_util::sync::CancellationToken;
 
 use super::fetch_lane::FetchLane;
-use super::fetch_state::{FetchState, FollowerStep, Setback};
+use super::fetch_state::{FetchState, FollowerStep, Lag, Setback};
 use super::fetcher_options::FetcherOptions;
 use super::halt::report_halt;
 use super::inbox::Inbox;
-use super::leader_lag::LeaderLag;
 use super::messages::{FetchId, ReplicaFetched};
 use super::repairs::{Repair, Repaired, Repairs};
-use crate::base::{FutureSet, Monotonic, run_blocking};
+use crate::base::{FutureSet, Monotonic, run_blocking, run_blocking_unboxed};
+use crate::metrics::LagMetrics;
 use crate::partition::{
     Deletion, Divergence, Partition, PartitionError, ReplicaPosition, append_together,
     delete_as_leaders, truncate_diverged,
@@ -198,7 +200,7 @@ impl Fetcher {
             (partition, done)
         });
         let append_all = move || append_together(|| results.collect::<Vec<_>>());
-        let appended = if is_bulk { run_blocking(append_all).await } else { append_all() };
+        let appended = if is_bulk { run_blocking_unboxed(append_all).await } else { append_all() };
         for (partition, done) in appended {
             self.executed(&partition, false, done);
         }
@@ -271,5 +273,26 @@ impl Fetcher {
                 tracing::warn!(%partition, leader = %self.leader, %error, "cannot copy from the leader; retrying");
             }
         }
+    }
+}
+
+/// Shows the lag behind one leader broker: the largest lag of its lanes.
+#[derive(Debug)]
+pub(super) struct LeaderLag {
+    metrics: LagMetrics,
+    lanes: Mutex<BTreeMap<FetchLane, Lag>>,
+}
+
+impl LeaderLag {
+    pub(super) fn new(metrics: LagMetrics) -> Self {
+        Self { metrics, lanes: Mutex::default() }
+    }
+
+    pub(super) fn show(&self, lane: FetchLane, lag: Lag) {
+        let mut lanes = self.lanes.locked();
+        lanes.insert(lane, lag);
+        let records = lanes.values().map(|lag| lag.records).max().unwrap_or_default();
+        let time = lanes.values().map(|lag| lag.time).max().unwrap_or_default();
+        self.metrics.show(records, time);
     }
 }

@@ -10,10 +10,9 @@ use tokio::runtime::Handle;
 use tokio_util::sync::CancellationToken;
 
 use super::fetch_lane::{FetchLane, LanePolicy};
-use super::fetcher::Fetcher;
+use super::fetcher::{Fetcher, LeaderLag};
 use super::fetcher_options::FetcherOptions;
 use super::inbox::Inbox;
-use super::leader_lag::LeaderLag;
 use super::messages::SyncedEnd;
 use crate::base::Tasks;
 use crate::cluster::MetadataHandle;

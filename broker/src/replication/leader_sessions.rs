@@ -16,25 +16,27 @@
 //!
 //! Invariant: the fetches of one lane are processed in the order in which they were sent. Late ones
 //! are refused.
+//!
+//! The fetches also show whether another broker may already lead a partition: a broker that fetches
+//! in this leader's epoch does not lead in a later one.
 
 mod follower_logs;
 mod open_fetch;
-mod serve;
 mod session;
-mod superseded;
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::sync::{Arc, Mutex};
 
 use thalweg_foundation::MutexExt;
-use thalweg_protocol::{BrokerEpoch, BrokerId, ErrorCode};
+use thalweg_protocol::{BrokerEpoch, BrokerId, ErrorCode, TopicPartition};
 
 pub use self::open_fetch::{OpenFetch, Reads};
 use self::session::Session;
 use super::fetch_lane::FetchLane;
 use super::messages::{ReplicaFetch, ReplicaFetched, ReplicaSynced};
-use crate::base::Monotonic;
+use crate::base::{Clock, Monotonic, run_blocking_unboxed};
+use crate::cluster::LEASE_MAX;
 use crate::partition::Table;
 
 /// The maximum number of sessions. A new one replaces the one with the oldest last fetch.
@@ -160,4 +162,69 @@ impl LeaderSessions {
         }
         Ok(Some(session))
     }
+
+    /// Responds to a fetch. Disk reads run on blocking threads, with at most two for each session.
+    pub async fn fetch(
+        &self,
+        fetch: &ReplicaFetch,
+        clock: &dyn Clock,
+    ) -> Result<ReplicaFetched, OlderIncarnation> {
+        let mut open = match self.begin(fetch, Reads::Cached, clock.now())? {
+            Started::Ready(answer) => return Ok(answer),
+            Started::Pending(open) => open,
+        };
+        if fetch.bytes_max == 0 && !open.needs_disk() {
+            // The follower measures the round trip, to which a timer would add a millisecond.
+            return Ok(open.expire(clock.now()));
+        }
+        let over = tokio::time::sleep(open.wait_max());
+        tokio::pin!(over);
+        loop {
+            let answer = if open.needs_disk() {
+                let answer;
+                (open, answer) = read_from_disk(open, clock).await;
+                answer
+            } else {
+                tokio::select! {
+                    () = open.woken() => open.answer(Reads::Cached, clock.now()),
+                    () = &mut over => return Ok(open.expire(clock.now())),
+                }
+            };
+            if let Some(answer) = answer {
+                return Ok(answer);
+            }
+        }
+    }
+
+    /// Whether a leader may accept a write that no other replica confirms, as with `acks=1`.
+    /// Without current metadata it may not have learned of another leader: the controller does not
+    /// respond, or the disk blocks the metadata.
+    pub fn may_write_alone(&self, at: TopicPartition, is_current: bool, now: Monotonic) -> bool {
+        is_current || !self.may_be_superseded(at, now)
+    }
+
+    /// Whether a partition led by this broker may have had another leader for more than a second.
+    /// This is excluded if every electable replica has fetched from here within that time.
+    pub fn may_be_superseded(&self, at: TopicPartition, now: Monotonic) -> bool {
+        let electable = self.table.ask(at, |partition| Ok(partition.electable_followers()));
+        let Ok(Some((epoch, brokers))) = electable else { return false };
+        let sessions = self.sessions.locked();
+        brokers.iter().any(|broker| {
+            let mut lanes = sessions.range(lanes_of(*broker));
+            let since = lanes.find_map(|(_, session)| session.follows_since(at, epoch));
+            since.is_none_or(|since| now.since(since) >= LEASE_MAX)
+        })
+    }
+}
+
+async fn read_from_disk(
+    mut open: OpenFetch,
+    clock: &dyn Clock,
+) -> (OpenFetch, Option<ReplicaFetched>) {
+    let now = clock.now();
+    run_blocking_unboxed(move || {
+        let answer = open.answer(Reads::Blocking, now);
+        (open, answer)
+    })
+    .await
 }

@@ -6,7 +6,6 @@
 
 mod inactivity;
 mod login;
-mod login_path;
 mod pending;
 mod refusals;
 mod request_path;
@@ -32,8 +31,8 @@ use tokio_util::sync::CancellationToken;
 
 use self::inactivity::{Awaited, Inactivity};
 use self::login::Login;
-use self::login_path::watch_login;
 use self::pending::{OpenRequest, PendingRequests, unblocked};
+use self::request_path::watch_login;
 use self::response_order::ResponseOrder;
 use self::send_queue::{PINNED_MAX, SendQueue, UnsentResponse};
 use self::standing_memory::StandingMemory;

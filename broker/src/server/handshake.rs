@@ -19,11 +19,10 @@ use thalweg_tls::Stream;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-use super::broker_identity::BrokerIdentity;
 use super::capacity::admission::Admitted;
 use super::capacity::limits::Limits;
 use super::closed::Closed;
-use super::listener_context::{ClientService, ListenerContext};
+use super::listener_context::{BrokerIdentity, ClientService, ListenerContext};
 use super::tls::Channel;
 use crate::api::Failure;
 use crate::auth::Applicant;

@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
+use thalweg_protocol::{BrokerEpoch, BrokerId, ClusterId};
 use tokio::runtime::Handle;
 use tokio::sync::SetOnce;
 use tokio_util::sync::CancellationToken;
 
-use super::broker_identity::BrokerIdentity;
 use super::capacity::connection_slots::ConnectionSlots;
 use super::capacity::limits::Limits;
 use super::client_gate::ClientGate;
@@ -61,4 +61,21 @@ pub(super) struct ClientService {
     pub(super) services: Arc<Services>,
     pub(super) gate: Arc<ClientGate>,
     pub(super) share_sessions: Arc<ShareSessions>,
+}
+
+/// The identity that the broker sends to every client.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct BrokerIdentity {
+    pub(super) cluster: ClusterId,
+    pub(super) broker: BrokerId,
+    pub(super) broker_epoch: BrokerEpoch,
+}
+
+impl BrokerIdentity {
+    /// For a broker that has not read its metadata yet.
+    pub(super) const UNKNOWN: Self = Self {
+        cluster: ClusterId::NONE,
+        broker: BrokerId::NONE,
+        broker_epoch: BrokerEpoch::new(-1),
+    };
 }

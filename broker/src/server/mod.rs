@@ -11,7 +11,7 @@
 //! - `listener.rs`, `tls/`, `handshake.rs`: accepting a connection, and detecting its protocol
 //! - `connection.rs`, `connection/`: one client's login, pending requests, order of responses and
 //!   send queue
-//! - `capacity/`: the bounds on connections, their memory and their lines in the log; the wait for
+//! - `capacity/`: the bounds on connections and their memory; the wait for
 //!   descriptors
 //! - `peers/`: connections between brokers
 //! - `clock_watch.rs`: comparing the clock with the other brokers, and storing a pause of expiry
@@ -20,7 +20,6 @@
 //! - `offline/`: recovering or restoring the data folder of a broker that is not running
 
 mod admin_http;
-mod broker_identity;
 mod capacity;
 mod client_gate;
 mod clock_watch;

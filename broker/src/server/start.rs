@@ -37,7 +37,6 @@ mod directories;
 mod error;
 mod figures;
 mod forming;
-mod health;
 mod http;
 mod join;
 mod listening;

@@ -30,7 +30,7 @@
 //!
 //! The task of `openraft` stands still during each sync, so the leader's signs of life bypass it
 //! (`campaign.rs`, `inbox.rs`). Large messages travel on a second connection
-//! (`broker/src/server/peers/link/transfer.rs`), and pings tell a slow broker from a silent one
+//! (`broker/src/server/peers/link.rs`), and pings tell a slow broker from a silent one
 //! (`broker/src/server/peers/connection.rs`).
 //!
 //! A controller that was cut off may have been replaced without notice. Reads that must be current

@@ -4,12 +4,17 @@
 //! between brokers. The controller checks the values.
 
 use thalweg_protocol::ErrorCode;
-use thalweg_protocol::access::{Acl, Operation, Secret};
+use thalweg_protocol::access::{Acl, Operation, ScramCredential, ScramHash, Secret};
+use thalweg_sasl::derive_credential;
 
 use super::audit::AuditedEdits;
-use super::password::derive_credentials;
 use crate::api::{Call, Checked, Failure, Guard, Permit, Services, Started, Verdict};
+use crate::base::ReadPool;
 use crate::cluster::AccessEdit;
+
+/// With the longest user name, a login with PLAIN still fits the frame limit that applies before a
+/// login.
+const PASSWORD_BYTES_MAX: usize = 1024;
 
 /// Each password takes milliseconds of processor time.
 const PASSWORDS_MAX: usize = 1_000;
@@ -138,4 +143,28 @@ impl Change {
             }
         }
     }
+}
+
+/// One credential for each hash, so that a client can choose its mechanism. Takes milliseconds, so
+/// it runs in the pool.
+async fn derive_credentials(
+    pool: &ReadPool,
+    password: &Secret,
+) -> Result<Vec<ScramCredential>, Failure> {
+    let password = check_password(password)?.to_owned();
+    let derive = move |hash: &ScramHash| derive_credential(*hash, &password);
+    Ok(pool.run(move || ScramHash::ALL.iter().map(derive).collect()).await)
+}
+
+/// Refuses a password with which some clients could not log in.
+fn check_password(password: &Secret) -> Result<&str, Failure> {
+    let is_valid = |text: &&str| {
+        (1..=PASSWORD_BYTES_MAX).contains(&text.len()) && !text.contains(char::is_control)
+    };
+    str::from_utf8(password.expose()).ok().filter(is_valid).ok_or_else(|| {
+        let message = format!(
+            "a password has 1 to {PASSWORD_BYTES_MAX} bytes of UTF-8, without a line end or another control character"
+        );
+        Failure::new(ErrorCode::InvalidCredential, message)
+    })
 }

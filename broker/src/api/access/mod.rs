@@ -7,5 +7,4 @@ mod audit;
 pub(crate) mod describe;
 mod explain;
 mod export;
-mod password;
 pub(crate) mod status;

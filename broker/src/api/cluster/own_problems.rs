@@ -182,8 +182,8 @@ fn store(services: &Services, image: &Image) -> Vec<OwnProblem> {
 /// others.
 fn parts(me: BrokerId, readiness: &Readiness) -> Vec<OwnProblem> {
     let mut by_kind: BTreeMap<ProblemKind, Vec<(String, String)>> = BTreeMap::new();
-    for (kind, part, reason) in readiness.listed() {
-        by_kind.entry(kind).or_default().push((part, reason));
+    for listed in readiness.listed() {
+        by_kind.entry(listed.kind).or_default().push((listed.part, listed.text));
     }
     let describe = |(kind, parts): (ProblemKind, Vec<(String, String)>)| {
         let ((part, reason), others) = parts.split_first()?;

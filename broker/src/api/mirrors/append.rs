@@ -12,7 +12,7 @@ use crate::api::native_fields::error;
 use crate::api::{
     Call, Checked, Failure, Guard, Operation, Resource, Services, Started, Verdict, Wait,
 };
-use crate::base::run_blocking;
+use crate::base::run_blocking_unboxed;
 use crate::partition::{
     AcceptedMirrored, MirrorEnds, MirroredAppend, Outcome, Partition, PartitionError,
 };
@@ -46,7 +46,7 @@ impl Call for AppendMirrored {
         Started::pending(async move {
             let append_all =
                 move || self.0.iter().map(|(at, it)| append(&services, *at, it)).collect();
-            let mut appended: Vec<Appended> = run_blocking(append_all).await;
+            let mut appended: Vec<Appended> = run_blocking_unboxed(append_all).await;
             for result in &mut appended {
                 if let Ok((partition, accepted)) = result
                     && let Err(failure) = committed(partition, accepted, deadline).await
@@ -54,7 +54,8 @@ impl Call for AppendMirrored {
                     *result = Err(failed(failure));
                 }
             }
-            let partitions = run_blocking(|| appended.into_iter().map(ends).collect()).await;
+            let partitions =
+                run_blocking_unboxed(|| appended.into_iter().map(ends).collect()).await;
             Ok(AppendMirroredResponse { partitions })
         })
     }

@@ -61,7 +61,7 @@ impl Pacer {
         let gathering = Arc::new(Gathering::default());
         let due = tokio::time::sleep(wait);
         let released = Arc::clone(&gathering);
-        self.tasks.spawn("round", &Handle::current(), async move {
+        self.tasks.spawn_unboxed("round", &Handle::current(), async move {
             due.await;
             released.release();
         });

@@ -1,4 +1,6 @@
 //! Handles one call of the schema registry. Each outcome has the form of an HTTP response.
+//!
+//! The rights on a topic apply to its subjects.
 
 use std::future::ready;
 use std::sync::Arc;
@@ -11,10 +13,9 @@ use thalweg_protocol::native::{
 use thalweg_protocol::{
     BrokerId, ErrorCode, LeaderEpoch, Offset, PartitionIndex, TopicId, TopicPartition,
 };
-use thalweg_registry::{Code, Error, Facts, Response, Step};
+use thalweg_registry::{Caller, Code, Error, Facts, Need, Response, Step};
 use tokio::time::timeout;
 
-use super::rights::deciding_topic;
 use super::topic;
 use crate::api::audit::{AuditedChanges, Effect, Intent};
 use crate::api::superseded::refuse_doubted;
@@ -258,5 +259,31 @@ impl From<RegistryError> for Failure {
             RegistryError::Partition(error) => error.into(),
             other => Self::new(other.code(), other.to_string()),
         }
+    }
+}
+
+/// The topic whose ACLs decide. A right on `_schemas` stands in for that on the subject's topic,
+/// unless an ACL denies that.
+fn deciding_topic<'a>(view: &View, need: Need<'a>) -> &'a str {
+    let Need { operation, topic: Some(topic) } = need else { return SCHEMAS_TOPIC };
+    let own = Resource::Topic(topic);
+    let stands_in = !view.is_granted(operation, own)
+        && view.is_granted(operation, Resource::Topic(SCHEMAS_TOPIC))
+        && !view.denies(operation, own);
+    if stands_in { SCHEMAS_TOPIC } else { topic }
+}
+
+impl Caller for View {
+    fn name(&self) -> &str {
+        self.user_name()
+    }
+
+    fn allows(&self, need: Need<'_>) -> bool {
+        Self::allows(self, need.operation, Resource::Topic(deciding_topic(self, need)))
+    }
+
+    fn require(&self, need: Need<'_>, description: &str) -> Result<(), String> {
+        let topic = deciding_topic(self, need);
+        self.require_concealed(need.operation, topic, description).map_err(|it| it.message)
     }
 }

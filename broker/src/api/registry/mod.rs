@@ -2,7 +2,6 @@
 
 mod call;
 mod loading;
-mod rights;
 mod topic;
 
 pub(crate) use call::{CallRegistry, leadership};

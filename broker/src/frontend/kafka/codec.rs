@@ -11,9 +11,8 @@ use thalweg_protocol::kafka::{ApiKey, decode_request_header};
 
 use super::api_versions::{is_unknown_version, refuse_version};
 use super::damage_log::DamageLog;
-use super::decode::translator_for;
 use super::old_produce::{is_old_produce, refuse};
-use super::request::RequestContext;
+use super::request::{RequestContext, translator_for};
 use super::session::{FetchSession, SessionSize};
 use super::share_sessions::{SessionHolder, ShareSessions};
 use crate::api::{Services, View};

@@ -7,8 +7,8 @@ use thalweg_protocol::frame::{HANDSHAKE_BYTES_MAX, LENGTH_BYTES};
 use thalweg_protocol::kafka::decode_request_header;
 
 use super::api_versions::is_unknown_version;
-use super::decode::translator_for;
 use super::old_produce::is_old_produce;
+use super::request::translator_for;
 
 /// The client id in the header of a connection's first request, or `None` if more bytes are needed.
 /// Fails if the header is invalid or too long: only a client with a valid one may use more memory

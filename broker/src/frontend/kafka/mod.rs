@@ -32,7 +32,6 @@ mod asked;
 mod cluster;
 mod codec;
 mod damage_log;
-mod decode;
 mod describe_cluster;
 mod describe_producers;
 mod describe_topic_partitions;

@@ -1,10 +1,16 @@
 //! The translation of one message: what `api` has to do, and how the result becomes the response.
+//!
+//! [`translator_for`] finds the translation of a request by its API and version.
 
 use std::marker::PhantomData;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use thalweg_protocol::kafka::{ApiKey, Request, Wire, response_frame};
+use thalweg_protocol::codec::{DecodeError, Reader};
+use thalweg_protocol::kafka::{
+    ApiKey, Request, RequestHeader, Wire, decode_request, response_frame,
+};
+use thalweg_protocol::with_kafka_request;
 
 use super::damage_log::DamageLog;
 use super::error::report_internal;
@@ -137,4 +143,36 @@ impl IncomingRequest {
     pub(super) fn exclusive(self) -> Self {
         Self { is_exclusive: true, ..self }
     }
+}
+
+/// Decodes the body of a request and translates it.
+pub(super) type Translator =
+    fn(RequestContext<'_, ()>, Reader) -> Result<IncomingRequest, DecodeError>;
+
+/// The translator for a request with this `header`, or the reason why there is none.
+pub(super) fn translator_for(header: &RequestHeader) -> Result<Translator, String> {
+    let RequestHeader { api_key, api_version, client_id, .. } = header;
+    let client = client_id.as_deref().unwrap_or_default();
+    let Some(api) = ApiKey::from_number(*api_key) else {
+        return Err(format!(
+            "client {client:?} sent API {api_key} version {api_version}, which this broker does not serve"
+        ));
+    };
+    let versions = api.versions();
+    if !versions.contains(api_version) {
+        return Err(format!(
+            "client {client:?} sent {} version {api_version}; this broker serves {} to {}",
+            api.name(),
+            versions.start(),
+            versions.end()
+        ));
+    }
+    Ok(with_kafka_request!(api, R => translate::<R>))
+}
+
+fn translate<R: Translate>(
+    context: RequestContext<'_, ()>,
+    body: Reader,
+) -> Result<IncomingRequest, DecodeError> {
+    Ok(decode_request::<R>(body)?.translate(&context.of()))
 }

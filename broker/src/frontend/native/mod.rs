@@ -7,7 +7,6 @@ mod aborted;
 mod access;
 mod by_topic;
 mod cluster;
-mod decode;
 mod find;
 mod frames;
 mod groups;
@@ -24,8 +23,7 @@ mod request;
 mod topics;
 mod transactions;
 
-pub(crate) use decode::{decode, decode_request};
 pub(crate) use frames::{Encoder, ErrorEncoder, encode_failure, encode_handshake};
 pub(crate) use log_ends::{from_log_ends, to_log_ends};
 pub(crate) use replicas::{from_fetch, from_read, from_synced, to_fetched};
-pub(crate) use request::Decoded;
+pub(crate) use request::{Decoded, decode, decode_request};

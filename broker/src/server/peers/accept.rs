@@ -19,10 +19,10 @@ use super::socket::FrameSocket;
 use crate::api::{Failure, Service};
 use crate::frontend::native::{Decoded, decode, encode_failure};
 use crate::frontend::{ConnectionCodec, Frontend};
-use crate::server::broker_identity::BrokerIdentity;
 use crate::server::capacity::admission::Admitted;
 use crate::server::closed::Closed;
 use crate::server::handshake::{Greeting, Opened};
+use crate::server::listener_context::BrokerIdentity;
 
 /// Responds to probes until the caller has proved that it belongs to this cluster. The connection
 /// sends the last response.

@@ -2,6 +2,7 @@
 
 use std::collections::HashMap;
 use std::fmt::{self, Debug};
+use std::io;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -10,6 +11,8 @@ use futures_util::future::BoxFuture;
 use thalweg_foundation::MutexExt;
 use thalweg_protocol::native::{Api, Purpose};
 use thalweg_protocol::{BrokerId, ClusterId};
+use thalweg_tls::{Cause, HandshakeError, Stream, server_name};
+use tokio::net::TcpStream;
 use tokio::runtime::Handle;
 use tokio::sync::{SetOnce, watch};
 use tokio::time::{Instant, timeout_at};
@@ -24,9 +27,12 @@ use super::probe::probe;
 use super::security::PeerSecurity;
 use crate::base::Tasks;
 use crate::cluster::{ClusterCall, ClusterReply, ControllerLink, Endpoint, Image, Probe, Probed};
-use crate::config::Address;
+use crate::config::{Address, TlsMode};
 use crate::replication::FetchLane;
 use crate::transport::PeerError;
+
+/// Shorter than the client's own limit, so that the client reports the cause.
+const REACH_MAX: Duration = Duration::from_secs(3);
 
 /// A call fails after this many brokers have referred it to another one.
 const REFERRALS_MAX: usize = 3;
@@ -233,6 +239,34 @@ impl PeerLinks {
             referred = controller;
         }
         Err(unreachable(referred, format!("{REFERRALS_MAX} brokers refer to each other")))
+    }
+
+    /// Opens a stream to the address at which `broker` has proved its identity to this broker. Its
+    /// address for clients may be unreachable from here, or lead to another broker, as in a
+    /// container.
+    ///
+    /// In the mode `mutual`, the stream has this broker's certificate if `may_show_certificate` is
+    /// true.
+    pub(in crate::server) async fn open_for_client(
+        &self,
+        broker: BrokerId,
+        may_show_certificate: bool,
+    ) -> io::Result<Stream> {
+        let link = self.broker(broker);
+        let deadline = Instant::now() + REACH_MAX;
+        let peer = link.connection(self.credentials(), || self.known(broker), deadline).await;
+        let peer = peer.map_err(io::Error::other)?;
+        let socket = TcpStream::connect(peer.address()).await?;
+        let Some(tls) = &self.options.security.tls else { return Ok(Stream::plain(socket)) };
+        let with_certificate = may_show_certificate && tls.mode() == TlsMode::Mutual;
+        let config = tls.config(with_certificate).map_err(io::Error::other)?;
+        let name = server_name(peer.host()).map_err(io::Error::other)?;
+        match Stream::connect(socket, config, name).await.map_err(HandshakeError::from) {
+            Err(error) if tls.mode() == TlsMode::Optional && error.cause() == Cause::NotTls => {
+                Ok(Stream::plain(TcpStream::connect(peer.address()).await?))
+            }
+            connected => connected.map_err(io::Error::other),
+        }
     }
 }
 

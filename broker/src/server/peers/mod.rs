@@ -10,7 +10,6 @@ mod announcements;
 mod authentication;
 mod blank;
 mod caller;
-mod clients;
 mod connection;
 mod failed;
 mod first_calls;
