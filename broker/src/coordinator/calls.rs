@@ -58,16 +58,20 @@ pub(crate) struct Calls {
 
 impl Calls {
     /// Calls `broker`, which works on the call for at most `within`.
-    pub(crate) async fn call(
+    ///
+    /// Boxed, so that it is compiled once, and not for each caller.
+    pub(crate) fn call(
         &self,
         broker: BrokerId,
         call: ShardCall,
         within: Duration,
-    ) -> Result<ShardReply, CoordinatorError> {
-        if broker == self.router.me() {
-            return self.answer(call, within).await;
-        }
-        Ok(self.peers.call_shard(broker, call, within + REPLY_MAX).await?)
+    ) -> BoxFuture<'_, Result<ShardReply, CoordinatorError>> {
+        Box::pin(async move {
+            if broker == self.router.me() {
+                return self.answer(call, within).await;
+            }
+            Ok(self.peers.call_shard(broker, call, within + REPLY_MAX).await?)
+        })
     }
 
     /// Calls the leader of the shard of a group or a transactional id. Ends with `None` when the

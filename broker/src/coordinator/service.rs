@@ -211,8 +211,8 @@ impl Coordinator {
                     Err(error) => listing.missing.push((shard, error)),
                 }
             }
-            listing.entries.sort_by(|a, b| name(a).cmp(name(b)));
-            listing.missing.sort_by_key(|(shard, _)| *shard);
+            listing.entries.sort_unstable_by(|a, b| name(a).cmp(name(b)));
+            listing.missing.sort_unstable_by_key(|(shard, _)| *shard);
             listing
         }
     }

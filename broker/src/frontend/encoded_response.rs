@@ -38,6 +38,12 @@ pub(crate) struct LogSlices {
 #[derive(Debug)]
 pub(crate) struct Reply<M> {
     message: M,
+    details: Details,
+}
+
+/// The part of a [`Reply`] whose code all messages share.
+#[derive(Debug, Default)]
+struct Details {
     /// The error code of each entry that failed, for the metrics.
     error_codes: Vec<ErrorCode>,
     slices: LogSlices,
@@ -77,17 +83,23 @@ impl EncodedResponse {
             acquired: None,
         }
     }
+}
 
-    fn with_slices(mut self, slices: LogSlices) -> Self {
-        self.copied_bytes = self.copied_bytes.saturating_sub(slices.bytes);
-        self.pinned = slices.pinned;
-        self
+impl Details {
+    /// Not inlined, because the encoder of every request calls it.
+    #[inline(never)]
+    fn into_response(self, chunks: Chunks) -> EncodedResponse {
+        let mut response = EncodedResponse::new(self.error_codes, chunks);
+        response.copied_bytes = response.bytes.saturating_sub(self.slices.bytes);
+        response.pinned = self.slices.pinned;
+        response.acquired = self.acquired;
+        response
     }
 }
 
 impl<M> Reply<M> {
     pub(super) fn new(error_codes: Vec<ErrorCode>, message: M) -> Self {
-        Self { message, error_codes, slices: LogSlices::default(), read_bytes: 0, acquired: None }
+        Self { message, details: Details { error_codes, ..Details::default() } }
     }
 
     /// A response without entries that count as errors.
@@ -97,30 +109,33 @@ impl<M> Reply<M> {
 
     /// The same response, which contains these slices of the log.
     #[must_use]
-    pub(super) fn with_slices(self, slices: LogSlices) -> Self {
-        Self { slices, ..self }
+    pub(super) fn with_slices(mut self, slices: LogSlices) -> Self {
+        self.details.slices = slices;
+        self
     }
 
     /// The same response, for which a search or a queue has read this many bytes.
     #[must_use]
-    pub(super) fn with_read_bytes(self, read_bytes: usize) -> Self {
-        Self { read_bytes, ..self }
+    pub(super) fn with_read_bytes(mut self, read_bytes: usize) -> Self {
+        self.details.read_bytes = read_bytes;
+        self
     }
 
     /// The same response, for which a queue has locked these records.
     #[must_use]
-    pub(super) fn with_acquired(self, acquired: Option<Acquired>) -> Self {
-        Self { acquired: acquired.map(Box::new), ..self }
+    pub(super) fn with_acquired(mut self, acquired: Option<Acquired>) -> Self {
+        self.details.acquired = acquired.map(Box::new);
+        self
     }
 
     /// The bytes that count against the fetch quota.
     pub(super) const fn record_bytes(&self) -> usize {
-        self.slices.bytes + self.read_bytes
+        self.details.slices.bytes + self.details.read_bytes
     }
 
     pub(super) fn encode(mut self, frame: impl FnOnce(&mut M) -> Chunks) -> EncodedResponse {
-        let encoded = EncodedResponse::new(self.error_codes, frame(&mut self.message));
-        EncodedResponse { acquired: self.acquired, ..encoded.with_slices(self.slices) }
+        let chunks = frame(&mut self.message);
+        self.details.into_response(chunks)
     }
 }
 

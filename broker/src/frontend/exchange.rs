@@ -73,21 +73,26 @@ impl<C: Call, E> Typed<C, E> {
 }
 
 /// The handler's side of an exchange. Depends only on the response `T`, so all requests and
-/// protocols with that response share its code.
+/// protocols with that response share its code, which therefore is not inlined.
 struct Handling<T> {
     started: Option<Started<T>>,
 }
 
 impl<T> Handling<T> {
+    #[inline(never)]
     fn reach(&mut self, started: Started<T>) -> Progress {
-        match self.started.insert(started) {
+        self.started = None;
+        let progress = match started {
             Started::Ready(_) => Progress::Ready,
             Started::Pending(_) => Progress::Pending,
             Started::Blocking(_) => Progress::Blocking,
-            Started::NoResponse(result) => Progress::NoResponse(result.clone()),
-        }
+            Started::NoResponse(result) => return Progress::NoResponse(result),
+        };
+        self.started = Some(started);
+        progress
     }
 
+    #[inline(never)]
     fn poll(&mut self, task: &mut task::Context<'_>) -> Poll<Progress> {
         let started = match &mut self.started {
             Some(Started::Pending(result)) => match ready!(result.as_mut().poll(task)) {
@@ -100,6 +105,7 @@ impl<T> Handling<T> {
         Poll::Ready(self.reach(started))
     }
 
+    #[inline(never)]
     fn take_result(&mut self) -> Result<T, Failure> {
         match self.started.take() {
             Some(Started::Ready(result)) => result,

@@ -8,6 +8,7 @@ use std::io;
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::sync::Arc;
 
+use futures_util::future::BoxFuture;
 use thalweg_tls::Stream;
 use tokio::net::{TcpListener, TcpStream};
 use tokio_util::sync::CancellationToken;
@@ -65,20 +66,30 @@ impl HttpApi {
     ///
     /// `logs_in` promises that the client logs in with a password or token. Only then may the
     /// stream have this broker's certificate, which would otherwise name the client's user.
-    pub async fn connect(&self, address: &str, logs_in: bool) -> io::Result<Stream> {
-        let wanted: Address = address.parse().map_err(io::Error::other)?;
-        let services = &self.listener.clients.wait().await.services;
-        if self.advertised.contains(&wanted) {
-            return self.connect_here().await;
-        }
-        let image = services.metadata.image();
-        let is_wanted =
-            |endpoint: &Endpoint| endpoint.host == wanted.host && endpoint.port == wanted.port;
-        let found =
-            image.brokers().find(|broker| broker.endpoints.iter().any(is_wanted)).map(|it| it.id);
-        let broker = found.ok_or_else(|| io::Error::other("no broker has this address"))?;
-        let has_users = services.config.access.mode() != AccessMode::Open;
-        self.links.open_for_client(broker, logs_in || !has_users).await
+    ///
+    /// Boxed, so that it is compiled once, and not for each caller.
+    pub fn connect<'a>(
+        &'a self,
+        address: &'a str,
+        logs_in: bool,
+    ) -> BoxFuture<'a, io::Result<Stream>> {
+        Box::pin(async move {
+            let wanted: Address = address.parse().map_err(io::Error::other)?;
+            let services = &self.listener.clients.wait().await.services;
+            if self.advertised.contains(&wanted) {
+                return self.connect_here().await;
+            }
+            let image = services.metadata.image();
+            let is_wanted =
+                |endpoint: &Endpoint| endpoint.host == wanted.host && endpoint.port == wanted.port;
+            let found = image
+                .brokers()
+                .find(|broker| broker.endpoints.iter().any(is_wanted))
+                .map(|it| it.id);
+            let broker = found.ok_or_else(|| io::Error::other("no broker has this address"))?;
+            let has_users = services.config.access.mode() != AccessMode::Open;
+            self.links.open_for_client(broker, logs_in || !has_users).await
+        })
     }
 
     /// Makes a pair of sockets, so that this broker is reached whatever the addresses and

@@ -270,6 +270,11 @@ impl Broker {
     /// Calls `tell` with the reason when this broker retires. It then serves nobody; call
     /// [`Broker::stop`].
     pub fn when_retired(&self, tell: impl FnOnce(&Retirement) + Send + 'static) {
+        self.watch_retirement(Box::new(tell));
+    }
+
+    /// Has no type parameter, so that the task is not compiled into each user of this package.
+    fn watch_retirement(&self, tell: Box<dyn FnOnce(&Retirement) + Send>) {
         let retired = Arc::clone(&self.retired);
         if let Some(control) = &self.control {
             control.spawn(async move { tell(retired.wait().await) });

@@ -68,7 +68,7 @@ impl Continued {
             })
         });
         let mut all: Vec<_> = partitions.collect();
-        all.sort_by_key(|partition| partition.at);
+        all.sort_unstable_by_key(|partition| partition.at);
         all
     }
 

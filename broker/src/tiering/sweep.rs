@@ -21,7 +21,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::join_all;
+use futures_util::future::{BoxFuture, join_all};
 use thalweg_protocol::{PartitionIndex, TimestampMs, TopicId, TopicPartition};
 use thalweg_storage::object::{CATALOG_FOLDER, ObjectName, SCHEMAS_FOLDER};
 use thalweg_tiering::{Objects, Store, StoreError, object_names};
@@ -110,30 +110,36 @@ impl Sweeper {
 
     /// Sweeps the store once. `image` returns the current metadata. Without a time, a hold
     /// continues.
-    pub async fn sweep(
-        &mut self,
-        objects: &Objects,
-        catalog: &Catalog,
-        image: &(dyn Fn() -> Arc<Image> + Sync),
+    ///
+    /// Boxed, so that it is compiled once, and not for each caller.
+    pub fn sweep<'a>(
+        &'a mut self,
+        objects: &'a Objects,
+        catalog: &'a Catalog,
+        image: &'a (dyn Fn() -> Arc<Image> + Sync),
         now: Option<TimestampMs>,
-    ) -> Sweep {
-        let is_held = match self.hold_end(&**objects.store(), catalog.label().name).await {
-            Ok(end) => end.is_some_and(|end| now.is_none_or(|now| now < end)),
-            Err(error) => return Sweep { problem: Some(error.to_string()), ..Sweep::default() },
-        };
-        if std::mem::replace(&mut self.was_held, is_held) != is_held {
-            self.examined.clear();
-        }
-        let batch = Vec::new();
-        let mut run =
-            Run { sweeper: self, objects, catalog, image, batch, result: Sweep::default() };
-        if let Err(problem) = run.sweep_store().await {
-            run.result.problem = Some(problem);
-        }
-        for deletion in std::mem::take(&mut run.batch) {
-            run.leave(&deletion);
-        }
-        run.result
+    ) -> BoxFuture<'a, Sweep> {
+        Box::pin(async move {
+            let is_held = match self.hold_end(&**objects.store(), catalog.label().name).await {
+                Ok(end) => end.is_some_and(|end| now.is_none_or(|now| now < end)),
+                Err(error) => {
+                    return Sweep { problem: Some(error.to_string()), ..Sweep::default() };
+                }
+            };
+            if std::mem::replace(&mut self.was_held, is_held) != is_held {
+                self.examined.clear();
+            }
+            let batch = Vec::new();
+            let mut run =
+                Run { sweeper: self, objects, catalog, image, batch, result: Sweep::default() };
+            if let Err(problem) = run.sweep_store().await {
+                run.result.problem = Some(problem);
+            }
+            for deletion in std::mem::take(&mut run.batch) {
+                run.leave(&deletion);
+            }
+            run.result
+        })
     }
 }
 

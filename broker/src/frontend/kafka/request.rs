@@ -108,6 +108,8 @@ fn incoming(api: ApiKey, version: i16, work: Work) -> IncomingRequest {
     }
 }
 
+/// Not inlined, because most messages are answered in several places.
+#[inline(never)]
 fn encode<R: Request>(
     version: i16,
     correlation_id: i32,

@@ -8,6 +8,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use axum::http::StatusCode;
+use futures_util::future::BoxFuture;
 use thalweg_protocol::access::{AclFilter, ScramHash, WILDCARD};
 
 use super::access::{Caller, HttpAccess, HttpRefusal};
@@ -53,7 +54,16 @@ impl HttpCaller {
 
     /// Checks the credentials, and takes the permit for the request. Returns `None` for a caller
     /// who is admitted without a login.
-    pub async fn log_in(
+    ///
+    /// Boxed, so that it is compiled once, and not for each caller.
+    pub fn log_in(
+        &self,
+        authorization: Option<HttpCredentials>,
+    ) -> BoxFuture<'_, Result<Option<HttpUser>, HttpRefusal>> {
+        Box::pin(self.check_and_admit(authorization))
+    }
+
+    async fn check_and_admit(
         &self,
         authorization: Option<HttpCredentials>,
     ) -> Result<Option<HttpUser>, HttpRefusal> {

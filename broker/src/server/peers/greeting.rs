@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use futures_util::StreamExt;
-use futures_util::future::join_all;
+use futures_util::future::{BoxFuture, join_all};
 use futures_util::stream::FuturesUnordered;
 use thalweg_protocol::BrokerId;
 use thalweg_protocol::native::{Api, ClusterCallRequest, Purpose};
@@ -118,28 +118,32 @@ async fn probe_time(broker: &Broker, caller: &Credentials) -> Duration {
 
 /// Sends a call to the first of `candidates` that accepts this broker. Returns the broker and its
 /// reply.
-pub(super) async fn call_once(
-    peer: &str,
-    candidates: &[Candidate],
+///
+/// Boxed, so that it is compiled once, and not for each caller.
+pub(super) fn call_once<'a>(
+    peer: &'a str,
+    candidates: &'a [Candidate],
     purpose: Purpose,
     call: ClusterCall,
-    credentials: &Credentials,
+    credentials: &'a Credentials,
     deadline: Instant,
-) -> Result<(PeerIdentity, ClusterReply), PeerError> {
-    let (connection, driver) = open(peer, candidates, purpose, credentials, deadline).await?;
-    let request = ClusterCallRequest { body: call.encode() };
-    let answer = tokio::select! {
-        answer = connection.call(&request, deadline) => answer?,
-        () = driver.run() => {
-            let peer = peer.to_owned();
-            let reason = "it has hung up".to_owned();
-            return Err(PeerError::Unreachable { peer, reason });
-        }
-    };
-    let reply = ClusterReply::decode(answer.body).map_err(|error| PeerError::Broken {
-        peer: peer.to_owned(),
-        api: Api::ClusterCall.name(),
-        reason: error.to_string(),
-    })?;
-    Ok((connection.identity(), reply))
+) -> BoxFuture<'a, Result<(PeerIdentity, ClusterReply), PeerError>> {
+    Box::pin(async move {
+        let (connection, driver) = open(peer, candidates, purpose, credentials, deadline).await?;
+        let request = ClusterCallRequest { body: call.encode() };
+        let answer = tokio::select! {
+            answer = connection.call(&request, deadline) => answer?,
+            () = driver.run() => {
+                let peer = peer.to_owned();
+                let reason = "it has hung up".to_owned();
+                return Err(PeerError::Unreachable { peer, reason });
+            }
+        };
+        let reply = ClusterReply::decode(answer.body).map_err(|error| PeerError::Broken {
+            peer: peer.to_owned(),
+            api: Api::ClusterCall.name(),
+            reason: error.to_string(),
+        })?;
+        Ok((connection.identity(), reply))
+    })
 }

@@ -4,6 +4,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use futures_util::StreamExt;
+use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
 use thalweg_protocol::native::Purpose;
 use thalweg_protocol::{BrokerId, ErrorCode};
@@ -71,15 +72,19 @@ pub(super) struct Opening<'a> {
 
 /// Connects to the first of `candidates` that accepts this broker. `peer` describes the wanted
 /// broker in messages.
-pub(super) async fn open(
-    peer: &str,
-    candidates: &[Candidate],
+///
+/// Boxed, so that it is compiled once, and not for each caller.
+pub(super) fn open<'a>(
+    peer: &'a str,
+    candidates: &'a [Candidate],
     purpose: Purpose,
-    credentials: &Credentials,
+    credentials: &'a Credentials,
     deadline: Instant,
-) -> Result<(PeerConnection, Driver), PeerError> {
-    let resolver = Resolver::system();
-    Opening { purpose, credentials, resolver, deadline }.any(peer, candidates).await
+) -> BoxFuture<'a, Result<(PeerConnection, Driver), PeerError>> {
+    Box::pin(async move {
+        let resolver = Resolver::system();
+        Opening { purpose, credentials, resolver, deadline }.any(peer, candidates).await
+    })
 }
 
 impl Opening<'_> {

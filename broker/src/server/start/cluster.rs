@@ -51,19 +51,11 @@ impl Parts {
         let watching = Arc::clone(&service);
         let stop = self.listening.stop.clone();
         let watch = async move { watch_brokers(&watching, &stop).await };
-        supervised(&self.listening.metrics).spawn(
-            "sessions",
-            self.listening.control.handle(),
-            watch,
-        );
+        self.spawn_to_end("sessions", Box::pin(watch));
         let choosing = Arc::clone(&service);
         let stop = self.listening.stop.clone();
         let choose = async move { choose_voters(&choosing, &stop).await };
-        supervised(&self.listening.metrics).spawn(
-            "voters",
-            self.listening.control.handle(),
-            choose,
-        );
+        self.spawn_to_end("voters", Box::pin(choose));
         self.run_balancer();
         let access = &self.listening.brokers;
         self.watch_other_clusters(access.other_cluster());
@@ -75,29 +67,26 @@ impl Parts {
 
     /// Runs the balancer whenever this broker is the controller.
     fn run_balancer(&self) {
-        let Listening { config, control, metrics, stop, .. } = &self.listening;
+        let Listening { config, metrics, stop, .. } = &self.listening;
         let service = Arc::clone(&self.membership.service);
         let stop = stop.clone();
         let rules = Rules::of(config);
         let figures = Arc::clone(&metrics.balance);
         let balance = async move { balance_cluster(&service, &rules, &figures, &stop).await };
-        supervised(metrics).spawn("balancer", control.handle(), balance);
+        self.spawn_to_end("balancer", Box::pin(balance));
     }
 
     /// Reserves producer ids while the controller answers, so that new producers do not depend on
     /// it later.
     fn reserve_producer_ids(&self) {
         let metadata = self.membership.metadata.clone();
-        let stop = self.listening.stop.clone();
         let reserve = async move {
             while let Err(error) = metadata.reserve_producer_ids(RESERVE_TIMEOUT).await {
                 tracing::debug!(%error, "cannot reserve producer ids yet");
                 tokio::time::sleep(RESERVE_RETRY).await;
             }
         };
-        let reserve = async move { stop.run_until_cancelled(reserve).await };
-        let control = self.listening.control.handle();
-        supervised(&self.listening.metrics).spawn("producer ids", control, reserve);
+        self.spawn("producer ids", reserve);
     }
 
     /// Retires this broker if brokers of another cluster take it for one of theirs, unless it may
@@ -106,8 +95,6 @@ impl Parts {
     fn watch_other_clusters(&self, mut others: watch::Receiver<Option<ClusterId>>) {
         let metadata = self.membership.metadata.clone();
         let retire = self.retire();
-        let stop = self.listening.stop.clone();
-        let control = self.listening.control.handle();
         let table = Arc::clone(&self.table);
         let config = Arc::clone(&self.listening.config);
         let watch = async move {
@@ -129,8 +116,7 @@ impl Parts {
                 }
             }
         };
-        let watch = async move { stop.run_until_cancelled(watch).await };
-        supervised(&self.listening.metrics).spawn("other clusters", control, watch);
+        self.spawn("other clusters", watch);
     }
 
     /// Copies the metadata while others keep it, and sends heartbeats.
@@ -140,7 +126,6 @@ impl Parts {
         incarnation: u64,
         vitals: Arc<Vitals>,
     ) -> Arc<Heartbeats> {
-        let tasks = supervised(&self.listening.metrics);
         // A broker that cannot follow the metadata must not be elected.
         let follows = self.listening.stop.child_token();
         let controller = Arc::clone(&self.membership.controller);
@@ -163,7 +148,7 @@ impl Parts {
         let sending = Arc::clone(&heartbeats);
         let send = async move { sending.run(&follows).await };
         service.follow_status(heartbeats.status());
-        tasks.spawn("heartbeats", self.listening.control.handle(), send);
+        self.spawn_to_end("heartbeats", Box::pin(send));
         self.report_standing(heartbeats.status());
         heartbeats
     }
@@ -192,11 +177,7 @@ impl Parts {
                 retire_after_recovery(by);
             }
         };
-        supervised(&self.listening.metrics).spawn(
-            "metadata copy",
-            self.listening.control.handle(),
-            copy,
-        );
+        self.spawn_to_end("metadata copy", Box::pin(copy));
     }
 
     /// Called when the logs are open. Serves followers, and has the controller let this broker
@@ -223,11 +204,7 @@ impl Parts {
         };
         let stop = self.listening.stop.clone();
         let keep = async move { presence.keep(&stop).await };
-        supervised(&self.listening.metrics).spawn(
-            "presence",
-            self.listening.control.handle(),
-            keep,
-        );
+        self.spawn_to_end("presence", Box::pin(keep));
         sessions
     }
 }

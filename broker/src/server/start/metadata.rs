@@ -114,15 +114,16 @@ impl Parts {
 /// The addresses of the brokers that can give this broker its metadata; `None` if it is alone.
 fn peers_in(image: &Image, table: &Table) -> Option<Vec<String>> {
     let me = table.me();
-    let mut others: Vec<_> = image.brokers().filter(|broker| broker.id != me).collect();
+    let others: Vec<_> = image.brokers().filter(|broker| broker.id != me).collect();
     if others.is_empty() {
         return None;
     }
     if image.sole_controller() == me {
         return Some(Vec::new());
     }
-    others.sort_by_key(|broker| image.voters().of(broker.id).is_none());
-    let endpoints = others.into_iter().flat_map(|broker| &broker.endpoints);
+    let (voters, observers): (Vec<_>, Vec<_>) =
+        others.into_iter().partition(|broker| image.voters().of(broker.id).is_some());
+    let endpoints = voters.into_iter().chain(observers).flat_map(|broker| &broker.endpoints);
     Some(endpoints.map(|at| Address::new(at.host.as_str(), at.port).to_string()).collect())
 }
 

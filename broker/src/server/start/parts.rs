@@ -3,7 +3,9 @@
 use std::sync::Arc;
 use std::thread::JoinHandle;
 
+use futures_util::future::BoxFuture;
 use thalweg_tiering::Cache;
+use tokio_util::sync::CancellationToken;
 
 use super::addresses::report_problems;
 use super::error::StartError;
@@ -50,6 +52,21 @@ pub(super) struct Parts {
 }
 
 impl Parts {
+    /// Runs a task on the control runtime, and cancels it when the broker stops.
+    pub(super) fn spawn(
+        &self,
+        name: &'static str,
+        task: impl Future<Output = ()> + Send + 'static,
+    ) {
+        self.spawn_to_end(name, until_stop(self.listening.stop.clone(), Box::pin(task)));
+    }
+
+    /// Runs a task that ends by itself when the broker stops. All tasks have one type, because Tokio's
+    /// code for a task is compiled anew for each type.
+    pub(super) fn spawn_to_end(&self, name: &'static str, task: BoxFuture<'static, ()>) {
+        supervised(&self.listening.metrics).spawn(name, self.listening.control.handle(), task);
+    }
+
     /// Opens the partitions, then starts the thread that applies changes of the metadata.
     pub(super) fn assign(&self) -> Result<JoinHandle<()>, StartError> {
         let Listening { config, clock, metrics, control, data, stop, .. } = &self.listening;
@@ -202,31 +219,19 @@ impl Parts {
 
     /// Notes from now on since when brokers are fenced.
     fn follow_downtimes(&self) -> Arc<Downtimes> {
-        let Listening { clock, metrics, control, stop, .. } = &self.listening;
         let downtimes = Arc::new(Downtimes::default());
         let noting = Arc::clone(&downtimes);
         let images = self.membership.metadata.subscribe();
-        let clock = Arc::clone(clock);
-        let stop = stop.clone();
-        let follow = async move { stop.run_until_cancelled(noting.follow(images, &*clock)).await };
-        supervised(metrics).spawn("downtimes", control.handle(), follow);
+        let clock = Arc::clone(&self.listening.clock);
+        self.spawn("downtimes", async move { noting.follow(images, &*clock).await });
         downtimes
     }
 
     fn follow_images(&self) -> Arc<ImageWatches> {
-        let Listening { metrics, control, stop, .. } = &self.listening;
         let watches = Arc::new(ImageWatches::default());
         let follow = Arc::clone(&watches).follow(self.membership.metadata.subscribe());
-        let follow = stop.clone().run_until_cancelled_owned(follow);
-        supervised(metrics).spawn("watches of the metadata", control.handle(), follow);
+        self.spawn("watches of the metadata", follow);
         watches
-    }
-
-    fn load_registry(&self, services: Arc<Services>) {
-        let Listening { metrics, control, stop, .. } = &self.listening;
-        let stop = stop.clone();
-        let load = async move { stop.run_until_cancelled(load_when_leading(services)).await };
-        supervised(metrics).spawn("schema registry's load", control.handle(), load);
     }
 
     /// Serves clients, including those that have connected since the broker listens.
@@ -281,7 +286,7 @@ impl Parts {
             guarded_clock: Arc::clone(&self.listening.guarded_clock),
             stop: self.listening.stop.clone(),
         });
-        self.load_registry(Arc::clone(&services));
+        self.spawn("schema registry's load", load_when_leading(Arc::clone(&services)));
         // The services own the checker, which must not keep them alive in turn.
         let weak = Arc::downgrade(&services);
         let readiness = self.listening.readiness.clone();
@@ -351,12 +356,16 @@ impl Parts {
             clock_watch: Arc::clone(clock_watch),
             clock: Arc::clone(&listening.clock),
         };
-        let stop = listening.stop.clone();
-        let watch = async move {
-            stop.run_until_cancelled(async { tokio::join!(monitor.run(), usage.run()) }).await
-        };
-        supervised(&listening.metrics).spawn("health", listening.control.handle(), watch);
+        self.spawn("health", async move {
+            tokio::join!(monitor.run(), usage.run());
+        });
     }
+}
+
+fn until_stop(stop: CancellationToken, task: BoxFuture<'static, ()>) -> BoxFuture<'static, ()> {
+    Box::pin(async move {
+        stop.run_until_cancelled(task).await;
+    })
 }
 
 /// The number of concurrent reads of old records.

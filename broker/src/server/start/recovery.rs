@@ -9,7 +9,6 @@ use tokio::time::MissedTickBehavior;
 
 use super::parts::Parts;
 use super::retirement::Retirement;
-use super::supervision::supervised;
 use crate::server::peers::{PeerLinks, Recovered};
 
 /// The time between greetings of fenced brokers.
@@ -105,15 +104,5 @@ impl Parts {
             drop(retired.set(retirement));
             stop.cancel();
         }
-    }
-
-    pub(super) fn spawn(
-        &self,
-        name: &'static str,
-        task: impl Future<Output = ()> + Send + 'static,
-    ) {
-        let stop = self.listening.stop.clone();
-        let task = async move { stop.run_until_cancelled(task).await };
-        supervised(&self.listening.metrics).spawn(name, self.listening.control.handle(), task);
     }
 }

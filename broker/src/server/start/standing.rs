@@ -6,7 +6,6 @@ use thalweg_protocol::BrokerId;
 use tokio::sync::watch;
 
 use super::parts::Parts;
-use super::supervision::supervised;
 use crate::base::Readiness;
 use crate::cluster::{BrokerStatus, Image, MetadataHandle, Partition, Replica};
 use crate::partition::Table;
@@ -22,7 +21,6 @@ impl Parts {
         let metadata = self.membership.metadata.clone();
         let broker = self.membership.broker;
         let readiness = self.listening.readiness.clone();
-        let stop = self.listening.stop.clone();
         // Report once before the start completes, so that the broker is never ready too early.
         show_replicas(&metadata.image(), &self.table, &readiness);
         show_lost_replicas(&metadata.image(), &self.table, &readiness);
@@ -31,12 +29,7 @@ impl Parts {
             let standing = show_standing(standing, &metadata, broker, &readiness);
             tokio::join!(standing, show_first_catch_up(&metadata, &table, &readiness));
         };
-        let show = async move { stop.run_until_cancelled(show).await };
-        supervised(&self.listening.metrics).spawn(
-            "standing",
-            self.listening.control.handle(),
-            show,
-        );
+        self.spawn("standing", show);
     }
 }
 
