@@ -42,6 +42,22 @@ pub(crate) enum Hint {
     /// The client has used a later connection. This connection is closed instead of an answer, so
     /// that a live client retries.
     OldConnection,
+    /// The request exceeds a limit that its error code does not name.
+    Limit(Limit),
+}
+
+/// A limit of this broker. Smaller than the name of its setting, which would enlarge every failure.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Limit {
+    RequestElements,
+}
+
+impl Limit {
+    pub(crate) const fn setting(self) -> &'static str {
+        match self {
+            Self::RequestElements => "limits.request_elements_max",
+        }
+    }
 }
 
 impl Failure {

@@ -67,7 +67,7 @@ pub use append_queue::AppendQueue;
 use call::begin_checked;
 pub(crate) use call::{Call, Checked, Wait};
 pub(crate) use context::Context;
-pub(crate) use error::{Failure, Hint};
+pub(crate) use error::{Failure, Hint, Limit};
 pub(crate) use guard::{Guard, Operation, Permit, Resource, Verdict, View};
 use internal::refuse_internal;
 pub(crate) use pacing::Pacer;

@@ -9,7 +9,7 @@ use thalweg_protocol::native::{self, Api, Request, RequestHeader};
 use thalweg_protocol::{ErrorCode, with_native_request};
 
 use super::frames::{Effect, Encoder};
-use crate::api::{Call, Failure};
+use crate::api::{Call, Failure, Hint, Limit};
 use crate::frontend::{Exchange, Reply};
 
 /// A decoded request.
@@ -124,10 +124,11 @@ pub(crate) fn decode(header: &RequestHeader, body: Reader) -> Result<Decoded, Fa
         let message = format!("{} request: {error}", api.name());
         match error {
             // The request is well-formed, but exceeds a limit of this broker.
-            DecodeError::Elements { .. } => Failure::new(
-                ErrorCode::InvalidRequest,
-                format!("{message} (limits.request_elements_max)"),
-            ),
+            DecodeError::Elements { .. } => {
+                let limit = Limit::RequestElements;
+                let message = format!("{message} ({})", limit.setting());
+                Failure::new(ErrorCode::InvalidRequest, message).with(Hint::Limit(limit))
+            }
             _ => Failure::new(ErrorCode::MalformedRequest, message),
         }
     })
@@ -141,4 +142,46 @@ fn translate<R: Translate>(
     let message = R::decode(&mut body, R::API.name())?;
     body.finish(R::API.name())?;
     Ok(message.translate(&RequestContext { header, message: PhantomData }))
+}
+
+#[cfg(test)]
+mod tests {
+    use bytes::Bytes;
+    use thalweg_protocol::TopicId;
+    use thalweg_protocol::frame::{decode_request_header, request_frame};
+    use thalweg_protocol::native::Tags;
+
+    use super::*;
+
+    /// Why a broker that allows one element refuses the request.
+    fn refusal<R: Request>(request: &R) -> (ErrorCode, Hint) {
+        let header = RequestHeader {
+            api: R::API.number(),
+            version: R::API.range().version_max,
+            correlation: 1,
+            timeout_ms: 0,
+            tags: Tags::default(),
+        };
+        let chunks = request_frame(&header, request);
+        let without_length: Bytes = chunks.iter().flatten().copied().skip(4).collect();
+        let (header, body) = decode_request_header(without_length).unwrap();
+        let Err(failure) = decode_request(&header, body.with_elements_max(1)) else {
+            panic!("the request is accepted")
+        };
+        (failure.code, failure.hint)
+    }
+
+    #[test]
+    fn only_an_exceeded_limit_is_named() {
+        let large = native::MetadataRequest { names: None, ids: vec![TopicId::NONE; 2] };
+        let limit = Hint::Limit(Limit::RequestElements);
+        assert_eq!(refusal(&large), (ErrorCode::InvalidRequest, limit));
+        let second_handshake = native::HandshakeRequest {
+            client_name: String::new(),
+            client_version: String::new(),
+            purpose: native::Purpose::Data,
+            features: Vec::new(),
+        };
+        assert_eq!(refusal(&second_handshake), (ErrorCode::InvalidRequest, Hint::Nothing));
+    }
 }

@@ -3,6 +3,7 @@
 
 use thalweg_protocol::ErrorCode;
 
+use crate::api::{Failure, Hint};
 use crate::base::Clock;
 use crate::log_rate_limiter::LogRateLimiter;
 use crate::server::handshake::Peer;
@@ -22,13 +23,13 @@ pub(super) fn log_limits(
 
 /// Logs the limit, if a limit is the reason why a request was not decoded.
 pub(super) fn log_undecoded(
-    code: ErrorCode,
+    failure: &Failure,
     client: &Peer,
     limiter: &LogRateLimiter,
     clock: &dyn Clock,
 ) {
-    if code == ErrorCode::InvalidRequest {
-        log_limit(code, "limits.request_elements_max", client, limiter, clock);
+    if let Hint::Limit(limit) = failure.hint {
+        log_limit(failure.code, limit.setting(), client, limiter, clock);
     }
 }
 

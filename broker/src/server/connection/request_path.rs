@@ -93,7 +93,7 @@ impl Connection {
             }
             Work::Refuse(failure, errors) => {
                 tracing::debug!(client = %self.peer, %failure, "request refused");
-                log_undecoded(failure.code, &self.peer, &self.log_limiter, &*self.clock);
+                log_undecoded(&failure, &self.peer, &self.log_limiter, &*self.clock);
                 if failure.code == ErrorCode::MalformedRequest {
                     self.metrics.malformed(self.codec.frontend().label());
                 }
