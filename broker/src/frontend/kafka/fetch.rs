@@ -205,8 +205,9 @@ mod tests {
 
     use super::*;
     use crate::api::View;
+    use crate::base::SystemClock;
     use crate::frontend::Work;
-    use crate::frontend::kafka::share_sessions::SessionHolder;
+    use crate::frontend::kafka::share_sessions::{SessionHolder, ShareSessions};
 
     /// The response to a fetch from partitions 0 and 1, as the client decodes it, if the handler
     /// returns `result`.
@@ -222,7 +223,7 @@ mod tests {
             listener: &Arc::from("listener-0"),
             fetch_session: &Arc::default(),
             damage_log: &Arc::default(),
-            share_sessions: &SessionHolder::new(Arc::default()),
+            share_sessions: &SessionHolder::new(ShareSessions::new(Arc::new(SystemClock::new()))),
             message: PhantomData,
         };
         let mut request = FetchRequest { topics: vec![topic], ..Default::default() };

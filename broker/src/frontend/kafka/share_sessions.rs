@@ -13,6 +13,9 @@ use thalweg_protocol::TopicPartition;
 use thalweg_protocol::kafka::ErrorCode;
 use thalweg_queues::Member;
 
+use crate::base::Clock;
+use crate::log_rate_limiter::LogRateLimiter;
+
 pub(super) const OPENS: i32 = 0;
 pub(super) const CLOSES: i32 = -1;
 
@@ -27,10 +30,12 @@ const HOLDER_PARTITIONS_MAX: usize = 100_000;
 /// The group and the member.
 pub(super) type SessionKey = (String, Member);
 
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(crate) struct ShareSessions {
     table: Mutex<Table>,
     holders: AtomicU64,
+    log_limiter: LogRateLimiter,
+    clock: Arc<dyn Clock>,
 }
 
 #[derive(Debug, Default)]
@@ -39,7 +44,6 @@ struct Table {
     partitions: usize,
     /// The number of partitions by the holder of their session.
     held: HashMap<u64, usize>,
-    refusals: u64,
 }
 
 #[derive(Debug)]
@@ -56,6 +60,17 @@ pub(super) struct SessionHolder {
     all: Arc<ShareSessions>,
     number: u64,
     has_opened: AtomicBool,
+}
+
+impl ShareSessions {
+    pub(crate) fn new(clock: Arc<dyn Clock>) -> Arc<Self> {
+        Arc::new(Self {
+            table: Mutex::default(),
+            holders: AtomicU64::new(0),
+            log_limiter: LogRateLimiter::default(),
+            clock,
+        })
+    }
 }
 
 impl SessionHolder {
@@ -102,11 +117,9 @@ impl SessionHolder {
             || held > HOLDER_PARTITIONS_MAX
             || table.partitions + session.partitions.len() > PARTITIONS_MAX
         {
-            table.refusals += 1;
-            if table.refusals.is_power_of_two() {
+            if self.all.log_limiter.permit_new("share sessions", self.all.clock.now()) {
                 tracing::warn!(
                     queue = key.0,
-                    refusals = table.refusals,
                     "a limit refuses share sessions: a broker holds {SESSIONS_MAX} sessions with \
                      {PARTITIONS_MAX} partitions, and a connection {HOLDER_PARTITIONS_MAX} \
                      partitions; no setting changes that, so use fewer consumers or partitions"
@@ -139,6 +152,11 @@ mod tests {
     use thalweg_protocol::{PartitionIndex, TopicId};
 
     use super::*;
+    use crate::base::SystemClock;
+
+    fn sessions() -> Arc<ShareSessions> {
+        ShareSessions::new(Arc::new(SystemClock::new()))
+    }
 
     fn key(number: usize) -> SessionKey {
         ("g".to_owned(), number.to_string().into())
@@ -146,7 +164,7 @@ mod tests {
 
     #[test]
     fn full_table_refuses_only_new_sessions() {
-        let holder = SessionHolder::new(Arc::default());
+        let holder = SessionHolder::new(sessions());
         for number in 0..SESSIONS_MAX {
             holder.advance(key(number), OPENS, &[], &[]).unwrap();
         }
@@ -158,7 +176,7 @@ mod tests {
 
     #[test]
     fn one_connection_cannot_fill_the_table() {
-        let all = Arc::default();
+        let all = sessions();
         let first = SessionHolder::new(Arc::clone(&all));
         let second = SessionHolder::new(all);
         let at = |index| TopicPartition::new(TopicId::NONE, PartitionIndex::new(index));
@@ -171,7 +189,7 @@ mod tests {
 
     #[test]
     fn replaced_session_outlasts_its_first_connection() {
-        let all = Arc::default();
+        let all = sessions();
         let first = SessionHolder::new(Arc::clone(&all));
         let second = SessionHolder::new(all);
         first.advance(key(0), OPENS, &[], &[]).unwrap();

@@ -18,6 +18,7 @@ use crate::api::{Pacer, SearchPool, Services};
 use crate::base::{ReadPool, Tasks};
 use crate::cluster::{ClusterChecker, Downtimes, Heartbeats, Image, ImageWatches};
 use crate::coordinator::{Coordinator, CoordinatorOptions, SchemaRegistry};
+use crate::frontend::ShareSessions;
 use crate::partition::{
     Compactor, CompactorHandle, CompactorOptions, Decompressor, Follower, KeyIndexer,
     KeyIndexerOptions, Maintenance, MaintenanceOptions, Recompression, Scrub, ScrubOptions, Table,
@@ -61,8 +62,8 @@ impl Parts {
         self.spawn_to_end(name, until_stop(self.listening.stop.clone(), Box::pin(task)));
     }
 
-    /// Runs a task that ends by itself when the broker stops. All tasks have one type, because Tokio's
-    /// code for a task is compiled anew for each type.
+    /// Runs a task that ends by itself when the broker stops. All tasks have one type, because
+    /// Tokio's code for a task is compiled anew for each type.
     pub(super) fn spawn_to_end(&self, name: &'static str, task: BoxFuture<'static, ()>) {
         supervised(&self.listening.metrics).spawn(name, self.listening.control.handle(), task);
     }
@@ -297,7 +298,8 @@ impl Parts {
             broker_epoch: self.membership.epoch,
         };
         let gate = Arc::clone(&self.listening.gate);
-        let clients = ClientService { identity, services, gate, share_sessions: Arc::default() };
+        let share_sessions = ShareSessions::new(Arc::clone(&self.listening.clock));
+        let clients = ClientService { identity, services, gate, share_sessions };
         let served = self.listening.clients.set(clients);
         assert!(served.is_ok(), "the broker starts to serve clients once");
     }
