@@ -16,7 +16,7 @@ use thalweg_protocol::{ErrorCode, LeaderEpoch, Offset, ProducerId, TimestampMs, 
 use thalweg_storage::{CheckedBatch, Repetition};
 
 use self::commits::{Uncommitted, wait};
-use self::permits::{PermittedRound, Unpermitted, append_permitted};
+use self::permits::{Attempted, PermittedRound, Unpermitted, append_permitted};
 use self::queued::{Queued, may_queue};
 use self::refusals::{check_still_leads, foreign, forgotten, not_checked, not_given};
 use self::slots::{Slot, Slots};
@@ -296,7 +296,7 @@ impl Appending {
             let results =
                 append_permitted(&services, &transaction, batches, round, self.timeout).await;
             self.timeout = self.timeout.saturating_sub(services.clock.now().since(asked));
-            for (place, partition, result) in results {
+            for Attempted { place, partition, result } in results {
                 let result = result.and_then(|accepted| self.accept(place, partition, accepted));
                 self.slots.settle(place, result);
             }

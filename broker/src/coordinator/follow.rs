@@ -12,7 +12,7 @@ use tokio::sync::{mpsc, oneshot, watch};
 use tokio_util::sync::CancellationToken;
 
 use super::serving::Job;
-use super::shard::{Queued, Shard};
+use super::shard::{QUEUE_MAX, Queued, Shard};
 use super::shard_options::ShardOptions;
 use crate::cluster::{Image, OFFSETS_TOPIC};
 
@@ -100,8 +100,10 @@ impl Shared {
         for (number, (at, epoch)) in led {
             shards.entry(number).or_insert_with(|| {
                 let stop = CancellationToken::new();
-                let (shard, jobs, is_loaded) =
-                    Shard::new(self.options.clone(), at, epoch, stop.clone());
+                let (jobs, queue) = mpsc::channel(QUEUE_MAX);
+                let (loaded, is_loaded) = watch::channel(false);
+                let shard =
+                    Shard::new(self.options.clone(), at, epoch, queue, loaded, stop.clone());
                 self.control.spawn(shard.run());
                 ShardHandle { at, epoch, jobs, is_loaded, stop }
             });

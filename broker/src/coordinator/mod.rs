@@ -43,6 +43,7 @@ pub use error::CoordinatorError;
 pub use log_ends::{AskLogEnds, BatchRead, LogEnd};
 pub use messages::{Marked, ShardCall, ShardReply};
 pub(crate) use registry::{Handled, Leadership, RegistryCall, RegistryError, SchemaRegistry};
+pub use restored::RestoredOffset;
 pub(crate) use restored::restored_shards;
 pub use service::{Coordinator, CoordinatorOptions, Listing};
 pub use thalweg_groups::*;

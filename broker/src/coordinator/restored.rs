@@ -15,9 +15,17 @@ use thalweg_protocol::{
 
 use super::batches::batches;
 
+/// The offset of a group in one partition, from a backup.
+#[derive(Debug)]
+pub struct RestoredOffset {
+    pub group: Name,
+    pub at: TopicPartition,
+    pub committed: CommittedOffset,
+}
+
 /// The batches of each of `shards` shards, with offsets from 0.
 pub(crate) fn restored_shards(
-    offsets: Vec<(Name, TopicPartition, CommittedOffset)>,
+    offsets: Vec<RestoredOffset>,
     queues: &[(Name, Vec<(TopicPartition, Save)>)],
     shards: usize,
     now: TimestampMs,
@@ -34,7 +42,7 @@ pub(crate) fn restored_shards(
         };
         of_shard.extend(saves.iter().map(record));
     }
-    for (group, at, committed) in offsets {
+    for RestoredOffset { group, at, committed } in offsets {
         let of_shard = records.entry(shard_of(&group, shards)).or_default();
         of_shard.push(Record::Offset(group, at, Some(committed)));
     }

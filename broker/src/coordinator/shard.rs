@@ -80,19 +80,19 @@ struct Opened {
 }
 
 impl Shard {
-    /// Creates a shard for the partition `at`, led here in `epoch`. Also returns the sender for its
-    /// requests, and whether it is loaded.
+    /// Creates a shard for the partition `at`, led here in `epoch`. It takes its requests from
+    /// `jobs`, and shows in `is_loaded` whether it can answer them.
     pub(super) fn new(
         options: ShardOptions,
         at: TopicPartition,
         epoch: LeaderEpoch,
+        jobs: mpsc::Receiver<Job>,
+        is_loaded: watch::Sender<bool>,
         stop: CancellationToken,
-    ) -> (Self, mpsc::Sender<Job>, watch::Receiver<bool>) {
-        let (sender, jobs) = mpsc::channel(QUEUE_MAX);
-        let (is_loaded, loaded) = watch::channel(false);
+    ) -> Self {
         let append_permit = Arc::new(Semaphore::new(1));
         let load_failure = LoadFailure::new(at, options.readiness.clone());
-        let shard = Self {
+        Self {
             options,
             at,
             epoch,
@@ -102,8 +102,7 @@ impl Shard {
             append_permit,
             load_failure,
             failure: None,
-        };
-        (shard, sender, loaded)
+        }
     }
 
     const fn number(&self) -> PartitionIndex {

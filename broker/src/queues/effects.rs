@@ -36,8 +36,19 @@ const LOAD_WAIT: Duration = Duration::from_millis(100);
 /// The size up to which any thread of the pool decompresses a batch. Larger batches take turns.
 const SMALL_BYTES_MAX: usize = 2 * 1024 * 1024;
 
-/// Batches with their aborted transactions.
-type Undecoded = (Bytes, Vec<AbortedTransaction>);
+/// The batches that a read has found.
+struct Undecoded {
+    batches: Bytes,
+    aborted: Vec<AbortedTransaction>,
+}
+
+impl Undecoded {
+    /// Decodes the records from `from` on, or gives the batches back if they are large or damaged.
+    fn decode_small(self, from: Offset) -> Result<Chunk, Self> {
+        let small = Chunk::decode(from, self.batches.clone(), &self.aborted, SMALL_BYTES_MAX);
+        small.map_err(|_| self)
+    }
+}
 
 /// The state of a read after its first turn in the pool.
 enum Begun {
@@ -92,14 +103,10 @@ impl Executor {
     pub(super) async fn read(&self, id: QueuePartitionId, read: Read) -> Result<Chunk, ApiError> {
         let table = Arc::clone(&self.options.table);
         let from = read.from;
-        let decode_small = move |(batches, aborted): Undecoded| {
-            let small = Chunk::decode(from, batches.clone(), &aborted, SMALL_BYTES_MAX);
-            small.map_err(|_| (batches, aborted))
-        };
         let read = move || {
             read_for_queue(&table, id, read).map(|read| match read {
                 QueueRead::Local(batches, aborted) => {
-                    Begun::Decoded(decode_small((batches, aborted)))
+                    Begun::Decoded(Undecoded { batches, aborted }.decode_small(from))
                 }
                 QueueRead::Remote(fetched) => Begun::Remote(fetched),
             })
@@ -108,10 +115,10 @@ impl Executor {
             Begun::Decoded(small) => small,
             Begun::Remote(fetched) => {
                 let loaded = self.load(id.at, fetched).await?;
-                self.options.reads.run(move || decode_small(loaded)).await
+                self.options.reads.run(move || loaded.decode_small(from)).await
             }
         };
-        let (batches, aborted) = match small {
+        let Undecoded { batches, aborted } = match small {
             Ok(chunk) => return Ok(chunk),
             Err(undecoded) => undecoded,
         };
@@ -131,7 +138,8 @@ impl Executor {
         let fill = remote_reads::fill_waiting(cache, &partition, &mut fetched, Purpose::Queue);
         let loading = |_| ApiError::new(ErrorCode::TimedOut, "the records are being loaded");
         timeout(LOAD_WAIT, fill).await.map_err(loading)?.map_err(failed)?;
-        batches_of(&partition, fetched).map_err(failed)
+        let (batches, aborted) = batches_of(&partition, fetched).map_err(failed)?;
+        Ok(Undecoded { batches, aborted })
     }
 
     /// The offset of the first record with this time or a later one.
@@ -154,7 +162,7 @@ impl Executor {
         let (partition, local) = self.options.reads.run(find).await.map_err(failed)?;
         let cache = self.options.cache.as_ref();
         let now = Instant::now();
-        let found = remote_reads::find_offset(cache, &partition, (query, isolation), local, now);
+        let found = remote_reads::find_offset(cache, &partition, query, isolation, local, now);
         let found = found.await.map_err(failed)?;
         Ok(Some(found.offset).filter(|offset| *offset != Offset::NONE))
     }

@@ -148,7 +148,8 @@ impl CatalogWriter {
         &mut self,
         image: &Image,
         now: Monotonic,
-        (time, random): (TimestampMs, u64),
+        time: TimestampMs,
+        random: u64,
     ) -> Option<CatalogStep> {
         let claim = image.tiering().claim();
         if image.controller() != self.me {

@@ -80,7 +80,8 @@ impl<B: Fn(BuildOrder) -> F, F: Future<Output = Result<BuiltObject, String>>> Me
         let mut order = BuildOrder {
             leader_epoch: self.led.epoch,
             offsets: name.first..name.end,
-            name: (name.epoch, self.random),
+            name_epoch: name.epoch,
+            name_random: self.random,
             earlier: self
                 .objects
                 .list_before(chain, name.first)
@@ -101,7 +102,7 @@ impl<B: Fn(BuildOrder) -> F, F: Future<Output = Result<BuiltObject, String>>> Me
         if !object.is_hole() {
             let indexes_keys = object.batch_bytes + u64::from(object.trailer_bytes) < object.bytes;
             order.limits = ObjectLimits { bytes_max: usize::MAX, indexes_keys, ..self.limits };
-            order.name.1 = name.random;
+            order.name_random = name.random;
             if name.first.max(chain.log_start) < local_start {
                 self.check_is_missing(&name.key(chain.partition)).await?;
                 let key = loss_mark(name, local_start).key(chain.partition);

@@ -113,7 +113,8 @@ fn unavailable(partition: &Partition, cause: impl std::fmt::Display) -> Partitio
 pub(crate) async fn find_offset(
     cache: Option<&Cache>,
     partition: &Partition,
-    (query, isolation): (OffsetQuery, Isolation),
+    query: OffsetQuery,
+    isolation: Isolation,
     local: Found,
     began: Instant,
 ) -> Result<Found, PartitionError> {

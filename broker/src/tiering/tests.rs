@@ -70,7 +70,8 @@ fn object_is_stored_once_and_then_committed() {
     assert!(after_check(Ownership::Foreign, &|_| ()).is_empty(), "the store is another's");
     let steps = after_check(Ownership::Owner, &|_| ());
     let [UploadStep::Build(job, order)] = &steps[..] else { panic!("{steps:?}") };
-    assert_eq!(order.name, (LeaderEpoch::new(3), 7), "the name may exist");
+    let name = (order.name_epoch, order.name_random);
+    assert_eq!(name, (LeaderEpoch::new(3), 7), "the name may exist");
     let object = ObjectRef::sample(0, 10, 3);
     let bytes = Bytes::from_static(b"records");
     let list = ObjectList::default().with(object);
@@ -204,7 +205,8 @@ fn deleted_records_are_not_stored_as_a_lost_range() {
     let order = BuildOrder {
         leader_epoch: LeaderEpoch::FIRST,
         offsets: Offset::ZERO..Offset::new(3),
-        name: (LeaderEpoch::FIRST, 7),
+        name_epoch: LeaderEpoch::FIRST,
+        name_random: 7,
         earlier: ObjectList::default(),
         pending_markers: Vec::new(),
         log_start: Offset::ZERO,
@@ -222,7 +224,7 @@ fn attachment_withdraws_the_catalog_from_the_sweep() {
     let mut writer = CatalogWriter::new(image.controller(), Duration::from_secs(30));
     let mut after = |writer: &mut CatalogWriter, records: &[Record]| {
         image = image.with_entry(image.index().next(), image.term(), records).unwrap();
-        drop(writer.next(&image, NOW, (time, 9)));
+        drop(writer.next(&image, NOW, time, 9));
         writer.written().is_some()
     };
     let name = CatalogName { number: 1, random: 9 };
@@ -250,7 +252,7 @@ fn sweep_gets_no_catalog_before_it_is_written() {
     let image = Image::default();
     let mut writer = CatalogWriter::new(image.controller(), Duration::from_secs(30));
     writer.checked(None);
-    let step = writer.next(&image, NOW, (TimestampMs::new(5), 9));
+    let step = writer.next(&image, NOW, TimestampMs::new(5), 9);
     assert!(matches!(step, Some(CatalogStep::Submit(_))), "{step:?}");
     assert!(writer.written().is_none(), "the store lacks the catalog");
 }

@@ -8,7 +8,7 @@ use base64::engine::general_purpose::STANDARD;
 use clap::Args;
 use thalweg_broker::cluster::{Factor, RestoredTopic};
 use thalweg_broker::config::{Defaults, REMOTE_STORAGE_ENABLE};
-use thalweg_broker::coordinator::{CommittedOffset, Name, Save};
+use thalweg_broker::coordinator::{CommittedOffset, Name, RestoredOffset, Save};
 use thalweg_broker::queues::import_save;
 use thalweg_broker::{Restoration, RestoreError};
 use thalweg_client::{BrokerId, LeaderEpoch, Offset, PartitionIndex, TimestampMs};
@@ -189,7 +189,7 @@ fn saves(manifest: &Manifest, queue: &Group) -> Result<Vec<(TopicPartition, Save
     Ok(saves)
 }
 
-fn committed_offsets(manifest: &Manifest) -> Vec<(Name, TopicPartition, CommittedOffset)> {
+fn committed_offsets(manifest: &Manifest) -> Vec<RestoredOffset> {
     let ids: BTreeMap<_, _> = manifest.topics.iter().map(|it| (&it.name, it.id)).collect();
     let mut offsets = Vec::new();
     for group in &manifest.groups {
@@ -202,7 +202,7 @@ fn committed_offsets(manifest: &Manifest) -> Vec<(Name, TopicPartition, Committe
                 metadata: it.metadata.clone(),
                 commit_time: TimestampMs::new(it.commit_time),
             };
-            Some((Name::clone(&name), at, committed))
+            Some(RestoredOffset { group: Name::clone(&name), at, committed })
         }));
     }
     offsets

@@ -117,8 +117,14 @@ async fn complete(
     let found = match (local, services.table.get(item.partition)) {
         (Ok(local), Ok(partition)) => {
             let cache = services.cache.as_ref();
-            let query = (item.query, item.isolation);
-            let found = remote_reads::find_offset(cache, &partition, query, local, began);
+            let found = remote_reads::find_offset(
+                cache,
+                &partition,
+                item.query,
+                item.isolation,
+                local,
+                began,
+            );
             found.await.map_err(Failure::from)
         }
         (Ok(_), Err(error)) => Err(error.into()),

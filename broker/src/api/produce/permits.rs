@@ -31,6 +31,13 @@ pub(super) struct Unpermitted {
     pub(super) batch: Box<CheckedBatch>,
 }
 
+/// The result of such a batch.
+pub(super) struct Attempted {
+    pub(super) place: usize,
+    pub(super) partition: Arc<Partition>,
+    pub(super) result: Result<Accepted, Failure>,
+}
+
 impl Unpermitted {
     fn pair(&self) -> ProducerPair {
         let header = self.batch.header();
@@ -38,15 +45,14 @@ impl Unpermitted {
     }
 }
 
-/// Gets one permit for all batches within `timeout`, and appends them in their order. Returns the
-/// place, the partition and the result of each.
+/// Gets one permit for all batches within `timeout`, and appends them in their order.
 pub(super) async fn append_permitted(
     services: &Services,
     transaction: &Transaction,
     batches: Vec<Unpermitted>,
     PermittedRound { earlier, queue }: PermittedRound,
     timeout: Duration,
-) -> Vec<(usize, Arc<Partition>, Result<Accepted, Failure>)> {
+) -> Vec<Attempted> {
     let Some(pair) = batches.first().map(Unpermitted::pair) else { return Vec::new() };
     let own = batches.iter().filter(|batch| batch.pair() == pair);
     let partitions = own.map(|batch| batch.partition.at()).collect();
@@ -65,7 +71,7 @@ pub(super) async fn append_permitted(
                 partition.try_append_in(Some(&gathering), &batch, leader_epoch, true, now);
             Ok(attempt?.accepted(&partition)?)
         });
-        (place, partition, result)
+        Attempted { place, partition, result }
     };
     batches.into_iter().map(append).collect()
 }

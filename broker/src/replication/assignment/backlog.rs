@@ -9,6 +9,12 @@ use thalweg_protocol::{PartitionIndex, TopicId, TopicPartition};
 
 use super::folders::Removal;
 
+/// The removals that even a small job makes while new logs wait, so that removals advance.
+const REMOVALS_MIN: usize = 2;
+
+/// Such a job makes one more removal for each this many logs that it may have.
+const LOGS_PER_REMOVAL: usize = 32;
+
 #[derive(Default)]
 pub(super) struct Backlog {
     to_remove: BTreeMap<TopicPartition, Removal>,
@@ -82,7 +88,7 @@ impl Backlog {
     fn removals_max(&self, logs_max: usize) -> usize {
         let mut additions = self.to_open.iter().copied().chain(self.creations());
         if additions.any(|at| !self.to_remove.contains_key(&at)) {
-            logs_max.min(logs_max / 32 + 2)
+            logs_max.min(REMOVALS_MIN + logs_max / LOGS_PER_REMOVAL)
         } else {
             logs_max
         }

@@ -30,11 +30,18 @@ struct State {
     evictable: HashMap<IpAddr, BTreeMap<u64, Arc<Notify>>>,
     /// The number of slots in `evictable`.
     count: usize,
-    /// Each address of `evictable`, behind its number of slots and its oldest one. The last is
-    /// evicted next.
-    ranking: BTreeSet<(usize, Reverse<u64>, IpAddr)>,
+    /// Each address of `evictable`. The last loses a slot next.
+    ranking: BTreeSet<Rank>,
     /// How many slots are protected from eviction.
     protected: usize,
+}
+
+/// Orders addresses by their number of slots, and then by the age of their oldest slot.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Rank {
+    slots: usize,
+    oldest: Reverse<u64>,
+    address: IpAddr,
 }
 
 impl State {
@@ -45,7 +52,8 @@ impl State {
         change: impl FnOnce(&mut BTreeMap<u64, Arc<Notify>>) -> T,
     ) -> T {
         let rank = |slots: &BTreeMap<u64, Arc<Notify>>| {
-            slots.keys().next().map(|oldest| (slots.len(), Reverse(*oldest), address))
+            let oldest = Reverse(*slots.keys().next()?);
+            Some(Rank { slots: slots.len(), oldest, address })
         };
         let mut slots = self.evictable.remove(&address).unwrap_or_default();
         if let Some(rank) = rank(&slots) {
@@ -87,8 +95,8 @@ impl ConnectionSlots {
         state.next += 1;
         state.change(address, |slots| slots.insert(number, Arc::clone(evicted)));
         if state.count > self.max
-            && let Some(&(_, Reverse(oldest), greediest)) = state.ranking.last()
-            && let Some(connection) = state.remove(greediest, oldest)
+            && let Some(&greediest) = state.ranking.last()
+            && let Some(connection) = state.remove(greediest.address, greediest.oldest.0)
         {
             connection.notify_one();
         }

@@ -30,7 +30,7 @@ use crate::cluster::{
     RestoredCluster, RestoredTopic, plan_restoration,
 };
 use crate::config::{BrokerConfig, METADATA_FOLDER};
-use crate::coordinator::{CommittedOffset, Name, Save, restored_shards};
+use crate::coordinator::{Name, RestoredOffset, Save, restored_shards};
 use crate::partition::Settings;
 
 const OPEN_FILES_MAX: usize = 128;
@@ -155,7 +155,7 @@ impl Restoration {
         mut self,
         mut topics: Vec<RestoredTopic>,
         mut logs: Vec<RestoredLog>,
-        offsets: Vec<(Name, TopicPartition, CommittedOffset)>,
+        offsets: Vec<RestoredOffset>,
         access: &ExportedAccess,
         settings: &Configs,
     ) -> Result<ClusterId, RestoreError> {

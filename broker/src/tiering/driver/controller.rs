@@ -33,8 +33,9 @@ pub(crate) async fn write_catalogs(options: TieringOptions, written: watch::Send
     loop {
         ticks.next().await;
         loop {
-            let label = (options.clock.wall(), fastrand::u64(..));
-            let step = writer.next(&options.metadata.image(), options.clock.now(), label);
+            let time = options.clock.wall();
+            let random = fastrand::u64(..);
+            let step = writer.next(&options.metadata.image(), options.clock.now(), time, random);
             written.send_replace(writer.written().cloned());
             let Some(step) = step else { break };
             match step {

@@ -9,33 +9,42 @@ use crate::base::Monotonic;
 
 const SAMPLES_MAX: usize = 64;
 
-/// Ends of ranges of offsets, each with a time that is not later than the first sight of the range.
+/// The offsets from the previous sample's end up to `end`.
+#[derive(Debug)]
+struct Sample {
+    end: Offset,
+    /// Not later than the first sight of these offsets.
+    time: Monotonic,
+}
+
 #[derive(Debug, Default)]
-pub(super) struct Arrivals(VecDeque<(Offset, Monotonic)>);
+pub(super) struct Arrivals {
+    samples: VecDeque<Sample>,
+}
 
 impl Arrivals {
     /// Notes that the records below `end` have arrived, and forgets those below `start`.
     pub(super) fn note(&mut self, start: Offset, end: Offset, now: Monotonic) {
-        self.0.retain(|(known, _)| *known > start);
-        if end > self.0.back().map_or(start, |(known, _)| *known) {
-            self.0.push_back((end, now));
+        self.samples.retain(|sample| sample.end > start);
+        if end > self.samples.back().map_or(start, |sample| sample.end) {
+            self.samples.push_back(Sample { end, time: now });
         }
-        if self.0.len() > SAMPLES_MAX {
+        if self.samples.len() > SAMPLES_MAX {
             self.merge_closest();
         }
     }
 
     /// Joins the two ranges that have arrived within the shortest time.
     fn merge_closest(&mut self) {
-        let span = |place: &usize| self.0[place + 2].1.since(self.0[*place].1);
-        let Some(place) = (0..self.0.len() - 2).min_by_key(span) else { return };
-        if let Some((end, _)) = self.0.remove(place + 1) {
-            self.0[place].0 = end;
+        let span = |index: &usize| self.samples[index + 2].time.since(self.samples[*index].time);
+        let Some(index) = (0..self.samples.len() - 2).min_by_key(span) else { return };
+        if let Some(next) = self.samples.remove(index + 1) {
+            self.samples[index].end = next.end;
         }
     }
 
     /// `None` if the offset has not arrived.
     pub(super) fn time_of(&self, offset: Offset) -> Option<Monotonic> {
-        self.0.iter().find(|(end, _)| *end > offset).map(|(_, time)| *time)
+        self.samples.iter().find(|sample| sample.end > offset).map(|sample| sample.time)
     }
 }

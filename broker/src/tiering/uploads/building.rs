@@ -66,8 +66,10 @@ pub struct BuildOrder {
     /// The epoch in which the offsets were uploadable.
     pub leader_epoch: LeaderEpoch,
     pub offsets: Range<Offset>,
-    /// The leader epoch and the random number for its name.
-    pub name: (LeaderEpoch, u64),
+    /// The leader epoch in the object's name, which is an earlier epoch if it is stored again.
+    pub name_epoch: LeaderEpoch,
+    /// The random number in its name.
+    pub name_random: u64,
     pub earlier: ObjectList,
     /// Those of the previous object.
     pub pending_markers: Vec<PendingMarker>,
@@ -112,8 +114,8 @@ impl BuildOrder {
         ObjectRequest {
             topic_name: partition.topic().as_str(),
             offsets: self.offsets.start..end,
-            epoch: self.name.0,
-            random: self.name.1,
+            epoch: self.name_epoch,
+            random: self.name_random,
             earlier: &self.earlier,
             pending_markers: &self.pending_markers,
             log_start: self.log_start,

@@ -195,30 +195,29 @@ impl PartitionUploads {
             }
             Wish::Build { .. } => {
                 self.preparing = Some(job);
-                let earlier = self.earlier.clone().unwrap_or_default();
-                let UploadFacts { epoch: leader_epoch, head, uploadable_end, .. } = self.facts;
-                let mut name = (leader_epoch, random());
-                if planted(Defect::ReuseObjectNames) {
-                    name = (LeaderEpoch::FIRST, 0);
-                }
-                let offsets = self.next_offset()..uploadable_end;
-                let log_start = head.log_start;
-                let last = self.uploads.back().map(|upload| &upload.pending_markers);
-                let pending_markers = last.unwrap_or(&self.facts.pending_markers).clone();
-                UploadStep::Build(
-                    job,
-                    BuildOrder {
-                        leader_epoch,
-                        offsets,
-                        name,
-                        earlier,
-                        pending_markers,
-                        log_start,
-                        limits,
-                    },
-                )
+                UploadStep::Build(job, self.build_order(limits, random()))
             }
         }
+    }
+
+    fn build_order(&self, limits: ObjectLimits, name_random: u64) -> BuildOrder {
+        let facts = &self.facts;
+        let last_markers = self.uploads.back().map(|upload| &upload.pending_markers);
+        let mut order = BuildOrder {
+            leader_epoch: facts.epoch,
+            offsets: self.next_offset()..facts.uploadable_end,
+            name_epoch: facts.epoch,
+            name_random,
+            earlier: self.earlier.clone().unwrap_or_default(),
+            pending_markers: last_markers.unwrap_or(&facts.pending_markers).clone(),
+            log_start: facts.head.log_start,
+            limits,
+        };
+        if planted(Defect::ReuseObjectNames) {
+            order.name_epoch = LeaderEpoch::FIRST;
+            order.name_random = 0;
+        }
+        order
     }
 
     pub(super) fn list_read(&mut self, job: Job, list: Result<ObjectList, String>, now: Monotonic) {

@@ -159,8 +159,9 @@ impl TieringDriver {
     fn control(&mut self, host: &Host<'_>, context: &mut ProcessContext<'_>) {
         let is_writing = self.pending.iter().any(|(_, work)| matches!(work, Work::Catalog(_)));
         if !is_writing && !host.awaits(&Purpose::Catalog) {
-            let label = (host.clock.wall(), context.rng.u64(..));
-            if let Some(step) = self.catalogs.next(host.image, host.now, label) {
+            let step =
+                self.catalogs.next(host.image, host.now, host.clock.wall(), context.rng.u64(..));
+            if let Some(step) = step {
                 self.begin(Work::Catalog(step), host.now, context);
             }
         }
