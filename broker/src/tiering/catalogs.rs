@@ -17,6 +17,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use thalweg_foundation::defects::{Defect, planted};
+use thalweg_foundation::invariant;
+use thalweg_foundation::invariants::Violation;
 use thalweg_protocol::{BrokerId, TimestampMs};
 use thalweg_storage::object::CATALOG_FOLDER;
 use thalweg_tiering::{Cause, Condition, Operation, Part, Store, StoreError};
@@ -238,6 +240,26 @@ impl CatalogWriter {
             self.state = State::Stored(catalog);
             self.due = Monotonic::ZERO;
         }
+    }
+
+    /// Holds after [`Self::next`] with the same image and time.
+    pub fn check_invariants(&self, image: &Image, now: Monotonic) -> Result<(), Violation> {
+        let Self { me, due, interval, .. } = *self;
+        invariant!(due <= now.plus(interval), "no step waits beyond the interval", due, now);
+        let written = self.written.as_ref().map(|catalog| catalog.label().name);
+        let controller = image.controller();
+        let is_idle = matches!(self.state, State::Idle) && written.is_none();
+        invariant!(me == controller || is_idle, "only the controller has catalogs", me, controller);
+        if let State::Begun(catalog) | State::Stored(catalog) = &self.state {
+            let next = catalog.label().name;
+            invariant!(written <= Some(next), "the names of catalogs never fall", written, next);
+        }
+        if let State::Stored(catalog) = &self.state {
+            let stored = catalog.label();
+            let last = image.tiering().claim().begun.last().copied();
+            invariant!(last == Some(stored), "only the last catalog is confirmed", stored, last);
+        }
+        Ok(())
     }
 }
 

@@ -10,6 +10,8 @@ mod tests;
 
 use std::collections::BTreeMap;
 
+use thalweg_foundation::invariant;
+use thalweg_foundation::invariants::Violation;
 use thalweg_protocol::{LeaderEpoch, Offset, TimestampMs, TopicPartition};
 use thalweg_storage::object::ObjectRef;
 use thalweg_storage::{ActivePolicy, Head, RetentionLimits, RetentionState, SegmentAge, expired};
@@ -195,6 +197,11 @@ impl LogStarts {
         let known = self.known.get(&at).filter(|known| known.holds(epoch, head))?;
         Some(head.uploaded_bytes.saturating_sub(known.expired_bytes?))
     }
+
+    /// Visits all partitions, so only tests and the simulator call it.
+    pub fn check_invariants(&self) -> Result<(), Violation> {
+        self.known.iter().try_for_each(|(at, known)| known.check_invariants(*at))
+    }
 }
 
 impl Known {
@@ -230,6 +237,24 @@ impl Known {
         let is_usable = std::mem::take(is_new) || !self.is_outdated;
         let first = Vec::from_iter(oldest.first().copied());
         is_usable.then(|| std::mem::replace(oldest, first))
+    }
+
+    fn check_invariants(&self, at: TopicPartition) -> Result<(), Violation> {
+        let Self { head, expired_bytes, .. } = *self;
+        invariant!(head.last.is_some(), "only a head with objects has a list", at, head);
+        match &self.list {
+            List::Reading => {}
+            List::Failed => {
+                invariant!(expired_bytes.is_none(), "a failed read leaves no size", at);
+            }
+            List::Read { oldest, is_new } => {
+                let has_size = expired_bytes.is_some_and(|bytes| bytes <= head.uploaded_bytes);
+                invariant!(has_size, "expired bytes were uploaded", at, expired_bytes, head);
+                let kept = oldest.len();
+                invariant!(*is_new || kept <= 1, "a round keeps only the oldest object", at, kept);
+            }
+        }
+        Ok(())
     }
 }
 

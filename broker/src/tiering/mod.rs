@@ -14,7 +14,8 @@
 //!
 //! Invariants: local retention deletes only records that the newest catalog lists; an object is
 //! deleted only by a sweep, and only when no catalog will need it again; a cluster that does not
-//! know the newest catalog changes nothing in the store.
+//! know the newest catalog changes nothing in the store. Each planner that keeps a state has a
+//! `check_invariants`, which its tests and the simulator call after every step.
 
 mod catalogs;
 mod driver;

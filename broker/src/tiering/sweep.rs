@@ -22,6 +22,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::{BoxFuture, join_all};
+use thalweg_foundation::invariant;
+use thalweg_foundation::invariants::Violation;
 use thalweg_protocol::{PartitionIndex, TimestampMs, TopicId, TopicPartition};
 use thalweg_storage::object::{CATALOG_FOLDER, ObjectName, SCHEMAS_FOLDER};
 use thalweg_tiering::{Objects, Store, StoreError, object_names};
@@ -140,6 +142,17 @@ impl Sweeper {
             }
             run.result
         })
+    }
+
+    /// Holds after each sweep. Visits all partitions, so only tests and the simulator call it.
+    pub fn check_invariants(&self) -> Result<(), Violation> {
+        let SweepOptions { hold, listing_period } = self.options;
+        let has_hold = self.take_overs.hold_end(hold).is_some();
+        invariant!(has_hold || !self.was_held, "only a take-over holds the sweep", hold);
+        for (at, examined) in &self.examined {
+            examined.check_invariants(*at, listing_period)?;
+        }
+        self.take_overs.check_invariants()
     }
 }
 
@@ -318,4 +331,19 @@ impl Run<'_> {
 #[expect(clippy::needless_pass_by_value, reason = "an argument of `map_err`")]
 fn in_words(error: StoreError) -> String {
     error.to_string()
+}
+
+#[cfg(test)]
+mod tests {
+    use thalweg_foundation::invariants::panic_on_this_thread;
+
+    use super::*;
+
+    #[test]
+    #[should_panic(expected = "only a take-over holds the sweep")]
+    fn hold_without_a_take_over_is_a_violation() {
+        panic_on_this_thread();
+        let options = SweepOptions { hold: Duration::from_secs(1), listing_period: 1 };
+        Sweeper { was_held: true, ..Sweeper::new(options) }.check_invariants().unwrap();
+    }
 }

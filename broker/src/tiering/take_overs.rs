@@ -14,6 +14,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::time::Duration;
 
+use thalweg_foundation::invariant;
+use thalweg_foundation::invariants::Violation;
 use thalweg_protocol::{LeaderEpoch, Offset, TimestampMs, TopicPartition};
 use thalweg_storage::object::{CATALOG_FOLDER, ObjectName};
 use thalweg_tiering::{Store, StoreError};
@@ -114,5 +116,15 @@ impl TakeOvers {
     pub fn spares(&self, at: TopicPartition, name: &ObjectName) -> bool {
         let mut spared = self.spared.get(&at).into_iter().flatten();
         spared.any(|spared| name.epoch <= spared.epoch && spared.offsets.contains(&name.end))
+    }
+
+    pub(super) fn check_invariants(&self) -> Result<(), Violation> {
+        let Self { era, time, .. } = *self;
+        let is_empty = time.is_none() && self.kept_catalogs.is_empty() && self.spared.is_empty();
+        invariant!(era > 0 || is_empty, "the first era follows no take-over", era, time);
+        for kept in &self.kept_catalogs {
+            invariant!(kept.era() <= era, "no kept catalog is of a later era", kept, era);
+        }
+        Ok(())
     }
 }

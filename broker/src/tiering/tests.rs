@@ -7,9 +7,11 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use thalweg_foundation::defects::Defect;
+use thalweg_foundation::invariants::panic_on_this_thread;
 use thalweg_harness::assert_caught;
 use thalweg_protocol::{
-    DirectoryId, LeaderEpoch, Offset, PartitionIndex, TimestampMs, TopicId, TopicPartition,
+    BrokerId, DirectoryId, LeaderEpoch, Offset, PartitionIndex, TimestampMs, TopicId,
+    TopicPartition,
 };
 use thalweg_storage::object::{BuiltObject, ObjectLimits, ObjectList, ObjectRef};
 use thalweg_storage::{Head, RetentionLimits};
@@ -59,13 +61,21 @@ fn planner(partitions: i32) -> Uploads {
     uploads
 }
 
+/// The steps that are due. Checks the invariants before and after.
+fn next_steps(uploads: &mut Uploads, now: Monotonic) -> Vec<UploadStep> {
+    uploads.check_invariants().unwrap();
+    let steps = uploads.next(now, &mut || 7);
+    uploads.check_invariants().unwrap();
+    steps
+}
+
 #[test]
 fn object_is_stored_once_and_then_committed() {
     let mut uploads = planner(1);
     let mut after_check = |ownership, before: &dyn Fn(&mut Uploads)| {
         before(&mut uploads);
         uploads.checked(Some(ownership), NOW);
-        uploads.next(NOW, &mut || 7)
+        next_steps(&mut uploads, NOW)
     };
     assert!(after_check(Ownership::Foreign, &|_| ()).is_empty(), "the store is another's");
     let steps = after_check(Ownership::Owner, &|_| ());
@@ -123,10 +133,14 @@ fn partitions_take_turns_between_two_observations() {
         }
         steps.extend(uploads.next(NOW, &mut || 7));
         assert!(steps.iter().filter(|it| matches!(it, UploadStep::Build(..))).count() <= 2);
+        // A check visits all partitions.
+        if built.len().is_multiple_of(100) {
+            uploads.check_invariants().unwrap();
+        }
     }
     assert_eq!(built, (0..1_000).map(partition).collect::<Vec<_>>());
     uploads.checked(Some(Ownership::Owner), NOW);
-    let steps = uploads.next(NOW, &mut || 7);
+    let steps = next_steps(&mut uploads, NOW);
     assert!(matches!(&steps[..], [UploadStep::Commit(parts)] if parts.len() == 1_000));
 }
 
@@ -149,7 +163,7 @@ fn hanging_builds_hold_up_only_their_directory() {
     let mut uploads = planner(4);
     uploads.checked(Some(Ownership::Owner), NOW);
     let mut builds = |seconds| -> Vec<_> {
-        let steps = uploads.next(NOW.plus(Duration::from_secs(seconds)), &mut || 7).into_iter();
+        let steps = next_steps(&mut uploads, NOW.plus(Duration::from_secs(seconds))).into_iter();
         let built = |step| if let UploadStep::Build(job, _) = step { Some(job) } else { None };
         steps.filter_map(built).map(|job| job.partition).collect()
     };
@@ -225,6 +239,7 @@ fn attachment_withdraws_the_catalog_from_the_sweep() {
     let mut after = |writer: &mut CatalogWriter, records: &[Record]| {
         image = image.with_entry(image.index().next(), image.term(), records).unwrap();
         drop(writer.next(&image, NOW, time, 9));
+        writer.check_invariants(&image, NOW).unwrap();
         writer.written().is_some()
     };
     let name = CatalogName { number: 1, random: 9 };
@@ -253,8 +268,31 @@ fn sweep_gets_no_catalog_before_it_is_written() {
     let mut writer = CatalogWriter::new(image.controller(), Duration::from_secs(30));
     writer.checked(None);
     let step = writer.next(&image, NOW, TimestampMs::new(5), 9);
+    writer.check_invariants(&image, NOW).unwrap();
     assert!(matches!(step, Some(CatalogStep::Submit(_))), "{step:?}");
     assert!(writer.written().is_none(), "the store lacks the catalog");
+}
+
+#[test]
+#[should_panic(expected = "a partition awaits only its running jobs")]
+fn lost_result_of_a_build_is_a_violation() {
+    panic_on_this_thread();
+    let mut uploads = planner(1);
+    uploads.checked(Some(Ownership::Owner), NOW);
+    let steps = uploads.next(NOW, &mut || 7);
+    let [UploadStep::Build(job, _)] = &steps[..] else { panic!("{steps:?}") };
+    // The result goes to the wrong method, so the partition would wait forever.
+    uploads.stored(*job, Ok(()), NOW);
+    uploads.check_invariants().unwrap();
+}
+
+#[test]
+#[should_panic(expected = "only the controller has catalogs")]
+fn catalog_of_another_broker_is_a_violation() {
+    panic_on_this_thread();
+    let mut writer = CatalogWriter::new(BrokerId::new(7), Duration::from_secs(30));
+    writer.checked(None);
+    writer.check_invariants(&Image::default(), NOW).unwrap();
 }
 
 #[test]

@@ -22,6 +22,8 @@ use std::ops::Bound;
 use std::time::Duration;
 
 use thalweg_foundation::defects::{Defect, planted};
+use thalweg_foundation::invariant;
+use thalweg_foundation::invariants::Violation;
 use thalweg_protocol::{DirectoryId, TopicPartition};
 use thalweg_storage::object::{BuiltObject, ObjectLimits, ObjectList};
 use thalweg_tiering::Chain;
@@ -285,5 +287,24 @@ impl Uploads {
 
     pub fn backlogs(&self, now: Monotonic) -> BTreeMap<TopicPartition, Backlog> {
         self.partitions.iter().map(|(at, partition)| (*at, partition.backlog(now))).collect()
+    }
+
+    /// Visits all partitions, so only tests and the simulator call it.
+    pub fn check_invariants(&self) -> Result<(), Violation> {
+        let Self { is_owner, is_commit_due, .. } = *self;
+        invariant!(is_owner || !is_commit_due, "only the store's owner commits", is_owner);
+        let jobs = self.running.len();
+        invariant!(jobs <= JOBS_MAX, "jobs are bounded", jobs);
+        for at in &self.due {
+            invariant!(self.partitions.contains_key(at), "only led partitions await a build", at);
+        }
+        for (at, partition) in &self.partitions {
+            for job in partition.jobs() {
+                let is_running = job.partition == *at && self.running.contains_key(&job);
+                invariant!(is_running, "a partition awaits only its running jobs", at, job);
+            }
+            partition.check_invariants()?;
+        }
+        Ok(())
     }
 }

@@ -1,5 +1,6 @@
 //! Retention over objects and local records, with and without the list of objects.
 
+use thalweg_foundation::invariants::panic_on_this_thread;
 use thalweg_protocol::{LeaderEpoch, Offset, PartitionIndex, TimestampMs, TopicId, TopicPartition};
 use thalweg_storage::object::{ObjectName, ObjectRef};
 use thalweg_storage::{Head, RetentionLimits, SegmentAge, Suspicion};
@@ -51,6 +52,7 @@ fn facts(ms: Option<i64>, bytes: Option<u64>) -> RetentionFacts {
 /// The log start that a round asks for, and the number of lists that it reads.
 fn round(starts: &mut LogStarts, facts: &RetentionFacts, now: i64) -> (Option<i64>, usize) {
     let round = starts.round(std::slice::from_ref(facts), Some(TimestampMs::new(now)));
+    starts.check_invariants().unwrap();
     (round.raises.first().map(|raise| raise.log_start.get()), round.reads.len())
 }
 
@@ -58,7 +60,9 @@ fn round(starts: &mut LogStarts, facts: &RetentionFacts, now: i64) -> (Option<i6
 fn with_list(facts: &RetentionFacts, objects: Option<Vec<ObjectRef>>) -> LogStarts {
     let mut starts = LogStarts::default();
     let chain = starts.round(std::slice::from_ref(facts), Some(TimestampMs::new(0))).reads[0];
+    starts.check_invariants().unwrap();
     starts.list_read(&chain, objects.map(|objects| Oldest { objects, ..Oldest::default() }));
+    starts.check_invariants().unwrap();
     starts
 }
 
@@ -161,6 +165,7 @@ fn size_stays_known_while_suspicions_come_and_go() {
     }
     let oldest = Oldest { objects: [10, 20].map(object).into(), ..Oldest::default() };
     starts.list_read(&Chain::of(AT, &head).unwrap(), Some(oldest));
+    starts.check_invariants().unwrap();
     assert_eq!(round(&mut starts, &suspected, 0), (None, 1), "objects may have been mended");
     assert_eq!(starts.remote_bytes(AT, trusted.epoch, &head), Some(200));
 }
@@ -180,4 +185,13 @@ fn gap_expires_only_as_the_oldest_object() {
     assert_eq!(round(&mut starts, &facts, 0), (Some(10), 0));
     let mut starts = with_list(&facts, Some(vec![object(0), gap(10), object(20)]));
     assert_eq!(round(&mut starts, &facts, 0), (None, 0));
+}
+
+#[test]
+#[should_panic(expected = "a failed read leaves no size")]
+fn size_without_a_list_is_a_violation() {
+    panic_on_this_thread();
+    let mut starts = with_list(&facts(None, None), None);
+    starts.known.get_mut(&AT).unwrap().expired_bytes = Some(0);
+    starts.check_invariants().unwrap();
 }

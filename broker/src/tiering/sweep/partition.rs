@@ -6,6 +6,8 @@
 use std::collections::BTreeSet;
 
 use thalweg_foundation::defects::{Defect, planted};
+use thalweg_foundation::invariant;
+use thalweg_foundation::invariants::Violation;
 use thalweg_protocol::{LeaderEpoch, Offset, TopicPartition};
 use thalweg_storage::Head;
 use thalweg_storage::object::{ObjectName, ObjectRef};
@@ -31,6 +33,17 @@ impl Examined {
     /// on average.
     pub(super) fn is_listing_due(&self, period: usize) -> bool {
         self.sweeps >= period.max(self.listed / OBJECTS_PER_REQUEST)
+    }
+
+    pub(super) fn check_invariants(
+        &self,
+        at: TopicPartition,
+        period: usize,
+    ) -> Result<(), Violation> {
+        let Self { sweeps, listed, .. } = *self;
+        let sweeps_max = period.max(listed / OBJECTS_PER_REQUEST).max(1);
+        invariant!((1..=sweeps_max).contains(&sweeps), "no listing is overdue", at, sweeps, listed);
+        Ok(())
     }
 }
 

@@ -3,6 +3,8 @@
 
 use std::collections::VecDeque;
 
+use thalweg_foundation::invariant;
+use thalweg_foundation::invariants::Violation;
 use thalweg_protocol::Offset;
 
 use crate::base::Monotonic;
@@ -46,5 +48,13 @@ impl Arrivals {
     /// `None` if the offset has not arrived.
     pub(super) fn time_of(&self, offset: Offset) -> Option<Monotonic> {
         self.samples.iter().find(|sample| sample.end > offset).map(|sample| sample.time)
+    }
+
+    pub(super) fn check_invariants(&self) -> Result<(), Violation> {
+        let samples = &self.samples;
+        invariant!(samples.len() <= SAMPLES_MAX, "arrivals are bounded", samples);
+        let ascend = samples.iter().is_sorted_by(|one, next| one.end < next.end);
+        invariant!(ascend, "arrivals are in the order of their offsets", samples);
+        Ok(())
     }
 }

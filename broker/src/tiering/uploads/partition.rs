@@ -8,6 +8,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use thalweg_foundation::defects::{Defect, planted};
+use thalweg_foundation::invariant;
+use thalweg_foundation::invariants::Violation;
 use thalweg_protocol::{DirectoryId, LeaderEpoch, Offset};
 use thalweg_storage::object::{BuiltObject, ObjectLimits, ObjectList, ObjectRef, PendingMarker};
 use thalweg_tiering::Chain;
@@ -305,5 +307,29 @@ impl PartitionUploads {
             age: since.map_or(Duration::ZERO, |since| now.since(since)),
             problem: self.problem.clone(),
         }
+    }
+
+    /// The jobs whose results it awaits.
+    pub(super) fn jobs(&self) -> impl Iterator<Item = Job> {
+        self.uploads.iter().filter_map(|upload| upload.job).chain(self.preparing)
+    }
+
+    pub(super) fn check_invariants(&self) -> Result<(), Violation> {
+        let at = self.facts.partition;
+        let count = self.uploads.len();
+        invariant!(count <= UNCOMMITTED_MAX, "uncommitted objects are bounded", at, count);
+        let mut end = self.facts.head.remote_end;
+        for upload in &self.uploads {
+            let name = upload.object.name;
+            invariant!(name.first == end, "objects follow the head without a gap", at, name, end);
+            let is_sent_again = upload.job.is_some() && upload.content.is_none();
+            invariant!(!is_sent_again, "a stored object has no job", at, name);
+            end = name.end;
+        }
+        if count > 0 {
+            let list_end = self.earlier.as_ref().and_then(ObjectList::end);
+            invariant!(list_end == Some(end), "the list has the last object", at, list_end, end);
+        }
+        self.arrivals.check_invariants()
     }
 }

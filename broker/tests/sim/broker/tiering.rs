@@ -98,17 +98,26 @@ impl TieringDriver {
         }
         for (_, work) in due {
             self.execute(work, host, context);
+            self.check_invariants();
         }
         if now >= self.next_tick {
             self.next_tick = now.plus(TICK);
             self.observe(host, context);
+            self.check_invariants();
         }
         for step in self.uploads.next(now, &mut || context.rng.u64(..)) {
             self.begin(Work::Upload(Box::new(step)), now, context);
         }
+        self.uploads.check_invariants().unwrap();
         if host.objects.is_some() {
             self.control(host, context);
         }
+    }
+
+    fn check_invariants(&self) {
+        self.uploads.check_invariants().unwrap();
+        self.starts.check_invariants().unwrap();
+        self.sweeper.check_invariants().unwrap();
     }
 
     fn begin(&mut self, work: Work, now: Monotonic, context: &mut ProcessContext<'_>) {
@@ -161,6 +170,7 @@ impl TieringDriver {
         if !is_writing && !host.awaits(&Purpose::Catalog) {
             let step =
                 self.catalogs.next(host.image, host.now, host.clock.wall(), context.rng.u64(..));
+            self.catalogs.check_invariants(host.image, host.now).unwrap();
             if let Some(step) = step {
                 self.begin(Work::Catalog(step), host.now, context);
             }
