@@ -2,7 +2,6 @@
 
 mod access;
 mod backup;
-mod broker_settings;
 mod cluster;
 mod copied_offsets;
 mod group_details;
@@ -13,7 +12,6 @@ mod jobs;
 mod membership;
 mod mirrors;
 mod moves;
-mod problems;
 mod queues;
 mod registry;
 mod remote;
@@ -36,7 +34,6 @@ use thalweg_protocol::{
 
 pub use access::{AlteredAccess, BrokerSecurity};
 pub use backup::{BatchPosition, StoredBatches};
-pub use broker_settings::BrokerSetting;
 pub use cluster::{LeaderChoice, OfflineReplica};
 pub use copied_offsets::CopiedOffset;
 pub use group_details::{GroupDetails, QueuePartition};
@@ -47,7 +44,6 @@ pub use jobs::{JobChange, JobList, JobQuery, LetterRef, UnfinishedJob};
 pub use membership::VoterChoice;
 pub use mirrors::{MirrorAppend, MirrorEnds, MirrorError};
 pub use moves::{AlterCluster, PartitionMove};
-pub use problems::{ClusterProblem, ClusterProblems};
 pub use queues::{GroupSetting, NewQueue, QueueEntries};
 pub use registry::RegistryResponse;
 pub use remote::{
@@ -55,14 +51,15 @@ pub use remote::{
     RemoteDamage, RemoteStatus, RemoteSweep, RemoteVerification, ReplacedOffsets, StoredCatalog,
     StoredCatalogs,
 };
-pub use survey::{BrokerClock, ClusterSurvey};
-pub use topic::{AlterTopic, CompactionStatus, CreatedTopic, ListedOffset, NewTopic, TopicListing};
+pub use survey::{BrokerClock, BrokerSetting, ClusterProblem, ClusterProblems, ClusterSurvey};
+pub use topic::{AlterTopic, CompactionStatus, CreatedTopic, NewTopic, TopicListing};
 pub use transactions::TransactionListing;
 
+use crate::client::Client;
 use crate::error::{AdminError, ConfigError};
 use crate::metadata::Topic;
 use crate::record::Partition;
-use crate::router::{Router, Target, only};
+use crate::router::{ListedOffset, Router, Target, only};
 
 /// The most topics that a listing describes in one request, so that the response stays small.
 const DESCRIBED_MAX: usize = 500;
@@ -73,10 +70,24 @@ const DESCRIBED_MAX: usize = 500;
 /// [`api_timeout`](crate::ClientBuilder::api_timeout) has passed.
 #[derive(Clone, Debug)]
 pub struct Admin {
-    pub(crate) router: Arc<Router>,
+    router: Arc<Router>,
     /// After a [survey](Self::survey), the addresses of the brokers that are worth asking, the best
     /// first.
     among: Option<Arc<[Arc<str>]>>,
+}
+
+impl Client {
+    /// Administration of topics, groups and the cluster.
+    pub fn admin(&self) -> Admin {
+        Admin::new(Arc::clone(self.router()))
+    }
+}
+
+impl From<&Admin> for Client {
+    /// The client whose connections and options the handle shares.
+    fn from(admin: &Admin) -> Self {
+        Self::new(Arc::clone(&admin.router))
+    }
 }
 
 impl Admin {

@@ -1,14 +1,13 @@
 //! The client, which producers, consumers and admins share.
 //!
-//! `Client::producer` and `Client::consumer` are in `producer/builder.rs` and
-//! `consumer/builder.rs`, `Client::search` is in `search/builder.rs`.
+//! Each module above this file adds the method that creates its handle: `Client::admin` is in
+//! `admin.rs`, `Client::producer` in `producer/builder.rs`, and so on.
 
 use std::fmt;
 use std::sync::Arc;
 
-use crate::admin::Admin;
 use crate::config::{ClientBuilder, ClientOptions, check};
-use crate::connection::ClientStats;
+use crate::connection_events::ClientStats;
 use crate::error::ConfigError;
 use crate::router::{Router, Waiting};
 use crate::tls::LoadedTls;
@@ -33,13 +32,8 @@ impl Client {
         ClientBuilder::default()
     }
 
-    fn with_options(options: Arc<ClientOptions>) -> Self {
-        Self { router: Arc::new(Router::new(options)) }
-    }
-
-    /// Administration of topics, groups and the cluster.
-    pub fn admin(&self) -> Admin {
-        Admin::new(self.router.clone())
+    pub(crate) const fn new(router: Arc<Router>) -> Self {
+        Self { router }
     }
 
     /// The operation that has waited longest for a response. An application can show it to explain
@@ -68,14 +62,8 @@ impl ClientBuilder {
         check(&self.options)?;
         let events = self.options.events.with_new_counters();
         let tls = self.tls.map(LoadedTls::load).transpose()?;
-        Ok(Client::with_options(Arc::new(ClientOptions { events, tls, ..self.options })))
-    }
-}
-
-impl From<&Admin> for Client {
-    /// The client whose connections and options the handle shares.
-    fn from(admin: &Admin) -> Self {
-        Self { router: Arc::clone(&admin.router) }
+        let options = Arc::new(ClientOptions { events, tls, ..self.options });
+        Ok(Client::new(Arc::new(Router::new(options))))
     }
 }
 

@@ -1,13 +1,15 @@
 //! The options of a client and their validation.
 
-use std::fmt::Display;
+use std::fmt::{self, Display};
 use std::io;
+use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::{BoxFuture, FutureExt};
 use thalweg_tls::Stream;
 
 use crate::auth::{Credentials, PasswordMechanism, TokenProvider};
-use crate::connection::{ConnectionEvent, ConnectionEvents, Dialer};
+use crate::connection_events::{ConnectionEvent, ConnectionEvents};
 use crate::error::ConfigError;
 use crate::tls::{LoadedTls, Tls};
 
@@ -334,6 +336,31 @@ pub(crate) fn duration(
 ) -> Result<(), ConfigError> {
     let found = u64::try_from(found.as_millis()).unwrap_or(u64::MAX);
     in_range(option, found, ms_min, u64::from(u32::MAX))
+}
+
+type Dialing = BoxFuture<'static, io::Result<Stream>>;
+
+/// Opens a stream to the broker that advertises an address, in place of the client's own way.
+#[derive(Clone)]
+pub(crate) struct Dialer(Arc<dyn Fn(String) -> Dialing + Send + Sync>);
+
+impl Dialer {
+    pub(crate) fn new<F>(dial: impl Fn(String) -> F + Send + Sync + 'static) -> Self
+    where
+        F: Future<Output = io::Result<Stream>> + Send + 'static,
+    {
+        Self(Arc::new(move |address| dial(address).boxed()))
+    }
+
+    pub(crate) fn dial(&self, address: &str) -> Dialing {
+        (self.0)(address.to_owned())
+    }
+}
+
+impl fmt::Debug for Dialer {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Dialer")
+    }
 }
 
 #[cfg(test)]

@@ -9,8 +9,6 @@
 //! missed deadline the connection is closed, so that a late response cannot be taken for another
 //! one; a response above the size limit is refused before memory is allocated for it.
 
-mod dialer;
-mod events;
 mod handshake;
 mod io;
 mod login;
@@ -30,9 +28,6 @@ use thalweg_protocol::frame::{decode_body, request_frame};
 use thalweg_protocol::native::{Api, HandshakeResponse, Request, RequestHeader, Tags};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 
-pub(crate) use dialer::Dialer;
-pub(crate) use events::ConnectionEvents;
-pub use events::{ClientStats, ConnectionEvent};
 pub(crate) use handshake::open;
 
 use crate::clock::{Instant, millis, now};

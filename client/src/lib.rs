@@ -73,6 +73,7 @@ mod client;
 mod clock;
 mod config;
 mod connection;
+mod connection_events;
 mod consumer;
 mod error;
 mod latency;
@@ -121,17 +122,17 @@ pub use admin::{
     BrokerSecurity, BrokerSetting, BrokerStore, ClusterProblem, ClusterProblems, ClusterSurvey,
     CompactionStatus, CopiedOffset, CreatedTopic, GroupDetails, GroupListing, GroupSetting,
     HiddenOffsets, JobChange, JobList, JobOutcome, JobQuery, JobState, LeaderChoice, LetterRef,
-    ListedOffset, MirrorAppend, MirrorEnds, MirrorError, NewQueue, NewTopic, OfflineReplica,
-    PartitionMove, PartitionTiers, PlannedReset, QueueEntries, QueueLimit, QueuePartition,
-    RegistryResponse, RemoteAttachment, RemoteCatalog, RemoteDamage, RemoteStatus, RemoteSweep,
-    RemoteVerification, ReplacedOffsets, ResetTo, StableEnd, StoredBatches, StoredCatalog,
-    StoredCatalogs, TopicListing, TransactionListing, UnfinishedJob, VoterChoice,
+    MirrorAppend, MirrorEnds, MirrorError, NewQueue, NewTopic, OfflineReplica, PartitionMove,
+    PartitionTiers, PlannedReset, QueueEntries, QueueLimit, QueuePartition, RegistryResponse,
+    RemoteAttachment, RemoteCatalog, RemoteDamage, RemoteStatus, RemoteSweep, RemoteVerification,
+    ReplacedOffsets, ResetTo, StableEnd, StoredBatches, StoredCatalog, StoredCatalogs,
+    TopicListing, TransactionListing, UnfinishedJob, VoterChoice,
 };
 pub use attendance::VoterAttendance;
 pub use auth::PasswordMechanism;
 pub use client::Client;
 pub use config::{Addresses, ClientBuilder};
-pub use connection::{ClientStats, ConnectionEvent};
+pub use connection_events::{ClientStats, ConnectionEvent};
 pub use consumer::{
     AssignedPartition, BatchRecordIter, BatchRecords, CommitError, CommitOffset, Committed,
     Committer, ConsumedBatch, ConsumedRecord, Consumer, ConsumerBuilder, Event, FailedCommit,
@@ -147,7 +148,7 @@ pub use queue::{
     QueueMembership, Verdict, Worker, WorkerBuilder,
 };
 pub use record::{Partition, Record};
-pub use router::Waiting;
+pub use router::{ListedOffset, Waiting};
 pub use search::{
     GapReason, Search, SearchBuilder, SearchCursor, SearchGap, SearchPage, SearchProgress,
 };

@@ -15,7 +15,8 @@ use thalweg_protocol::native::{Purpose, Request};
 
 use crate::clock::{millis, now};
 use crate::config::ClientOptions;
-use crate::connection::{Connection, ConnectionEvent, Watcher, open};
+use crate::connection::{Connection, Watcher, open};
+use crate::connection_events::ConnectionEvent;
 use crate::error::CallError;
 use crate::latency::Latency;
 use crate::retry::Breaker;

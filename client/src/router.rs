@@ -31,6 +31,7 @@ use attempts::Attempts;
 pub(crate) use attempts::UNKNOWN_TOPIC_GRACE;
 pub(crate) use coordinator::CoordinatorLink;
 pub(crate) use failover::{Call, CoordinatorKey, LedPartition, Role};
+pub use offsets::ListedOffset;
 pub(crate) use offsets::only;
 pub(crate) use refresh::{Refresh, RefreshStep};
 pub use waiting::Waiting;

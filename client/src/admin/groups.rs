@@ -17,7 +17,8 @@ use thalweg_protocol::{
 use super::group_details::GroupDetails;
 use super::{Admin, name};
 use crate::consumer::{
-    CommitError, CommitOffset, Committed, FailedCommit, GroupPartition, StartAt, resolve,
+    CommitError, CommitOffset, Committed, FailedCommit, GroupPartition, StartAt, committed_in,
+    resolve,
 };
 use crate::error::{AdminError, ConsumeError};
 use crate::record::Partition;
@@ -353,7 +354,7 @@ impl Admin {
         to: ResetTo,
     ) -> Result<PlannedReset, AdminError> {
         let router = &self.router;
-        let before = router.committed(group, topic, partition).await?.map(|one| one.offset);
+        let before = committed_in(router, group, topic, partition).await?.map(|one| one.offset);
         let isolation = Isolation::ReadUncommitted;
         let find = |query| router.list_offset(topic, partition, query, isolation);
         let log_start = find(OffsetQuery::Earliest).await?.offset;

@@ -2,6 +2,7 @@
 //!
 //! A sick broker may be silent, or answer with outdated metadata. So the survey takes the newest
 //! description, and waits only briefly for brokers that this description shows as fenced or sick.
+//! Its result then serves the questions about the cluster's problems and the brokers' settings.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -11,8 +12,9 @@ use futures_util::future::join_all;
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use thalweg_protocol::BrokerId;
 use thalweg_protocol::native::{
-    CheckClusterRequest, CheckClusterResponse, DescribeClusterRequest, DescribeClusterResponse,
-    DescribeTopicsRequest, DescribedBroker, DescribedConfig,
+    AppliedSetting, BrokerSettingsRequest, CheckClusterRequest, CheckClusterResponse,
+    DescribeClusterRequest, DescribeClusterResponse, DescribeTopicsRequest, DescribedBroker,
+    DescribedConfig, Finding, ListProblemsRequest, ListedProblem,
 };
 use tokio::time::timeout_at;
 
@@ -20,7 +22,7 @@ use super::Admin;
 use super::cluster::ANSWER_MAX;
 use crate::attendance::responder;
 use crate::clock::{now, wall_clock};
-use crate::error::AdminError;
+use crate::error::{AdminError, CallError};
 use crate::metadata::address;
 
 /// The least time for a fenced or sick broker to answer.
@@ -64,6 +66,39 @@ struct Answer {
     clock: Option<BrokerClock>,
 }
 
+/// Brokers that support this metadata version know the request.
+const LISTED_SINCE: u16 = 6;
+
+/// The result of a check of the cluster.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ClusterProblems {
+    /// The problems, and then the warnings.
+    pub problems: Vec<ClusterProblem>,
+    /// The number of mirrors, including those that the user may not see. The brokers do not check
+    /// their copiers. `None` from brokers up to 0.3.0.
+    pub mirrors: Option<u32>,
+}
+
+/// Something that an operator should solve or know of. Brokers up to 0.3.0 report no broker, remedy
+/// or topics.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ClusterProblem {
+    /// Its kind, for programs, such as `no-majority`. Later releases may add kinds.
+    pub code: String,
+    /// Whether the check passes despite it.
+    pub is_warning: bool,
+    /// The broker that has the problem, unless it concerns several.
+    pub broker: Option<BrokerId>,
+    /// A message for people.
+    pub message: String,
+    /// The steps that solve the problem.
+    pub remedy: Option<String>,
+    /// Up to 1,000 of the affected topics that the user may describe.
+    pub topics: Vec<String>,
+}
+
 impl ClusterSurvey {
     /// Like [`Admin::check_cluster`], without another survey.
     pub async fn check(&self, stop: Option<BrokerId>) -> Result<CheckClusterResponse, AdminError> {
@@ -96,6 +131,49 @@ impl ClusterSurvey {
             topics.into_iter().map(|topic| topic.error.is_none().then_some(topic.configs));
         Some((broker.id, settings.collect::<Option<_>>()?))
     }
+
+    /// Like [`Self::check`], with the remedy, the broker and the topics of each finding.
+    pub async fn problems(&self, stop: Option<BrokerId>) -> Result<ClusterProblems, AdminError> {
+        let addresses = self.addresses_that_list();
+        if !addresses.is_empty() {
+            let admin = self.admin.among(addresses);
+            let request = ListProblemsRequest { stop };
+            let accept = |response, _| Ok(response);
+            match admin.router.ask_cluster("check the cluster", admin.any(), &request, accept).await
+            {
+                Ok(response) => {
+                    let problems = response.problems.into_iter().map(listed).collect();
+                    return Ok(ClusterProblems { problems, mirrors: Some(response.mirrors) });
+                }
+                Err(AdminError::Unreachable { last: CallError::Unsupported { .. }, .. }) => {}
+                Err(error) => return Err(error),
+            }
+        }
+        self.check(stop).await.map(of_older_release)
+    }
+
+    /// Leaves out older brokers, which would not ask the other brokers for their problems.
+    fn addresses_that_list(&self) -> Vec<Arc<str>> {
+        let older =
+            self.cluster.brokers.iter().filter(|broker| broker.metadata_version_max < LISTED_SINCE);
+        let older: Vec<_> = older.map(|broker| address(&broker.host, broker.port)).collect();
+        let answering = self.admin.among.as_deref().unwrap_or_default();
+        answering.iter().filter(|address| !older.contains(address)).cloned().collect()
+    }
+}
+
+/// A setting that a broker applies.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct BrokerSetting {
+    /// The full name, such as `storage.free_bytes_min`.
+    pub key: String,
+    /// The value as text; empty if the setting is not set. Passwords are hidden.
+    pub value: String,
+    /// `default` for the built-in value, `broker`, or `cluster`.
+    pub source: String,
+    /// The description of the setting.
+    pub doc: String,
 }
 
 impl Admin {
@@ -213,6 +291,30 @@ impl Admin {
         });
         ((broker, address), answer)
     }
+
+    /// The settings of a broker from [`Admin::survey`]. Only that broker knows them, so it is asked
+    /// once, for at most two seconds.
+    pub async fn broker_settings(
+        &self,
+        broker: &DescribedBroker,
+    ) -> Result<Vec<BrokerSetting>, AdminError> {
+        let address = address(&broker.host, broker.port);
+        let started_at = now();
+        let failed = |error: CallError| {
+            let operation = format!("describe the settings of broker {}", broker.id);
+            AdminError::after(&operation, 1, now() - started_at, error)
+        };
+        let request = BrokerSettingsRequest {};
+        let response = self.router.pool().call_within(&address, &request, ANSWER_MAX).await;
+        let response = response.map_err(failed)?;
+        if response.broker != broker.id {
+            let reason = format!("broker {} responds there", response.broker);
+            return Err(failed(CallError::Handshake { address: address.to_string(), reason }));
+        }
+        let setting =
+            |AppliedSetting { key, value, source, doc }| BrokerSetting { key, value, source, doc };
+        Ok(response.settings.into_iter().map(setting).collect())
+    }
 }
 
 /// Whether the cluster knows that something is wrong with the broker.
@@ -254,4 +356,23 @@ fn take_own_figures(broker: &mut DescribedBroker, its_view: &DescribeClusterResp
         broker.native_connections = own.native_connections;
         broker.kafka_connections = own.kafka_connections;
     }
+}
+
+fn listed(problem: ListedProblem) -> ClusterProblem {
+    let ListedProblem { code, is_warning, broker, message, remedy, topics } = problem;
+    ClusterProblem { code, is_warning, broker, message, remedy: Some(remedy), topics }
+}
+
+fn of_older_release(check: CheckClusterResponse) -> ClusterProblems {
+    let brief = |Finding { code, message }, is_warning| ClusterProblem {
+        code,
+        is_warning,
+        broker: None,
+        message,
+        remedy: None,
+        topics: Vec::new(),
+    };
+    let problems = check.problems.into_iter().map(|finding| brief(finding, false));
+    let warnings = check.warnings.into_iter().map(|finding| brief(finding, true));
+    ClusterProblems { problems: problems.chain(warnings).collect(), mirrors: None }
 }

@@ -2,7 +2,7 @@
 
 use thalweg_protocol::mirror::{EPOCHS_SKIPPED, MIRROR_FIRST_EPOCH, MIRROR_SOURCE};
 use thalweg_protocol::native::{CompactedPartition, ConfigChange, ConfigEntry};
-use thalweg_protocol::{LeaderEpoch, Offset, PartitionIndex, TimestampMs, TopicId};
+use thalweg_protocol::{LeaderEpoch, Offset, TopicId};
 
 /// The compaction state of a partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -181,17 +181,4 @@ pub struct TopicListing {
     /// The number of replicas of the partition with the fewest. Moves do not raise it above the
     /// topic's factor.
     pub replication_factor: usize,
-}
-
-/// An offset returned by a lookup.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct ListedOffset {
-    /// The partition.
-    pub partition: PartitionIndex,
-    /// The offset, or -1 if no record is that recent.
-    pub offset: Offset,
-    /// The record's timestamp, or -1 for the ends of the log.
-    pub timestamp: TimestampMs,
-    /// The leader epoch of the record at the offset, or -1.
-    pub leader_epoch: LeaderEpoch,
 }

@@ -13,7 +13,6 @@ use tokio::sync::{Semaphore, mpsc};
 use tokio::time::timeout_at;
 
 use super::Connection;
-use super::events::ConnectionEvents;
 use super::io::Task;
 use super::login::log_in;
 use super::opening::{Opening, opening_frame};
@@ -22,6 +21,7 @@ use super::socket::set_options;
 use crate::auth::Credentials;
 use crate::clock::{millis, now};
 use crate::config::ClientOptions;
+use crate::connection_events::ConnectionEvents;
 use crate::error::{CallError, SecurityProblem};
 
 /// Connects, performs the handshake, logs in and starts the task, all within `connect_timeout`.

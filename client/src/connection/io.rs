@@ -17,8 +17,9 @@ use tokio::time::sleep_until;
 
 use super::opening::OPENING_CORRELATION;
 use super::renewal::Renewal;
-use super::{Answer, ConnectionEvent, ConnectionEvents, Outgoing, Watcher};
+use super::{Answer, Outgoing, Watcher};
 use crate::clock::{Instant, now};
+use crate::connection_events::{ConnectionEvent, ConnectionEvents};
 use crate::error::CallError;
 
 /// The maximum number of chunks in one vectored write.

@@ -1,9 +1,10 @@
 //! Committed offsets in the public API, and the errors of commits.
 
+use std::fmt;
+
 use thalweg_protocol::{ErrorCode, LeaderEpoch, Offset, PartitionIndex, TimestampMs, TopicName};
 
 use super::consumed::ConsumedRecord;
-use super::group::GroupPartition;
 use crate::error::{AdminError, CallError, ConfigError};
 use crate::record::Partition;
 
@@ -170,5 +171,21 @@ impl CommitError {
             Self::NotMember { .. } => Some(ErrorCode::UnknownMember),
             Self::NoGroup | Self::Config(_) | Self::Closed => None,
         }
+    }
+}
+
+/// A partition, by the name of its topic.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct GroupPartition {
+    /// The topic's name.
+    pub topic: TopicName,
+    /// The partition.
+    pub partition: PartitionIndex,
+}
+
+/// `<topic>/<partition>`. Programs may store this text, so it never changes.
+impl fmt::Display for GroupPartition {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}/{}", self.topic, self.partition)
     }
 }

@@ -31,7 +31,7 @@ pub(crate) use assignment::PartitionStart;
 pub(crate) use prefetch::{Prefetch, should_prefetch};
 pub(crate) use source::Source;
 
-use super::group::GroupEvent;
+use super::group_event::GroupEvent;
 use super::progress::Progress;
 use super::start_at::StartAt;
 use crate::clock::Instant;

@@ -1,9 +1,8 @@
 //! The handle of a consumer.
 
 mod committing;
-mod lag;
+mod positions;
 mod reading;
-mod seek;
 mod transaction;
 
 use std::fmt;
@@ -21,7 +20,8 @@ pub(crate) use transaction::{CommitOutcome, Positions};
 use super::committer::WorkTracker;
 use super::consumed::{ConsumedBatch, ConsumedRecord};
 use super::fetcher::Fetcher;
-use super::group::{CommitItem, GroupEvent, GroupHandle, GroupStart};
+use super::group::{CommitItem, GroupHandle, GroupStart};
+use super::group_event::GroupEvent;
 use super::options::ConsumerOptions;
 use super::progress::Progress;
 use super::shared::Shared;

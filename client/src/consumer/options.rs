@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use thalweg_protocol::{Isolation, Offset, PartitionIndex, TopicName};
 
-use super::group::GroupOptions;
+use super::group_options::GroupOptions;
 use super::start_at::StartAt;
 use crate::config::{duration, in_range};
 use crate::error::ConfigError;

@@ -18,9 +18,8 @@ use thalweg_protocol::native::OffsetQuery;
 use thalweg_protocol::{Isolation, Offset, PartitionIndex, TimestampMs, TopicName};
 
 use super::start_at::StartAt;
-use crate::admin::ListedOffset;
 use crate::error::{AdminError, ConfigError};
-use crate::router::Router;
+use crate::router::{ListedOffset, Router};
 
 /// An end that no log reaches.
 const NO_END: Offset = Offset::new(i64::MAX);

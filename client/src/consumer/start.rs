@@ -8,12 +8,13 @@ use thalweg_protocol::{
     Isolation, LeaderEpoch, MemberEpoch, Offset, PartitionIndex, TopicId, TopicName, TopicPartition,
 };
 
+use super::commit::Committed;
 use super::fetch_buffer::{Activity, PartitionState};
 use super::options::{Assigned, ConsumerOptions};
 use super::start_at::StartAt;
 use crate::clock::now;
 use crate::error::{AdminError, CallError, ConsumeError};
-use crate::router::{Router, UNKNOWN_TOPIC_GRACE};
+use crate::router::{Router, UNKNOWN_TOPIC_GRACE, only};
 
 /// The number of concurrent offset lookups.
 const LOOKUPS_MAX: usize = 32;
@@ -143,6 +144,40 @@ async fn committed(
         Ok(found)
     });
     asked.await.map_err(consume_error)
+}
+
+/// The group's committed offset of a partition.
+pub(crate) async fn committed_in(
+    router: &Router,
+    group: &str,
+    topic: &TopicName,
+    partition: PartitionIndex,
+) -> Result<Option<Committed>, AdminError> {
+    let operation =
+        format!("find what group {group} has committed for partition {partition} of topic {topic}");
+    let id = router.topic_id(&operation, topic).await?;
+    let request = FetchOffsetsRequest {
+        group: group.to_owned(),
+        member: String::new(),
+        epoch: MemberEpoch::NONE,
+        topics: Some(vec![GroupPartitions { topic: id, partitions: vec![partition] }]),
+    };
+    router
+        .ask_coordinator(&operation, group, &request, |answer, _| {
+            let found = only(only(answer.topics)?.partitions)?;
+            if let Some(error) = found.error {
+                return Err(error);
+            }
+            Ok((found.offset != Offset::NONE).then(|| Committed {
+                topic: topic.clone(),
+                partition,
+                offset: found.offset,
+                leader_epoch: found.leader_epoch,
+                metadata: found.metadata,
+                time: found.commit_time,
+            }))
+        })
+        .await
 }
 
 async fn partitions(

@@ -168,7 +168,7 @@ impl Receipt {
             && let Some(part) = parts.iter().rfind(|part| part.first <= delta)
         {
             outcome = &part.outcome;
-            delta = delta - part.first;
+            delta -= part.first;
         }
         (outcome, delta)
     }

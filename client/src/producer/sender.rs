@@ -14,7 +14,6 @@ mod dispatch;
 mod expiry;
 mod failover;
 mod identity;
-mod request;
 mod responses;
 mod schedule;
 

@@ -8,10 +8,11 @@ use thalweg_protocol::native::{
     ApiError, ListOffsetsPartition, ListOffsetsRequest, ListOffsetsResponse, ListOffsetsTopic,
     ListedPartition, OffsetQuery,
 };
-use thalweg_protocol::{ErrorCode, Isolation, PartitionIndex, TopicName};
+use thalweg_protocol::{
+    ErrorCode, Isolation, LeaderEpoch, Offset, PartitionIndex, TimestampMs, TopicName,
+};
 
 use super::Router;
-use crate::admin::ListedOffset;
 use crate::clock::{Instant, now};
 use crate::error::AdminError;
 use crate::metadata::Topic;
@@ -23,6 +24,19 @@ const PARTITIONS_MAX: usize = 512;
 /// The most searches by time in one request. The broker runs them one after the other, and each
 /// search may wait for the disk.
 const SEARCHES_MAX: usize = 8;
+
+/// An offset returned by a lookup.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ListedOffset {
+    /// The partition.
+    pub partition: PartitionIndex,
+    /// The offset, or -1 if no record is that recent.
+    pub offset: Offset,
+    /// The record's timestamp, or -1 for the ends of the log.
+    pub timestamp: TimestampMs,
+    /// The leader epoch of the record at the offset, or -1.
+    pub leader_epoch: LeaderEpoch,
+}
 
 impl Router {
     /// Finds an offset in one partition.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use thalweg_protocol::{LeaderEpoch, Offset, PartitionIndex, TopicId, TopicName};
 
-use super::super::group::GroupEvent;
+use super::super::group_event::GroupEvent;
 use super::super::progress::Progress;
 use super::super::start_at::StartAt;
 use super::{Activity, FetchBuffer, Item, PartitionState};
@@ -181,7 +181,7 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
-    use crate::consumer::group::{AssignedPartition, GroupPartition};
+    use crate::consumer::{AssignedPartition, GroupPartition};
 
     /// Assigns a partition. Returns its slot.
     fn assign(buffer: &mut FetchBuffer, partition: i32) -> usize {

@@ -5,8 +5,9 @@ use std::time::Duration;
 use thalweg_protocol::native::{ApiError, FetchResponse, FetchedPartition};
 use thalweg_protocol::{ErrorCode, LeaderEpoch, Offset, Retry, TopicId};
 
+use super::super::commit::GroupPartition;
 use super::super::fetch_buffer::{FetchBuffer, PartitionState, Source};
-use super::super::group::{GroupEvent, GroupPartition};
+use super::super::group_event::GroupEvent;
 use super::super::options::{OnCorrupt, OnOutOfRange};
 use super::super::start_at::StartAt;
 use super::response_observer::RequestedPartition;

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use thalweg_protocol::native::MetadataRequest;
 use thalweg_protocol::{TopicId, TopicPartition};
 
-use super::options::Subscription;
+use crate::consumer::group_options::Subscription;
 use crate::consumer::start::consume_error;
 use crate::error::ConsumeError;
 use crate::router::{Router, Target};

@@ -10,18 +10,11 @@
 //! drain timeout has expired; an automatic commit covers only records that were followed by the
 //! application's next call.
 
-mod builder;
-mod event;
 mod initial_partitions;
 mod member;
-mod options;
-mod partition;
 mod worker;
 
-pub use event::{AssignedPartition, Event, GroupEvent};
 pub(crate) use initial_partitions::InitialPartitions;
-pub(crate) use options::GroupOptions;
-pub use partition::GroupPartition;
 pub(crate) use worker::{
     Command, CommitItem, ExplicitCommit, GroupCommands, GroupHandle, GroupStart,
 };

@@ -7,6 +7,7 @@
 mod calls;
 mod closing;
 mod commits;
+mod owned;
 mod partitions;
 
 use std::collections::BTreeMap;
@@ -16,26 +17,29 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use thalweg_protocol::TopicPartition;
+use thalweg_protocol::native::{
+    CommitOffsetsResponse, FetchOffsetsResponse, GroupHeartbeatResponse,
+};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::sleep_until;
 use tokio_util::sync::CancellationToken;
 
-use super::event::GroupEvent;
 use super::initial_partitions::InitialPartitions;
-use super::member::{Effect, Failure, Member, MemberOptions};
+use super::member::{Effect, Member, MemberOptions};
 use crate::clock::{Instant, now};
 use crate::consumer::commit::CommitError;
+use crate::consumer::fetch_buffer::PartitionStart;
+use crate::consumer::group_event::GroupEvent;
 use crate::consumer::options::ConsumerOptions;
 use crate::consumer::shared::Shared;
 use crate::error::{CallError, ConsumeError};
 use crate::retry::Backoff;
 use crate::router::Router;
 
-use calls::Outcome;
 use closing::Closing;
-use commits::Commits;
 pub(crate) use commits::{CommitItem, ExplicitCommit};
-use partitions::OwnedPartition;
+use commits::{Commits, PendingCommit};
+use owned::OwnedPartition;
 
 /// A command from the handle to the worker.
 #[derive(Debug)]
@@ -44,6 +48,28 @@ pub(crate) enum Command {
     Commit(ExplicitCommit),
     /// Commits the finished records, leaves the group and ends the task.
     Close { for_good: bool, reply: oneshot::Sender<Result<(), CommitError>> },
+}
+
+/// The outcome of an asynchronous operation.
+enum Outcome {
+    Found(Result<Arc<str>, CallError>),
+    Heartbeat {
+        membership: u64,
+        answer: Result<GroupHeartbeatResponse, CallError>,
+    },
+    Offsets {
+        asked: Vec<(TopicPartition, u64)>,
+        answer: Result<FetchOffsetsResponse, CallError>,
+    },
+    StartFound {
+        at: TopicPartition,
+        assignment: u64,
+        outcome: Result<PartitionStart, ConsumeError>,
+    },
+    Committed {
+        sent: PendingCommit,
+        answer: Result<CommitOffsetsResponse, CallError>,
+    },
 }
 
 /// The consumer's handle of the worker task.
@@ -210,10 +236,10 @@ impl Worker {
             if self.has_ended() {
                 return self.end().await;
             }
-            let is_closing = self.closing.as_ref().is_some_and(Closing::is_last);
+            let is_ending = self.is_ending();
             tokio::select! {
-                () = stop.cancelled(), if !is_closing => self.close(false, None),
-                Some(command) = self.commands.recv(), if !is_closing => self.handle_command(command),
+                () = stop.cancelled(), if !is_ending => self.close(false, None),
+                Some(command) = self.commands.recv(), if !is_ending => self.handle_command(command),
                 Some(outcome) = self.outcomes.next(), if !self.outcomes.is_empty() => {
                     self.handle_outcome(outcome);
                 }
@@ -221,6 +247,11 @@ impl Worker {
                 () = sleep_until(self.wake_at) => {}
             }
         }
+    }
+
+    /// Whether the consumer was closed or dropped. A temporary leave does not count.
+    fn is_ending(&self) -> bool {
+        self.closing.as_ref().is_some_and(Closing::is_last)
     }
 
     fn work(&mut self) {
@@ -250,6 +281,18 @@ impl Worker {
         match command {
             Command::Commit(commit) => self.commit_explicitly(commit),
             Command::Close { for_good, reply } => self.close(for_good, Some(reply)),
+        }
+    }
+
+    fn handle_outcome(&mut self, outcome: Outcome) {
+        match outcome {
+            Outcome::Found(found) => self.coordinator_found(found),
+            Outcome::Heartbeat { membership, answer } => self.heartbeat_ended(membership, answer),
+            Outcome::Offsets { asked, answer } => self.offsets_fetched(&asked, answer),
+            Outcome::StartFound { at, assignment, outcome } => {
+                self.start_found(at, assignment, outcome);
+            }
+            Outcome::Committed { sent, answer } => self.committed(sent, answer),
         }
     }
 

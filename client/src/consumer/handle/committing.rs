@@ -4,25 +4,22 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
-use thalweg_protocol::native::{FetchOffsetsRequest, GroupPartitions};
-use thalweg_protocol::{ErrorCode, MemberEpoch, Offset, PartitionIndex, TopicName};
+use thalweg_protocol::{ErrorCode, Offset, PartitionIndex, TopicName};
 use tokio::sync::oneshot;
 use tokio::time::timeout;
 
-use super::super::commit::{CommitError, CommitOffset, Committed};
+use super::super::commit::{CommitError, CommitOffset, Committed, GroupPartition};
 use super::super::committer::Committer;
 use super::super::consumed::ConsumedRecord;
 use super::super::fetch_buffer::Activity;
-use super::super::group::{
-    Command, Event, GroupHandle, GroupPartition, GroupStart, InitialPartitions,
-};
-use super::super::start::consume_error;
+use super::super::group::{Command, GroupHandle, GroupStart, InitialPartitions};
+use super::super::group_event::Event;
+use super::super::start::{committed_in, consume_error};
 use super::super::start_at::StartAt;
 use super::Consumer;
 use crate::clock::millis;
 use crate::error::{AdminError, CallError, ConfigError, ConsumeError};
 use crate::record::Partition;
-use crate::router::only;
 
 impl Consumer {
     /// Joins the group, or with a manual assignment only prepares for commits.
@@ -161,7 +158,7 @@ impl Consumer {
         let Some(group) = self.options.group.group.as_deref() else {
             return Err(ConfigError::NoGroup.into());
         };
-        self.router.committed(group, topic, partition).await
+        committed_in(&self.router, group, topic, partition).await
     }
 
     pub(super) async fn committed_offset(
@@ -222,41 +219,5 @@ impl Consumer {
             return Err(CommitError::Closed);
         }
         outcome.await.unwrap_or(Err(CommitError::Closed))
-    }
-}
-
-impl crate::router::Router {
-    /// The group's committed offset of a partition.
-    pub(crate) async fn committed(
-        &self,
-        group: &str,
-        topic: &TopicName,
-        partition: PartitionIndex,
-    ) -> Result<Option<Committed>, AdminError> {
-        let operation = format!(
-            "find what group {group} has committed for partition {partition} of topic {topic}"
-        );
-        let id = self.topic_id(&operation, topic).await?;
-        let request = FetchOffsetsRequest {
-            group: group.to_owned(),
-            member: String::new(),
-            epoch: MemberEpoch::NONE,
-            topics: Some(vec![GroupPartitions { topic: id, partitions: vec![partition] }]),
-        };
-        self.ask_coordinator(&operation, group, &request, |answer, _| {
-            let found = only(only(answer.topics)?.partitions)?;
-            if let Some(error) = found.error {
-                return Err(error);
-            }
-            Ok((found.offset != Offset::NONE).then(|| Committed {
-                topic: topic.clone(),
-                partition,
-                offset: found.offset,
-                leader_epoch: found.leader_epoch,
-                metadata: found.metadata,
-                time: found.commit_time,
-            }))
-        })
-        .await
     }
 }

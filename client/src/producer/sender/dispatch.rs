@@ -12,7 +12,7 @@ use super::super::accumulator::Accumulator;
 use super::super::batch::Batch;
 use super::super::buffer::Ready;
 use super::super::sequence::{BatchId, Identity};
-use super::request::{InflightRequest, RequestBatch};
+use super::broker::{InflightRequest, RequestBatch};
 use super::{Event, PartitionQueue, Sender};
 use crate::clock::{Instant, now};
 use crate::connection::Connection;

@@ -8,7 +8,7 @@ use thalweg_protocol::{ErrorCode, Offset, Retry};
 use super::super::batch::{Batch, StoredAt};
 use super::super::receipt::Delivered;
 use super::super::sequence::{BatchId, Effect, Verdict};
-use super::request::InflightRequest;
+use super::broker::InflightRequest;
 use super::{PartitionQueue, Sender};
 use crate::clock::now;
 use crate::error::{CallError, SendError};

@@ -117,8 +117,8 @@ impl Links {
             let mut records_max = 0;
             if link.may_supply() {
                 records_max = free.div_ceil(suppliers);
-                free = free - records_max;
-                suppliers = suppliers - 1;
+                free -= records_max;
+                suppliers -= 1;
             }
             if records_max > 0 {
                 self.turn += 1;

@@ -1,43 +1,19 @@
-//! Requests to the coordinator and their responses.
+//! Finds the coordinator, sends heartbeats to it, and classifies the failures of calls.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use thalweg_protocol::native::{
-    ApiError, AssignedTopic, CommitOffsetsResponse, FetchOffsetsResponse, GroupHeartbeatRequest,
-    GroupHeartbeatResponse, GroupPartitions, GroupSubscription,
+    ApiError, AssignedTopic, GroupHeartbeatRequest, GroupHeartbeatResponse, GroupPartitions,
+    GroupSubscription,
 };
 use thalweg_protocol::{ErrorCode, TopicName, TopicPartition};
 
 use super::super::member::{Failure, Heartbeat, HeartbeatResponse, Target};
-use super::Worker;
-use super::commits::PendingCommit;
+use super::{Outcome, Worker};
 use crate::clock::{Instant, millis, now};
-use crate::consumer::fetch_buffer::PartitionStart;
-use crate::error::{CallError, ConsumeError};
+use crate::error::CallError;
 use crate::router::{CoordinatorKey, Role};
-
-/// The outcome of an asynchronous operation.
-pub(super) enum Outcome {
-    Found(Result<Arc<str>, CallError>),
-    Heartbeat {
-        membership: u64,
-        answer: Result<GroupHeartbeatResponse, CallError>,
-    },
-    Offsets {
-        asked: Vec<(TopicPartition, u64)>,
-        answer: Result<FetchOffsetsResponse, CallError>,
-    },
-    StartFound {
-        at: TopicPartition,
-        assignment: u64,
-        outcome: Result<PartitionStart, ConsumeError>,
-    },
-    Committed {
-        sent: PendingCommit,
-        answer: Result<CommitOffsetsResponse, CallError>,
-    },
-}
 
 /// The timeout of a heartbeat is the session timeout divided by this, so that another one can
 /// follow within the session.
@@ -48,18 +24,6 @@ const HEARTBEATS_PER_SESSION: u32 = 3;
 const DRAIN_SLACK: Duration = Duration::from_secs(5);
 
 impl Worker {
-    pub(super) fn handle_outcome(&mut self, outcome: Outcome) {
-        match outcome {
-            Outcome::Found(found) => self.coordinator_found(found),
-            Outcome::Heartbeat { membership, answer } => self.heartbeat_ended(membership, answer),
-            Outcome::Offsets { asked, answer } => self.offsets_fetched(&asked, answer),
-            Outcome::StartFound { at, assignment, outcome } => {
-                self.start_found(at, assignment, outcome);
-            }
-            Outcome::Committed { sent, answer } => self.committed(sent, answer),
-        }
-    }
-
     pub(super) fn find_coordinator(&mut self, now: Instant) {
         if self.coordinator.is_some() || self.is_finding || !self.needs_coordinator() {
             return;
@@ -80,7 +44,7 @@ impl Worker {
         self.member.as_ref().is_some_and(|member| !member.is_out()) || self.commits.is_waiting()
     }
 
-    fn coordinator_found(&mut self, found: Result<Arc<str>, CallError>) {
+    pub(super) fn coordinator_found(&mut self, found: Result<Arc<str>, CallError>) {
         self.is_finding = false;
         match found {
             Ok(address) => self.coordinator = Some(address),
@@ -153,7 +117,7 @@ impl Worker {
         }
     }
 
-    fn heartbeat_ended(
+    pub(super) fn heartbeat_ended(
         &mut self,
         membership: u64,
         answer: Result<GroupHeartbeatResponse, CallError>,

@@ -6,12 +6,12 @@ use std::time::Duration;
 
 use tokio::sync::oneshot;
 
-use super::super::event::GroupEvent;
 use super::super::member::{Effect, Member};
 use super::commits::Purpose;
 use super::{Command, Worker};
 use crate::clock::{Instant, millis};
 use crate::consumer::commit::CommitError;
+use crate::consumer::group_event::GroupEvent;
 use crate::error::CallError;
 
 /// The progress of leaving.

@@ -1,76 +1,26 @@
 //! Starts to read assigned partitions and stops to read revoked ones.
-
-mod revocation;
+//!
+//! A revocation waits for the application, commits, and then releases the partitions. Lost
+//! partitions are dropped at once.
 
 use std::collections::BTreeMap;
 
 use thalweg_protocol::native::{FetchOffsetsRequest, FetchOffsetsResponse, PartitionOffset};
-use thalweg_protocol::{
-    ErrorCode, Isolation, LeaderEpoch, MemberEpoch, Offset, TopicName, TopicPartition,
-};
+use thalweg_protocol::{ErrorCode, Isolation, LeaderEpoch, Offset, TopicName, TopicPartition};
 
-use super::super::event::{AssignedPartition, GroupEvent};
-use super::super::member::Target;
-use super::super::partition::GroupPartition;
-use super::calls::{Outcome, by_topic, failure};
-use super::closing::Closing;
-use super::{Failure, Worker};
+use super::super::member::{Failure, Target};
+use super::calls::{by_topic, failure};
+use super::commits::Purpose;
+use super::owned::{OwnedPartition, Stage};
+use super::{Outcome, Worker};
 use crate::clock::{Instant, now};
 use crate::consumer::fetch_buffer::{Activity, PartitionStart};
+use crate::consumer::group_event::{AssignedPartition, GroupEvent};
 use crate::consumer::options::OnOutOfRange;
 use crate::consumer::start::{end, resolve};
 use crate::consumer::start_at::StartAt;
 use crate::error::{CallError, ConsumeError};
 use crate::router::{CoordinatorKey, Role, Router};
-
-/// A partition that the member owns.
-pub(super) struct OwnedPartition {
-    topic: TopicName,
-    /// Distinguishes this assignment from earlier ones, so that late results for those are ignored.
-    assignment: u64,
-    stage: Stage,
-}
-
-/// The state of an owned partition.
-enum Stage {
-    /// Its committed offset has yet to be fetched.
-    New,
-    /// The committed offset or the start offset is being looked up.
-    LookingUp,
-    /// It is in the fetch buffer.
-    Read { slot: usize },
-    /// It is being revoked, and the application may still work on its records.
-    Revoking { slot: usize, until: Instant },
-    /// The progress is being committed before the release.
-    Committing { until: Instant },
-}
-
-impl OwnedPartition {
-    const fn slot(&self) -> Option<usize> {
-        match self.stage {
-            Stage::Read { slot } | Stage::Revoking { slot, .. } => Some(slot),
-            Stage::New | Stage::LookingUp | Stage::Committing { .. } => None,
-        }
-    }
-
-    /// The slot in the fetch buffer, while the partition is being revoked and the application may
-    /// still work on it.
-    pub(super) const fn revoking_slot(&self) -> Option<usize> {
-        match self.stage {
-            Stage::Revoking { slot, .. } => Some(slot),
-            _ => None,
-        }
-    }
-
-    /// Whether reading has yet to begin.
-    pub(super) const fn is_starting(&self) -> bool {
-        matches!(self.stage, Stage::New | Stage::LookingUp)
-    }
-
-    fn group_partition(&self, at: TopicPartition) -> GroupPartition {
-        GroupPartition { topic: self.topic.clone(), partition: at.partition }
-    }
-}
 
 impl Worker {
     /// Accepts newly assigned partitions.
@@ -302,17 +252,144 @@ impl Worker {
         };
         let has_its_end =
             self.options.stop_at_end && !self.owned.is_empty() && self.owned.values().all(is_read);
-        let is_closing = self.closing.as_ref().is_some_and(Closing::is_last);
-        let is_open = !member.is_failed() && !is_closing && !has_its_end;
+        let is_open = !member.is_failed() && !self.is_ending() && !has_its_end;
         buffer.set_open(is_open);
     }
 
-    /// Member id and epoch for requests to the coordinator; `None` if the member has not joined.
-    pub(super) fn commit_identity(&self) -> Option<(String, MemberEpoch)> {
-        match &self.member {
-            None => Some((String::new(), MemberEpoch::NONE)),
-            Some(member) => member.is_joined().then(|| (member.id().to_owned(), member.epoch())),
+    /// Starts to revoke partitions: the consumer returns no more of their records, and the
+    /// application can finish its work.
+    pub(super) fn revoke(&mut self, partitions: &[TopicPartition], until: Instant) {
+        let asked = now();
+        let mut slots = Vec::new();
+        let mut names = Vec::new();
+        let mut at_once = Vec::new();
+        for at in partitions {
+            let Some(owned) = self.owned.get_mut(at) else {
+                at_once.push(*at);
+                continue;
+            };
+            names.push(owned.group_partition(*at));
+            if let Some(slot) = owned.slot() {
+                owned.stage = Stage::Revoking { slot, until };
+                slots.push(slot);
+            } else {
+                self.owned.remove(at);
+                at_once.push(*at);
+            }
         }
+        if !names.is_empty() {
+            let event = GroupEvent::Revoking {
+                partitions: names,
+                within: until.saturating_duration_since(asked),
+            };
+            self.shared.buffer().revoke(&slots, event.clone());
+            self.shared.wake.notify_one();
+            self.notify(&event);
+        }
+        if let Some(member) = &mut self.member {
+            member.released(&at_once, asked);
+        }
+    }
+
+    /// Commits and releases the revoked partitions that the application has finished or that are
+    /// overdue.
+    pub(super) fn release_finished(&mut self, now: Instant) {
+        let mut in_time = Vec::new();
+        let mut late = Vec::new();
+        {
+            let buffer = self.shared.buffer();
+            for (at, owned) in &self.owned {
+                if let Stage::Revoking { slot, until, .. } = owned.stage {
+                    if buffer.is_released(slot) {
+                        in_time.push((*at, slot));
+                    } else if now >= until {
+                        late.push((*at, slot));
+                    } else {
+                        self.wake_at = self.wake_at.min(until);
+                    }
+                }
+            }
+        }
+        for (partitions, in_time) in [(in_time, true), (late, false)] {
+            if !partitions.is_empty() {
+                self.commit_and_release(&partitions, in_time, now);
+            }
+        }
+        let overdue = |owned: &OwnedPartition| match owned.stage {
+            Stage::Committing { until } => now >= until,
+            _ => false,
+        };
+        let overdue: Vec<_> =
+            self.owned.iter().filter(|(_, owned)| overdue(owned)).map(|(at, _)| *at).collect();
+        if !overdue.is_empty() {
+            self.release(&overdue);
+        }
+    }
+
+    fn commit_and_release(
+        &mut self,
+        partitions: &[(TopicPartition, usize)],
+        in_time: bool,
+        now: Instant,
+    ) {
+        let mut ats = Vec::new();
+        let mut names = Vec::new();
+        let until = now + self.options.group.close_timeout;
+        for (at, _) in partitions {
+            if let Some(owned) = self.owned.get_mut(at) {
+                owned.stage = Stage::Committing { until };
+                names.push(owned.group_partition(*at));
+                ats.push(*at);
+            }
+        }
+        self.wake_at = self.wake_at.min(until);
+        let event = GroupEvent::Revoked { partitions: names, in_time };
+        self.shared.buffer().push_event(event.clone(), Vec::new());
+        self.notify(&event);
+        let slots: Vec<_> = partitions.iter().map(|(_, slot)| *slot).collect();
+        let items = self.uncommitted(Some(&slots));
+        if items.is_empty() || self.commits.are_manual() {
+            self.release(&ats);
+        } else {
+            self.queue_commit(items, Purpose::Revoking(ats), until);
+        }
+    }
+
+    /// Releases these partitions; the next heartbeat reports it and is sent at once.
+    pub(super) fn release(&mut self, partitions: &[TopicPartition]) {
+        for at in partitions {
+            let done = |owned: &OwnedPartition| matches!(owned.stage, Stage::Committing { .. });
+            if self.owned.get(at).is_some_and(done) {
+                self.owned.remove(at);
+            }
+        }
+        if let Some(member) = &mut self.member {
+            member.released(partitions, now());
+        }
+        self.update_open();
+    }
+
+    /// Drops lost partitions: other members may read them already.
+    pub(super) fn drop_partitions(&mut self, partitions: &[TopicPartition], reason: String) {
+        let mut slots = Vec::new();
+        let mut names = Vec::new();
+        for at in partitions {
+            if let Some(owned) = self.owned.remove(at) {
+                slots.extend(owned.slot());
+                names.push(owned.group_partition(*at));
+            }
+        }
+        if names.is_empty() {
+            return;
+        }
+        let event = GroupEvent::Lost { partitions: names, reason };
+        {
+            let mut buffer = self.shared.buffer();
+            buffer.drop_partitions(&slots);
+            buffer.push_event(event.clone(), Vec::new());
+        }
+        self.shared.wake.notify_one();
+        self.notify(&event);
     }
 }
 
@@ -340,9 +417,4 @@ async fn start_offset(
         begin.stop = Some(end);
     }
     Ok(begin)
-}
-
-/// Whether the partition no longer exists.
-pub(super) fn is_gone(code: ErrorCode) -> bool {
-    matches!(code, ErrorCode::UnknownTopic | ErrorCode::UnknownPartition)
 }

@@ -12,11 +12,11 @@ use thalweg_protocol::{
 };
 use tokio::time::{sleep, timeout};
 
-use super::super::options::{GroupOptions, Subscription};
 use super::*;
 use crate::config::ClientOptions;
 use crate::connection::{Connection, Reply, TestPeer, hello};
 use crate::consumer::fetch_buffer::PartitionState;
+use crate::consumer::group_options::{GroupOptions, Subscription};
 use crate::pool::Lane;
 
 const ADDRESS: &str = "127.0.0.1:9000";

@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use thalweg_protocol::TopicName;
 
-use super::event::GroupEvent;
+use super::group_event::GroupEvent;
+use super::start_at::StartAt;
 use crate::config::{duration, in_range};
-use crate::consumer::start_at::StartAt;
 use crate::error::ConfigError;
 
 /// A callback for group events.

@@ -4,8 +4,7 @@ use std::time::Duration;
 
 use thalweg_protocol::{Offset, PartitionIndex, TopicName};
 
-use super::partition::GroupPartition;
-use crate::consumer::commit::CommitError;
+use super::commit::{CommitError, GroupPartition};
 
 /// A newly assigned partition and the offset at which reading starts.
 #[derive(Clone, Debug, PartialEq, Eq)]
