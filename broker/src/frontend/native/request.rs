@@ -148,7 +148,7 @@ fn translate<R: Translate>(
 mod tests {
     use bytes::Bytes;
     use thalweg_protocol::TopicId;
-    use thalweg_protocol::frame::{decode_request_header, request_frame};
+    use thalweg_protocol::frame::{LENGTH_BYTES, decode_request_header, request_frame};
     use thalweg_protocol::native::Tags;
 
     use super::*;
@@ -163,7 +163,7 @@ mod tests {
             tags: Tags::default(),
         };
         let chunks = request_frame(&header, request);
-        let without_length: Bytes = chunks.iter().flatten().copied().skip(4).collect();
+        let without_length: Bytes = chunks.iter().flatten().copied().skip(LENGTH_BYTES).collect();
         let (header, body) = decode_request_header(without_length).unwrap();
         let Err(failure) = decode_request(&header, body.with_elements_max(1)) else {
             panic!("the request is accepted")

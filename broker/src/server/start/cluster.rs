@@ -51,11 +51,11 @@ impl Parts {
         let watching = Arc::clone(&service);
         let stop = self.listening.stop.clone();
         let watch = async move { watch_brokers(&watching, &stop).await };
-        self.spawn_to_end("sessions", Box::pin(watch));
+        self.spawn_to_end("sessions", watch);
         let choosing = Arc::clone(&service);
         let stop = self.listening.stop.clone();
         let choose = async move { choose_voters(&choosing, &stop).await };
-        self.spawn_to_end("voters", Box::pin(choose));
+        self.spawn_to_end("voters", choose);
         self.run_balancer();
         let access = &self.listening.brokers;
         self.watch_other_clusters(access.other_cluster());
@@ -73,7 +73,7 @@ impl Parts {
         let rules = Rules::of(config);
         let figures = Arc::clone(&metrics.balance);
         let balance = async move { balance_cluster(&service, &rules, &figures, &stop).await };
-        self.spawn_to_end("balancer", Box::pin(balance));
+        self.spawn_to_end("balancer", balance);
     }
 
     /// Reserves producer ids while the controller answers, so that new producers do not depend on
@@ -148,7 +148,7 @@ impl Parts {
         let sending = Arc::clone(&heartbeats);
         let send = async move { sending.run(&follows).await };
         service.follow_status(heartbeats.status());
-        self.spawn_to_end("heartbeats", Box::pin(send));
+        self.spawn_to_end("heartbeats", send);
         self.report_standing(heartbeats.status());
         heartbeats
     }
@@ -177,7 +177,7 @@ impl Parts {
                 retire_after_recovery(by);
             }
         };
-        self.spawn_to_end("metadata copy", Box::pin(copy));
+        self.spawn_to_end("metadata copy", copy);
     }
 
     /// Called when the logs are open. Serves followers, and has the controller let this broker
@@ -204,7 +204,7 @@ impl Parts {
         };
         let stop = self.listening.stop.clone();
         let keep = async move { presence.keep(&stop).await };
-        self.spawn_to_end("presence", Box::pin(keep));
+        self.spawn_to_end("presence", keep);
         sessions
     }
 }

@@ -3,9 +3,7 @@
 use std::sync::Arc;
 use std::thread::JoinHandle;
 
-use futures_util::future::BoxFuture;
 use thalweg_tiering::Cache;
-use tokio_util::sync::CancellationToken;
 
 use super::addresses::report_problems;
 use super::error::StartError;
@@ -59,12 +57,18 @@ impl Parts {
         name: &'static str,
         task: impl Future<Output = ()> + Send + 'static,
     ) {
-        self.spawn_to_end(name, until_stop(self.listening.stop.clone(), Box::pin(task)));
+        let stop = self.listening.stop.clone();
+        self.spawn_to_end(name, async move {
+            stop.run_until_cancelled(task).await;
+        });
     }
 
-    /// Runs a task that ends by itself when the broker stops. All tasks have one type, because
-    /// Tokio's code for a task is compiled anew for each type.
-    pub(super) fn spawn_to_end(&self, name: &'static str, task: BoxFuture<'static, ()>) {
+    /// Runs a task that ends by itself when the broker stops.
+    pub(super) fn spawn_to_end(
+        &self,
+        name: &'static str,
+        task: impl Future<Output = ()> + Send + 'static,
+    ) {
         supervised(&self.listening.metrics).spawn(name, self.listening.control.handle(), task);
     }
 
@@ -362,12 +366,6 @@ impl Parts {
             tokio::join!(monitor.run(), usage.run());
         });
     }
-}
-
-fn until_stop(stop: CancellationToken, task: BoxFuture<'static, ()>) -> BoxFuture<'static, ()> {
-    Box::pin(async move {
-        stop.run_until_cancelled(task).await;
-    })
 }
 
 /// The number of concurrent reads of old records.
