@@ -9,8 +9,75 @@ mod compatibility;
 mod indexes;
 mod options;
 mod printer;
-mod schema;
 mod serializer;
 mod unit;
 
-pub(crate) use self::schema::LinkedSchema;
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+
+use self::indexes::Folding;
+use self::printer::Style;
+use self::unit::Unit;
+use crate::finding::Finding;
+use crate::source::{SCHEMA_BYTES_MAX, SOURCE_BYTES_MAX, Source};
+
+pub(crate) struct LinkedSchema {
+    unit: Unit,
+    /// The descriptor in Base64. Its messages have the indexes that they have in the source.
+    pub(crate) serialized: String,
+}
+
+impl LinkedSchema {
+    /// Also returns the printed text. The descriptor is compiled from that text, so that a text
+    /// which is stored is known to compile.
+    pub(crate) fn compile(source: &Source) -> Result<(Self, String), String> {
+        let unit = Unit::link(source)?;
+        let is_compiled = unit.files.own().compiled_name.is_some();
+        let bytes_max = if is_compiled { SCHEMA_BYTES_MAX } else { SOURCE_BYTES_MAX };
+        let printed = source.with_text(printer::print(&unit, Style::Complete, bytes_max)?);
+        let relinked = Unit::link(&printed).map_err(|error| format!("as printed text: {error}"))?;
+        if indexes::of(&unit.catalog) != indexes::of(&relinked.catalog) {
+            return Err(
+                "no text declares the schema's groups and messages in this order".to_owned()
+            );
+        }
+        let serialized = STANDARD.encode(serializer::serialize(&relinked)?);
+        Ok((Self { unit, serialized }, printed.text))
+    }
+
+    pub(crate) fn was_descriptor(&self) -> bool {
+        self.unit.files.own().compiled_name.is_some()
+    }
+
+    pub(crate) fn normalized(&self) -> Result<String, String> {
+        let folding = Folding::of_sender(self.unit.files.own());
+        printer::print(&self.unit, Style::Normalized(folding), SCHEMA_BYTES_MAX)
+    }
+
+    /// `None` unless this text has fewer entries than the normalized text.
+    pub(crate) fn uncompiled(&self) -> Option<String> {
+        if Folding::of_sender(self.unit.files.own()) == Folding::All {
+            return None;
+        }
+        let style = Style::Normalized(Folding::Unambiguous);
+        let text = printer::print(&self.unit, style, SCHEMA_BYTES_MAX).ok()?;
+        (text != self.normalized().ok()?).then_some(text)
+    }
+
+    pub(crate) fn without_extensions(&self) -> Result<String, String> {
+        printer::print(&self.unit, Style::WithoutExtensions, SOURCE_BYTES_MAX)
+    }
+
+    pub(crate) fn has_indexes_of(&self, other: &Self) -> bool {
+        indexes::of(&self.unit.catalog) == indexes::of(&other.unit.catalog)
+    }
+
+    pub(crate) fn field_names(&self) -> Vec<String> {
+        let messages = &self.unit.files.root().scope.messages;
+        messages.iter().flat_map(|it| &it.fields).map(|field| field.name.clone()).collect()
+    }
+
+    pub(crate) fn check_reading(&self, writer: &Self) -> Vec<Finding> {
+        compatibility::check(&self.unit, &writer.unit)
+    }
+}
