@@ -5,6 +5,7 @@
 //!
 //! Bounds the size of the document and follows no redirect. The caller sets the deadline.
 
+use std::pin::Pin;
 use std::{fmt, io};
 
 use bytes::Bytes;
@@ -99,7 +100,7 @@ impl Request<'_> {
             head = head.header(*name, *value);
         }
         let request = head.body(Full::default()).map_err(DownloadError::exchange)?;
-        exchange(self.connect().await?, request, &[StatusCode::OK], bytes_max).await
+        self.send(request, &[StatusCode::OK], bytes_max).await
     }
 
     /// Sends an encoded form. Also returns the body of a response with status 400 or 401, in which
@@ -109,7 +110,17 @@ impl Request<'_> {
             self.head(Method::POST).header(CONTENT_TYPE, "application/x-www-form-urlencoded");
         let request = head.body(Full::from(form)).map_err(DownloadError::exchange)?;
         let expected = [StatusCode::OK, StatusCode::BAD_REQUEST, StatusCode::UNAUTHORIZED];
-        exchange(self.connect().await?, request, &expected, BODY_BYTES_MAX).await
+        self.send(request, &expected, BODY_BYTES_MAX).await
+    }
+
+    /// Boxed, so that the HTTP client is compiled here, and not in every package that awaits it.
+    fn send<'a>(
+        &'a self,
+        request: hyper::Request<Full<Bytes>>,
+        expected: &'a [StatusCode],
+        bytes_max: usize,
+    ) -> Pin<Box<dyn Future<Output = Result<Bytes, DownloadError>> + Send + 'a>> {
+        Box::pin(async move { exchange(self.connect().await?, request, expected, bytes_max).await })
     }
 
     fn head(&self, method: Method) -> hyper::http::request::Builder {

@@ -15,7 +15,12 @@ pub async fn on_compiler_thread<T: Send + 'static>(
     job: impl FnOnce() -> T + Send + 'static,
 ) -> Result<T, String> {
     let (sender, receiver) = oneshot::channel();
-    let compiler = thread::Builder::new().name("schema".to_owned()).stack_size(STACK_BYTES);
-    compiler.spawn(move || drop(sender.send(job()))).map_err(cause)?;
+    spawn(Box::new(move || drop(sender.send(job()))))?;
     receiver.await.map_err(|_| "its parser has failed".to_owned())
+}
+
+/// Takes a box, so that the start of a thread is compiled only once.
+fn spawn(job: Box<dyn FnOnce() + Send>) -> Result<(), String> {
+    let compiler = thread::Builder::new().name("schema".to_owned()).stack_size(STACK_BYTES);
+    compiler.spawn(job).map(drop).map_err(cause)
 }

@@ -125,5 +125,5 @@ fn set_version(writer: &mut Writer, api: ApiKey, version: i16) {
 }
 
 fn skip_tagged_fields(reader: &mut Reader, what: &'static str) -> Result<(), DecodeError> {
-    super::wire::decode_tagged_fields(reader, what, |_, _| Ok(false))
+    super::wire::decode_tagged_fields(reader, what, &mut |_, _| Ok(false))
 }

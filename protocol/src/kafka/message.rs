@@ -85,7 +85,7 @@ macro_rules! message {
                 );)*
                 if reader.is_flexible() {
                     let what = stringify!($name);
-                    $crate::kafka::wire::decode_tagged_fields(reader, what, |_tag, _reader| {
+                    $crate::kafka::wire::decode_tagged_fields(reader, what, &mut |_tag, _reader| {
                         $(message!(
                             @decode_tagged _tag, _reader, message.$field,
                             concat!(stringify!($name), ".", stringify!($field)),

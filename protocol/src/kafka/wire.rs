@@ -461,11 +461,11 @@ impl TaggedFields {
 const TAGGED_FIELD_BYTES_MIN: usize = 2;
 
 /// Decodes the tagged fields at the end of a structure. `decode` returns false for an unknown tag,
-/// whose field is then skipped.
+/// whose field is then skipped. It is `dyn`, so that hundreds of structures share this code.
 pub(super) fn decode_tagged_fields(
     reader: &mut Reader,
     what: &'static str,
-    mut decode: impl FnMut(u32, &mut Reader) -> Result<bool, DecodeError>,
+    decode: &mut dyn FnMut(u32, &mut Reader) -> Result<bool, DecodeError>,
 ) -> Result<(), DecodeError> {
     let count = usize::try_from(reader.varint(what)?).unwrap_or(usize::MAX);
     let left = reader.remaining();
