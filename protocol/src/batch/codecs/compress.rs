@@ -6,7 +6,7 @@ use lz4_flex::block::CompressTable;
 use snap::raw::Encoder;
 use zstd::bulk::Compressor;
 
-use super::no_memory::NoMemory;
+use super::output::NoMemory;
 use super::{gzip, lz4, snappy, zstandard};
 use crate::batch::compression::Compression;
 

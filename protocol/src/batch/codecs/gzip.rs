@@ -2,8 +2,7 @@
 
 use flate2::{Compress, Decompress, FlushCompress, FlushDecompress, Status};
 
-use super::no_memory::NoMemory;
-use super::output::{DecompressFault, Output};
+use super::output::{DecompressFault, NoMemory, Output};
 
 /// The window size of all gzip writers: 32 KiB.
 const WINDOW_BITS: u8 = 15;

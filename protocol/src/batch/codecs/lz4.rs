@@ -2,7 +2,9 @@
 //! linked blocks, sizes and checksums, as written by C clients.
 //!
 //! ```text
-//! magic u32 | FLG | BD | content size u64? | HC | { length u32 | block | XXH32? } ... | 0 u32 | XXH32?
+//! magic u32 | FLG | BD | content size u64? | HC
+//! { length u32 | block | XXH32? } ...
+//! 0 u32 | XXH32?
 //! ```
 //! Little-endian. The highest bit of a length marks an uncompressed block. Blocks are decoded
 //! directly into the output, so that a frame needs no other memory.
@@ -12,8 +14,7 @@ use lz4_flex::block::{
     decompress_into_with_dict, get_maximum_output_size,
 };
 
-use super::no_memory::NoMemory;
-use super::output::{DecompressFault, Output};
+use super::output::{DecompressFault, NoMemory, Output};
 use super::xxhash::xxh32;
 
 const MAGIC: [u8; 4] = 0x184d_2204_u32.to_le_bytes();

@@ -6,7 +6,6 @@
 mod compress;
 mod gzip;
 mod lz4;
-mod no_memory;
 mod output;
 mod snappy;
 mod xxhash;

@@ -1,7 +1,11 @@
-//! The output buffer of decompression: grows up to a limit and is reused.
+//! The results of the codecs: their errors, and the reusable buffer that decompression fills.
 
 /// The first size of the buffer, in bytes.
 const FIRST_BYTES: usize = 16 * 1024;
+
+/// The only error of compression: the codec could not allocate its state.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::batch) struct NoMemory;
 
 /// The reason why data could not be decompressed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,13 +1,13 @@
 //! Snappy: written in Xerial's framing, as by Kafka's Java client; read in this framing and raw.
 //!
 //! ```text
-//! 82 'S' 'N' 'A' 'P' 'P' 'Y' 00 | version i32 = 1 | compatible i32 = 1 | { length i32 | raw snappy } ...
+//! 82 'S' 'N' 'A' 'P' 'P' 'Y' 00 | version i32 = 1 | compatible i32 = 1
+//! { length i32 | raw snappy } ...
 //! ```
 
 use snap::raw::{Decoder, Encoder, decompress_len, max_compress_len};
 
-use super::no_memory::NoMemory;
-use super::output::{DecompressFault, Output};
+use super::output::{DecompressFault, NoMemory, Output};
 
 const MAGIC: [u8; 8] = [0x82, b'S', b'N', b'A', b'P', b'P', b'Y', 0];
 const VERSION: [u8; 8] = [0, 0, 0, 1, 0, 0, 0, 1];

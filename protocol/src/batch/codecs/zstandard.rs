@@ -6,8 +6,7 @@ use std::fmt;
 use zstd::bulk::Compressor;
 use zstd::zstd_safe::{DCtx, compress_bound, get_error_name, get_frame_content_size};
 
-use super::no_memory::NoMemory;
-use super::output::{DecompressFault, Output};
+use super::output::{DecompressFault, NoMemory, Output};
 
 /// Kafka's default level.
 const LEVEL: i32 = 3;
