@@ -87,7 +87,7 @@ impl Misfit {
 
     /// Of the misfits with several branches, the deepest is most likely the mistake.
     pub(crate) fn deeper(earlier: Option<Self>, later: Self) -> Self {
-        earlier.filter(|it| it.segments.len() >= later.segments.len()).unwrap_or(later)
+        earlier.filter(|earlier| earlier.segments.len() >= later.segments.len()).unwrap_or(later)
     }
 
     /// Whether the value as a whole is wrong, and not one of its parts.

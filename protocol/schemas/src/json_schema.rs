@@ -38,11 +38,11 @@ impl JsonSchema {
         let root = Json::parse_schema(&source.text)?;
         let mut imports = Vec::new();
         for import in &source.imports {
-            let document = Json::parse_schema(&import.text);
-            imports
-                .push((&*import.name, document.map_err(|it| parser::in_import(&import.name, it))?));
+            let document = Json::parse_schema(&import.text)
+                .map_err(|error| parser::in_import(&import.name, error))?;
+            imports.push((&*import.name, document));
         }
-        let (graph, is_dynamic) = parser::parse(&root, &imports)?;
+        let parser::Parsed { graph, is_dynamic } = parser::parse(&root, &imports)?;
         let documents = imports.iter().map(|(_, document)| document).chain([&root]);
         Ok(Self { graph, dynamic: is_dynamic.then(|| documents.map(Json::canonical).collect()) })
     }

@@ -245,7 +245,8 @@ impl Parser<'_> {
             "true" | "false" => return Ok(Json::Bool(word == "true")),
             _ => {}
         }
-        let is_in_range = exponent(word).is_some_and(|it| it.unsigned_abs() <= EXPONENT_MAX);
+        let is_in_range =
+            exponent(word).is_some_and(|exponent| exponent.unsigned_abs() <= EXPONENT_MAX);
         if word.len() > DIGITS_MAX || !is_in_range {
             return Err(Misfit::new(format!(
                 "a number has more than {DIGITS_MAX} digits, or an exponent beyond {EXPONENT_MAX}"

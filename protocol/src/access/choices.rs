@@ -36,7 +36,8 @@ macro_rules! choices {
             /// The variant with this name. Case, `-` and `_` are ignored, so that Kafka's spellings
             /// work, too.
             pub fn from_name(name: &str) -> Option<Self> {
-                let is_named = |it: &Self| $crate::access::choices::is_alike(it.name(), name);
+                let is_named =
+                    |choice: &Self| $crate::access::choices::is_alike(choice.name(), name);
                 Self::ALL.iter().copied().find(is_named)
             }
         }

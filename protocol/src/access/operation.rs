@@ -99,7 +99,8 @@ mod tests {
     #[test]
     fn only_kafkas_five_operations_imply_another() {
         let implied = |allowed: &Operation| {
-            let others = Operation::ALL.iter().filter(|it| *it != allowed && allowed.implies(**it));
+            let others =
+                Operation::ALL.iter().filter(|other| *other != allowed && allowed.implies(**other));
             others.map(|wanted| format!("{allowed}: {wanted}")).collect::<Vec<_>>()
         };
         let found: Vec<String> = Operation::ALL[1..].iter().flat_map(implied).collect();
@@ -111,7 +112,11 @@ mod tests {
             "alter-configs: describe-configs",
         ];
         assert_eq!(found, expected);
-        assert!(Operation::ALL.iter().all(|it| Operation::All.implies(*it) && it.implies(*it)));
+        assert!(
+            Operation::ALL.iter().all(
+                |operation| Operation::All.implies(*operation) && operation.implies(*operation)
+            )
+        );
     }
 
     #[test]

@@ -101,8 +101,9 @@ impl BatchRewriter {
         let codec = header.attributes.compression().unwrap_or_default();
         let compressor = self.compressors.iter_mut().find(|compressor| compressor.codec() == codec);
         let compressed = codec != Compression::None
-            && compressor
-                .is_some_and(|it| it.compress(&self.records, &mut self.compressed).is_ok());
+            && compressor.is_some_and(|compressor| {
+                compressor.compress(&self.records, &mut self.compressed).is_ok()
+            });
         let data = if compressed { &self.compressed } else { &self.records };
         if !compressed {
             // The codec could not allocate memory: store the records uncompressed.

@@ -122,19 +122,22 @@ impl<'a> Comparison<'a> {
         if !self.walk.spend(reader.fields.len() + aliases + writer.fields.len()) {
             return;
         }
-        let written: HashMap<_, _> = writer.fields.iter().map(|it| (&it.name, it)).collect();
+        let written: HashMap<_, _> =
+            writer.fields.iter().map(|field| (&field.name, field)).collect();
         for field in &reader.fields {
             let names = std::iter::once(&field.name).chain(&field.aliases);
             let mut sources = names.filter_map(|name| written.get(name).copied());
             let first = sources.next();
             let second = sources.find(|other| first.is_some_and(|it| it.name != other.name));
-            self.within(Segment::Member(field.name.as_str().into()), |it| match (first, second) {
-                (Some(source), None) => it.compare(field.kind, source.kind),
-                (Some(first), Some(second)) => it.walk.refuse(format!(
-                    "the reader's aliases match two of the writer's fields, {}",
-                    list([&first.name, &second.name])
-                )),
-                (None, _) => it.added(field),
+            self.within(Segment::Member(field.name.as_str().into()), |comparison| {
+                match (first, second) {
+                    (Some(source), None) => comparison.compare(field.kind, source.kind),
+                    (Some(first), Some(second)) => comparison.walk.refuse(format!(
+                        "the reader's aliases match two of the writer's fields, {}",
+                        list([&first.name, &second.name])
+                    )),
+                    (None, _) => comparison.added(field),
+                }
             });
         }
     }

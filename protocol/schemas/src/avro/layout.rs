@@ -327,7 +327,8 @@ impl Parser {
     fn field(&mut self, name: &str, field: &Value, namespace: &str) -> Result<Field, String> {
         let kind = self.schema(&field["type"], namespace);
         let kind = kind.map_err(|error| format!("field {}: {error}", short(name)))?;
-        let default = field.get("default").and_then(|it| Json::parse_schema(&it.to_string()).ok());
+        let default =
+            field.get("default").and_then(|default| Json::parse_schema(&default.to_string()).ok());
         Ok(Field { name: name.to_owned(), aliases: aliases(field), kind, default })
     }
 

@@ -51,7 +51,7 @@ impl Logical {
         match self {
             Self::None => true,
             Self::Decimal { precision, .. } => {
-                unscaled(bytes).is_some_and(|it| BigDecimal::from(it).digits() <= precision)
+                unscaled(bytes).is_some_and(|number| BigDecimal::from(number).digits() <= precision)
             }
             _ => self.json(bytes).is_some(),
         }

@@ -66,9 +66,9 @@ impl<'a> Writer<'a> {
         let layout = self.layout;
         match &layout[id] {
             Type::Union(branches) => self.union(branches, value),
-            Type::Array(items) => self.nested(|it| it.array(*items, value.array()?)),
-            Type::Map(values) => self.nested(|it| it.map(*values, value.object()?)),
-            Type::Record(record) => self.nested(|it| it.record(record, value.object()?)),
+            Type::Array(items) => self.nested(|writer| writer.array(*items, value.array()?)),
+            Type::Map(values) => self.nested(|writer| writer.map(*values, value.object()?)),
+            Type::Record(record) => self.nested(|writer| writer.record(record, value.object()?)),
             scalar => self.scalar(scalar, value),
         }
     }

@@ -43,13 +43,22 @@ enum Scope {
     Own,
 }
 
+/// One comparison of a node of the reader with a set of the writer's values.
+#[derive(Clone, PartialEq, Eq, Hash)]
+struct Visit {
+    policy: Policy,
+    scope: Scope,
+    node: NodeId,
+    written: Set,
+}
+
 struct Comparison<'a> {
     reader: &'a Graph,
     writer: &'a Graph,
     /// The policy for the subschemas that are being compared.
     policy: Policy,
     relations: Relations<'a>,
-    walk: Walk<'a, (Policy, Scope, NodeId, Set)>,
+    walk: Walk<'a, Visit>,
 }
 
 impl<'a> Comparison<'a> {
@@ -61,7 +70,12 @@ impl<'a> Comparison<'a> {
         id != NodeId::ANYTHING
             && written.types != Types::NONE
             && self.walk.spend(written.parts.len())
-            && self.walk.enter((self.policy, scope, id, written.clone()))
+            && self.walk.enter(Visit {
+                policy: self.policy,
+                scope,
+                node: id,
+                written: written.clone(),
+            })
     }
 
     fn compare(&mut self, id: NodeId, written: &Set) {
@@ -166,8 +180,8 @@ impl<'a> Comparison<'a> {
             self.object(node, written);
         }
         self.unchanged("not", node, written, |it| it.not.as_slice());
-        self.unchanged("if, then or else", node, written, |it| {
-            it.condition.as_slice().as_flattened()
+        self.unchanged("if, then or else", node, written, |node| {
+            node.condition.as_slice().as_flattened()
         });
     }
 

@@ -95,13 +95,19 @@ impl Choice {
     }
 }
 
-/// A subschema of a node: its keyword, its name within that keyword, and its node.
-pub(super) type Edge<'a> = (&'static str, &'a str, NodeId);
+/// The way from a node to one of its subschemas.
+pub(super) struct Edge<'a> {
+    pub(super) keyword: &'static str,
+    /// The name within the keyword, such as that of a property; otherwise empty.
+    pub(super) name: &'a str,
+    pub(super) target: NodeId,
+}
 
 impl Node {
     /// The subschemas that apply to the same value as the node.
     pub(super) fn in_place(&self) -> impl Iterator<Item = Edge<'_>> {
-        let choice = self.choice.iter().flat_map(|it| unnamed(it.keyword(), &it.branches));
+        let choice =
+            self.choice.iter().flat_map(|choice| unnamed(choice.keyword(), &choice.branches));
         unnamed("allOf", &self.all_of)
             .chain(choice)
             .chain(unnamed("not", self.not.as_slice()))
@@ -122,7 +128,11 @@ impl Node {
             .chain(unnamed("prefixItems", &self.prefix_items))
             .chain(named("properties", &self.properties))
             .chain(named("patternProperties", &self.pattern_properties))
-            .chain(single.into_iter().filter_map(|(keyword, id)| Some((keyword, "", id?))))
+            .chain(
+                single
+                    .into_iter()
+                    .filter_map(|(keyword, id)| Some(Edge { keyword, name: "", target: id? })),
+            )
     }
 
     /// Whether the node has keywords beside `allOf` and references.
@@ -150,14 +160,14 @@ impl Node {
 }
 
 fn unnamed<'a>(keyword: &'static str, ids: &'a [NodeId]) -> impl Iterator<Item = Edge<'a>> {
-    ids.iter().map(move |id| (keyword, "", *id))
+    ids.iter().map(move |id| Edge { keyword, name: "", target: *id })
 }
 
 fn named<'a>(
     keyword: &'static str,
     ids: &'a BTreeMap<String, NodeId>,
 ) -> impl Iterator<Item = Edge<'a>> {
-    ids.iter().map(move |(name, id)| (keyword, name.as_str(), *id))
+    ids.iter().map(move |(name, id)| Edge { keyword, name, target: *id })
 }
 
 /// The keywords without a subschema.

@@ -81,7 +81,7 @@ impl<'a> Keywords<'a> {
         side: Ordering,
     ) -> Result<Option<Bound>, Misfit> {
         let bound = |keyword, is_exclusive| {
-            self.read(keyword, |it| Ok(Bound { value: it.decimal()?, side, is_exclusive }))
+            self.read(keyword, |limit| Ok(Bound { value: limit.decimal()?, side, is_exclusive }))
         };
         if let Some(Json::Bool(is_exclusive)) = self.get(exclusive) {
             return bound(inclusive, *is_exclusive);
@@ -102,8 +102,10 @@ impl<'a> Keywords<'a> {
     /// `dependencies` mixes lists of names with subschemas.
     fn dependent_required(self) -> Result<BTreeMap<String, BTreeSet<String>>, Misfit> {
         let is_mixed = self.draft.has("dependencies");
-        let lists = self.read(if is_mixed { "dependencies" } else { "dependentRequired" }, |it| {
-            let lists = it.object()?.iter().filter(|(_, it)| !is_mixed || it.array().is_ok());
+        let keyword = if is_mixed { "dependencies" } else { "dependentRequired" };
+        let lists = self.read(keyword, |members| {
+            let lists =
+                members.object()?.iter().filter(|(_, list)| !is_mixed || list.array().is_ok());
             lists
                 .map(|(name, list)| {
                     Ok((name.clone(), names(list).map_err(|it| it.in_member(name))?))

@@ -211,14 +211,14 @@ impl Matcher<'_> {
         match part {
             Part::Char(wanted) => return self.advance(&starts, |char| char.starts_with(*wanted)),
             Part::Class(class) => {
-                return self.advance(&starts, |it| self.classes[*class].is_match(it));
+                return self.advance(&starts, |character| self.classes[*class].is_match(character));
             }
             Part::Group(group) => return self.group(group, &starts),
             Part::Repeat { part, min, max } => return self.repeat(part, *min, *max, starts),
             Part::Start => starts.retain(|start| *start == 0),
             Part::End => starts.retain(|start| *start == text.len()),
             Part::Boundary { is_wanted } => {
-                starts.retain(|it| is_boundary(text, *it) == *is_wanted);
+                starts.retain(|position| is_boundary(text, *position) == *is_wanted);
             }
             Part::Look(Look { is_ahead: true, is_wanted }, group) => {
                 starts.retain(|start| self.group(group, &[*start].into()).is_empty() != *is_wanted);

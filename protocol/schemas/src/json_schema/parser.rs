@@ -22,8 +22,13 @@ const URL_BYTES_MAX: usize = 2048;
 /// The address of a document without `$id`, against which the names of imports are resolved.
 const DEFAULT_BASE: &str = "schema:///";
 
-/// The graph, and whether a dynamic reference may have several targets.
-pub(super) fn parse(root: &Json, imports: &[(&str, Json)]) -> Result<(Graph, bool), String> {
+pub(super) struct Parsed {
+    pub(super) graph: Graph,
+    /// Whether a dynamic reference may have several targets.
+    pub(super) is_dynamic: bool,
+}
+
+pub(super) fn parse(root: &Json, imports: &[(&str, Json)]) -> Result<Parsed, String> {
     let mut nothing = Node::default();
     nothing.limits.types = Types::NONE;
     let mut parser = Parser { nodes: vec![Node::default(), nothing], ..Parser::default() };
@@ -37,7 +42,8 @@ pub(super) fn parse(root: &Json, imports: &[(&str, Json)]) -> Result<(Graph, boo
     parser.link()?;
     let is_dynamic =
         parser.has_dynamic_reference && parser.dynamic_anchors.values().any(|it| *it > 1);
-    Ok((Graph { root: root_id, nodes: parser.nodes, patterns: parser.patterns }, is_dynamic))
+    let graph = Graph { root: root_id, nodes: parser.nodes, patterns: parser.patterns };
+    Ok(Parsed { graph, is_dynamic })
 }
 
 pub(super) fn in_import(name: &str, error: impl Into<String>) -> String {
@@ -82,7 +88,8 @@ impl<'a> Parser<'a> {
         base: Rc<Url>,
         outer: Draft,
     ) -> Result<(NodeId, Resource<'a>), Misfit> {
-        let named = root.object().ok().and_then(|it| Draft::named(it.get("$schema")?.as_str()?));
+        let named =
+            root.object().ok().and_then(|members| Draft::named(members.get("$schema")?.as_str()?));
         let unnamed = Resource { root, base, draft: named.unwrap_or(outer) };
         let resource = self.identify(root, &unnamed)?;
         self.resources.entry(Rc::clone(&unnamed.base)).or_insert_with(|| resource.clone());
@@ -168,8 +175,9 @@ impl<'a> Parser<'a> {
         let mut node = Node {
             limits: keywords.limits()?,
             not: single("not")?,
-            condition: condition
-                .map(|it| [it, then.unwrap_or_default(), otherwise.unwrap_or_default()]),
+            condition: condition.map(|condition| {
+                [condition, then.unwrap_or_default(), otherwise.unwrap_or_default()]
+            }),
             items: single(rest)?,
             contains: single("contains")?,
             unevaluated_items: single("unevaluatedItems")?,
@@ -204,7 +212,7 @@ impl<'a> Parser<'a> {
         resource: &Resource<'a>,
     ) -> Result<Option<Vec<NodeId>>, Misfit> {
         keywords.read(keyword, |list| {
-            let parse = |(index, it)| self.schema(it, resource).map_err(|it| it.in_item(index));
+            let parse = |(index, item)| self.schema(item, resource).map_err(|it| it.in_item(index));
             list.array()?.iter().enumerate().map(parse).collect()
         })
     }
@@ -246,7 +254,7 @@ impl<'a> Parser<'a> {
             self.nodes[from.0].all_of.insert(0, target);
             texts.insert(from.0, text);
         }
-        let in_place = |node: &Node| node.in_place().map(|(.., id)| id.0).collect();
+        let in_place = |node: &Node| node.in_place().map(|edge| edge.target.0).collect();
         let Some(cycle) = find_cycle(&self.nodes.iter().map(in_place).collect::<Vec<_>>()) else {
             return Ok(());
         };
@@ -284,7 +292,7 @@ fn split_fragment(url: &str) -> (&str, &str) {
 
 fn join(base: &Url, address: &str) -> Result<Url, Misfit> {
     let url =
-        base.join(split_fragment(address).0).ok().filter(|it| it.as_str().len() <= URL_BYTES_MAX);
+        base.join(split_fragment(address).0).ok().filter(|url| url.as_str().len() <= URL_BYTES_MAX);
     url.ok_or_else(|| Misfit::new(format!("{:?} is no valid URL, or is too long", short(address))))
 }
 
@@ -303,7 +311,7 @@ fn steps(node: &Node) -> usize {
     let values = limits.values.iter().flat_map(|values| values.0.keys());
     let texts = limits.required.iter().chain(dependent).chain(values).chain(&limits.pattern);
     let texts = texts.chain(&limits.idle_items);
-    let names = node.edges().map(|(_, name, _)| name).chain(texts.map(String::as_str));
+    let names = node.edges().map(|edge| edge.name).chain(texts.map(String::as_str));
     let numbers = limits.numbers().map(steps_for_number);
     names.map(|name| steps_for_bytes(name.len())).chain(numbers).sum()
 }

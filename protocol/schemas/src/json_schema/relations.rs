@@ -22,8 +22,15 @@ pub(super) struct Set {
     /// Includes the nodes of `allOf` and of references.
     pub(super) parts: BTreeSet<NodeId>,
     pub(super) types: Types,
-    /// Each `oneOf` that was split, with the position of the one branch that these values match.
-    chosen: Vec<(NodeId, usize)>,
+    /// For each `oneOf` that was split, the one branch that these values match.
+    chosen: Vec<ChosenBranch>,
+}
+
+#[derive(Clone, PartialEq, Eq, Hash)]
+struct ChosenBranch {
+    /// The node with the `oneOf`.
+    choice: NodeId,
+    position: usize,
 }
 
 impl Set {
@@ -61,13 +68,15 @@ impl Set {
         let (id, choice) =
             self.parts.iter().find_map(|id| Some((*id, graph[*id].choice.as_ref()?)))?;
         let mut subsets = Vec::new();
-        for (index, branch) in choice.branches.iter().enumerate() {
+        for (position, branch) in choice.branches.iter().enumerate() {
             if !budget.spend(self.parts.len() + self.chosen.len()) {
                 break;
             }
             let mut subset = self.clone();
             subset.parts.remove(&id);
-            subset.chosen.extend(choice.is_exclusive.then_some((id, index)));
+            subset
+                .chosen
+                .extend(choice.is_exclusive.then_some(ChosenBranch { choice: id, position }));
             subsets.push(subset.and(graph, [*branch], budget));
         }
         Some(subsets)
@@ -75,7 +84,7 @@ impl Set {
 
     /// The position of the branch that the latest split of a `oneOf` has chosen.
     pub(super) fn latest_branch(&self) -> Option<usize> {
-        self.chosen.last().map(|(_, position)| *position)
+        self.chosen.last().map(|branch| branch.position)
     }
 
     pub(super) fn nodes<'g>(&self, graph: &'g Graph) -> impl Iterator<Item = &'g Node> {
@@ -107,7 +116,8 @@ impl Set {
             return false;
         }
         let mut verdicts = self.parts.iter().map(|id| Validator::judge(graph, *id, value, budget));
-        !self.types.meets(Types::of(value)) || verdicts.any(|it| matches!(it, Verdict::Invalid(_)))
+        !self.types.meets(Types::of(value))
+            || verdicts.any(|verdict| matches!(verdict, Verdict::Invalid(_)))
     }
 
     pub(super) fn count(&self, graph: &Graph, of: fn(&Limits) -> Count) -> Count {
@@ -127,9 +137,10 @@ impl Set {
             let value = if bound.allows(&nearest) { nearest } else { nearest + step };
             Bound { value, side: bound.side, is_exclusive: false }
         };
-        bounds
-            .map(|it| if self.types.meets(Types::FRACTION) { it.clone() } else { rounded(it) })
-            .collect()
+        if self.types.meets(Types::FRACTION) {
+            return bounds.cloned().collect();
+        }
+        bounds.map(rounded).collect()
     }
 
     pub(super) fn required<'g>(&self, graph: &'g Graph) -> BTreeSet<&'g String> {
@@ -145,11 +156,18 @@ impl Set {
     }
 }
 
+/// A node of the reader's graph, and a node of the writer's graph.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+struct Pair {
+    reader: NodeId,
+    writer: NodeId,
+}
+
 pub(super) struct Relations<'a> {
     reader: &'a Graph,
     writer: &'a Graph,
-    equal: HashSet<(NodeId, NodeId)>,
-    unequal: HashSet<(NodeId, NodeId)>,
+    equal: HashSet<Pair>,
+    unequal: HashSet<Pair>,
 }
 
 impl<'a> Relations<'a> {
@@ -159,7 +177,7 @@ impl<'a> Relations<'a> {
 
     /// Whether the nodes have the same keywords, and so do all nodes that they lead to.
     pub(super) fn is_equal(&mut self, reader: NodeId, writer: NodeId, budget: &mut Budget) -> bool {
-        let mut waiting = VecDeque::from([(reader, writer)]);
+        let mut waiting = VecDeque::from([Pair { reader, writer }]);
         let mut seen = HashSet::new();
         while let Some(pair) = waiting.pop_front() {
             if self.equal.contains(&pair) || !seen.insert(pair) {
@@ -169,7 +187,7 @@ impl<'a> Relations<'a> {
                 || self.unequal.contains(&pair)
                 || !self.expand(pair, &mut waiting, budget)
             {
-                self.unequal.extend([pair, (reader, writer)]);
+                self.unequal.extend([pair, Pair { reader, writer }]);
                 return false;
             }
         }
@@ -178,32 +196,29 @@ impl<'a> Relations<'a> {
     }
 
     /// Compares the keywords of two nodes, and leaves their subschemas for later.
-    fn expand(
-        &self,
-        (reader_id, writer_id): (NodeId, NodeId),
-        waiting: &mut VecDeque<(NodeId, NodeId)>,
-        budget: &mut Budget,
-    ) -> bool {
-        let reader = &self.reader[reader_id];
-        let writer = &self.writer[writer_id];
+    fn expand(&self, pair: Pair, waiting: &mut VecDeque<Pair>, budget: &mut Budget) -> bool {
+        let reader = &self.reader[pair.reader];
+        let writer = &self.writer[pair.writer];
         let target = |node: &Node| match node.all_of[..] {
             [target] if !node.has_own_keywords() => Some(target),
             _ => None,
         };
         if target(reader).or(target(writer)).is_some() {
-            waiting.push_back((
-                target(reader).unwrap_or(reader_id),
-                target(writer).unwrap_or(writer_id),
-            ));
+            waiting.push_back(Pair {
+                reader: target(reader).unwrap_or(pair.reader),
+                writer: target(writer).unwrap_or(pair.writer),
+            });
             return true;
         }
-        let labels = |node| Node::edges(node).map(|(keyword, name, _)| (keyword, name));
+        let labels = |node| Node::edges(node).map(|edge| (edge.keyword, edge.name));
         let is_alike = budget.spend(reader.steps.min(writer.steps))
             && reader.limits == writer.limits
             && reader.choice.is_some() == writer.choice.is_some()
             && labels(reader).eq(labels(writer));
         if is_alike {
-            waiting.extend(reader.edges().zip(writer.edges()).map(|(a, b)| (a.2, b.2)));
+            for (read, written) in reader.edges().zip(writer.edges()) {
+                waiting.push_back(Pair { reader: read.target, writer: written.target });
+            }
         }
         is_alike
     }
@@ -231,7 +246,7 @@ impl<'a> Relations<'a> {
         budget: &mut Budget,
     ) -> bool {
         let writer = self.writer;
-        written.chosen.iter().any(|(choice, taken)| {
+        written.chosen.iter().any(|ChosenBranch { choice, position: taken }| {
             let branches = writer[*choice].choice.as_ref().map_or(&[][..], |it| &it.branches);
             let mut rivals =
                 (positions.start..positions.end.min(branches.len())).filter(|it| it != taken);
@@ -259,7 +274,7 @@ impl<'a> Relations<'a> {
         }
         if types
             .each()
-            .all(|it| self.differ_in_type(&read.only(it), &written.only(it), depth, budget))
+            .all(|kind| self.differ_in_type(&read.only(kind), &written.only(kind), depth, budget))
         {
             return true;
         }
@@ -267,8 +282,8 @@ impl<'a> Relations<'a> {
             return subsets.iter().all(|read| self.differ(read, &written, depth + 1, budget));
         }
         let subsets = written.split(writer, budget);
-        subsets.is_some_and(|it| {
-            it.iter().all(|written| self.differ(&read, written, depth + 1, budget))
+        subsets.is_some_and(|subsets| {
+            subsets.iter().all(|written| self.differ(&read, written, depth + 1, budget))
         })
     }
 

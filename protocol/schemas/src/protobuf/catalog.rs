@@ -177,8 +177,9 @@ impl Catalog {
 
     fn add_enum(&mut self, name: String, declared: &[tree::Symbol]) {
         // Of several names for a number, the first counts.
-        let symbols = declared.iter().rev().map(|it| (it.number, it.name.clone())).collect();
-        let numbers = declared.iter().map(|it| (it.name.clone(), it.number)).collect();
+        let symbols =
+            declared.iter().rev().map(|symbol| (symbol.number, symbol.name.clone())).collect();
+        let numbers = declared.iter().map(|symbol| (symbol.name.clone(), symbol.number)).collect();
         self.names.entry(name.clone()).or_insert(Kind::Enum(EnumId(self.enums.len())));
         self.enums.push(Enum { name, symbols, numbers });
     }

@@ -1,46 +1,48 @@
 //! Encodes whole keys and values, with the indexes of their messages.
 
-use super::catalog::MessageId;
+use super::prefix::{self, ChosenType};
 use super::writer::Writer;
-use super::{ProtobufSchema, columns, prefix};
+use super::{ProtobufSchema, columns};
 use crate::cells::CellTypes;
 use crate::value::Json;
 
 pub(crate) struct ProtobufEncoder {
     pub(crate) schema: ProtobufSchema,
-    /// The type of the values that name no type, and its indexes.
-    message: MessageId,
-    prefix: Vec<u8>,
+    /// The type of the values that name no type.
+    default_type: ChosenType,
 }
 
 impl ProtobufEncoder {
     pub(crate) fn new(schema: ProtobufSchema, message: Option<&str>) -> Result<Self, String> {
-        let (message, prefix) = prefix::choose(&schema.0, message)?;
-        Ok(Self { schema, message, prefix })
+        let default_type = prefix::choose(&schema.0, message)?;
+        Ok(Self { schema, default_type })
     }
 
     /// The full name of the message that this name means.
     pub(crate) fn full_name(&self, name: &str) -> Result<&str, String> {
-        let (message, _) = self.choose(Some(name))?;
+        let message = self.choose(Some(name))?.message;
         Ok(&self.schema.0[message].name)
     }
 
     pub(crate) fn encode(&self, value: &Json, type_name: Option<&str>) -> Result<Vec<u8>, String> {
         let catalog = &self.schema.0;
-        let (message, mut payload) = self.choose(type_name)?;
+        let ChosenType { message, prefix: mut payload } = self.choose(type_name)?;
         Writer { catalog }.message(&catalog[message], value, &mut payload)?;
         Ok(payload)
     }
 
     pub(crate) fn cell_types(&self) -> CellTypes {
         let catalog = &self.schema.0;
-        CellTypes { rows: vec![columns::of_message(catalog, &catalog[self.message])], whole: None }
+        CellTypes {
+            rows: vec![columns::of_message(catalog, &catalog[self.default_type.message])],
+            whole: None,
+        }
     }
 
-    fn choose(&self, name: Option<&str>) -> Result<(MessageId, Vec<u8>), String> {
+    fn choose(&self, name: Option<&str>) -> Result<ChosenType, String> {
         let catalog = &self.schema.0;
-        if name.is_none_or(|name| name == catalog[self.message].name) {
-            return Ok((self.message, self.prefix.clone()));
+        if name.is_none_or(|name| name == catalog[self.default_type.message].name) {
+            return Ok(self.default_type.clone());
         }
         prefix::choose(catalog, name)
     }

@@ -28,8 +28,13 @@ pub(super) struct Files {
     pub(super) all: Vec<Cow<'static, File>>,
     /// The position of the schema's own file.
     own: usize,
-    /// The name and the mistake of each reference that does not parse.
-    pub(super) unusable: Vec<(String, String)>,
+    pub(super) unusable: Vec<UnusableFile>,
+}
+
+/// A reference that does not parse.
+pub(super) struct UnusableFile {
+    pub(super) name: String,
+    pub(super) mistake: String,
 }
 
 /// Skips an import that is missing or unusable: many imports only declare options, and otherwise
@@ -43,7 +48,9 @@ pub(super) fn parse(source: &Source) -> Result<Files, String> {
     for import in &source.imports {
         match file(&import.name, &import.text) {
             Ok(file) => files.all.push(Cow::Owned(file)),
-            Err(mistake) => files.unusable.push((import.name.clone(), mistake)),
+            Err(mistake) => {
+                files.unusable.push(UnusableFile { name: import.name.clone(), mistake });
+            }
         }
     }
     let imports = files.given().flat_map(|file| &file.imports);
@@ -74,7 +81,7 @@ impl Files {
     pub(super) fn root(&self) -> &File {
         let own = self.own();
         let public: Vec<_> =
-            own.imports.iter().filter(|it| it.visibility == Visibility::Public).collect();
+            own.imports.iter().filter(|import| import.visibility == Visibility::Public).collect();
         match (&own.scope.messages[..], &public[..]) {
             ([], [exported]) => self.find(&exported.path).unwrap_or(own),
             _ => own,

@@ -41,13 +41,18 @@ pub(super) fn split<'c, 'p>(
     }
 }
 
-/// The message with this full or short name, or else the first message, and its indexes.
-pub(super) fn choose(
-    catalog: &Catalog,
-    name: Option<&str>,
-) -> Result<(MessageId, Vec<u8>), String> {
+/// The type in which values are encoded.
+#[derive(Clone)]
+pub(super) struct ChosenType {
+    pub(super) message: MessageId,
+    /// The encoded indexes of the message.
+    pub(super) prefix: Vec<u8>,
+}
+
+/// The message with this full or short name, or else the first message.
+pub(super) fn choose(catalog: &Catalog, name: Option<&str>) -> Result<ChosenType, String> {
     let first = *catalog.roots.first().ok_or("the schema has no message")?;
-    let Some(name) = name else { return Ok((first, vec![0])) };
+    let Some(name) = name else { return Ok(ChosenType { message: first, prefix: vec![0] }) };
     let mut level = indexed(&[], &catalog.roots);
     let mut names = Vec::new();
     while !level.is_empty() {
@@ -57,7 +62,9 @@ pub(super) fn choose(
             level.iter().filter(|(id, _)| has_name(&catalog[*id], name)).collect();
         match matches[..] {
             [] => {}
-            [(id, indexes)] => return Ok((*id, write_indexes(indexes))),
+            [(id, indexes)] => {
+                return Ok(ChosenType { message: *id, prefix: write_indexes(indexes) });
+            }
             _ => {
                 let names = list(matches.iter().map(|(id, _)| &catalog[*id].name));
                 return Err(format!("the name {} is ambiguous; choose from {names}", short(name)));

@@ -80,7 +80,7 @@ impl Reader<'_> {
         let value = [Wire::Bytes(bytes)];
         let name = str::from_utf8(url).ok().and_then(|url| url.rsplit('/').next());
         let message = name.and_then(|name| catalog.message(name));
-        let contained = message.and_then(|it| Some((it, collect(it, &value).ok()?)));
+        let contained = message.and_then(|message| Some((message, collect(message, &value).ok()?)));
         self.output.open('{')?;
         self.output.member("@type")?;
         self.output.text(url)?;

@@ -83,7 +83,7 @@ enum Element {
     Header,
     Topic,
     Partition,
-    Records { end: usize, last: Option<(Offset, LeaderEpoch)> },
+    Records { end: usize, last: Option<NextOffset> },
 }
 
 impl Default for FetchScanner {
@@ -199,7 +199,7 @@ impl FetchScanner {
         arrived: &[u8],
         length: usize,
         end: usize,
-        mut last: Option<(Offset, LeaderEpoch)>,
+        mut last: Option<NextOffset>,
     ) -> Option<FetchScan> {
         while end - self.at >= HEADER_BYTES {
             let Some(head) = arrived.get(self.at..self.at + HEADER_BYTES) else {
@@ -213,14 +213,17 @@ impl FetchScanner {
                 break;
             }
             self.at += header.total_bytes();
-            last = Some((header.next_offset(), header.leader_epoch));
+            last = Some(NextOffset {
+                topic: self.topic,
+                partition: self.partition,
+                next: header.next_offset(),
+                epoch: header.leader_epoch,
+            });
         }
         self.at = end;
         self.element = if self.partitions_left == 0 { Element::Topic } else { Element::Partition };
-        if let Some((next, epoch)) = last {
-            let topic = self.topic;
-            let partition = self.partition;
-            self.known.push(NextOffset { topic, partition, next, epoch });
+        if let Some(last) = last {
+            self.known.push(last);
             if length - end <= TAIL_BYTES {
                 return Some(FetchScan::Known(std::mem::take(&mut self.known)));
             }

@@ -12,7 +12,7 @@ impl<'a> Comparison<'a> {
         let writer = self.writer;
         let limits = &node.limits;
         let mut count = written.count(writer, |it| it.item_count);
-        let closed = written.nodes(writer).filter(|it| it.items == Some(NodeId::NOTHING));
+        let closed = written.nodes(writer).filter(|node| node.items == Some(NodeId::NOTHING));
         count.max = closed.map(|it| it.prefix_items.len()).fold(count.max, usize::min);
         self.count(limits.item_count, count, "items");
         let is_unique =
@@ -31,7 +31,7 @@ impl<'a> Comparison<'a> {
             }
         }
         if let Some(idle) = &limits.idle_items
-            && !written.nodes(writer).any(|it| it.limits.idle_items.as_ref() == Some(idle))
+            && !written.nodes(writer).any(|other| other.limits.idle_items.as_ref() == Some(idle))
         {
             self.walk
                 .doubt("the reader's additionalItems is new or has changed, but items is no list");
@@ -77,11 +77,11 @@ impl<'a> Comparison<'a> {
         for name in node.properties.keys().chain(declared.iter().copied()).collect::<BTreeSet<_>>()
         {
             let is_declared = declared.contains(name);
-            self.within(Segment::Member(name.into()), |it| {
-                it.property(node, name, is_declared, written);
+            self.within(Segment::Member(name.into()), |comparison| {
+                comparison.property(node, name, is_declared, written);
             });
         }
-        self.within(Segment::EachMember, |it| it.other_properties(node, written));
+        self.within(Segment::EachMember, |comparison| comparison.other_properties(node, written));
         self.dependencies(node, written, &required);
         self.property_names(node, written);
         if !self.is_lenient() || node.unevaluated_properties != Some(NodeId::NOTHING) {
@@ -131,15 +131,15 @@ impl<'a> Comparison<'a> {
         let writer = self.writer;
         for (pattern, id) in &node.pattern_properties {
             // A node of the writer decides about the matches if it has this pattern, or none.
-            let decisive = |it: &Node| match it.pattern_properties.get(pattern) {
-                None if it.pattern_properties.is_empty() => it.additional_properties,
+            let decisive = |node: &Node| match node.pattern_properties.get(pattern) {
+                None if node.pattern_properties.is_empty() => node.additional_properties,
                 same => same.copied(),
             };
             if !self.walk.spend(written.parts.len()) {
                 return;
             }
             let values = self.set(written.nodes(writer).filter_map(decisive));
-            if written.nodes(writer).any(|it| it.pattern_properties.contains_key(pattern)) {
+            if written.nodes(writer).any(|other| other.pattern_properties.contains_key(pattern)) {
                 self.compare(*id, &values);
             } else if !self.trial(*id, &values).is_empty() {
                 self.walk
@@ -149,12 +149,14 @@ impl<'a> Comparison<'a> {
         let Some(id) = node.additional_properties.filter(|id| *id != NodeId::ANYTHING) else {
             return;
         };
-        let is_open = |it: &Node| it.additional_properties.unwrap_or_default() == NodeId::ANYTHING;
+        let is_open =
+            |other: &Node| other.additional_properties.unwrap_or_default() == NodeId::ANYTHING;
         if self.is_lenient() && (id == NodeId::NOTHING || written.nodes(writer).all(is_open)) {
             return;
         }
-        let (comparable, others): (Vec<_>, Vec<_>) = written.nodes(writer).partition(|it| {
-            it.pattern_properties
+        let (comparable, others): (Vec<_>, Vec<_>) = written.nodes(writer).partition(|other| {
+            other
+                .pattern_properties
                 .keys()
                 .all(|pattern| node.pattern_properties.contains_key(pattern))
         });
@@ -177,10 +179,12 @@ impl<'a> Comparison<'a> {
             {
                 continue;
             }
-            let known =
-                || written.nodes(writer).filter_map(|it| it.limits.dependent_required.get(name));
-            let is_new =
-                |it: &&String| !required.contains(it) && !known().any(|known| known.contains(*it));
+            let known = || {
+                written.nodes(writer).filter_map(|other| other.limits.dependent_required.get(name))
+            };
+            let is_new = |needed: &&String| {
+                !required.contains(needed) && !known().any(|known| known.contains(*needed))
+            };
             let missing: Vec<_> = needed.iter().filter(is_new).collect();
             if !missing.is_empty() {
                 let reason =

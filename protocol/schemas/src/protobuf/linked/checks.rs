@@ -31,8 +31,8 @@ pub(super) fn check_files(files: &Files) -> Result<(), String> {
     let imports = files.given().flat_map(|file| &file.imports);
     let imported: HashSet<_> = imports.map(|import| &import.path).collect();
     let is_needed = |name: &String| imported.contains(name) && builtin::file(name).is_none();
-    if let Some((_, mistake)) = files.unusable.iter().find(|(name, _)| is_needed(name)) {
-        return Err(mistake.clone());
+    if let Some(file) = files.unusable.iter().find(|file| is_needed(&file.name)) {
+        return Err(file.mistake.clone());
     }
     let mut declarations = Declarations(0);
     files.given().try_for_each(|file| {
@@ -57,7 +57,10 @@ impl Declarations {
         self.count(file.options.written.len())?;
         for service in &file.services {
             self.add(package, &service.name, &service.options)?;
-            service.methods.iter().try_for_each(|it| self.add(package, &it.name, &it.options))?;
+            service
+                .methods
+                .iter()
+                .try_for_each(|method| self.add(package, &method.name, &method.options))?;
         }
         file.walk(|level| self.level(level))
     }
@@ -69,11 +72,11 @@ impl Declarations {
         let mut add = |name, options| self.add(level.name, name, options);
         let mut oneofs = level.message.iter().flat_map(|message| &message.oneofs);
         let mut symbols = level.scope.enums.iter().flat_map(|declared| &declared.symbols);
-        level.scope.messages.iter().try_for_each(|it| add(&it.name, &it.options))?;
-        level.scope.enums.iter().try_for_each(|it| add(&it.name, &it.options))?;
-        level.fields().try_for_each(|it| add(&it.name, &it.options))?;
-        oneofs.try_for_each(|it| add(&it.name, &it.options))?;
-        symbols.try_for_each(|it| add(&it.name, &it.options))
+        level.scope.messages.iter().try_for_each(|message| add(&message.name, &message.options))?;
+        level.scope.enums.iter().try_for_each(|declared| add(&declared.name, &declared.options))?;
+        level.fields().try_for_each(|field| add(&field.name, &field.options))?;
+        oneofs.try_for_each(|oneof| add(&oneof.name, &oneof.options))?;
+        symbols.try_for_each(|symbol| add(&symbol.name, &symbol.options))
     }
 
     fn add(&mut self, scope: &str, name: &str, options: &Options) -> Result<(), String> {
@@ -109,7 +112,8 @@ pub(super) fn check_types(files: &Files, catalog: &Catalog) -> Result<(), Mistak
     }
     own.walk(|level| {
         for field in level.fields() {
-            let checked = field.references().try_for_each(|it| check_reference(level.name, it));
+            let checked =
+                field.references().try_for_each(|reference| check_reference(level.name, reference));
             checked.map_err(|reason| in_field(level, field, reason))?;
         }
         check_fields(level)?;

@@ -103,7 +103,7 @@ impl<'a> Interpreter<'a> {
             // A group has the name of its type.
             Step::Field(name) => find(name).or_else(|| {
                 find(&name.to_lowercase())
-                    .filter(|it| message.fields[it].encoding == Encoding::Group)
+                    .filter(|number| message.fields[number].encoding == Encoding::Group)
             }),
             Step::Extension(name) => candidates(scope, name)
                 .take_while(|full_name| self.budget.spend_bytes(full_name.len()))

@@ -50,8 +50,15 @@ struct Statement<'a> {
     fields: Vec<&'a Field>,
 }
 
-/// The messages of a scope by their full names, each with its position.
-type Siblings<'a> = HashMap<String, (usize, &'a Message)>;
+/// A message, and its position among the messages of its scope.
+#[derive(Clone, Copy)]
+struct Sibling<'a> {
+    position: usize,
+    message: &'a Message,
+}
+
+/// The messages of a scope by their full names.
+type Siblings<'a> = HashMap<String, Sibling<'a>>;
 
 struct Printer<'a> {
     unit: &'a Unit,
@@ -99,24 +106,28 @@ impl<'a> Printer<'a> {
         if self.style != Style::WithoutExtensions {
             let mut extensions: Vec<_> = scope.extensions.iter().collect();
             extensions.sort_by_key(|field| &field.name);
-            statements
-                .extend(extensions.iter().map(|it| Statement { oneof: None, fields: vec![it] }));
+            statements.extend(
+                extensions
+                    .iter()
+                    .map(|extension| Statement { oneof: None, fields: vec![extension] }),
+            );
         }
         let mut siblings = Siblings::new();
         for (position, message) in scope.messages.iter().enumerate() {
-            siblings.insert(qualify(outer, &message.name)?, (position, message));
+            siblings.insert(qualify(outer, &message.name)?, Sibling { position, message });
         }
         let mut owners = HashMap::new();
         for (owner, statement) in statements.iter_mut().enumerate() {
-            let position = |field: &&Field| Some(self.group(outer, field, &siblings)?.0);
+            let position = |field: &&Field| Some(self.group(outer, field, &siblings)?.position);
             statement.fields.sort_by_cached_key(position);
             owners.extend(statement.fields.iter().filter_map(position).map(|it| (it, owner)));
         }
         let mut statements: Vec<_> = statements.into_iter().map(Some).collect();
         for (position, message) in scope.messages.iter().enumerate() {
             if let Some(owner) = owners.get(&position) {
-                let statement = statements[*owner].take();
-                statement.map_or(Ok(()), |it| self.statement(outer, &it, &siblings))?;
+                if let Some(statement) = statements[*owner].take() {
+                    self.statement(outer, &statement, &siblings)?;
+                }
             } else if !self.folded.contains(&qualify(outer, &message.name)?) {
                 self.block(&format!("message {}", message.name), |it| it.message(outer, message))?;
             }
@@ -126,15 +137,13 @@ impl<'a> Printer<'a> {
         for declared in enums {
             self.block(&format!("enum {}", declared.name), |it| it.symbols(outer, declared))?;
         }
-        statements.iter().flatten().try_for_each(|it| self.statement(outer, it, &siblings))
+        statements
+            .iter()
+            .flatten()
+            .try_for_each(|statement| self.statement(outer, statement, &siblings))
     }
 
-    fn group(
-        &self,
-        scope: &str,
-        field: &Field,
-        siblings: &Siblings<'a>,
-    ) -> Option<(usize, &'a Message)> {
+    fn group(&self, scope: &str, field: &Field, siblings: &Siblings<'a>) -> Option<Sibling<'a>> {
         let FieldType::Group(name) = &field.kind else { return None };
         siblings.get(self.unit.full_name(scope, name).trim_start_matches('.')).copied()
     }
@@ -156,7 +165,7 @@ impl<'a> Printer<'a> {
         siblings: &Siblings<'a>,
     ) -> Result<(), String> {
         let print_fields = |printer: &mut Self| {
-            fields.iter().try_for_each(|it| printer.field(scope, it, siblings))
+            fields.iter().try_for_each(|field| printer.field(scope, field, siblings))
         };
         if let Some(oneof) = oneof {
             self.block(&format!("oneof {}", oneof.name), |printer| {
@@ -184,7 +193,7 @@ impl<'a> Printer<'a> {
             // A group with a type from elsewhere could contain itself.
             let elsewhere =
                 || format!("the group {} is not declared beside its field", short(name));
-            let (_, group) = self.group(scope, field, siblings).ok_or_else(elsewhere)?;
+            let group = self.group(scope, field, siblings).ok_or_else(elsewhere)?.message;
             let head = format!("{label}group {} {tail}", group.name);
             return self.block(&head, |it| it.message(scope, group));
         }
@@ -245,7 +254,9 @@ impl<'a> Printer<'a> {
             for method in &service.methods {
                 let [input, output] = [&method.input, &method.output].map(spell);
                 let head = format!("rpc {}{input} returns {output}", method.name);
-                printer.block(&head, |it| it.options(Owner::Method, package, &method.options))?;
+                printer.block(&head, |printer| {
+                    printer.options(Owner::Method, package, &method.options)
+                })?;
             }
             Ok(())
         })
@@ -256,7 +267,9 @@ impl<'a> Printer<'a> {
         let mut names: Vec<_> = reserved.names.iter().collect();
         names.sort_unstable();
         names.dedup();
-        names.iter().try_for_each(|it| self.line(&format!("reserved {};", quote(it.as_bytes()))))
+        names.iter().try_for_each(|reserved| {
+            self.line(&format!("reserved {};", quote(reserved.as_bytes())))
+        })
     }
 
     /// Joins the ranges that touch or overlap.
@@ -297,7 +310,8 @@ impl<'a> Printer<'a> {
         options: &Options,
     ) -> Result<Vec<String>, String> {
         let mut assignments = self.interpreter.spell(owner, scope, options)?;
-        assignments.retain(|it| self.style != Style::WithoutExtensions || !is_custom(it));
+        assignments
+            .retain(|assignment| self.style != Style::WithoutExtensions || !is_custom(assignment));
         Ok(assignments.iter().map(ToString::to_string).collect())
     }
 

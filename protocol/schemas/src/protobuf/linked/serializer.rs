@@ -44,7 +44,9 @@ impl Serializer<'_> {
         }
         self.scope(&numbers::FILE_SCOPE, &file.package, &file.scope)?;
         for service in &file.services {
-            self.nested(numbers::FILE_SERVICES, |it| it.service(&file.package, service))?;
+            self.nested(numbers::FILE_SERVICES, |serializer| {
+                serializer.service(&file.package, service)
+            })?;
         }
         self.options(Owner::File, &file.package, &file.options)?;
         for (import, position) in self.imports(file)?.iter().zip(0..) {
@@ -71,7 +73,8 @@ impl Serializer<'_> {
         while let Some(file) = waiting.pop() {
             if visible.insert(&file.name) {
                 self.settle_types(file)?;
-                let public = file.imports.iter().filter(|it| it.visibility == Visibility::Public);
+                let public =
+                    file.imports.iter().filter(|import| import.visibility == Visibility::Public);
                 waiting.extend(public.filter_map(|import| files.find(&import.path)));
             }
         }
@@ -101,10 +104,10 @@ impl Serializer<'_> {
             self.nested(numbers.messages, |it| it.message(outer, message))?;
         }
         for declared in &scope.enums {
-            self.nested(numbers.enums, |it| it.enumeration(outer, declared))?;
+            self.nested(numbers.enums, |serializer| serializer.enumeration(outer, declared))?;
         }
         for extension in &scope.extensions {
-            self.nested(numbers.extensions, |it| it.field(outer, extension, None))?;
+            self.nested(numbers.extensions, |serializer| serializer.field(outer, extension, None))?;
         }
         Ok(())
     }

@@ -127,7 +127,8 @@ impl fmt::Display for Constant {
                 write!(f, "[{}]", items.join(", "))
             }
             Self::Message(members) => {
-                let spell = |it: &Assignment| format!("{}: {}", it.name(['[', ']']), it.value);
+                let spell =
+                    |member: &Assignment| format!("{}: {}", member.name(['[', ']']), member.value);
                 write!(f, "{{ {} }}", members.iter().map(spell).collect::<Vec<_>>().join(", "))
             }
         }

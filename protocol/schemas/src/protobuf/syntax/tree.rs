@@ -231,7 +231,9 @@ pub(crate) struct Service {
 impl Service {
     /// The names of the types that the methods refer to.
     pub(crate) fn references(&self) -> impl Iterator<Item = &str> {
-        self.methods.iter().flat_map(|it| [it.input.type_name.as_str(), &it.output.type_name])
+        self.methods
+            .iter()
+            .flat_map(|method| [method.input.type_name.as_str(), &method.output.type_name])
     }
 }
 
