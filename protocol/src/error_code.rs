@@ -18,16 +18,25 @@ pub enum Retry {
 
 /// Declares the codes: number, name, retry class and description.
 macro_rules! codes {
-    ($($(#[$meta:meta])* $name:ident = $number:literal, $retry:ident, $text:literal;)*) => {
+    ($(
+        $(#[doc = $doc:literal])*
+        $name:ident = $number:literal, $retry:ident, $text:literal;
+    )*) => {
         /// The reason why a request, or one partition of it, failed; 0 on the wire stands for
         /// success.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
         #[non_exhaustive]
         pub enum ErrorCode {
-            $($(#[$meta])* $name,)*
+            $($(#[doc = $doc])* $name,)*
             /// A code that this version does not know. Treat it as final.
             Unknown(u16),
         }
+
+        /// The descriptions of the codes in [`ErrorCode::ALL`], in the same order.
+        #[cfg(feature = "testing")]
+        pub const ERROR_CODES: &[$crate::testing::Variant] = &[$(
+            $crate::testing::Variant { name: stringify!($name), doc: &[$($doc),*], number: $number }
+        ),*];
 
         impl ErrorCode {
             /// All known codes in the order of their numbers.

@@ -16,78 +16,88 @@ use bytes::Bytes;
 
 use self::json::Wildcards;
 use crate::batch::RecordRef;
+use crate::declare::described;
 
 /// The number of times that a text may have been escaped, as in JSON inside a JSON string.
 const ESCAPINGS_MAX: usize = 3;
 
-/// The conditions that a record must all meet. A filter without conditions matches every record.
-///
-/// ```
-/// use thalweg_protocol::filter::RecordFilter;
-///
-/// let filter = RecordFilter::new().key("order-17").field("customer.id", "42");
-/// assert_eq!(filter.check(), Ok(()));
-/// ```
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct RecordFilter {
-    /// The whole key. Only this condition can use the key index.
-    pub key: Option<Bytes>,
-    /// Headers that the record must have.
-    pub headers: Vec<HeaderCondition>,
-    /// Fields that the value, a JSON document, must have.
-    pub fields: Vec<FieldCondition>,
-    /// Texts that the value must contain.
-    pub texts: Vec<String>,
-    /// Whether a record with the framing of a schema registry meets the conditions that need its
-    /// schema.
+described! {
+    /// The conditions that a record must all meet. A filter without conditions matches every
+    /// record.
     ///
-    /// See [`Self::pass_framed`].
-    pub passes_framed: bool,
-    /// Comparisons that the value, a JSON document, must meet.
-    pub comparisons: Vec<FieldComparison>,
-    /// A text that the key must contain.
-    pub key_part: Option<String>,
-    /// Whether the conditions on the key refer to its decoded text if the key has a schema.
-    pub decodes_key: bool,
-}
-
-/// A header that a record must have. If a name is repeated, any of its headers may match.
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct HeaderCondition {
-    /// The header's name.
-    pub name: String,
-    /// The header's whole value.
-    pub value: Bytes,
-}
-
-/// A field that a JSON value must have.
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct FieldCondition {
-    /// The names of members and the indexes of elements, with dots between them: `items.0.sku`.
-    /// A member's name may itself contain dots.
-    pub path: String,
-    /// The content of a string, a number, `true`, `false` or `null`. Numbers are compared as exact
-    /// decimals: `4.10` equals `4.1`, and no digit of a large integer is lost.
-    pub value: String,
-}
-
-/// A comparison of a field of a JSON value.
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct FieldComparison {
-    /// The path of a field, in which the name `*` stands for any member or element.
+    /// ```
+    /// use thalweg_protocol::filter::RecordFilter;
     ///
-    /// See [`FieldCondition`].
-    pub path: String,
-    /// The relation of the field to the value.
-    pub operator: Operator,
-    /// The content of a string, a number, `true`, `false` or `null`.
-    pub value: String,
-    /// A field that meets this condition, too.
-    pub alternative: Option<FieldCondition>,
+    /// let filter = RecordFilter::new().key("order-17").field("customer.id", "42");
+    /// assert_eq!(filter.check(), Ok(()));
+    /// ```
+    #[derive(Clone, Debug, Default, PartialEq, Eq)]
+    #[non_exhaustive]
+    pub struct RecordFilter {
+        /// The whole key. Only this condition can use the key index.
+        pub key: Option<Bytes>,
+        /// Headers that the record must have.
+        pub headers: Vec<HeaderCondition>,
+        /// Fields that the value, a JSON document, must have.
+        pub fields: Vec<FieldCondition>,
+        /// Texts that the value must contain.
+        pub texts: Vec<String>,
+        /// Whether a record with the framing of a schema registry meets the conditions that need
+        /// its schema.
+        ///
+        /// See [`Self::pass_framed`].
+        pub passes_framed: bool,
+        /// Comparisons that the value, a JSON document, must meet.
+        pub comparisons: Vec<FieldComparison>,
+        /// A text that the key must contain.
+        pub key_part: Option<String>,
+        /// Whether the conditions on the key refer to its decoded text if the key has a schema.
+        pub decodes_key: bool,
+    }
+}
+
+described! {
+    /// A header that a record must have. If a name is repeated, any of its headers may match.
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    #[non_exhaustive]
+    pub struct HeaderCondition {
+        /// The header's name.
+        pub name: String,
+        /// The header's whole value.
+        pub value: Bytes,
+    }
+}
+
+described! {
+    /// A field that a JSON value must have.
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    #[non_exhaustive]
+    pub struct FieldCondition {
+        /// The names of members and the indexes of elements, with dots between them: `items.0.sku`.
+        /// A member's name may itself contain dots.
+        pub path: String,
+        /// The content of a string, a number, `true`, `false` or `null`. Numbers are compared as
+        /// exact decimals: `4.10` equals `4.1`, and no digit of a large integer is lost.
+        pub value: String,
+    }
+}
+
+described! {
+    /// A comparison of a field of a JSON value.
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    #[non_exhaustive]
+    pub struct FieldComparison {
+        /// The path of a field, in which the name `*` stands for any member or element.
+        ///
+        /// See [`FieldCondition`].
+        pub path: String,
+        /// The relation of the field to the value.
+        pub operator: Operator,
+        /// The content of a string, a number, `true`, `false` or `null`.
+        pub value: String,
+        /// A field that meets this condition, too.
+        pub alternative: Option<FieldCondition>,
+    }
 }
 
 /// The relation of a field to a value. A missing field meets no relation.
@@ -357,7 +367,7 @@ fn check_size(part: &'static str, bytes: usize, bytes_max: usize) -> Result<(), 
 /// Encoders of JSON may escape any character: Python writes `ü` as `\u00fc`, and PHP `/` as `\/`.
 fn contains(value: &[u8], text: &str) -> bool {
     let unescaped =
-        std::iter::successors(Some(Cow::from(value)), |it| json::unescape(it).map(Cow::from));
+        std::iter::successors(Some(Cow::from(value)), |text| json::unescape(text).map(Cow::from));
     unescaped.take(1 + ESCAPINGS_MAX).any(|value| contains_bytes(&value, text))
 }
 

@@ -16,6 +16,7 @@
 pub mod access;
 pub mod batch;
 pub mod codec;
+mod declare;
 mod error_code;
 pub mod filter;
 pub mod frame;
@@ -25,6 +26,8 @@ pub mod mirror;
 pub mod murmur2;
 pub mod native;
 mod offset;
+#[cfg(feature = "testing")]
+pub mod testing;
 mod transaction;
 
 pub use error_code::{ErrorCode, Retry};

@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use crate::declare::{described, enumeration};
 use crate::{Offset, ProducerEpoch, ProducerId, number};
 
 number! {
@@ -25,22 +26,26 @@ impl fmt::Display for ProducerPair {
     }
 }
 
-/// Whether a reader sees the records of open and aborted transactions.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-pub enum Isolation {
-    /// Reads every record below the high watermark.
-    ReadUncommitted,
-    /// Reads below the last stable offset, and skips the records of aborted transactions.
-    #[default]
-    ReadCommitted,
+enumeration! {
+    /// Whether a reader sees the records of open and aborted transactions.
+    #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+    pub enum Isolation as u8 {
+        /// Reads every record below the high watermark.
+        0 => ReadUncommitted,
+        /// Reads below the last stable offset, and skips the records of aborted transactions.
+        #[default]
+        1 => ReadCommitted,
+    }
 }
 
-/// An aborted transaction in one partition. A reader skips the producer's transactional batches
-/// from the first offset up to the producer's next marker.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct AbortedTransaction {
-    /// The producer that wrote the transaction.
-    pub producer: ProducerId,
-    /// The offset of the transaction's first record in the partition.
-    pub first_offset: Offset,
+described! {
+    /// An aborted transaction in one partition. A reader skips the producer's transactional batches
+    /// from the first offset up to the producer's next marker.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+    pub struct AbortedTransaction {
+        /// The producer that wrote the transaction.
+        pub producer: ProducerId,
+        /// The offset of the transaction's first record in the partition.
+        pub first_offset: Offset,
+    }
 }

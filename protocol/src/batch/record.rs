@@ -6,6 +6,7 @@ use bytes::Bytes;
 
 use super::error::RecordFault;
 use crate::codec::varint;
+use crate::declare::described;
 use crate::{Offset, TimestampMs};
 
 /// The minimum size of a record: length, attributes, two deltas, two lengths, header count.
@@ -48,20 +49,22 @@ impl RecordRef<'_> {
     }
 }
 
-/// A record that shares the memory of its batch, or of the decompressed data: cloning copies
-/// nothing.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Record {
-    /// Its offset in the partition.
-    pub offset: Offset,
-    /// Its timestamp, of the batch's timestamp type.
-    pub timestamp: TimestampMs,
-    /// Its key. Compaction keeps the last record of each key.
-    pub key: Option<Bytes>,
-    /// Its value; a key without a value is a tombstone.
-    pub value: Option<Bytes>,
-    /// Its headers.
-    pub headers: Headers,
+described! {
+    /// A record that shares the memory of its batch, or of the decompressed data: cloning copies
+    /// nothing.
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    pub struct Record {
+        /// Its offset in the partition.
+        pub offset: Offset,
+        /// Its timestamp, of the batch's timestamp type.
+        pub timestamp: TimestampMs,
+        /// Its key. Compaction keeps the last record of each key.
+        pub key: Option<Bytes>,
+        /// Its value; a key without a value is a tombstone.
+        pub value: Option<Bytes>,
+        /// Its headers.
+        pub headers: Headers,
+    }
 }
 
 impl Record {

@@ -1,59 +1,55 @@
 //! Hastens, skips or redrives single jobs of a queue.
 
 use super::wire::message;
-use super::{Api, Request, Wire};
-use crate::{Offset, PartitionIndex, TimestampMs, TopicId, encode_enum};
+use super::{Api, Request};
+use crate::declare::enumeration;
+use crate::{Offset, PartitionIndex, TimestampMs, TopicId};
 
-/// The change of one job.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-#[non_exhaustive]
-pub enum JobAction {
-    /// Makes a delayed job ready.
-    Retry,
-    /// Finishes the job as if a worker had rejected it.
-    Skip,
-    /// Finishes the job without a dead letter.
-    Discard,
-    /// Makes the finished job of a dead letter ready again.
-    Redrive,
+enumeration! {
+    /// The change of one job.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+    #[non_exhaustive]
+    pub enum JobAction as u8 {
+        /// Makes a delayed job ready.
+        1 => Retry,
+        /// Finishes the job as if a worker had rejected it.
+        2 => Skip,
+        /// Finishes the job without a dead letter.
+        3 => Discard,
+        /// Makes the finished job of a dead letter ready again.
+        4 => Redrive,
+    }
 }
 
-/// The result of the change of one job. Only `Changed` has changed the job.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-#[non_exhaustive]
-pub enum JobOutcome {
-    /// The change is stored.
-    Changed,
-    /// The job is finished already.
-    Finished,
-    /// The job of a retry is not delayed.
-    Ready,
-    /// A worker has the job.
-    Locked,
-    /// The job waits for an earlier job of its key.
-    Waiting,
-    /// The job is dead, and its letter is not written yet.
-    Dead,
-    /// The job of a redrive is not finished, so it runs anyway.
-    Unfinished,
-    /// An earlier redrive has dealt with the letter.
-    Repeated,
-    /// The log has no record for workers at the offset.
-    Gone,
-    /// The record at the offset is not the job of the letter.
-    Differs,
-    /// The queue has no room for further unfinished jobs of the partition.
-    Full,
-    /// The queue no longer knows whether the letter was redriven, for example after a reset.
-    Forgotten,
-}
-
-encode_enum! { Wire: JobAction as u8 { 1 => Retry, 2 => Skip, 3 => Discard, 4 => Redrive } }
-
-encode_enum! {
-    Wire: JobOutcome as u8 {
-        1 => Changed, 2 => Finished, 3 => Ready, 4 => Locked, 5 => Waiting, 6 => Dead,
-        7 => Unfinished, 8 => Repeated, 9 => Gone, 10 => Differs, 11 => Full, 12 => Forgotten,
+enumeration! {
+    /// The result of the change of one job. Only `Changed` has changed the job.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+    #[non_exhaustive]
+    pub enum JobOutcome as u8 {
+        /// The change is stored.
+        1 => Changed,
+        /// The job is finished already.
+        2 => Finished,
+        /// The job of a retry is not delayed.
+        3 => Ready,
+        /// A worker has the job.
+        4 => Locked,
+        /// The job waits for an earlier job of its key.
+        5 => Waiting,
+        /// The job is dead, and its letter is not written yet.
+        6 => Dead,
+        /// The job of a redrive is not finished, so it runs anyway.
+        7 => Unfinished,
+        /// An earlier redrive has dealt with the letter.
+        8 => Repeated,
+        /// The log has no record for workers at the offset.
+        9 => Gone,
+        /// The record at the offset is not the job of the letter.
+        10 => Differs,
+        /// The queue has no room for further unfinished jobs of the partition.
+        11 => Full,
+        /// The queue no longer knows whether the letter was redriven, for example after a reset.
+        12 => Forgotten,
     }
 }
 

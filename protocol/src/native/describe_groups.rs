@@ -1,32 +1,31 @@
 //! Descriptions of groups: members, owned partitions, lag.
 
 use super::wire::message;
-use super::{
-    Api, ApiError, AssignedTopic, GroupKind, GroupState, GroupSubscription, Request, Wire,
-};
-use crate::{
-    GroupEpoch, LeaderEpoch, MemberEpoch, Offset, PartitionIndex, TimestampMs, TopicId, encode_enum,
-};
+use super::{Api, ApiError, AssignedTopic, GroupKind, GroupState, GroupSubscription, Request};
+use crate::declare::enumeration;
+use crate::{GroupEpoch, LeaderEpoch, MemberEpoch, Offset, PartitionIndex, TimestampMs, TopicId};
 
-/// The cause for which a queue does not deliver due records of a partition.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-#[non_exhaustive]
-pub enum QueueLimit {
-    /// The queue is paused.
-    Paused,
-    /// `share.partition.max.record.locks` records are locked.
-    Locks,
-    /// The partition has the most delayed, locked and retried records, or keys with unfinished
-    /// records.
-    Entries,
-    /// The queues at the partition's leader have used up their memory for such records.
-    Memory,
-    /// The saved queues at the coordinator have used up their memory.
-    SavedState,
-    /// The records are in a store that does not respond.
-    Store,
-    /// The next record is damaged.
-    Damage,
+enumeration! {
+    /// The cause for which a queue does not deliver due records of a partition.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+    #[non_exhaustive]
+    pub enum QueueLimit as u8 {
+        /// The queue is paused.
+        1 => Paused,
+        /// `share.partition.max.record.locks` records are locked.
+        2 => Locks,
+        /// The partition has the most delayed, locked and retried records, or keys with unfinished
+        /// records.
+        3 => Entries,
+        /// The queues at the partition's leader have used up their memory for such records.
+        4 => Memory,
+        /// The saved queues at the coordinator have used up their memory.
+        5 => SavedState,
+        /// The records are in a store that does not respond.
+        6 => Store,
+        /// The next record is damaged.
+        7 => Damage,
+    }
 }
 
 impl QueueLimit {
@@ -52,12 +51,6 @@ impl QueueLimit {
             Self::Store => "store",
             Self::Damage => "damage",
         }
-    }
-}
-
-encode_enum! {
-    Wire: QueueLimit as u8 {
-        1 => Paused, 2 => Locks, 3 => Entries, 4 => Memory, 5 => SavedState, 6 => Store, 7 => Damage,
     }
 }
 

@@ -1,21 +1,22 @@
 //! Settings, offsets and sizes of topics.
 
 use super::wire::message;
-use super::{Api, ApiError, Request, Wire};
-use crate::{BrokerId, LeaderEpoch, Offset, PartitionIndex, TopicId, encode_enum};
+use super::{Api, ApiError, Request};
+use crate::declare::enumeration;
+use crate::{BrokerId, LeaderEpoch, Offset, PartitionIndex, TopicId};
 
-/// The origin of an option's value.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ConfigSource {
-    /// The built-in default.
-    Default,
-    /// The topic's own configuration.
-    Topic,
-    /// The broker's configuration, or the cluster's defaults.
-    Broker,
+enumeration! {
+    /// The origin of an option's value.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    pub enum ConfigSource as u8 {
+        /// The built-in default.
+        0 => Default,
+        /// The topic's own configuration.
+        1 => Topic,
+        /// The broker's configuration, or the cluster's defaults.
+        2 => Broker,
+    }
 }
-
-encode_enum! { Wire: ConfigSource as u8 { 0 => Default, 1 => Topic, 2 => Broker } }
 
 message! {
     /// Requests descriptions of topics.

@@ -1,24 +1,27 @@
 //! The state and the partitions of a transactional id.
 
 use super::wire::message;
-use super::{Api, Request, Wire};
-use crate::{PartitionIndex, ProducerEpoch, ProducerId, TimestampMs, encode_enum};
+use super::{Api, Request};
+use crate::declare::enumeration;
+use crate::{PartitionIndex, ProducerEpoch, ProducerId, TimestampMs};
 
-/// The state of the latest transaction of a transactional id.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum TransactionState {
-    /// The producer has begun no transaction yet.
-    Empty,
-    /// The transaction is open.
-    Open,
-    /// The transaction is committed, and its markers are being written.
-    Committing,
-    /// The transaction is aborted, and its markers are being written.
-    Aborting,
-    /// The transaction is committed in all its partitions.
-    Committed,
-    /// The transaction is aborted in all its partitions.
-    Aborted,
+enumeration! {
+    /// The state of the latest transaction of a transactional id.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+    pub enum TransactionState as u8 {
+        /// The producer has begun no transaction yet.
+        0 => Empty,
+        /// The transaction is open.
+        1 => Open,
+        /// The transaction is committed, and its markers are being written.
+        2 => Committing,
+        /// The transaction is aborted, and its markers are being written.
+        3 => Aborting,
+        /// The transaction is committed in all its partitions.
+        4 => Committed,
+        /// The transaction is aborted in all its partitions.
+        5 => Aborted,
+    }
 }
 
 impl TransactionState {
@@ -36,17 +39,6 @@ impl TransactionState {
             Self::Committed => "committed",
             Self::Aborted => "aborted",
         }
-    }
-}
-
-encode_enum! {
-    Wire: TransactionState as u8 {
-        0 => Empty,
-        1 => Open,
-        2 => Committing,
-        3 => Aborting,
-        4 => Committed,
-        5 => Aborted,
     }
 }
 

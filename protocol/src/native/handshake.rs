@@ -1,39 +1,32 @@
 //! The first request on a connection: client, purpose and versions.
 
 use super::wire::message;
-use super::{Api, ApiRange, Request, Wire};
-use crate::{BrokerEpoch, BrokerId, ClusterId, encode_enum};
+use super::{Api, ApiRange, Request};
+use crate::declare::enumeration;
+use crate::{BrokerEpoch, BrokerId, ClusterId};
 
-/// The purpose of a connection. Brokers serve control connections separately, so that appends do
-/// not delay them.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Purpose {
-    /// Produce and fetch.
-    Data,
-    /// Metadata, administration, groups, heartbeats.
-    Control,
-    /// Calls and probes between brokers, served separately from records.
-    Broker,
-    /// Replica fetches between brokers.
-    Replica,
-    /// Calls of a broker that looks for a cluster. Brokers without a cluster answer, too.
-    Joining,
+enumeration! {
+    /// The purpose of a connection. Brokers serve control connections separately, so that appends
+    /// do not delay them.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    pub enum Purpose as u8 {
+        /// Produce and fetch.
+        0 => Data,
+        /// Metadata, administration, groups, heartbeats.
+        1 => Control,
+        /// Calls and probes between brokers, served separately from records.
+        2 => Broker,
+        /// Replica fetches between brokers.
+        3 => Replica,
+        /// Calls of a broker that looks for a cluster. Brokers without a cluster answer, too.
+        4 => Joining,
+    }
 }
 
 impl Purpose {
     /// Whether the connection is, or claims to be, from another broker of the cluster.
     pub const fn is_between_brokers(self) -> bool {
         matches!(self, Self::Broker | Self::Replica | Self::Joining)
-    }
-}
-
-encode_enum! {
-    Wire: Purpose as u8 {
-        0 => Data,
-        1 => Control,
-        2 => Broker,
-        3 => Replica,
-        4 => Joining,
     }
 }
 
@@ -96,7 +89,8 @@ impl HandshakeResponse {
 
     /// The offered SASL mechanisms, whether the login is required or optional.
     pub fn login_mechanisms(&self) -> impl Iterator<Item = &str> {
-        let optional = self.features.iter().filter_map(|it| it.strip_prefix(Self::LOGIN_FEATURE));
+        let optional =
+            self.features.iter().filter_map(|feature| feature.strip_prefix(Self::LOGIN_FEATURE));
         self.mechanisms.iter().map(String::as_str).chain(optional)
     }
 

@@ -1,32 +1,35 @@
 //! Lists groups.
 
 use super::wire::message;
-use super::{Api, ApiError, Request, Wire};
-use crate::{PartitionIndex, encode_enum};
+use super::{Api, ApiError, Request};
+use crate::PartitionIndex;
+use crate::declare::enumeration;
 
-/// The protocol by which the members of a group share partitions.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum GroupKind {
-    /// The coordinator assigns partitions, and members reconcile by heartbeats. Also for groups
-    /// that only commit offsets.
-    Consumer,
-    /// One of the members assigns partitions, in rounds of joining and syncing.
-    Classic,
+enumeration! {
+    /// The protocol by which the members of a group share partitions.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+    pub enum GroupKind as u8 {
+        /// The coordinator assigns partitions, and members reconcile by heartbeats. Also for groups
+        /// that only commit offsets.
+        0 => Consumer,
+        /// One of the members assigns partitions, in rounds of joining and syncing.
+        1 => Classic,
+    }
 }
 
-encode_enum! { Wire: GroupKind as u8 { 0 => Consumer, 1 => Classic } }
-
-/// The state of a group.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum GroupState {
-    /// It has no members.
-    Empty,
-    /// A new assignment is about to be computed.
-    Assigning,
-    /// Partitions are moving between members.
-    Reconciling,
-    /// Every member owns its assigned partitions.
-    Stable,
+enumeration! {
+    /// The state of a group.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+    pub enum GroupState as u8 {
+        /// It has no members.
+        0 => Empty,
+        /// A new assignment is about to be computed.
+        1 => Assigning,
+        /// Partitions are moving between members.
+        2 => Reconciling,
+        /// Every member owns its assigned partitions.
+        3 => Stable,
+    }
 }
 
 impl GroupState {
@@ -41,15 +44,6 @@ impl GroupState {
             Self::Reconciling => "reconciling",
             Self::Stable => "stable",
         }
-    }
-}
-
-encode_enum! {
-    Wire: GroupState as u8 {
-        0 => Empty,
-        1 => Assigning,
-        2 => Reconciling,
-        3 => Stable,
     }
 }
 

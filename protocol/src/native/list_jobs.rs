@@ -3,26 +3,27 @@
 use bytes::Bytes;
 
 use super::wire::message;
-use super::{Api, Request, Wire};
-use crate::{Offset, PartitionIndex, TimestampMs, TopicId, encode_enum};
+use super::{Api, Request};
+use crate::declare::enumeration;
+use crate::{Offset, PartitionIndex, TimestampMs, TopicId};
 
-/// The state of an unfinished job.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-#[non_exhaustive]
-pub enum JobState {
-    /// A worker can get the job, unless a limit holds up the queue.
-    Ready,
-    /// A worker has the job.
-    Locked,
-    /// The job waits for its back-off or its time of delivery.
-    Delayed,
-    /// The job waits for a redriven job of its key, or is redriven and waits for its turn.
-    Waiting,
-    /// The dead letter of the job is not written yet.
-    Dead,
+enumeration! {
+    /// The state of an unfinished job.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+    #[non_exhaustive]
+    pub enum JobState as u8 {
+        /// A worker can get the job, unless a limit holds up the queue.
+        1 => Ready,
+        /// A worker has the job.
+        2 => Locked,
+        /// The job waits for its back-off or its time of delivery.
+        3 => Delayed,
+        /// The job waits for a redriven job of its key, or is redriven and waits for its turn.
+        4 => Waiting,
+        /// The dead letter of the job is not written yet.
+        5 => Dead,
+    }
 }
-
-encode_enum! { Wire: JobState as u8 { 1 => Ready, 2 => Locked, 3 => Delayed, 4 => Waiting, 5 => Dead } }
 
 message! {
     /// Lists the jobs of a queue in one partition that are locked, delayed, dead or redriven, or

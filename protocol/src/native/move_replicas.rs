@@ -1,21 +1,22 @@
 //! Moves the replicas of partitions to other brokers.
 
 use super::wire::message;
-use super::{Api, ApiError, Request, Wire};
-use crate::{BrokerId, PartitionIndex, encode_enum};
+use super::{Api, ApiError, Request};
+use crate::declare::enumeration;
+use crate::{BrokerId, PartitionIndex};
 
-/// The change to the placement of a partition.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum MoveAction {
-    /// Starts a move, or replaces the target of the current move. Its end pins the partition.
-    Start,
-    /// Returns to the brokers that had the replicas before the current move.
-    Cancel,
-    /// Leaves the placement to the balancer again.
-    Unpin,
+enumeration! {
+    /// The change to the placement of a partition.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    pub enum MoveAction as u8 {
+        /// Starts a move, or replaces the target of the current move. Its end pins the partition.
+        0 => Start,
+        /// Returns to the brokers that had the replicas before the current move.
+        1 => Cancel,
+        /// Leaves the placement to the balancer again.
+        2 => Unpin,
+    }
 }
-
-encode_enum! { Wire: MoveAction as u8 { 0 => Start, 1 => Cancel, 2 => Unpin } }
 
 message! {
     /// Requests changes of placements; each succeeds or fails on its own. Needs metadata version 4.

@@ -3,21 +3,22 @@
 use bytes::Bytes;
 
 use super::wire::message;
-use super::{Api, ApiError, LeaderHint, Request, Wire};
-use crate::{LeaderEpoch, Offset, PartitionIndex, TimestampMs, TopicId, encode_enum};
+use super::{Api, ApiError, LeaderHint, Request};
+use crate::declare::enumeration;
+use crate::{LeaderEpoch, Offset, PartitionIndex, TimestampMs, TopicId};
 
-/// When the broker responds to a produce request.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Acks {
-    /// Never: the request has no response.
-    None,
-    /// When the leader has written the batch, but not synced it to disk.
-    Leader,
-    /// When every in-sync replica has the batch, synced to disk if the topic requires that.
-    All,
+enumeration! {
+    /// When the broker responds to a produce request.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    pub enum Acks as i8 {
+        /// Never: the request has no response.
+        0 => None,
+        /// When the leader has written the batch, but not synced it to disk.
+        1 => Leader,
+        /// When every in-sync replica has the batch, synced to disk if the topic requires that.
+        -1 => All,
+    }
 }
-
-encode_enum! { Wire: Acks as i8 { 0 => None, 1 => Leader, -1 => All } }
 
 message! {
     /// Appends batches; each partition succeeds or fails on its own.

@@ -3,27 +3,28 @@
 use bytes::Bytes;
 
 use super::wire::message;
-use super::{Api, ApiError, GroupPartitions, Request, Wire};
-use crate::{LeaderEpoch, Offset, PartitionIndex, TopicId, encode_enum};
+use super::{Api, ApiError, GroupPartitions, Request};
+use crate::declare::enumeration;
+use crate::{LeaderEpoch, Offset, PartitionIndex, TopicId};
 
-/// The decision of a worker about a record that it has locked.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-#[non_exhaustive]
-pub enum Verdict {
-    /// The record is finished.
-    Accept,
-    /// The attempt has failed. The record is delivered again after the back-off, unless this was
-    /// its last attempt.
-    Release,
-    /// The record cannot succeed, and becomes a dead letter.
-    Reject,
-    /// The worker needs more time: the lock begins again.
-    Renew,
-    /// The worker has not begun. The record is available at once, even after its last attempt.
-    Return,
+enumeration! {
+    /// The decision of a worker about a record that it has locked.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+    #[non_exhaustive]
+    pub enum Verdict as u8 {
+        /// The record is finished.
+        1 => Accept,
+        /// The attempt has failed. The record is delivered again after the back-off, unless this
+        /// was its last attempt.
+        2 => Release,
+        /// The record cannot succeed, and becomes a dead letter.
+        3 => Reject,
+        /// The worker needs more time: the lock begins again.
+        4 => Renew,
+        /// The worker has not begun. The record is available at once, even after its last attempt.
+        5 => Return,
+    }
 }
-
-encode_enum! { Wire: Verdict as u8 { 1 => Accept, 2 => Release, 3 => Reject, 4 => Renew, 5 => Return } }
 
 message! {
     /// Acknowledges records of a queue, and then acquires records or waits for them. Send it to the

@@ -6,9 +6,8 @@ use crate::batch::control::Marker;
 use crate::codec::{DecodeError, Reader, Writer};
 use crate::{
     AbortedTransaction, BrokerEpoch, BrokerId, ClusterId, DirectoryId, ErrorCode, GroupEpoch,
-    Isolation, LeaderEpoch, MemberEpoch, Offset, PartitionIndex, ProducerEpoch, ProducerId,
-    ProducerPair, TimestampMs, TopicId, TopicPartition, TransactionNumber, encode_enum,
-    encode_struct,
+    LeaderEpoch, MemberEpoch, Offset, PartitionIndex, ProducerEpoch, ProducerId, ProducerPair,
+    TimestampMs, TopicId, TopicPartition, TransactionNumber, encode_enum, encode_struct,
 };
 
 /// A type with a wire format.
@@ -24,26 +23,35 @@ pub trait Wire: Sized {
 }
 
 /// Declares a message or a part of one: the struct and its [`Wire`] format, which is its fields in
-/// order.
+/// order. With the feature `testing`, it also gets a description and random values.
 ///
 /// A field with `where version >= N` is encoded from version N on. In earlier versions it has its
 /// default. After `without Debug;`, messages with secrets implement that trait themselves.
 macro_rules! message {
     (@derive $traits:tt $(
-        $(#[$meta:meta])*
+        $(#[$($attribute:tt)*])*
         pub struct $name:ident {
-            $($(#[$field_meta:meta])* pub $field:ident: $kind:ty $(where version >= $since:literal)?,)*
+            $(
+                $(#[doc = $doc:literal])*
+                pub $field:ident: $kind:ty $(where version >= $since:literal)?,
+            )*
         }
     )+) => {$(
-        $(#[$meta])*
+        $(#[$($attribute)*])*
         #[derive $traits]
         pub struct $name {
-            $($(#[$field_meta])* pub $field: $kind,)*
+            $($(#[doc = $doc])* pub $field: $kind,)*
         }
 
         $crate::encode_struct! {
             $crate::native::Wire:
             $name { $($field: $kind $(= since $since else Default::default())?),* }
+        }
+
+        #[cfg(feature = "testing")]
+        $crate::testing::describe_struct! {
+            $(#[$($attribute)*])*
+            $name { $($(#[doc = $doc])* pub $field: $kind $(= since $since)?,)* }
         }
     )+};
     (without Debug; $($structs:tt)+) => { message!(@derive (Clone, PartialEq, Eq) $($structs)+); };
@@ -143,7 +151,6 @@ impl Wire for bool {
     }
 }
 
-encode_enum! { Wire: Isolation as u8 { 0 => ReadUncommitted, 1 => ReadCommitted } }
 encode_enum! { Wire: Marker as u8 { 0 => Abort, 1 => Commit } }
 
 encode_struct! {

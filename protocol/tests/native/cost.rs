@@ -11,12 +11,24 @@ use thalweg_protocol::native::{
     FetchResponse, ProduceRequest, Request, RequestHeader, ResponseHeader, Tags,
 };
 
-use super::samples;
+use super::vectors;
 
 const BATCH_BYTES: usize = 1 << 20;
 
 fn batch() -> Bytes {
     Bytes::from(vec![7; BATCH_BYTES])
+}
+
+fn produce_request() -> ProduceRequest {
+    let mut request: ProduceRequest = vectors::named("produce_request").message();
+    request.topics[0].partitions[0].records = batch();
+    request
+}
+
+fn fetch_response() -> FetchResponse {
+    let mut response: FetchResponse = vectors::named("fetch_response").message();
+    response.topics[0].partitions[0].records = batch();
+    response
 }
 
 fn header() -> RequestHeader {
@@ -31,19 +43,19 @@ fn check(what: &str, heap: Heap, allocations_max: usize) {
 
 #[test]
 fn batch_is_sent_without_copy() {
-    let (request, _) = samples::produce(batch());
+    let request = produce_request();
     let (chunks, heap) = measure(|| request_frame(&header(), &request));
     check("produce request", heap, 4);
     assert_eq!(chunks.iter().map(Bytes::len).max(), Some(BATCH_BYTES));
 
-    let (_, response) = samples::fetch(batch());
+    let response = fetch_response();
     let (_, heap) = measure(|| response_frame(&ResponseHeader::ok(1), Some(&response)));
     check("fetch response", heap, 6);
 }
 
 #[test]
 fn batch_is_received_without_copy() {
-    let (request, _) = samples::produce(batch());
+    let request = produce_request();
     let frame: Bytes = request_frame(&header(), &request).concat().into();
     let ((), heap) = measure(|| {
         let (_, body) = decode_request_header(frame.slice(4..)).unwrap();
@@ -54,7 +66,7 @@ fn batch_is_received_without_copy() {
     // Two lists, and the reference counter of the shared frame.
     check("produce request", heap, 3);
 
-    let (_, response) = samples::fetch(batch());
+    let response = fetch_response();
     let frame: Bytes = response_frame(&ResponseHeader::ok(1), Some(&response)).concat().into();
     let ((), heap) = measure(|| {
         let (_, body) = decode_response_header(frame.slice(4..)).unwrap();

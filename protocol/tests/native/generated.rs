@@ -1,13 +1,15 @@
 //! Generates the messages, error codes and hexadecimal blocks in `docs/formats/native-*.md` from
-//! the declarations and the test vectors. `BLESS=1` rewrites these regions of the pages.
+//! their descriptions and the test vectors. `BLESS=1` rewrites these regions of the pages.
 
-use std::any::type_name;
+use std::collections::BTreeMap;
 use std::{env, fs};
 
 use thalweg_protocol::native::{Api, Request};
+use thalweg_protocol::testing::{
+    Describe, Doc, ERROR_CODES, Enumeration, Field, Shape, Struct, Variant,
+};
 use thalweg_protocol::{ErrorCode, Retry, with_native_request};
 
-use super::declarations::{Declarations, Member};
 use super::document::{anchor, path};
 use super::vectors::{self, Vector};
 
@@ -31,14 +33,13 @@ const CONVERSATION: [&str; 11] = [
 
 #[test]
 fn page_of_messages_is_current() {
-    let declarations = Declarations::read();
-    check_region("native-messages.md", "messages", &messages(&declarations));
-    check_region("native-messages.md", "enumerations", &enumerations(&declarations));
+    check_region("native-messages.md", "messages", &messages());
+    check_region("native-messages.md", "enumerations", &enumerations());
 }
 
 #[test]
 fn page_of_the_protocol_is_current() {
-    check_region("native-protocol.md", "errors", &errors(&Declarations::read()));
+    check_region("native-protocol.md", "errors", &errors());
     for name in CONVERSATION {
         let block = hexadecimal(&vectors::named(name));
         check_region("native-protocol.md", &format!("{name}.hex"), &block);
@@ -60,7 +61,7 @@ fn check_region(page: &str, region: &str, lines: &[String]) {
 }
 
 /// The table of all requests, and a section for each request.
-fn messages(declarations: &Declarations) -> Vec<String> {
+fn messages() -> Vec<String> {
     let vectors = vectors::all();
     let mut table = vec!["| number | request | versions |\n|---|---|---|".to_owned()];
     let mut sections = Vec::new();
@@ -74,10 +75,10 @@ fn messages(declarations: &Declarations) -> Vec<String> {
         let heading = format!("{number} · {api:?} ({noun} {versions})");
         table.push(format!("| {number} | [{api:?}](#{}) | {versions} |", anchor(&heading)));
         sections.push(format!("\n### {heading}"));
-        let names = with_native_request!(api, R => message_names::<R>());
-        for (name, direction) in names.into_iter().zip(["request", "response"]) {
-            let doc = &declarations.item(name).doc;
-            let rows = rows(declarations, name, "").join("\n");
+        for (message, direction) in messages_of(api).into_iter().zip(["request", "response"]) {
+            let name = message.name;
+            let doc = paragraphs(message.doc).join("\n\n");
+            let rows = rows(message, "").join("\n");
             let rows = if rows.is_empty() { "(no fields)" } else { &rows };
             sections.push(format!("\n#### {name}\n\n{doc}\n\n```text\n{rows}\n```\n"));
             sections.push(vector_files(&vectors, api, direction));
@@ -86,8 +87,28 @@ fn messages(declarations: &Declarations) -> Vec<String> {
     [table, sections].concat()
 }
 
-fn message_names<R: Request>() -> [&'static str; 2] {
-    [type_name::<R>(), type_name::<R::Response>()].map(|path| path.rsplit("::").next().unwrap())
+/// The request and the response.
+fn messages_of(api: Api) -> [&'static Struct; 2] {
+    let shapes = with_native_request!(api, R => [R::SHAPE, <R as Request>::Response::SHAPE]);
+    shapes.map(|shape| {
+        let Shape::Struct(message) = shape else { panic!("a message of {api:?} is no struct") };
+        message
+    })
+}
+
+/// Joins the lines of each paragraph, and turns rustdoc's links into plain names.
+fn paragraphs(doc: Doc) -> Vec<String> {
+    let lines: Vec<_> = doc.iter().map(|line| line.trim()).collect();
+    lines
+        .split(|line| line.is_empty())
+        .filter(|paragraph| !paragraph.is_empty())
+        .map(|paragraph| paragraph.join(" ").replace("[`", "`").replace("`]", "`"))
+        .collect()
+}
+
+/// The first paragraph.
+fn summary(doc: Doc) -> String {
+    paragraphs(doc).into_iter().next().unwrap_or_default()
 }
 
 fn vector_files(vectors: &[Vector], api: Api, direction: &str) -> String {
@@ -101,64 +122,51 @@ fn vector_files(vectors: &[Vector], api: Api, direction: &str) -> String {
 }
 
 /// The fields of a struct. The fields of its parts are indented.
-fn rows(declarations: &Declarations, name: &str, indent: &str) -> Vec<String> {
+fn rows(owner: &Struct, indent: &str) -> Vec<String> {
     let mut lines = Vec::new();
-    for field in &declarations.item(name).members {
-        assert!(!field.summary.is_empty(), "{name}.{} has no doc comment", field.name);
-        let kind = wire_type(declarations, &field.kind);
+    for field in owner.fields {
+        assert!(!summary(field.doc).is_empty(), "{}.{} has no doc comment", owner.name, field.name);
         let label = format!("{indent}{}", field.name);
-        let head = format!("{label:28} {}", kind.replace("[{ }]", "[ ]"));
-        lines.extend(wrap(&head, &meaning(declarations, field)));
-        if kind.contains("{ }") {
-            lines.extend(rows(declarations, innermost(&field.kind), &format!("{indent}  ")));
+        let head = format!("{label:28} {}", notation(field.shape));
+        lines.extend(wrap(&head, &meaning(field)));
+        if let Shape::Struct(part) = innermost(field.shape) {
+            lines.extend(rows(part, &format!("{indent}  ")));
         }
     }
     lines
 }
 
 /// `T` of a type such as `Option<Vec<T>>`.
-fn innermost(kind: &str) -> &str {
-    kind.trim_end_matches('>').rsplit('<').next().unwrap()
+fn innermost(shape: &Shape) -> &Shape {
+    match shape {
+        Shape::Optional(inner) | Shape::List(inner) => innermost(inner),
+        _ => shape,
+    }
 }
 
-/// A Rust type in the notation of the pages.
-fn wire_type(declarations: &Declarations, kind: &str) -> String {
-    let inside = |outer: &str| kind.strip_prefix(outer)?.strip_suffix('>');
-    if let Some(inner) = inside("Option<") {
-        return format!("{}?", wire_type(declarations, inner));
+/// A type in the notation of the pages.
+fn notation(shape: &Shape) -> String {
+    match shape {
+        Shape::Plain(name) => (*name).to_owned(),
+        Shape::Optional(value) => format!("{}?", notation(value)),
+        Shape::List(Shape::Struct(_)) => "[ ]".to_owned(),
+        Shape::List(element) => format!("[{}]", notation(element)),
+        Shape::Struct(_) => "{ }".to_owned(),
+        Shape::Enumeration(enumeration) => enumeration.tag.to_owned(),
     }
-    if let Some(inner) = inside("Vec<") {
-        return format!("[{}]", wire_type(declarations, inner));
-    }
-    let name = match kind {
-        "u8" | "u16" | "u32" | "u64" | "i8" | "i16" | "i32" | "i64" | "bool" => kind,
-        "String" => "text",
-        "Bytes" | "Secret" | "Headers" => "bytes",
-        "TopicId" | "DirectoryId" | "ClusterId" => "uuid",
-        "BrokerEpoch" | "Offset" | "ProducerId" | "TimestampMs" | "OffsetQuery" => "i64",
-        "BrokerId" | "GroupEpoch" | "LeaderEpoch" | "MemberEpoch" | "PartitionIndex" => "i32",
-        "ProducerEpoch" => "i16",
-        "ErrorCode" | "KeyPartitioning" => "u16",
-        "Operation" | "ResourceKind" | "ScramHash" | "Operator" => "u8",
-        "Acl" => "acl",
-        "AclFilter" => "filter",
-        "Quota" => "quota",
-        "AccessChange" => "change",
-        _ => declarations.enumerations.get(kind).map_or("{ }", |found| &found.wire_type),
-    };
-    name.to_owned()
 }
 
 /// The summary of a field, with its first version and the numbers of its enum.
-fn meaning(declarations: &Declarations, field: &Member) -> String {
+fn meaning(field: &Field) -> String {
     let mut parts = Vec::new();
-    parts.extend(field.since.iter().map(|version| format!("From version {version} on:")));
-    parts.push(field.summary.clone());
-    let kind = innermost(&field.kind);
-    if let Some(enumeration) = declarations.enumerations.get(kind) {
+    if field.since > 0 {
+        parts.push(format!("From version {} on:", field.since));
+    }
+    parts.push(summary(field.doc));
+    if let Shape::Enumeration(Enumeration { name, variants, .. }) = innermost(field.shape) {
         let variants: Vec<_> =
-            enumeration.variants.iter().map(|(number, name)| format!("{number}={name}")).collect();
-        parts.push(format!("{kind}: {}.", variants.join(", ")));
+            variants.iter().map(|variant| format!("{}={}", variant.number, variant.name)).collect();
+        parts.push(format!("{name}: {}.", variants.join(", ")));
     }
     parts.join(" ")
 }
@@ -178,31 +186,47 @@ fn wrap(head: &str, meaning: &str) -> Vec<String> {
     lines
 }
 
-fn enumerations(declarations: &Declarations) -> Vec<String> {
+/// The enums that occur in any message, by their names.
+fn used_enumerations() -> BTreeMap<&'static str, &'static Enumeration> {
+    let mut found = BTreeMap::new();
+    let mut waiting: Vec<_> = Api::ALL.iter().copied().flat_map(messages_of).collect();
+    while let Some(owner) = waiting.pop() {
+        for field in owner.fields {
+            match innermost(field.shape) {
+                Shape::Struct(part) => waiting.push(part),
+                Shape::Enumeration(enumeration) => {
+                    found.insert(enumeration.name, enumeration);
+                }
+                _ => {}
+            }
+        }
+    }
+    found
+}
+
+fn enumerations() -> Vec<String> {
     let mut lines = Vec::new();
-    for (name, enumeration) in &declarations.enumerations {
+    for (name, enumeration) in used_enumerations() {
         lines.push(format!("\n### {name}\n\n| number | name | means |\n|---|---|---|"));
-        for (number, variant) in &enumeration.variants {
-            let summary = &declarations.item(name).member(variant).summary;
-            lines.push(format!("| {number} | `{variant}` | {summary} |"));
+        for Variant { name, doc, number } in enumeration.variants {
+            lines.push(format!("| {number} | `{name}` | {} |", summary(doc)));
         }
     }
     lines
 }
 
-fn errors(declarations: &Declarations) -> Vec<String> {
+fn errors() -> Vec<String> {
     let mut lines = vec!["| code | name | retry | means |\n|---|---|---|---|".to_owned()];
-    for code in ErrorCode::ALL {
-        let name = format!("{code:?}");
+    for (code, Variant { name, doc, number }) in ErrorCode::ALL.iter().zip(ERROR_CODES) {
         let retry = match code.retry() {
             Retry::Later => "later",
             Retry::AfterRefresh => "after refresh",
             Retry::SameSequence => "same sequence",
             Retry::Never => "never",
         };
-        let summary = &declarations.item("ErrorCode").member(&name).summary;
+        let summary = summary(doc);
         assert!(summary.len() > 10, "{name} needs a doc comment");
-        lines.push(format!("| {} | `{name}` | {retry} | {summary} |", code.number()));
+        lines.push(format!("| {number} | `{name}` | {retry} | {summary} |"));
     }
     lines
 }

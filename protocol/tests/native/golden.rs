@@ -1,75 +1,22 @@
-//! Compares every message with its hand-made vector, encoding and decoding.
+//! Decodes every vector, encodes it to the same bytes again, and checks its headers and batches.
 
 use std::collections::BTreeSet;
-use std::fmt::Debug;
 use std::fs;
 
 use bytes::Bytes;
 use thalweg_protocol::batch::{BatchLimits, BatchReader, Scratch, check_produced};
 use thalweg_protocol::frame::{
     WireProtocol, decode_body, decode_request_header, decode_response_header, error_frame,
-    request_frame, response_frame_in,
+    response_frame_in,
 };
 use thalweg_protocol::native::{
-    Api, ApiError, AuthenticateResponse, LoggedIn, MetadataRequest, PREFACE, Request,
-    RequestHeader, ResponseHeader, Tags,
+    AlterAccessRequest, Api, ApiError, AuthenticateRequest, AuthenticateResponse,
+    HandshakeResponse, LoggedIn, MetadataRequest, PREFACE, RequestHeader, ResponseHeader, Tags,
 };
 use thalweg_protocol::{ErrorCode, LeaderEpoch, ProducerId, Sequence, TimestampMs};
 
-use super::access_samples;
-use super::broker_samples;
-use super::cluster_samples;
-use super::find_samples;
-use super::group_samples;
-use super::mirror_samples;
-use super::move_samples;
-use super::queue_samples;
-use super::registry_samples;
-use super::remote_samples;
-use super::samples;
-use super::transaction_samples;
-use super::vectors::{self, Kind};
+use super::vectors::{self, Exchange, Kind};
 use super::whole::echo;
-
-/// Compares a request and its response with their vectors.
-fn check<R>(pair: (R, R::Response))
-where
-    R: Request + PartialEq + Debug,
-    R::Response: PartialEq + Debug,
-{
-    check_version(R::API.name(), 0, pair);
-}
-
-/// Like [`check`], for a later version, whose vectors have its number in their names.
-fn check_version<R>(name: &str, version: u16, pair: (R, R::Response))
-where
-    R: Request + PartialEq + Debug,
-    R::Response: PartialEq + Debug,
-{
-    let number = R::API.number();
-    let request = vectors::named(&format!("{name}_request"));
-    assert_eq!((request.kind, request.api), (Kind::Request, number));
-    let header = RequestHeader {
-        api: number,
-        version,
-        correlation: u32::from(number) + 1000,
-        timeout_ms: if R::API == Api::Handshake { 5000 } else { 30_000 },
-        tags: Tags::default(),
-    };
-    assert_eq!(request_frame(&header, &pair.0).concat(), request.bytes, "{name}: request");
-    let (found, body) = decode_request_header(request.frame()).unwrap();
-    assert_eq!(found, header);
-    assert_eq!(decode_body::<R>(body), Ok(pair.0));
-
-    let response = vectors::named(&format!("{name}_response"));
-    assert_eq!((response.kind, response.api), (Kind::Response(version), number));
-    let header = ResponseHeader::ok(u32::from(number) + 1000);
-    let frame = response_frame_in(version, &header, Some(&pair.1)).concat();
-    assert_eq!(frame, response.bytes, "{name}: response");
-    let (found, body) = decode_response_header(response.frame()).unwrap();
-    assert_eq!(found, header);
-    assert_eq!(decode_body::<R::Response>(body.in_version(version)), Ok(pair.1));
-}
 
 /// The record batch whose length field ends at byte `start` of a vector.
 fn batch_in(name: &str, start: usize) -> Bytes {
@@ -89,146 +36,21 @@ fn fetched_batch() -> Bytes {
 }
 
 #[test]
-fn connection_requests_match_vectors() {
-    check(samples::handshake());
-    check(samples::authenticate());
-    check(samples::metadata());
-    check_version("metadata_1", 1, samples::metadata_1());
-    check(samples::describe_cluster());
-}
+fn every_version_has_vectors_with_its_headers() {
+    for Exchange { api, version, request, response } in vectors::exchanges() {
+        let number = api.number();
+        let correlation = u32::from(number) + 1000;
+        let timeout_ms = if api == Api::Handshake { 5000 } else { 30_000 };
 
-#[test]
-fn replica_requests_match_vectors() {
-    check_version("describe_cluster_1", 1, cluster_samples::describe_cluster_1());
-    check_version("describe_cluster_2", 2, cluster_samples::describe_cluster_2());
-    check(cluster_samples::check_cluster());
-    check(cluster_samples::list_problems());
-    check_version("alter_topics_1", 1, cluster_samples::alter_topics_1());
-    check_version("describe_topics_1", 1, cluster_samples::describe_topics_1());
-    check(cluster_samples::describe_replicas());
-    check(cluster_samples::elect_leaders());
-    check(cluster_samples::stray_replicas());
-    check(cluster_samples::rebuild_replicas());
-    check(cluster_samples::remove_broker());
-    check(cluster_samples::upgrade_cluster());
-    check(cluster_samples::voters());
-    check(cluster_samples::resume_expiry());
-}
+        assert_eq!((request.kind, request.api), (Kind::Request, number), "{}", request.name);
+        let (header, _) = decode_request_header(request.frame()).unwrap();
+        let tags = Tags::default();
+        assert_eq!(header, RequestHeader { api: number, version, correlation, timeout_ms, tags });
 
-#[test]
-fn move_requests_match_vectors() {
-    check_version("describe_topics_2", 2, move_samples::describe_topics_2());
-    check(move_samples::move_replicas());
-    check(move_samples::describe_moves());
-    check(move_samples::drain_broker());
-    check(move_samples::cluster_settings());
-    check(move_samples::broker_settings());
-}
-
-#[test]
-fn topic_requests_match_vectors() {
-    check(samples::create_topics());
-    check(samples::delete_topics());
-    check(samples::alter_topics());
-    check(samples::describe_topics());
-    check(samples::compact_topics());
-}
-
-#[test]
-fn record_requests_match_vectors() {
-    check(samples::produce(produced_batch()));
-    check(samples::fetch(fetched_batch()));
-    check_version("fetch_1", 1, samples::fetch_1());
-    check(samples::list_offsets());
-    check(samples::init_producer());
-    check(samples::leader_epoch());
-    check(samples::delete_records());
-    check(find_samples::find_records());
-    check_version("find_records_1", 1, find_samples::find_records_1());
-}
-
-#[test]
-fn group_requests_match_vectors() {
-    check(group_samples::find_coordinator());
-    check(group_samples::group_heartbeat());
-    check(group_samples::commit_offsets());
-    check(group_samples::fetch_offsets());
-    check(group_samples::describe_groups());
-    check(group_samples::list_groups());
-    check(group_samples::delete_groups());
-    check(group_samples::delete_offsets());
-}
-
-#[test]
-fn transaction_requests_match_vectors() {
-    check_version("produce_1", 1, transaction_samples::produce_1());
-    check_version("fetch_2", 2, transaction_samples::fetch_2());
-    check_version("list_offsets_1", 1, transaction_samples::list_offsets_1());
-    check_version("init_producer_1", 1, transaction_samples::init_producer_1());
-    check_version("find_coordinator_1", 1, transaction_samples::find_coordinator_1());
-    check_version("commit_offsets_1", 1, transaction_samples::commit_offsets_1());
-    check_version("fetch_offsets_1", 1, transaction_samples::fetch_offsets_1());
-    check(transaction_samples::end_transaction());
-    check(transaction_samples::list_transactions());
-    check(transaction_samples::describe_transaction());
-}
-
-#[test]
-fn queue_requests_match_vectors() {
-    check(queue_samples::receive(fetched_batch()));
-    check_version("receive_1", 1, queue_samples::receive_1());
-    check(queue_samples::queue_heartbeat());
-    check(queue_samples::start_queue());
-    check(queue_samples::group_settings());
-    check(queue_samples::list_jobs());
-    check(queue_samples::change_jobs());
-    check(queue_samples::export_queue());
-    check_version("describe_groups_1", 1, queue_samples::describe_groups_1());
-    check_version("describe_groups_2", 2, queue_samples::describe_groups_2());
-    check_version("list_groups_1", 1, queue_samples::list_groups_1());
-}
-
-#[test]
-fn remote_requests_match_vectors() {
-    check(remote_samples::describe_tiers());
-    check(remote_samples::describe_remote());
-    check(remote_samples::verify_remote());
-    check(remote_samples::attach_remote());
-    check_version("describe_remote_1", 1, remote_samples::describe_remote_1());
-    check_version("attach_remote_1", 1, remote_samples::attach_remote_1());
-    check(remote_samples::list_catalogs());
-}
-
-#[test]
-fn registry_request_matches_vectors() {
-    check(registry_samples::call_registry());
-}
-
-#[test]
-fn mirror_requests_match_vectors() {
-    check(mirror_samples::append_mirrored());
-    check(mirror_samples::promote_topics());
-    check(mirror_samples::copy_offsets());
-    check_version("copy_offsets_1", 1, mirror_samples::copy_offsets_1());
-}
-
-#[test]
-fn access_requests_match_vectors() {
-    check(access_samples::describe_access());
-    check(access_samples::alter_access());
-    check(access_samples::explain_access());
-    check(access_samples::export_access());
-    check(access_samples::security_status());
-}
-
-#[test]
-fn messages_between_brokers_match_vectors() {
-    check(broker_samples::replica_fetch(batch_in("replica_fetch_response", 84)));
-    check(broker_samples::replica_synced());
-    check(broker_samples::replica_read());
-    check(broker_samples::shard_call());
-    check(broker_samples::cluster_call());
-    check(broker_samples::probe());
+        assert_eq!((response.kind, response.api), (Kind::Response(version), number));
+        let (header, _) = decode_response_header(response.frame()).unwrap();
+        assert_eq!(header, ResponseHeader::ok(correlation), "{}", response.name);
+    }
 }
 
 #[test]
@@ -285,16 +107,8 @@ fn batch_in_vectors_is_valid() {
 }
 
 #[test]
-fn every_request_has_vectors() {
+fn manifest_lists_every_vector() {
     let vectors = vectors::all();
-    for api in Api::ALL {
-        for (kind, half) in [(Kind::Request, "request"), (Kind::Response(0), "response")] {
-            let name = format!("{}_{half}", api.name());
-            let found = vectors.iter().find(|vector| vector.name == name);
-            let vector = found.unwrap_or_else(|| panic!("{name}.hex is missing"));
-            assert_eq!((vector.kind, vector.api), (kind, api.number()));
-        }
-    }
     let listed: BTreeSet<String> = vectors.iter().map(|v| format!("{}.hex", v.name)).collect();
     let present: BTreeSet<String> = fs::read_dir(vectors::folder())
         .unwrap()
@@ -372,7 +186,7 @@ fn login_response_matches_vector() {
 #[test]
 fn optional_login_leaves_mechanisms_empty() {
     for required in [false, true] {
-        let (_, mut response) = samples::handshake();
+        let mut response: HandshakeResponse = vectors::named("handshake_response").message();
         response.mechanisms.clear();
         response.offer_login(&["SCRAM-SHA-512", "PLAIN"], required);
         assert_eq!(response.login_mechanisms().collect::<Vec<_>>(), ["SCRAM-SHA-512", "PLAIN"]);
@@ -384,10 +198,12 @@ fn optional_login_leaves_mechanisms_empty() {
 
 #[test]
 fn passwords_and_tokens_are_not_printed() {
-    let (mut request, mut response) = samples::authenticate();
+    let mut request: AuthenticateRequest = vectors::named("authenticate_request").message();
+    let mut response: AuthenticateResponse = vectors::named("authenticate_response").message();
+    let changes: AlterAccessRequest = vectors::named("alter_access_request").message();
     request.token = Bytes::from_static(b"pencil");
     response.token = request.token.clone();
-    let printed = format!("{request:?} {response:?} {:?}", access_samples::alter_access());
+    let printed = format!("{request:?} {response:?} {changes:?}");
     assert!(printed.contains("billing"), "{printed}");
     assert!(!printed.contains("pencil") && !printed.contains("112, 101"), "{printed}");
 }

@@ -4,6 +4,8 @@ use std::fs;
 use std::path::PathBuf;
 
 use bytes::Bytes;
+use thalweg_protocol::frame::{decode_body, decode_request_header, decode_response_header};
+use thalweg_protocol::native::{Api, Wire};
 
 /// The content of a vector.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -33,6 +35,26 @@ impl Vector {
     pub(crate) fn frame(&self) -> Bytes {
         self.bytes.slice(4..)
     }
+
+    /// The decoded body of a request or a response.
+    pub(crate) fn message<M: Wire>(&self) -> M {
+        let body = match self.kind {
+            Kind::Request => decode_request_header(self.frame()).unwrap().1,
+            Kind::Response(version) => {
+                decode_response_header(self.frame()).unwrap().1.in_version(version)
+            }
+            other => panic!("{}: {other:?} is no plain message", self.name),
+        };
+        decode_body(body).unwrap_or_else(|error| panic!("{}: {error}", self.name))
+    }
+}
+
+/// The two vectors of one version of a request.
+pub(crate) struct Exchange {
+    pub(crate) api: Api,
+    pub(crate) version: u16,
+    pub(crate) request: Vector,
+    pub(crate) response: Vector,
 }
 
 pub(crate) fn folder() -> PathBuf {
@@ -52,7 +74,30 @@ pub(crate) fn frames() -> Vec<Vector> {
 }
 
 pub(crate) fn named(name: &str) -> Vector {
-    all().into_iter().find(|vector| vector.name == name).unwrap_or_else(|| panic!("no {name}"))
+    find(&all(), name)
+}
+
+/// The vectors of every supported version of every request. A missing vector fails the test.
+pub(crate) fn exchanges() -> Vec<Exchange> {
+    let vectors = all();
+    let mut exchanges = Vec::new();
+    for &api in Api::ALL {
+        for version in api.range().version_min..=api.range().version_max {
+            let name = match version {
+                0 => api.name().to_owned(),
+                _ => format!("{}_{version}", api.name()),
+            };
+            let request = find(&vectors, &format!("{name}_request"));
+            let response = find(&vectors, &format!("{name}_response"));
+            exchanges.push(Exchange { api, version, request, response });
+        }
+    }
+    exchanges
+}
+
+fn find(vectors: &[Vector], name: &str) -> Vector {
+    let found = vectors.iter().find(|vector| vector.name == name);
+    found.unwrap_or_else(|| panic!("the manifest lacks {name}.hex")).clone()
 }
 
 fn load(line: &str) -> Vector {
