@@ -21,6 +21,7 @@ mod transactions;
 
 use std::sync::Arc;
 
+use futures_util::future::BoxFuture;
 use thalweg_protocol::native::{
     AlterTopicsRequest, ApiError, CompactTopic, CompactTopicsRequest, CreateTopicsRequest,
     DeleteRecordsPartition, DeleteRecordsRequest, DeleteRecordsTopic, DeleteTopicsRequest,
@@ -125,36 +126,40 @@ impl Admin {
         self.create(topic, true).await
     }
 
-    async fn create(
+    fn create(
         &self,
         topic: NewTopic,
         validate_only: bool,
-    ) -> Result<CreatedTopic, AdminError> {
-        let operation = format!("create topic {}", topic.wire.name);
-        let request = CreateTopicsRequest { topics: vec![topic.wire], validate_only };
-        let created = self
-            .router
-            .ask_cluster(&operation, Target::Controller, &request, |answer, maybe_done| {
-                let created = only(answer.topics)?;
-                final_if_full(match created.error {
-                    // An earlier attempt created it, but the response was lost.
-                    Some(error) if maybe_done && error.code == ErrorCode::TopicExists => Ok(None),
-                    Some(error) => Err(error),
-                    None => Ok(Some(CreatedTopic {
-                        name: created.name,
-                        id: created.id,
-                        partitions: created.partitions,
-                        replication_factor: created.replication_factor,
-                    })),
+    ) -> BoxFuture<'_, Result<CreatedTopic, AdminError>> {
+        Box::pin(async move {
+            let operation = format!("create topic {}", topic.wire.name);
+            let request = CreateTopicsRequest { topics: vec![topic.wire], validate_only };
+            let created = self
+                .router
+                .ask_cluster(&operation, Target::Controller, &request, |answer, maybe_done| {
+                    let created = only(answer.topics)?;
+                    final_if_full(match created.error {
+                        // An earlier attempt created it, but the response was lost.
+                        Some(error) if maybe_done && error.code == ErrorCode::TopicExists => {
+                            Ok(None)
+                        }
+                        Some(error) => Err(error),
+                        None => Ok(Some(CreatedTopic {
+                            name: created.name,
+                            id: created.id,
+                            partitions: created.partitions,
+                            replication_factor: created.replication_factor,
+                        })),
+                    })
                 })
-            })
-            .await?
-            .map_err(|error| refused(&operation, error))?;
-        match (created, request.topics.first()) {
-            (Some(created), _) => Ok(created),
-            (None, Some(asked)) => self.describe_created(&asked.name).await,
-            (None, None) => unreachable!("the request was made with one topic"),
-        }
+                .await?
+                .map_err(|error| refused(&operation, error))?;
+            match (created, request.topics.first()) {
+                (Some(created), _) => Ok(created),
+                (None, Some(asked)) => self.describe_created(&asked.name).await,
+                (None, None) => unreachable!("the request was made with one topic"),
+            }
+        })
     }
 
     async fn describe_created(&self, name: &str) -> Result<CreatedTopic, AdminError> {
@@ -217,53 +222,77 @@ impl Admin {
     /// or unknown. Producers and consumers that this client creates afterwards know the described
     /// partitions, even if the topic has just grown or was created again.
     pub async fn describe_topic_metadata(&self, name: &str) -> Result<DescribedTopic, AdminError> {
-        let operation = format!("describe topic {name}");
-        let request = DescribeTopicsRequest { names: Some(vec![name.to_owned()]) };
-        let topic = self
-            .router
-            .ask_cluster(&operation, self.any(), &request, |answer, _| {
-                let topic = only(answer.topics)?;
-                topic.error.clone().map_or(Ok(topic), Err)
-            })
-            .await?;
-        let image = self.router.image();
-        let cached = TopicName::new(name).ok().and_then(|name| image.topics.get(&name).cloned());
-        if cached.is_some_and(|cached| {
-            cached.id != topic.id || cached.partitions.len() < topic.partitions.len()
-        }) {
-            // If the refresh fails, the periodic refresh follows.
-            let _ = self.router.refresh(image.version).await;
-        }
-        Ok(topic)
+        self.ask_about_topic(name).await
+    }
+
+    fn ask_about_topic<'a>(
+        &'a self,
+        name: &'a str,
+    ) -> BoxFuture<'a, Result<DescribedTopic, AdminError>> {
+        Box::pin(async move {
+            let operation = format!("describe topic {name}");
+            let request = DescribeTopicsRequest { names: Some(vec![name.to_owned()]) };
+            let topic = self
+                .router
+                .ask_cluster(&operation, self.any(), &request, |answer, _| {
+                    let topic = only(answer.topics)?;
+                    topic.error.clone().map_or(Ok(topic), Err)
+                })
+                .await?;
+            let image = self.router.image();
+            let cached =
+                TopicName::new(name).ok().and_then(|name| image.topics.get(&name).cloned());
+            if cached.is_some_and(|cached| {
+                cached.id != topic.id || cached.partitions.len() < topic.partitions.len()
+            }) {
+                // If the refresh fails, the periodic refresh follows.
+                let _ = self.router.refresh(image.version).await;
+            }
+            Ok(topic)
+        })
     }
 
     /// Describes all topics, sorted by name.
     pub async fn describe_topics(&self) -> Result<Vec<DescribedTopic>, AdminError> {
-        let request = DescribeTopicsRequest { names: None };
-        let mut topics = self
-            .router
-            .ask_cluster("describe all topics", self.any(), &request, |answer, _| Ok(answer.topics))
-            .await?;
-        self.ask_leaders(&request, &mut topics).await;
-        topics.sort_by(|one, other| one.name.cmp(&other.name));
-        Ok(topics)
+        self.ask_about_all_topics().await
+    }
+
+    fn ask_about_all_topics(&self) -> BoxFuture<'_, Result<Vec<DescribedTopic>, AdminError>> {
+        Box::pin(async move {
+            let request = DescribeTopicsRequest { names: None };
+            let mut topics = self
+                .router
+                .ask_cluster("describe all topics", self.any(), &request, |answer, _| {
+                    Ok(answer.topics)
+                })
+                .await?;
+            self.ask_leaders(&request, &mut topics).await;
+            topics.sort_by(|one, other| one.name.cmp(&other.name));
+            Ok(topics)
+        })
     }
 
     /// Lists all topics, sorted by name.
     pub async fn list_topics(&self) -> Result<Vec<TopicListing>, AdminError> {
-        let request = MetadataRequest { names: None, ids: Vec::new() };
-        let topics = self
-            .router
-            .ask_cluster("list topics", self.any(), &request, |answer, _| Ok(answer.topics))
-            .await?;
-        let (moving, settled): (Vec<_>, Vec<_>) = topics.into_iter().partition(may_all_move);
-        let mut listed: Vec<_> = moving.into_iter().map(listing).collect();
-        for topics in listed.chunks_mut(DESCRIBED_MAX) {
-            self.limit_to_factors(topics).await?;
-        }
-        listed.extend(settled.into_iter().map(listing));
-        listed.sort_by(|one, other| one.name.cmp(&other.name));
-        Ok(listed)
+        self.collect_listings().await
+    }
+
+    fn collect_listings(&self) -> BoxFuture<'_, Result<Vec<TopicListing>, AdminError>> {
+        Box::pin(async move {
+            let request = MetadataRequest { names: None, ids: Vec::new() };
+            let topics = self
+                .router
+                .ask_cluster("list topics", self.any(), &request, |answer, _| Ok(answer.topics))
+                .await?;
+            let (moving, settled): (Vec<_>, Vec<_>) = topics.into_iter().partition(may_all_move);
+            let mut listed: Vec<_> = moving.into_iter().map(listing).collect();
+            for topics in listed.chunks_mut(DESCRIBED_MAX) {
+                self.limit_to_factors(topics).await?;
+            }
+            listed.extend(settled.into_iter().map(listing));
+            listed.sort_by(|one, other| one.name.cmp(&other.name));
+            Ok(listed)
+        })
     }
 
     /// Lowers each number of replicas to the topic's factor, which only its description has.
@@ -320,31 +349,33 @@ impl Admin {
     }
 
     /// With an id, it deletes only in that topic, and does not wait for the topic to appear.
-    async fn delete_below(
-        &self,
-        topic: &TopicName,
+    fn delete_below<'a>(
+        &'a self,
+        topic: &'a TopicName,
         id: Option<TopicId>,
         partition: PartitionIndex,
         before: Offset,
-    ) -> Result<Offset, AdminError> {
-        let operation =
-            format!("delete records below {before} in partition {partition} of topic {topic}");
-        let make = |topic: &Topic, _| DeleteRecordsRequest {
-            topics: vec![DeleteRecordsTopic {
-                topic: id.unwrap_or(topic.id),
-                partitions: vec![DeleteRecordsPartition { partition, before }],
-            }],
-        };
-        let asked = self.router.ask_leader(&operation, topic, partition, make, |answer| {
-            let deleted = only(only(answer.topics)?.partitions)?;
-            match deleted.error {
-                Some(error) if id.is_some() && error.code == ErrorCode::UnknownTopic => {
-                    Ok(Err(error))
+    ) -> BoxFuture<'a, Result<Offset, AdminError>> {
+        Box::pin(async move {
+            let operation =
+                format!("delete records below {before} in partition {partition} of topic {topic}");
+            let make = |topic: &Topic, _| DeleteRecordsRequest {
+                topics: vec![DeleteRecordsTopic {
+                    topic: id.unwrap_or(topic.id),
+                    partitions: vec![DeleteRecordsPartition { partition, before }],
+                }],
+            };
+            let asked = self.router.ask_leader(&operation, topic, partition, make, |answer| {
+                let deleted = only(only(answer.topics)?.partitions)?;
+                match deleted.error {
+                    Some(error) if id.is_some() && error.code == ErrorCode::UnknownTopic => {
+                        Ok(Err(error))
+                    }
+                    error => error.map_or(Ok(Ok(deleted.log_start)), Err),
                 }
-                error => error.map_or(Ok(Ok(deleted.log_start)), Err),
-            }
-        });
-        asked.await?.map_err(|error| refused(&operation, error))
+            });
+            asked.await?.map_err(|error| refused(&operation, error))
+        })
     }
 
     /// Requests a compaction run for a partition. Returns the current state at once; the run
@@ -366,25 +397,27 @@ impl Admin {
         self.ask_compaction(topic, partition.into().0, false).await
     }
 
-    async fn ask_compaction(
-        &self,
-        topic: &str,
+    fn ask_compaction<'a>(
+        &'a self,
+        topic: &'a str,
         partition: PartitionIndex,
         run: bool,
-    ) -> Result<CompactionStatus, AdminError> {
-        let topic = name(topic)?;
-        let what = if run { "compact" } else { "get the compaction state of" };
-        let operation = format!("{what} partition {partition} of topic {topic}");
-        let make = |topic: &Topic, _| CompactTopicsRequest {
-            topics: vec![CompactTopic { topic: topic.id, partitions: vec![partition] }],
-            run,
-        };
-        self.router
-            .ask_leader(&operation, &topic, partition, make, |answer| {
-                let mut compacted = only(only(answer.topics)?.partitions)?;
-                compacted.error.take().map_or_else(|| Ok(CompactionStatus::new(compacted)), Err)
-            })
-            .await
+    ) -> BoxFuture<'a, Result<CompactionStatus, AdminError>> {
+        Box::pin(async move {
+            let topic = name(topic)?;
+            let what = if run { "compact" } else { "get the compaction state of" };
+            let operation = format!("{what} partition {partition} of topic {topic}");
+            let make = |topic: &Topic, _| CompactTopicsRequest {
+                topics: vec![CompactTopic { topic: topic.id, partitions: vec![partition] }],
+                run,
+            };
+            self.router
+                .ask_leader(&operation, &topic, partition, make, |answer| {
+                    let mut compacted = only(only(answer.topics)?.partitions)?;
+                    compacted.error.take().map_or_else(|| Ok(CompactionStatus::new(compacted)), Err)
+                })
+                .await
+        })
     }
 
     /// The end offset of `epoch`, or of the largest epoch below it; `None` if there is none.

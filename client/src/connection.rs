@@ -12,23 +12,21 @@
 mod handshake;
 mod io;
 mod login;
+mod message;
 mod opening;
 mod renewal;
 mod socket;
 
-use std::marker::PhantomData;
-use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
-use std::task::{Context, Poll};
 use std::time::Duration;
 
 use thalweg_protocol::codec::{Chunks, Reader};
-use thalweg_protocol::frame::{decode_body, request_frame};
-use thalweg_protocol::native::{Api, HandshakeResponse, Request, RequestHeader, Tags};
+use thalweg_protocol::native::{Api, HandshakeResponse, RequestHeader, Tags};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 
 pub(crate) use handshake::open;
+pub(crate) use message::{AnyRequest, Body, Untyped};
 
 use crate::clock::{Instant, millis, now};
 use crate::error::CallError;
@@ -75,26 +73,26 @@ pub(crate) struct Connection {
 }
 
 impl Connection {
-    /// Queues a request and returns a future for the response. Requests reach the broker in the
+    /// Queues a request and returns its pending response. Requests reach the broker in the
     /// order of these calls.
-    pub(crate) fn begin<R: Request>(
+    pub(crate) fn begin(
         &self,
-        request: &R,
+        request: &dyn AnyRequest,
         timeout: Duration,
         answered: bool,
-    ) -> Result<Pending<R>, CallError> {
+    ) -> Result<Pending, CallError> {
         self.begin_watched(request, timeout, answered, None)
     }
 
-    fn begin_watched<R: Request>(
+    fn begin_watched(
         &self,
-        request: &R,
+        request: &dyn AnyRequest,
         timeout: Duration,
         answered: bool,
         mut watcher: Option<Box<dyn Watcher>>,
-    ) -> Result<Pending<R>, CallError> {
-        let api = R::API.name();
-        let version = self.version(R::API, request.version_needed())?;
+    ) -> Result<Pending, CallError> {
+        let api = request.api().name();
+        let version = self.version(request.api(), request.version_min())?;
         if let Some(watcher) = &mut watcher {
             watcher.begin(version);
         }
@@ -105,13 +103,13 @@ impl Connection {
         // The ids stay odd when they wrap around, so that none is that of a login.
         let correlation = self.correlation.fetch_add(2, Ordering::Relaxed);
         let header = RequestHeader {
-            api: R::API.number(),
+            api: request.api().number(),
             version,
             correlation,
             timeout_ms: millis(timeout),
             tags: Tags::default(),
         };
-        let chunks = request_frame(&header, request);
+        let chunks = request.frame(&header);
         self.check_size(api, &chunks)?;
         let (sender, receiver) = oneshot::channel();
         let started_at = now();
@@ -127,21 +125,21 @@ impl Connection {
             permit,
         };
         // The channel has as much capacity as there are permits.
-        self.outgoing
-            .try_send(outgoing)
-            .map_err(|_| self.lost(api, "it was closed before the request was written", false))?;
+        self.outgoing.try_send(outgoing).map_err(|_| {
+            lost(&self.address, api, "it was closed before the request was written", false)
+        })?;
         let address = self.address.clone();
-        Ok(Pending { receiver, address, version, answered, request: PhantomData })
+        Ok(Pending { receiver, address, api, version, answered })
     }
 
     /// Sends a request and waits for its response, at most `timeout` plus a short grace period.
-    pub(crate) async fn call<R: Request>(
+    pub(crate) async fn call(
         &self,
-        request: &R,
+        request: &dyn AnyRequest,
         timeout: Duration,
         watcher: Option<Box<dyn Watcher>>,
-    ) -> Result<R::Response, CallError> {
-        self.begin_watched(request, timeout, true, watcher)?.await
+    ) -> Result<Body, CallError> {
+        self.begin_watched(request, timeout, true, watcher)?.body().await
     }
 
     pub(crate) fn is_live(&self) -> bool {
@@ -177,10 +175,6 @@ impl Connection {
         }
         Ok(())
     }
-
-    fn lost(&self, api: &'static str, reason: &str, sent: bool) -> CallError {
-        CallError::Lost { address: self.address.to_string(), api, reason: reason.to_owned(), sent }
-    }
 }
 
 /// The grace period after a request's timeout: the broker's own timeout ends first, and its error
@@ -188,55 +182,33 @@ impl Connection {
 const GRACE: Duration = Duration::from_secs(1);
 
 /// The future response to a request. Dropping it discards the response.
-pub(crate) struct Pending<R> {
+pub(crate) struct Pending {
     receiver: oneshot::Receiver<Answer>,
     address: Arc<str>,
+    api: &'static str,
     version: u16,
     answered: bool,
-    request: PhantomData<fn() -> R>,
 }
 
-impl<R: Request> Pending<R> {
-    fn decode(
-        &self,
-        answer: Result<Answer, oneshot::error::RecvError>,
-    ) -> Result<R::Response, CallError> {
-        let api = R::API.name();
-        let lost = |_| CallError::Lost {
-            address: self.address.to_string(),
-            api,
-            reason: "the connection was closed".to_owned(),
-            sent: true,
+impl Pending {
+    /// Waits for the response.
+    pub(crate) async fn body(self) -> Result<Body, CallError> {
+        let Self { receiver, address, api, version, .. } = self;
+        let Ok(answer) = receiver.await else {
+            return Err(lost(&address, api, "the connection was closed", true));
         };
-        let reader = answer.map_err(lost)??;
-        decode_body(reader.in_version(self.version)).map_err(|error| CallError::Undecodable {
-            address: self.address.to_string(),
-            api,
-            reason: error.to_string(),
-        })
+        Ok(Body { reader: answer?.in_version(version), address })
     }
 
     /// Waits until a request without a response is written.
     pub(crate) async fn written(self) -> Result<(), CallError> {
         debug_assert!(!self.answered, "a request with a response is awaited instead");
-        match self.receiver.await {
-            Ok(answer) => answer.map(drop),
-            Err(_) => Err(CallError::Lost {
-                address: self.address.to_string(),
-                api: R::API.name(),
-                reason: "the connection was closed".to_owned(),
-                sent: true,
-            }),
-        }
+        self.body().await.map(drop)
     }
 }
 
-impl<R: Request> Future for Pending<R> {
-    type Output = Result<R::Response, CallError>;
-
-    fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
-        Pin::new(&mut self.receiver).poll(context).map(|answer| self.decode(answer))
-    }
+fn lost(address: &str, api: &'static str, reason: &str, sent: bool) -> CallError {
+    CallError::Lost { address: address.to_owned(), api, reason: reason.to_owned(), sent }
 }
 
 #[cfg(test)]

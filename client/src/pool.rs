@@ -10,12 +10,13 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use thalweg_protocol::ErrorCode;
 use thalweg_protocol::native::{Purpose, Request};
 
 use crate::clock::{millis, now};
 use crate::config::ClientOptions;
-use crate::connection::{Connection, Watcher, open};
+use crate::connection::{AnyRequest, Body, Connection, Untyped, Watcher, open};
 use crate::connection_events::ConnectionEvent;
 use crate::error::CallError;
 use crate::latency::Latency;
@@ -110,39 +111,53 @@ impl Pool {
         lane: Lane,
     ) -> Result<Arc<Connection>, CallError> {
         let slot = self.slot(address, lane);
-        if let Some(live) = slot.live() {
-            return Ok(live);
+        match slot.live() {
+            Some(live) => Ok(live),
+            None => self.connect(address, lane, &slot).await,
         }
-        let _connecting = slot.connecting.lock().await;
-        if let Some(live) = slot.live() {
-            return Ok(live);
-        }
-        self.check_breaker(address)?;
-        let opened = open(address, lane.purpose(), &self.options).await;
-        match opened.and_then(|connection| self.keep(address, &slot, connection)) {
-            Ok(connection) => {
-                self.accepted(address);
-                self.options.events.tell(ConnectionEvent::Opened { address: address.to_string() });
-                Ok(connection)
+    }
+
+    /// Opens the connection of a slot, unless another task is faster.
+    fn connect<'a>(
+        &'a self,
+        address: &'a Arc<str>,
+        lane: Lane,
+        slot: &'a Slot,
+    ) -> BoxFuture<'a, Result<Arc<Connection>, CallError>> {
+        Box::pin(async move {
+            let _connecting = slot.connecting.lock().await;
+            if let Some(live) = slot.live() {
+                return Ok(live);
             }
-            Err(error) => {
-                let was_suspect = self.is_suspect(address);
-                let error = self.after_grace(address, error);
-                if was_suspect {
-                    tracing::debug!(%error, "still no connection");
-                } else if error.security_problem().is_some() {
-                    tracing::warn!(%error, "no connection");
-                } else {
-                    tracing::warn!(%error, "no connection; retrying as long as it is needed");
+            self.check_breaker(address)?;
+            let opened = open(address, lane.purpose(), &self.options).await;
+            match opened.and_then(|connection| self.keep(address, slot, connection)) {
+                Ok(connection) => {
+                    self.accepted(address);
+                    self.options
+                        .events
+                        .tell(ConnectionEvent::Opened { address: address.to_string() });
+                    Ok(connection)
                 }
-                self.options.events.tell(ConnectionEvent::Failed {
-                    address: address.to_string(),
-                    reason: error.to_string(),
-                });
-                self.failed(address, &error);
-                Err(error)
+                Err(error) => {
+                    let was_suspect = self.is_suspect(address);
+                    let error = self.after_grace(address, error);
+                    if was_suspect {
+                        tracing::debug!(%error, "still no connection");
+                    } else if error.security_problem().is_some() {
+                        tracing::warn!(%error, "no connection");
+                    } else {
+                        tracing::warn!(%error, "no connection; retrying as long as it is needed");
+                    }
+                    self.options.events.tell(ConnectionEvent::Failed {
+                        address: address.to_string(),
+                        reason: error.to_string(),
+                    });
+                    self.failed(address, &error);
+                    Err(error)
+                }
             }
-        }
+        })
     }
 
     /// Notes that the broker has accepted TLS and the login.
@@ -213,48 +228,67 @@ impl Pool {
     }
 
     /// Sends one request and reports the outcome to the circuit breaker.
-    pub(crate) async fn call<R: Request>(
+    pub(crate) async fn call(
         &self,
         address: &Arc<str>,
         lane: Lane,
-        request: &R,
+        request: &dyn AnyRequest,
         timeout: Duration,
-    ) -> Result<R::Response, CallError> {
-        self.call_watched(address, lane, request, timeout, None).await
+    ) -> Result<Untyped, CallError> {
+        let body = self.send(address, lane, request, timeout, None).await?;
+        let answer = request.decode_response(body);
+        self.note_decoded(address, answer.as_ref().err());
+        answer
     }
 
     /// Like [`Self::call`] on the control connection, but `limit` includes the time to connect.
-    pub(crate) async fn call_within<R: Request>(
+    pub(crate) async fn call_within<R: Request + Sync>(
         &self,
         address: &Arc<str>,
         request: &R,
         limit: Duration,
     ) -> Result<R::Response, CallError> {
-        let call = self.call(address, Lane::Control, request, limit);
-        tokio::time::timeout(limit, call).await.unwrap_or_else(|_| {
-            self.suspect(address);
-            let address = address.to_string();
-            let waited_ms = u64::from(millis(limit));
-            Err(CallError::TimedOut { address, api: R::API.name(), waited_ms })
+        self.call_untyped_within(address, request, limit).await.map(Untyped::into_typed)
+    }
+
+    pub(crate) fn call_untyped_within<'a>(
+        &'a self,
+        address: &'a Arc<str>,
+        request: &'a dyn AnyRequest,
+        limit: Duration,
+    ) -> BoxFuture<'a, Result<Untyped, CallError>> {
+        Box::pin(async move {
+            let call = self.call(address, Lane::Control, request, limit);
+            tokio::time::timeout(limit, call).await.unwrap_or_else(|_| {
+                self.suspect(address);
+                let address = address.to_string();
+                let waited_ms = u64::from(millis(limit));
+                Err(CallError::TimedOut { address, api: request.api().name(), waited_ms })
+            })
         })
     }
 
-    /// Like [`Self::call`], with a watcher that reads the response while it arrives.
-    pub(crate) async fn call_watched<R: Request>(
+    /// The first half of [`Self::call`], with a watcher that reads the response while it arrives.
+    /// The caller decodes the body, and then calls [`Self::note_decoded`].
+    pub(crate) async fn send(
         &self,
         address: &Arc<str>,
         lane: Lane,
-        request: &R,
+        request: &dyn AnyRequest,
         timeout: Duration,
         watcher: Option<Box<dyn Watcher>>,
-    ) -> Result<R::Response, CallError> {
+    ) -> Result<Body, CallError> {
         let connection = self.connection(address, lane).await?;
-        let answer = connection.call(request, timeout, watcher).await;
-        match &answer {
-            Ok(_) => self.succeeded(address),
-            Err(error) => self.note_error(address, error),
+        let body = connection.call(request, timeout, watcher).await;
+        body.inspect_err(|error| self.note_error(address, error))
+    }
+
+    /// Reports to the circuit breaker whether a response could be decoded.
+    pub(crate) fn note_decoded(&self, address: &Arc<str>, error: Option<&CallError>) {
+        match error {
+            None => self.succeeded(address),
+            Some(error) => self.note_error(address, error),
         }
-        answer
     }
 
     /// Reports an error of an open connection to the circuit breaker.

@@ -2,6 +2,10 @@
 //!
 //! Owns the connection pool, the metadata and its refresh (one at a time for all callers), and the
 //! retry loop of all operations except produce and fetch, which keep their own order.
+//!
+//! Each loop is compiled once: a thin `ask_…` method erases the types of its request and response,
+//! and the loop returns a boxed future. The body of an `async fn` would be compiled again in every
+//! package that awaits it. The large operations above the router are boxed for the same reason.
 
 mod absent_controller;
 mod attempts;
@@ -17,18 +21,20 @@ mod waiting;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use thalweg_protocol::native::{ApiError, Request};
 use thalweg_protocol::{BrokerId, LeaderEpoch, PartitionIndex, Retry, TopicName};
 
 use crate::clock::{Instant, now};
 use crate::config::ClientOptions;
+use crate::connection::{AnyRequest, Untyped};
 use crate::error::{AdminError, CallError};
 use crate::metadata::{Image, Metadata, Topic};
 use crate::pool::{Lane, Pool};
 use crate::retry::Backoff;
 
-use attempts::Attempts;
 pub(crate) use attempts::UNKNOWN_TOPIC_GRACE;
+use attempts::{Attempts, Judge, untyped_judge};
 pub(crate) use coordinator::CoordinatorLink;
 pub(crate) use failover::{Call, CoordinatorKey, LedPartition, Role};
 pub use offsets::ListedOffset;
@@ -56,6 +62,22 @@ impl Target<'_> {
         if let Self::Among(addresses) = self { addresses.contains(address) } else { true }
     }
 }
+
+/// The way of a request to a partition's leader.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Route {
+    pub(crate) lane: Lane,
+    /// The time for which a healthy leader may work on the request.
+    pub(crate) wait_max: Duration,
+}
+
+impl Route {
+    /// For a request to which the leader responds at once.
+    const QUICK: Self = Self { lane: Lane::Produce, wait_max: Duration::ZERO };
+}
+
+/// Builds a request for the current epoch of a partition's leader.
+type MakeRequest<'a> = Box<dyn Fn(&Topic, LeaderEpoch) -> Box<dyn AnyRequest> + Send + 'a>;
 
 /// The router of one client.
 #[derive(Debug)]
@@ -157,36 +179,50 @@ impl Router {
     ///
     /// The second argument of `judge` is true if an earlier attempt may have succeeded. Then an
     /// error such as `TopicExists` may be caused by this operation itself.
-    pub(crate) async fn ask_cluster<R: Request, T>(
+    pub(crate) async fn ask_cluster<R: Request + Sync, T: Send + 'static>(
         &self,
         operation: &str,
         target: Target<'_>,
         request: &R,
-        judge: impl FnMut(R::Response, bool) -> Result<T, ApiError>,
+        judge: impl FnMut(R::Response, bool) -> Result<T, ApiError> + Send,
     ) -> Result<T, AdminError> {
-        let attempts = self.attempts(operation);
-        let wait = attempts.wait.clone();
-        let asked = self.ask_until_deadline(attempts, target, request, judge);
-        if matches!(target, Target::Any | Target::Among(_)) {
-            return asked.await;
-        }
-        let asked = tokio::select! {
-            asked = asked => asked,
-            never = Box::pin(self.watch_controller(&wait)) => match never {},
-        };
-        match asked {
-            Err(error) => Err(self.explain(error).await),
-            done => done,
-        }
+        let asked = self.retry_in_cluster(operation, target, request, untyped_judge(judge));
+        asked.await.map(Untyped::into_typed)
     }
 
-    async fn ask_until_deadline<R: Request, T>(
+    /// Retries, and names an absent controller as the cause of a wait or a failure.
+    fn retry_in_cluster<'a>(
+        &'a self,
+        operation: &'a str,
+        target: Target<'a>,
+        request: &'a dyn AnyRequest,
+        judge: Judge<'a>,
+    ) -> BoxFuture<'a, Result<Untyped, AdminError>> {
+        Box::pin(async move {
+            let attempts = self.attempts(operation);
+            let wait = attempts.wait.clone();
+            let asked = self.retry_until_deadline(attempts, target, request, judge);
+            if matches!(target, Target::Any | Target::Among(_)) {
+                return asked.await;
+            }
+            let asked = tokio::select! {
+                asked = asked => asked,
+                never = Box::pin(self.watch_controller(&wait)) => match never {},
+            };
+            match asked {
+                Err(error) => Err(self.explain(error).await),
+                done => done,
+            }
+        })
+    }
+
+    async fn retry_until_deadline(
         &self,
         mut attempts: Attempts<'_>,
         target: Target<'_>,
-        request: &R,
-        mut judge: impl FnMut(R::Response, bool) -> Result<T, ApiError>,
-    ) -> Result<T, AdminError> {
+        request: &dyn AnyRequest,
+        mut judge: Judge<'_>,
+    ) -> Result<Untyped, AdminError> {
         if matches!(target, Target::Broker(_))
             && let Err(error) = attempts.run(self.refresh(self.image().version)).await
         {
@@ -197,13 +233,12 @@ impl Router {
             // One broker with a bad certificate must not fail what another broker can do.
             let mut refusal = None;
             for address in self.candidates(target) {
-                let timeout = attempts.timeout();
-                let call = self.call_as(Role::Member, &address, request, timeout);
-                match attempts.run(call).await {
+                let call = Call::control(Role::Member, &address, attempts.timeout());
+                match attempts.run(self.call_untyped(call, request)).await {
                     Ok(answer) => match judge(answer, attempts.maybe_done) {
                         Ok(done) => return Ok(done),
                         Err(error) => {
-                            failure = attempts.refused(&address, R::API.name(), error)?;
+                            failure = attempts.refused(&address, request.api().name(), error)?;
                             break;
                         }
                     },
@@ -227,75 +262,95 @@ impl Router {
     /// Sends a request to a partition's leader, wherever it moves, until `judge` accepts a response
     /// or returns a final error, or until the API timeout. `make` builds the request for the
     /// leader's epoch.
-    pub(crate) async fn ask_leader<R: Request, T>(
+    pub(crate) async fn ask_leader<R: Request + Sync, T: Send + 'static>(
         &self,
         operation: &str,
         topic: &TopicName,
         partition: PartitionIndex,
-        make: impl Fn(&Topic, LeaderEpoch) -> R,
-        judge: impl FnMut(R::Response) -> Result<T, ApiError>,
+        make: impl Fn(&Topic, LeaderEpoch) -> R + Send,
+        judge: impl FnMut(R::Response) -> Result<T, ApiError> + Send,
     ) -> Result<T, AdminError> {
-        let route = (Lane::Produce, Duration::ZERO);
-        self.ask_leader_over(route, operation, topic, partition, make, judge).await
+        let attempts = self.attempts(operation);
+        self.ask_leader_with(Route::QUICK, attempts, topic, partition, make, judge).await
     }
 
-    /// Like [`Self::ask_leader`], over this lane, for a request on which a healthy leader may work
-    /// for `wait_max`.
-    pub(crate) async fn ask_leader_over<R: Request, T>(
+    /// Like [`Self::ask_leader`], over another route.
+    pub(crate) async fn ask_leader_over<R: Request + Sync, T: Send + 'static>(
         &self,
-        route: (Lane, Duration),
+        route: Route,
         operation: &str,
         topic: &TopicName,
         partition: PartitionIndex,
-        make: impl Fn(&Topic, LeaderEpoch) -> R,
-        judge: impl FnMut(R::Response) -> Result<T, ApiError>,
+        make: impl Fn(&Topic, LeaderEpoch) -> R + Send,
+        judge: impl FnMut(R::Response) -> Result<T, ApiError> + Send,
     ) -> Result<T, AdminError> {
-        self.retry_at_leader(route, self.attempts(operation), topic, partition, make, judge).await
+        self.ask_leader_with(route, self.attempts(operation), topic, partition, make, judge).await
     }
 
-    async fn retry_at_leader<R: Request, T>(
+    async fn ask_leader_with<R: Request + Sync, T: Send + 'static>(
         &self,
-        (lane, wait_max): (Lane, Duration),
-        mut attempts: Attempts<'_>,
+        route: Route,
+        attempts: Attempts<'_>,
         topic: &TopicName,
         partition: PartitionIndex,
-        make: impl Fn(&Topic, LeaderEpoch) -> R,
-        mut judge: impl FnMut(R::Response) -> Result<T, ApiError>,
+        make: impl Fn(&Topic, LeaderEpoch) -> R + Send,
+        mut judge: impl FnMut(R::Response) -> Result<T, ApiError> + Send,
     ) -> Result<T, AdminError> {
-        self.metadata.want(topic);
-        loop {
-            let image = self.image();
-            let known = image.topics.get(topic);
-            let failure = match (known, self.leader(topic, partition)) {
-                (Some(known), Some(leader)) => {
-                    let request = make(known, leader.epoch);
-                    let led = [LedPartition { topic: known.id, partition, epoch: leader.epoch }];
-                    let call = Call {
-                        address: &leader.address,
-                        lane,
-                        role: Role::Leader(&led),
-                        timeout: attempts.timeout(),
-                        wait_max,
-                        watcher: None,
-                    };
-                    match attempts.run(self.call(call, &request)).await.map(&mut judge) {
-                        Ok(Ok(done)) => return Ok(done),
-                        Ok(Err(error)) => {
-                            attempts.refused(&leader.address, R::API.name(), error)?
+        let make = move |topic: &Topic, epoch: LeaderEpoch| -> Box<dyn AnyRequest> {
+            Box::new(make(topic, epoch))
+        };
+        let judge = untyped_judge(move |answer: R::Response, _| judge(answer));
+        let asked = self.retry_at_leader(route, attempts, topic, partition, Box::new(make), judge);
+        asked.await.map(Untyped::into_typed)
+    }
+
+    fn retry_at_leader<'a>(
+        &'a self,
+        route: Route,
+        mut attempts: Attempts<'a>,
+        topic: &'a TopicName,
+        partition: PartitionIndex,
+        make: MakeRequest<'a>,
+        mut judge: Judge<'a>,
+    ) -> BoxFuture<'a, Result<Untyped, AdminError>> {
+        Box::pin(async move {
+            self.metadata.want(topic);
+            loop {
+                let image = self.image();
+                let known = image.topics.get(topic);
+                let failure = match (known, self.leader(topic, partition)) {
+                    (Some(known), Some(leader)) => {
+                        let request = make(known, leader.epoch);
+                        let led =
+                            [LedPartition { topic: known.id, partition, epoch: leader.epoch }];
+                        let call = Call {
+                            address: &leader.address,
+                            lane: route.lane,
+                            role: Role::Leader(&led),
+                            timeout: attempts.timeout(),
+                            wait_max: route.wait_max,
+                            watcher: None,
+                        };
+                        let answer = attempts.run(self.call_untyped(call, &*request)).await;
+                        match answer.map(|answer| judge(answer, attempts.maybe_done)) {
+                            Ok(Ok(done)) => return Ok(done),
+                            Ok(Err(error)) => {
+                                attempts.refused(&leader.address, request.api().name(), error)?
+                            }
+                            Err(error) => attempts.failed(error)?,
                         }
-                        Err(error) => attempts.failed(error)?,
                     }
+                    _ => attempts.unknown(&image, topic, partition)?,
+                };
+                // The first lookup of a topic is not delayed.
+                if image.refreshed.is_some() && known.is_some() {
+                    attempts.pause(failure).await?;
                 }
-                _ => attempts.unknown(&image, topic, partition)?,
-            };
-            // The first lookup of a topic is not delayed.
-            if image.refreshed.is_some() && known.is_some() {
-                attempts.pause(failure).await?;
+                if let Err(error) = attempts.run(self.refresh(image.version)).await {
+                    let failure = attempts.failed(error)?;
+                    attempts.pause(failure).await?;
+                }
             }
-            if let Err(error) = attempts.run(self.refresh(image.version)).await {
-                let failure = attempts.failed(error)?;
-                attempts.pause(failure).await?;
-            }
-        }
+        })
     }
 }

@@ -4,7 +4,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::join_all;
+use futures_util::future::{BoxFuture, join_all};
 use thalweg_protocol::access::{
     Acl, AclFilter, Operation, Quota, ResourceKind, TOKEN_GROUP_PREFIX,
 };
@@ -156,25 +156,35 @@ impl Admin {
         &self,
         changes: Vec<AccessChange>,
     ) -> Result<AlteredAccess, AdminError> {
-        let operation = "change users, ACLs or quotas";
-        let private = self
-            .private_brokers(&changes)
-            .map_err(|error| AdminError::after(operation, 0, Duration::ZERO, error))?;
-        let target = private.as_deref().map_or(Target::Controller, Target::Among);
-        // Before the change, which may end this client's own access.
-        let brokers = match self.brokers(operation).await {
-            // The right to change quotas does not include that to describe the cluster.
-            Err(error) if error.code() == Some(ErrorCode::NotAuthorized) => Vec::new(),
-            brokers => brokers?,
-        };
-        let request = AlterAccessRequest { changes, validate_only: false };
-        let altered = self.router.ask_cluster(operation, target, &request, |it, _| Ok(it)).await?;
-        let index = altered.metadata_index;
-        // The only broker has the change when it responds.
-        let live = brokers.iter().filter(|broker| brokers.len() > 1 && !broker.is_fenced);
-        let waits: Vec<_> = live.map(|broker| self.lagging(broker, index)).collect();
-        let lagging = join_all(waits).await.into_iter().flatten().collect();
-        Ok(AlteredAccess { removed_acls: altered.removed_acls, lagging })
+        self.alter_access_everywhere(changes).await
+    }
+
+    fn alter_access_everywhere(
+        &self,
+        changes: Vec<AccessChange>,
+    ) -> BoxFuture<'_, Result<AlteredAccess, AdminError>> {
+        Box::pin(async move {
+            let operation = "change users, ACLs or quotas";
+            let private = self
+                .private_brokers(&changes)
+                .map_err(|error| AdminError::after(operation, 0, Duration::ZERO, error))?;
+            let target = private.as_deref().map_or(Target::Controller, Target::Among);
+            // Before the change, which may end this client's own access.
+            let brokers = match self.brokers(operation).await {
+                // The right to change quotas does not include that to describe the cluster.
+                Err(error) if error.code() == Some(ErrorCode::NotAuthorized) => Vec::new(),
+                brokers => brokers?,
+            };
+            let request = AlterAccessRequest { changes, validate_only: false };
+            let altered =
+                self.router.ask_cluster(operation, target, &request, |it, _| Ok(it)).await?;
+            let index = altered.metadata_index;
+            // The only broker has the change when it responds.
+            let live = brokers.iter().filter(|broker| brokers.len() > 1 && !broker.is_fenced);
+            let waits: Vec<_> = live.map(|broker| self.lagging(broker, index)).collect();
+            let lagging = join_all(waits).await.into_iter().flatten().collect();
+            Ok(AlteredAccess { removed_acls: altered.removed_acls, lagging })
+        })
     }
 
     /// The only addresses to which the passwords among the changes may be sent; `None` for all.

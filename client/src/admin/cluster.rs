@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 use std::time::Duration;
 
-use futures_util::future::join_all;
+use futures_util::future::{BoxFuture, join_all};
 use thalweg_protocol::native::{
     ApiError, BrokerEndpoint, DescribeClusterRequest, DescribeReplicasRequest,
     DescribeTopicsRequest, DescribedBroker, DescribedPartition, DescribedTopic,
@@ -14,6 +14,7 @@ use thalweg_protocol::native::{
 use thalweg_protocol::{BrokerId, ErrorCode, Offset, PartitionIndex, TopicId};
 
 use super::Admin;
+use crate::connection::{AnyRequest, Untyped};
 use crate::error::{AdminError, CallError};
 use crate::metadata::address;
 use crate::record::Partition;
@@ -52,6 +53,8 @@ pub(super) const ANSWER_MAX: Duration = Duration::from_secs(2);
 
 /// The response of one broker.
 pub(super) type Answer<R> = (BrokerId, Result<<R as Request>::Response, CallError>);
+
+type UntypedAnswer = (BrokerId, Result<Untyped, CallError>);
 
 impl Admin {
     /// The lag of followers behind their leaders; of all topics if `names` is `None`. Partitions
@@ -236,66 +239,84 @@ impl Admin {
 
     /// Replaces offsets and sizes, which come from the broker that responded, by those of each
     /// partition's leader.
-    pub(super) async fn ask_leaders(
-        &self,
-        request: &DescribeTopicsRequest,
-        topics: &mut [DescribedTopic],
-    ) {
-        let is_elsewhere = |partition: &DescribedPartition| {
-            partition.replicas.len() > 1
-                || (partition.log_end == Offset::NONE && partition.leader != BrokerId::NONE)
-        };
-        if !topics.iter().flat_map(|topic| &topic.partitions).any(is_elsewhere) {
-            return;
-        }
-        // Where a leader does not respond, the values of the first broker remain.
-        let Ok(answers) = self.ask_all(request).await else { return };
-        let mut led: HashMap<(TopicId, PartitionIndex), DescribedPartition> = HashMap::new();
-        for (broker, answer) in answers {
-            for topic in answer.map_or_else(|_| Vec::new(), |answer| answer.topics) {
-                let own = topic.partitions.into_iter().filter(|it| it.leader == broker);
-                led.extend(own.map(|described| ((topic.id, described.partition), described)));
+    pub(super) fn ask_leaders<'a>(
+        &'a self,
+        request: &'a DescribeTopicsRequest,
+        topics: &'a mut [DescribedTopic],
+    ) -> BoxFuture<'a, ()> {
+        Box::pin(async move {
+            let is_elsewhere = |partition: &DescribedPartition| {
+                partition.replicas.len() > 1
+                    || (partition.log_end == Offset::NONE && partition.leader != BrokerId::NONE)
+            };
+            if !topics.iter().flat_map(|topic| &topic.partitions).any(is_elsewhere) {
+                return;
             }
-        }
-        for topic in topics {
-            for partition in &mut topic.partitions {
-                if let Some(found) = led.remove(&(topic.id, partition.partition)) {
-                    *partition = found;
+            // Where a leader does not respond, the values of the first broker remain.
+            let Ok(answers) = self.ask_all(request).await else { return };
+            let mut led: HashMap<(TopicId, PartitionIndex), DescribedPartition> = HashMap::new();
+            for (broker, answer) in answers {
+                for topic in answer.map_or_else(|_| Vec::new(), |answer| answer.topics) {
+                    let own = topic.partitions.into_iter().filter(|it| it.leader == broker);
+                    led.extend(own.map(|described| ((topic.id, described.partition), described)));
                 }
             }
-        }
+            for topic in topics {
+                for partition in &mut topic.partitions {
+                    if let Some(found) = led.remove(&(topic.id, partition.partition)) {
+                        *partition = found;
+                    }
+                }
+            }
+        })
     }
 
     /// Sends a request to all live brokers in parallel.
-    pub(super) async fn ask_all<R: Request>(
+    pub(super) async fn ask_all<R: Request + Sync>(
         &self,
         request: &R,
     ) -> Result<Vec<Answer<R>>, AdminError> {
-        let brokers_only = MetadataRequest { names: Some(Vec::new()), ids: Vec::new() };
-        let brokers = self
-            .router
-            .ask_cluster("list the brokers", self.any(), &brokers_only, |answer, _| {
-                Ok(answer.brokers)
-            })
-            .await?;
-        let timeout = self.router.options().request_timeout.min(ANSWER_MAX);
-        let ask = |broker: BrokerEndpoint| async move {
-            let address = address(&broker.host, broker.port);
-            (broker.id, self.router.pool().call_within(&address, request, timeout).await)
+        let answers = self.ask_all_untyped(request).await?;
+        let typed = |(broker, answer): UntypedAnswer| {
+            (broker, answer.map(Untyped::into_typed::<R::Response>))
         };
-        let is_asked =
-            |broker: &BrokerEndpoint| self.any().includes(&address(&broker.host, broker.port));
-        let answers = join_all(brokers.into_iter().filter(is_asked).map(ask)).await;
-        // Callers take a broker with an error for silent, which would hide a missing right.
-        for (_, answer) in &answers {
-            if let Err(CallError::Refused { api, error, .. }) = answer
-                && error.code == ErrorCode::NotAuthorized
-            {
-                let operation = api.replace('_', " ");
-                let message = error.message.clone();
-                return Err(AdminError::Refused { operation, code: error.code, message });
+        Ok(answers.into_iter().map(typed).collect())
+    }
+
+    fn ask_all_untyped<'a>(
+        &'a self,
+        request: &'a dyn AnyRequest,
+    ) -> BoxFuture<'a, Result<Vec<UntypedAnswer>, AdminError>> {
+        Box::pin(async move {
+            let brokers_only = MetadataRequest { names: Some(Vec::new()), ids: Vec::new() };
+            let brokers = self
+                .router
+                .ask_cluster("list the brokers", self.any(), &brokers_only, |answer, _| {
+                    Ok(answer.brokers)
+                })
+                .await?;
+            let timeout = self.router.options().request_timeout.min(ANSWER_MAX);
+            let ask = |broker: BrokerEndpoint| async move {
+                let address = address(&broker.host, broker.port);
+                (
+                    broker.id,
+                    self.router.pool().call_untyped_within(&address, request, timeout).await,
+                )
+            };
+            let is_asked =
+                |broker: &BrokerEndpoint| self.any().includes(&address(&broker.host, broker.port));
+            let answers = join_all(brokers.into_iter().filter(is_asked).map(ask)).await;
+            // Callers take a broker with an error for silent, which would hide a missing right.
+            for (_, answer) in &answers {
+                if let Err(CallError::Refused { api, error, .. }) = answer
+                    && error.code == ErrorCode::NotAuthorized
+                {
+                    let operation = api.replace('_', " ");
+                    let message = error.message.clone();
+                    return Err(AdminError::Refused { operation, code: error.code, message });
+                }
             }
-        }
-        Ok(answers)
+            Ok(answers)
+        })
     }
 }

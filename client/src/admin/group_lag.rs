@@ -5,7 +5,7 @@ use std::borrow::Borrow;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
-use futures_util::future::join_all;
+use futures_util::future::{BoxFuture, join_all};
 use thalweg_protocol::native::{
     DescribedGroup, DescribedOffset, ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic,
     OffsetQuery,
@@ -49,52 +49,63 @@ impl Admin {
     /// Finds the partitions with an open transaction, among those in which these groups have a lag.
     /// Asks each leader once, and leaves out the partitions of a leader that does not respond.
     pub async fn stable_ends(&self, groups: &[DescribedGroup]) -> Vec<StableEnd> {
-        let mut partitions = self.locate(groups, |it| it.lag_records > 0).await;
-        let latest = OffsetQuery::Latest;
-        let committed = Isolation::ReadCommitted;
-        let last_stable = self.ends(&partitions, latest, committed, false).await;
-        let mut open = BTreeSet::new();
-        for topic in groups.iter().flat_map(|group| &group.offsets) {
-            for offset in &topic.partitions {
-                let at = (topic.topic, offset.partition);
-                if last_stable.get(&at).is_some_and(|end| *end < offset.high_watermark) {
-                    open.insert(at);
+        self.find_stable_ends(groups).await
+    }
+
+    fn find_stable_ends<'a>(
+        &'a self,
+        groups: &'a [DescribedGroup],
+    ) -> BoxFuture<'a, Vec<StableEnd>> {
+        Box::pin(async move {
+            let mut partitions = self.locate(groups, |it| it.lag_records > 0).await;
+            let latest = OffsetQuery::Latest;
+            let committed = Isolation::ReadCommitted;
+            let last_stable = self.ends(&partitions, latest, committed, false).await;
+            let mut open = BTreeSet::new();
+            for topic in groups.iter().flat_map(|group| &group.offsets) {
+                for offset in &topic.partitions {
+                    let at = (topic.topic, offset.partition);
+                    if last_stable.get(&at).is_some_and(|end| *end < offset.high_watermark) {
+                        open.insert(at);
+                    }
                 }
             }
-        }
-        partitions.retain(|named| open.contains(&(named.topic, named.partition)));
-        let records_ends = self.ends(&partitions, latest, committed, true).await;
-        let stable_end = |at @ (topic, partition): (TopicId, PartitionIndex)| {
-            let last_stable = *last_stable.get(&at)?;
-            // A broker of release 0.2.0 returns the end of all records.
-            let records_end = last_stable.min(*records_ends.get(&at)?);
-            Some(StableEnd { topic, partition, last_stable, records_end })
-        };
-        open.into_iter().filter_map(stable_end).collect()
+            partitions.retain(|named| open.contains(&(named.topic, named.partition)));
+            let records_ends = self.ends(&partitions, latest, committed, true).await;
+            let stable_end = |at @ (topic, partition): (TopicId, PartitionIndex)| {
+                let last_stable = *last_stable.get(&at)?;
+                // A broker of release 0.2.0 returns the end of all records.
+                let records_end = last_stable.min(*records_ends.get(&at)?);
+                Some(StableEnd { topic, partition, last_stable, records_end })
+            };
+            open.into_iter().filter_map(stable_end).collect()
+        })
     }
 
     /// Adds the lag that the coordinators did not know. It stays unknown where a leader does not
     /// respond. Only its coordinator can count the lag of a queue.
-    pub(super) async fn add_lag(&self, groups: &mut [GroupDetails]) {
-        let mut groups: Vec<_> =
-            groups.iter_mut().filter(|it| it.queue.is_none()).map(|it| &mut it.group).collect();
-        let unknown = self.locate(&groups, is_unknown).await;
-        let all = Isolation::ReadUncommitted;
-        let (starts, records_ends, high_watermarks) = tokio::join!(
-            self.ends(&unknown, OffsetQuery::Earliest, all, false),
-            self.ends(&unknown, OffsetQuery::Latest, all, true),
-            self.ends(&unknown, OffsetQuery::Latest, all, false)
-        );
-        for topic in groups.iter_mut().flat_map(|group| &mut group.offsets) {
-            for offset in topic.partitions.iter_mut().filter(|it| is_unknown(it)) {
-                let at = (topic.topic, offset.partition);
-                if let [Some(start), Some(records_end), Some(high_watermark)] =
-                    [&starts, &records_ends, &high_watermarks].map(|ends| ends.get(&at))
-                {
-                    complete(offset, *start, *records_end, *high_watermark);
+    pub(super) fn add_lag<'a>(&'a self, groups: &'a mut [GroupDetails]) -> BoxFuture<'a, ()> {
+        Box::pin(async move {
+            let mut groups: Vec<_> =
+                groups.iter_mut().filter(|it| it.queue.is_none()).map(|it| &mut it.group).collect();
+            let unknown = self.locate(&groups, is_unknown).await;
+            let all = Isolation::ReadUncommitted;
+            let (starts, records_ends, high_watermarks) = tokio::join!(
+                self.ends(&unknown, OffsetQuery::Earliest, all, false),
+                self.ends(&unknown, OffsetQuery::Latest, all, true),
+                self.ends(&unknown, OffsetQuery::Latest, all, false)
+            );
+            for topic in groups.iter_mut().flat_map(|group| &mut group.offsets) {
+                for offset in topic.partitions.iter_mut().filter(|it| is_unknown(it)) {
+                    let at = (topic.topic, offset.partition);
+                    if let [Some(start), Some(records_end), Some(high_watermark)] =
+                        [&starts, &records_ends, &high_watermarks].map(|ends| ends.get(&at))
+                    {
+                        complete(offset, *start, *records_end, *high_watermark);
+                    }
                 }
             }
-        }
+        })
     }
 
     /// Selects partitions of these groups, and refreshes their leaders.

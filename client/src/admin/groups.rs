@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use futures_util::future::try_join_all;
+use futures_util::future::{BoxFuture, try_join_all};
 use thalweg_protocol::native::{
     ApiError, CommitOffsetsRequest, CommitPartition, CommitTopic, DeleteGroupsRequest,
     DeleteOffsetsRequest, DescribeGroupsRequest, DescribedGroup, GroupCoordinator, GroupPartitions,
@@ -84,26 +84,35 @@ impl Admin {
         &self,
         states: &[GroupState],
     ) -> Result<(GroupListing, BTreeSet<String>), AdminError> {
-        let request = ListGroupsRequest { states: states.to_vec() };
-        let lacks = |answer: &ListGroupsResponse| {
-            let mut errors = answer.missing.iter().map(|shard| &shard.error);
-            errors.find(|error| error.code.is_retriable()).cloned()
-        };
-        let answers =
-            self.router.ask_every_broker("list groups", self.any(), &request, lacks).await?;
-        let mut groups = Vec::new();
-        let mut missing = Vec::new();
-        let mut queues = BTreeSet::new();
-        for answer in answers {
-            groups.extend(answer.groups);
-            missing.extend(answer.missing);
-            queues.extend(answer.queues);
-        }
-        groups.sort_by(|a, b| a.group.cmp(&b.group));
-        // While a shard moves, two brokers may list its groups.
-        groups.dedup_by(|a, b| a.group == b.group);
-        missing.sort_by_key(|shard| shard.shard);
-        Ok((GroupListing { groups, missing }, queues))
+        self.collect_groups(states).await
+    }
+
+    fn collect_groups<'a>(
+        &'a self,
+        states: &'a [GroupState],
+    ) -> BoxFuture<'a, Result<(GroupListing, BTreeSet<String>), AdminError>> {
+        Box::pin(async move {
+            let request = ListGroupsRequest { states: states.to_vec() };
+            let lacks = |answer: &ListGroupsResponse| {
+                let mut errors = answer.missing.iter().map(|shard| &shard.error);
+                errors.find(|error| error.code.is_retriable()).cloned()
+            };
+            let answers =
+                self.router.ask_every_broker("list groups", self.any(), &request, lacks).await?;
+            let mut groups = Vec::new();
+            let mut missing = Vec::new();
+            let mut queues = BTreeSet::new();
+            for answer in answers {
+                groups.extend(answer.groups);
+                missing.extend(answer.missing);
+                queues.extend(answer.queues);
+            }
+            groups.sort_by(|a, b| a.group.cmp(&b.group));
+            // While a shard moves, two brokers may list its groups.
+            groups.dedup_by(|a, b| a.group == b.group);
+            missing.sort_by_key(|shard| shard.shard);
+            Ok((GroupListing { groups, missing }, queues))
+        })
     }
 
     /// Describes a group. The log ends come from the partitions' leaders; where one does not
@@ -119,18 +128,23 @@ impl Admin {
         Ok(described)
     }
 
-    pub(super) async fn ask_about(&self, group: &str) -> Result<GroupDetails, AdminError> {
-        let operation = format!("describe group {group}");
-        let request = DescribeGroupsRequest { groups: vec![group.to_owned()] };
-        self.router
-            .ask_coordinator(&operation, group, &request, |answer, _| {
-                let described = only(answer.groups)?;
-                match described.error {
-                    Some(error) => Err(error),
-                    None => Ok(GroupDetails::new(described, &answer.queues)),
-                }
-            })
-            .await
+    pub(super) fn ask_about<'a>(
+        &'a self,
+        group: &'a str,
+    ) -> BoxFuture<'a, Result<GroupDetails, AdminError>> {
+        Box::pin(async move {
+            let operation = format!("describe group {group}");
+            let request = DescribeGroupsRequest { groups: vec![group.to_owned()] };
+            self.router
+                .ask_coordinator(&operation, group, &request, |answer, _| {
+                    let described = only(answer.groups)?;
+                    match described.error {
+                        Some(error) => Err(error),
+                        None => Ok(GroupDetails::new(described, &answer.queues)),
+                    }
+                })
+                .await
+        })
     }
 
     /// Describes several groups in the given order, with one request to each coordinator. An
@@ -147,46 +161,55 @@ impl Admin {
         &self,
         groups: &[S],
     ) -> Result<Vec<GroupDetails>, AdminError> {
-        let mut by_coordinator: BTreeMap<Arc<str>, Vec<String>> = BTreeMap::new();
-        for (group, address) in self.router.find_coordinators(groups).await {
-            by_coordinator.entry(address).or_default().push(group);
-        }
-        let asked = by_coordinator.into_iter().map(|(address, groups)| async move {
-            let request = DescribeGroupsRequest { groups };
-            let Ok(answer) = self.router.ask_once(&address, &request).await else {
-                return Vec::new();
-            };
-            answer
-                .groups
-                .into_iter()
-                .map(|group| GroupDetails::new(group, &answer.queues))
-                .collect()
-        });
-        let described = futures_util::future::join_all(asked).await.into_iter().flatten();
-        let mut known: BTreeMap<String, GroupDetails> =
-            described.map(|described| (described.group.group.clone(), described)).collect();
-        // Retry the groups that are missing or failed temporarily.
-        let each = groups.iter().map(|group| {
-            let is_final = |found: &GroupDetails| {
-                found.group.error.as_ref().is_none_or(|error| !error.code.is_retriable())
-            };
-            let found = known.remove(group.as_ref()).filter(is_final);
-            async move {
-                match found {
-                    Some(found) => Ok(found),
-                    None => match self.ask_about(group.as_ref()).await {
-                        Err(AdminError::Refused { code, message, .. }) => Ok(GroupDetails::new(
-                            missing(group.as_ref(), ApiError { code, message }),
-                            &[],
-                        )),
-                        other => other,
-                    },
-                }
+        let groups: Vec<_> = groups.iter().map(|group| group.as_ref().to_owned()).collect();
+        self.ask_about_all(&groups).await
+    }
+
+    fn ask_about_all<'a>(
+        &'a self,
+        groups: &'a [String],
+    ) -> BoxFuture<'a, Result<Vec<GroupDetails>, AdminError>> {
+        Box::pin(async move {
+            let mut by_coordinator: BTreeMap<Arc<str>, Vec<String>> = BTreeMap::new();
+            for (group, address) in self.router.find_coordinators(groups).await {
+                by_coordinator.entry(address).or_default().push(group);
             }
-        });
-        let mut described = try_join_all(each).await?;
-        self.add_lag(&mut described).await;
-        Ok(described)
+            let asked = by_coordinator.into_iter().map(|(address, groups)| async move {
+                let request = DescribeGroupsRequest { groups };
+                let Ok(answer) = self.router.ask_once(&address, &request).await else {
+                    return Vec::new();
+                };
+                answer
+                    .groups
+                    .into_iter()
+                    .map(|group| GroupDetails::new(group, &answer.queues))
+                    .collect()
+            });
+            let described = futures_util::future::join_all(asked).await.into_iter().flatten();
+            let mut known: BTreeMap<String, GroupDetails> =
+                described.map(|described| (described.group.group.clone(), described)).collect();
+            // Retry the groups that are missing or failed temporarily.
+            let each = groups.iter().map(|group| {
+                let is_final = |found: &GroupDetails| {
+                    found.group.error.as_ref().is_none_or(|error| !error.code.is_retriable())
+                };
+                let found = known.remove(group).filter(is_final);
+                async move {
+                    match found {
+                        Some(found) => Ok(found),
+                        None => match self.ask_about(group).await {
+                            Err(AdminError::Refused { code, message, .. }) => Ok(
+                                GroupDetails::new(missing(group, ApiError { code, message }), &[]),
+                            ),
+                            other => other,
+                        },
+                    }
+                }
+            });
+            let mut described = try_join_all(each).await?;
+            self.add_lag(&mut described).await;
+            Ok(described)
+        })
     }
 
     /// Deletes a group with all its offsets. It must have no members.
@@ -332,18 +355,30 @@ impl Admin {
         partitions: Option<&[PartitionIndex]>,
         to: ResetTo,
     ) -> Result<Vec<PlannedReset>, AdminError> {
-        let topic = name(topic)?;
-        let operation = format!("plan a reset of group {group} in topic {topic}");
-        self.router.topic_id(&operation, &topic).await?;
-        let all: Vec<PartitionIndex> = if let Some(partitions) = partitions {
-            partitions.to_vec()
-        } else {
-            let image = self.router.image();
-            let count = image.topics.get(&topic).map_or(0, |topic| topic.partitions.len());
-            (0..i32::try_from(count).unwrap_or(i32::MAX)).map(PartitionIndex::new).collect()
-        };
-        let planned = all.into_iter().map(|partition| self.plan(group, &topic, partition, to));
-        try_join_all(planned).await
+        self.plan_partitions(group, topic, partitions, to).await
+    }
+
+    fn plan_partitions<'a>(
+        &'a self,
+        group: &'a str,
+        topic: &'a str,
+        partitions: Option<&'a [PartitionIndex]>,
+        to: ResetTo,
+    ) -> BoxFuture<'a, Result<Vec<PlannedReset>, AdminError>> {
+        Box::pin(async move {
+            let topic = name(topic)?;
+            let operation = format!("plan a reset of group {group} in topic {topic}");
+            self.router.topic_id(&operation, &topic).await?;
+            let all: Vec<PartitionIndex> = if let Some(partitions) = partitions {
+                partitions.to_vec()
+            } else {
+                let image = self.router.image();
+                let count = image.topics.get(&topic).map_or(0, |topic| topic.partitions.len());
+                (0..i32::try_from(count).unwrap_or(i32::MAX)).map(PartitionIndex::new).collect()
+            };
+            let planned = all.into_iter().map(|partition| self.plan(group, &topic, partition, to));
+            try_join_all(planned).await
+        })
     }
 
     async fn plan(

@@ -14,6 +14,7 @@ use super::{Admin, name};
 use crate::error::AdminError;
 use crate::metadata::Topic;
 use crate::pool::Lane;
+use crate::router::Route;
 
 /// The time for which a healthy leader may read its log for one of these requests.
 const READING_MAX: Duration = Duration::from_secs(10);
@@ -193,7 +194,7 @@ impl Admin {
             key: key.clone(),
             jobs_max,
         };
-        let route = (Lane::Fetch, READING_MAX);
+        let route = Route { lane: Lane::Fetch, wait_max: READING_MAX };
         let topic = name(topic)?;
         let list =
             self.router.ask_leader_over(route, &operation, &topic, partition, request, Ok).await?;
@@ -229,7 +230,7 @@ impl Admin {
             }
             Ok(outcomes)
         };
-        let route = (Lane::Fetch, READING_MAX);
+        let route = Route { lane: Lane::Fetch, wait_max: READING_MAX };
         let topic = name(topic)?;
         self.router.ask_leader_over(route, &operation, &topic, partition, request, judge).await
     }

@@ -1,6 +1,7 @@
 //! Queues, and the settings of groups: creation, description and reset.
 
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
 use thalweg_protocol::native::{
     ApiError, ConfigChange, ExportQueueRequest, ExportedPartition, GroupSettingValue,
     GroupSettingsRequest, StartQueueRequest,
@@ -190,22 +191,26 @@ impl Admin {
         .await
     }
 
-    async fn ask_settings(
-        &self,
-        operation: &str,
-        target: Target<'_>,
-        group: &str,
+    fn ask_settings<'a>(
+        &'a self,
+        operation: &'a str,
+        target: Target<'a>,
+        group: &'a str,
         changes: Vec<ConfigChange>,
-    ) -> Result<Vec<GroupSetting>, AdminError> {
-        let request = GroupSettingsRequest { group: group.to_owned(), changes };
-        let settings =
-            self.router.ask_cluster(operation, target, &request, |it, _| Ok(it.settings)).await?;
-        let setting = |GroupSettingValue { key, value, is_default, doc }| GroupSetting {
-            key,
-            value,
-            is_default,
-            doc,
-        };
-        Ok(settings.into_iter().map(setting).collect())
+    ) -> BoxFuture<'a, Result<Vec<GroupSetting>, AdminError>> {
+        Box::pin(async move {
+            let request = GroupSettingsRequest { group: group.to_owned(), changes };
+            let settings = self
+                .router
+                .ask_cluster(operation, target, &request, |it, _| Ok(it.settings))
+                .await?;
+            let setting = |GroupSettingValue { key, value, is_default, doc }| GroupSetting {
+                key,
+                value,
+                is_default,
+                doc,
+            };
+            Ok(settings.into_iter().map(setting).collect())
+        })
     }
 }

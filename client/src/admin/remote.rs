@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use thalweg_protocol::native::{
     ApiError, AttachRemoteRequest, AttachRemoteResponse, DescribeRemoteRequest,
     DescribeRemoteResponse, DescribeTiersRequest, DescribedCatalog, ListCatalogsRequest,
@@ -19,10 +20,10 @@ use crate::error::AdminError;
 use crate::metadata::Topic;
 use crate::pool::Lane;
 use crate::record::Partition;
-use crate::router::Target;
+use crate::router::{Route, Target};
 
 /// A healthy leader may need this long for one step of a verification.
-const VERIFICATION_ROUTE: (Lane, Duration) = (Lane::Fetch, Duration::from_secs(10));
+const VERIFICATION_ROUTE: Route = Route { lane: Lane::Fetch, wait_max: Duration::from_secs(10) };
 
 /// The parts of a partition that are on the disks and in the store, as its leader reports them.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -322,16 +323,22 @@ impl Admin {
 
     /// Asks all brokers about the store, and about the tiered partitions that they lead.
     pub async fn remote_status(&self) -> Result<RemoteStatus, AdminError> {
-        let mut status = RemoteStatus::default();
-        for (broker, answer) in self.ask_all(&DescribeRemoteRequest {}).await? {
-            match answer {
-                Ok(answer) => status.add(answer),
-                Err(error) => status.silent.push((broker, error.to_string())),
+        self.collect_remote_status().await
+    }
+
+    fn collect_remote_status(&self) -> BoxFuture<'_, Result<RemoteStatus, AdminError>> {
+        Box::pin(async move {
+            let mut status = RemoteStatus::default();
+            for (broker, answer) in self.ask_all(&DescribeRemoteRequest {}).await? {
+                match answer {
+                    Ok(answer) => status.add(answer),
+                    Err(error) => status.silent.push((broker, error.to_string())),
+                }
             }
-        }
-        status.brokers.sort_by_key(|it| it.broker);
-        status.partitions = self.tiers(None).await?;
-        Ok(status)
+            status.brokers.sort_by_key(|it| it.broker);
+            status.partitions = self.tiers(None).await?;
+            Ok(status)
+        })
     }
 
     /// Has the leader check the trailers of some objects of a partition, and with `records` all
@@ -402,18 +409,25 @@ impl Admin {
         self.router.ask_cluster("attach the store", Target::Controller, &request, judge).await
     }
 
-    async fn tiers(&self, names: Option<Vec<String>>) -> Result<Vec<PartitionTiers>, AdminError> {
-        let answers = self.ask_all(&DescribeTiersRequest { names }).await?;
-        let topics = answers.into_iter().filter_map(|(_, it)| it.ok()).flat_map(|it| it.topics);
-        let mut all = Vec::new();
-        for topic in topics {
-            all.extend(topic.partitions.into_iter().map(|it| tiers(&topic.name, it)));
-        }
-        // A former leader may have answered, too. The later entry replaces the earlier entry.
-        all.sort_by_key(|it| it.leader_epoch);
-        let by_partition: BTreeMap<_, _> =
-            all.into_iter().map(|tiers| ((tiers.topic.clone(), tiers.partition), tiers)).collect();
-        Ok(by_partition.into_values().collect())
+    fn tiers(
+        &self,
+        names: Option<Vec<String>>,
+    ) -> BoxFuture<'_, Result<Vec<PartitionTiers>, AdminError>> {
+        Box::pin(async move {
+            let answers = self.ask_all(&DescribeTiersRequest { names }).await?;
+            let topics = answers.into_iter().filter_map(|(_, it)| it.ok()).flat_map(|it| it.topics);
+            let mut all = Vec::new();
+            for topic in topics {
+                all.extend(topic.partitions.into_iter().map(|it| tiers(&topic.name, it)));
+            }
+            // A former leader may have answered, too. The later entry replaces the earlier entry.
+            all.sort_by_key(|it| it.leader_epoch);
+            let by_partition: BTreeMap<_, _> = all
+                .into_iter()
+                .map(|tiers| ((tiers.topic.clone(), tiers.partition), tiers))
+                .collect();
+            Ok(by_partition.into_values().collect())
+        })
     }
 }
 

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::join_all;
+use futures_util::future::{BoxFuture, join_all};
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use thalweg_protocol::BrokerId;
 use thalweg_protocol::native::{
@@ -180,43 +180,54 @@ impl Admin {
     /// Describes the cluster as all its brokers see it. Takes about half a second if a broker is
     /// fenced or sick, and at most two seconds more than the quickest broker needs.
     pub async fn survey(&self) -> Result<ClusterSurvey, AdminError> {
-        let request = DescribeClusterRequest {};
-        let (first_address, mut newest) =
-            self.router.ask_hedged("describe the cluster", &request).await?;
-        if newest.brokers.len() <= 1 {
-            let admin = self.among(vec![first_address]);
-            return Ok(ClusterSurvey { cluster: newest, silent: vec![], clocks: vec![], admin });
-        }
-        let answers = self.ask_brokers(&mut newest).await;
-        let mut silent = Vec::new();
-        let mut useful = Vec::new();
-        let is_any_current = answers.values().any(|answer| answer.cluster.is_current);
-        for broker in &mut newest.brokers {
-            broker.fenced_ms = fenced_ms(broker, &answers);
-            let Some(answer) = answers.get(&broker.id) else {
-                silent.push(broker.id);
-                self.router.pool().suspect(&address(&broker.host, broker.port));
-                continue;
-            };
-            take_own_figures(broker, &answer.cluster);
-            // Older releases do not tell whether their metadata is current, and cannot check the
-            // cluster.
-            let is_older_release = answer.cluster.metadata_version == 0;
-            let is_outdated = is_any_current && !answer.cluster.is_current && !is_older_release;
-            if broker.leaders == 0 && (is_outdated || is_unwell(broker)) {
-                self.router.pool().suspect(&answer.address);
-            } else {
-                let rank = (is_outdated, is_older_release, is_unwell(broker));
-                useful.push((rank, Arc::clone(&answer.address)));
+        self.take_survey().await
+    }
+
+    fn take_survey(&self) -> BoxFuture<'_, Result<ClusterSurvey, AdminError>> {
+        Box::pin(async move {
+            let request = DescribeClusterRequest {};
+            let (first_address, mut newest) =
+                self.router.ask_hedged("describe the cluster", &request).await?;
+            if newest.brokers.len() <= 1 {
+                let admin = self.among(vec![first_address]);
+                return Ok(ClusterSurvey {
+                    cluster: newest,
+                    silent: vec![],
+                    clocks: vec![],
+                    admin,
+                });
             }
-        }
-        useful.sort();
-        let mut useful: Vec<_> = useful.into_iter().map(|(_, address)| address).collect();
-        if useful.is_empty() {
-            useful.push(first_address);
-        }
-        let clocks = answers.values().filter_map(|answer| answer.clock).collect();
-        Ok(ClusterSurvey { cluster: newest, silent, clocks, admin: self.among(useful) })
+            let answers = self.ask_brokers(&mut newest).await;
+            let mut silent = Vec::new();
+            let mut useful = Vec::new();
+            let is_any_current = answers.values().any(|answer| answer.cluster.is_current);
+            for broker in &mut newest.brokers {
+                broker.fenced_ms = fenced_ms(broker, &answers);
+                let Some(answer) = answers.get(&broker.id) else {
+                    silent.push(broker.id);
+                    self.router.pool().suspect(&address(&broker.host, broker.port));
+                    continue;
+                };
+                take_own_figures(broker, &answer.cluster);
+                // Older releases do not tell whether their metadata is current, and cannot check
+                // the cluster.
+                let is_older_release = answer.cluster.metadata_version == 0;
+                let is_outdated = is_any_current && !answer.cluster.is_current && !is_older_release;
+                if broker.leaders == 0 && (is_outdated || is_unwell(broker)) {
+                    self.router.pool().suspect(&answer.address);
+                } else {
+                    let rank = (is_outdated, is_older_release, is_unwell(broker));
+                    useful.push((rank, Arc::clone(&answer.address)));
+                }
+            }
+            useful.sort();
+            let mut useful: Vec<_> = useful.into_iter().map(|(_, address)| address).collect();
+            if useful.is_empty() {
+                useful.push(first_address);
+            }
+            let clocks = answers.values().filter_map(|answer| answer.clock).collect();
+            Ok(ClusterSurvey { cluster: newest, silent, clocks, admin: self.among(useful) })
+        })
     }
 
     /// Checks that the broker `stop` may be stopped: that no partition would lose its leader or

@@ -1,5 +1,6 @@
 //! Transactions: listing, description and abort.
 
+use futures_util::future::BoxFuture;
 use thalweg_protocol::native::{
     DescribeTransactionRequest, DescribedTransaction, InitProducerRequest, ListTransactionsRequest,
     ListTransactionsResponse, MissingShard, OffsetQuery, Request,
@@ -29,23 +30,33 @@ impl Admin {
         &self,
         open_only: bool,
     ) -> Result<TransactionListing, AdminError> {
-        let request = ListTransactionsRequest { open_only };
-        let lacks = |answer: &ListTransactionsResponse| {
-            let mut errors = answer.missing.iter().map(|shard| &shard.error);
-            errors.find(|error| error.code.is_retriable()).cloned()
-        };
-        let asked = self.router.ask_every_broker("list transactions", self.any(), &request, lacks);
-        let mut transactions = Vec::new();
-        let mut missing = Vec::new();
-        for answer in asked.await.map_err(AdminError::without_transactions)? {
-            transactions.extend(answer.transactions);
-            missing.extend(answer.missing);
-        }
-        transactions.sort_by(|a, b| a.transactional_id.cmp(&b.transactional_id));
-        // While a shard moves, two brokers may list its ids.
-        transactions.dedup_by(|a, b| a.transactional_id == b.transactional_id);
-        missing.sort_by_key(|shard| shard.shard);
-        Ok(TransactionListing { transactions, missing })
+        self.collect_transactions(open_only).await
+    }
+
+    fn collect_transactions(
+        &self,
+        open_only: bool,
+    ) -> BoxFuture<'_, Result<TransactionListing, AdminError>> {
+        Box::pin(async move {
+            let request = ListTransactionsRequest { open_only };
+            let lacks = |answer: &ListTransactionsResponse| {
+                let mut errors = answer.missing.iter().map(|shard| &shard.error);
+                errors.find(|error| error.code.is_retriable()).cloned()
+            };
+            let asked =
+                self.router.ask_every_broker("list transactions", self.any(), &request, lacks);
+            let mut transactions = Vec::new();
+            let mut missing = Vec::new();
+            for answer in asked.await.map_err(AdminError::without_transactions)? {
+                transactions.extend(answer.transactions);
+                missing.extend(answer.missing);
+            }
+            transactions.sort_by(|a, b| a.transactional_id.cmp(&b.transactional_id));
+            // While a shard moves, two brokers may list its ids.
+            transactions.dedup_by(|a, b| a.transactional_id == b.transactional_id);
+            missing.sort_by_key(|shard| shard.shard);
+            Ok(TransactionListing { transactions, missing })
+        })
     }
 
     /// Describes a transactional id and its latest transaction.

@@ -31,7 +31,7 @@ pub(crate) async fn open(
     options: &ClientOptions,
 ) -> Result<Connection, CallError> {
     let deadline = now() + options.connect_timeout;
-    // Boxed, because every request may have to open a connection first, but few do.
+    // Boxed, because TLS and the login make this future large.
     let opening = Box::pin(async {
         if let Some(dialer) = &options.dialer {
             let stream = dialer.dial(address).await.map_err(|error| refused(address, &error))?;

@@ -17,7 +17,7 @@ use tokio::time::sleep_until;
 
 use super::opening::OPENING_CORRELATION;
 use super::renewal::Renewal;
-use super::{Answer, Outgoing, Watcher};
+use super::{Answer, Outgoing, Watcher, lost};
 use crate::clock::{Instant, now};
 use crate::connection_events::{ConnectionEvent, ConnectionEvents};
 use crate::error::CallError;
@@ -200,10 +200,6 @@ fn renewed_session(header: ResponseHeader) -> Result<LoggedIn, String> {
         Some(error) => Err(format!("the broker refused a new token: {error}")),
         None => header.login.ok_or_else(|| "the broker did not renew the session".to_owned()),
     }
-}
-
-fn lost(address: &str, api: &'static str, reason: &str, sent: bool) -> CallError {
-    CallError::Lost { address: address.to_owned(), api, reason: reason.to_owned(), sent }
 }
 
 impl State {

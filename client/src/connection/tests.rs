@@ -37,7 +37,8 @@ async fn ask(connection: &Connection, held: &mut TestPeer) -> (u16, KeyPartition
             partitioning: KeyPartitioning::Unknown(9),
         }],
     });
-    (version, pending.await.unwrap().topics[0].partitioning)
+    let response = pending.body().await.unwrap().decode::<MetadataRequest>().unwrap();
+    (version, response.topics[0].partitioning)
 }
 
 #[tokio::test]

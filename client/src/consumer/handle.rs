@@ -11,6 +11,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use futures_core::Stream;
+use futures_util::future::BoxFuture;
 use thalweg_protocol::batch::{AbortFilter, Batch, BatchReader, OwnedRecords, Scratch};
 use thalweg_protocol::{LeaderEpoch, Offset, PartitionIndex, TopicId, TopicName, TopicPartition};
 use tokio_util::sync::{CancellationToken, DropGuard};
@@ -124,46 +125,49 @@ struct OpenBatch {
 const NO_STOP: Offset = Offset::new(i64::MAX);
 
 impl Consumer {
-    pub(super) async fn start(
+    pub(super) fn start(
         client: &Client,
         options: ConsumerOptions,
-    ) -> Result<Self, ConsumeError> {
-        let router = client.router().clone();
-        let options = Arc::new(options);
-        let shared = Arc::new(Shared::new(assigned_partitions(&router, &options).await?));
-        let stop = CancellationToken::new();
-        let fetcher = Fetcher::new(router.clone(), options.clone(), shared.clone(), stop.clone());
-        let group = GroupStart {
-            router: router.clone(),
-            options: options.clone(),
-            shared: shared.clone(),
-            stop: stop.clone(),
-            initial_partitions: None,
-        };
-        let mut consumer = Self {
-            router,
-            options,
-            shared,
-            cursors: Vec::new(),
-            chunk: None,
-            batch: None,
-            scratch: Scratch::new(),
-            tracker: Arc::default(),
-            current_slot: None,
-            takes_events: false,
-            pending_event: None,
-            releasing: Vec::new(),
-            group: None,
-            has_lost_records: false,
-            committing: None,
-            _stop: stop.drop_guard(),
-        };
-        consumer.add_cursors();
-        tokio::spawn(fetcher.run());
-        if consumer.options.group.group.is_some() {
-            consumer.join(group).await?;
-        }
-        Ok(consumer)
+    ) -> BoxFuture<'_, Result<Self, ConsumeError>> {
+        Box::pin(async move {
+            let router = client.router().clone();
+            let options = Arc::new(options);
+            let shared = Arc::new(Shared::new(assigned_partitions(&router, &options).await?));
+            let stop = CancellationToken::new();
+            let fetcher =
+                Fetcher::new(router.clone(), options.clone(), shared.clone(), stop.clone());
+            let group = GroupStart {
+                router: router.clone(),
+                options: options.clone(),
+                shared: shared.clone(),
+                stop: stop.clone(),
+                initial_partitions: None,
+            };
+            let mut consumer = Self {
+                router,
+                options,
+                shared,
+                cursors: Vec::new(),
+                chunk: None,
+                batch: None,
+                scratch: Scratch::new(),
+                tracker: Arc::default(),
+                current_slot: None,
+                takes_events: false,
+                pending_event: None,
+                releasing: Vec::new(),
+                group: None,
+                has_lost_records: false,
+                committing: None,
+                _stop: stop.drop_guard(),
+            };
+            consumer.add_cursors();
+            tokio::spawn(fetcher.run());
+            if consumer.options.group.group.is_some() {
+                consumer.join(group).await?;
+            }
+            Ok(consumer)
+        })
     }
 
     /// Waits for the next record; `None` when nothing is left to read.

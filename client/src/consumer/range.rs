@@ -13,7 +13,7 @@ mod tests;
 
 use std::ops::Range;
 
-use futures_util::future::try_join;
+use futures_util::future::{BoxFuture, try_join};
 use thalweg_protocol::native::OffsetQuery;
 use thalweg_protocol::{Isolation, Offset, PartitionIndex, TimestampMs, TopicName};
 
@@ -148,29 +148,31 @@ pub(crate) struct RangeLookup<'a> {
     pub(crate) isolation: Isolation,
 }
 
-impl RangeLookup<'_> {
+impl<'a> RangeLookup<'a> {
     /// One range for each partition, in their order.
-    pub(crate) async fn resolve(
+    pub(crate) fn resolve(
         self,
-        partitions: &[PartitionIndex],
+        partitions: &'a [PartitionIndex],
         from: StartAt,
         until: StartAt,
-    ) -> Result<Vec<PartitionRange>, AdminError> {
-        if from == StartAt::Committed || until == StartAt::Committed {
-            return Err(ConfigError::NoGroup.into());
-        }
-        // The ends come first. Later ends would skip the records that arrive during a search by
-        // time.
-        let mut ranges = self.logs(partitions, from).await?;
-        let (starts, ends) =
-            try_join(self.by_time(partitions, from), self.by_time(partitions, until)).await?;
-        for (index, range) in ranges.iter_mut().enumerate() {
-            range.select(starts.get(index), until, ends.get(index));
-        }
-        if from.time().is_some() {
-            self.include_deleted(&mut ranges).await?;
-        }
-        Ok(ranges)
+    ) -> BoxFuture<'a, Result<Vec<PartitionRange>, AdminError>> {
+        Box::pin(async move {
+            if from == StartAt::Committed || until == StartAt::Committed {
+                return Err(ConfigError::NoGroup.into());
+            }
+            // The ends come first. Later ends would skip the records that arrive during a search by
+            // time.
+            let mut ranges = self.logs(partitions, from).await?;
+            let (starts, ends) =
+                try_join(self.by_time(partitions, from), self.by_time(partitions, until)).await?;
+            for (index, range) in ranges.iter_mut().enumerate() {
+                range.select(starts.get(index), until, ends.get(index));
+            }
+            if from.time().is_some() {
+                self.include_deleted(&mut ranges).await?;
+            }
+            Ok(ranges)
+        })
     }
 
     /// The whole logs.

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, HashMap};
 
+use futures_util::future::BoxFuture;
 use futures_util::stream::{self, StreamExt, TryStreamExt};
 use thalweg_protocol::native::{FetchOffsetsRequest, GroupPartitions, OffsetQuery};
 use thalweg_protocol::{
@@ -147,37 +148,40 @@ async fn committed(
 }
 
 /// The group's committed offset of a partition.
-pub(crate) async fn committed_in(
-    router: &Router,
-    group: &str,
-    topic: &TopicName,
+pub(crate) fn committed_in<'a>(
+    router: &'a Router,
+    group: &'a str,
+    topic: &'a TopicName,
     partition: PartitionIndex,
-) -> Result<Option<Committed>, AdminError> {
-    let operation =
-        format!("find what group {group} has committed for partition {partition} of topic {topic}");
-    let id = router.topic_id(&operation, topic).await?;
-    let request = FetchOffsetsRequest {
-        group: group.to_owned(),
-        member: String::new(),
-        epoch: MemberEpoch::NONE,
-        topics: Some(vec![GroupPartitions { topic: id, partitions: vec![partition] }]),
-    };
-    router
-        .ask_coordinator(&operation, group, &request, |answer, _| {
-            let found = only(only(answer.topics)?.partitions)?;
-            if let Some(error) = found.error {
-                return Err(error);
-            }
-            Ok((found.offset != Offset::NONE).then(|| Committed {
-                topic: topic.clone(),
-                partition,
-                offset: found.offset,
-                leader_epoch: found.leader_epoch,
-                metadata: found.metadata,
-                time: found.commit_time,
-            }))
-        })
-        .await
+) -> BoxFuture<'a, Result<Option<Committed>, AdminError>> {
+    Box::pin(async move {
+        let operation = format!(
+            "find what group {group} has committed for partition {partition} of topic {topic}"
+        );
+        let id = router.topic_id(&operation, topic).await?;
+        let request = FetchOffsetsRequest {
+            group: group.to_owned(),
+            member: String::new(),
+            epoch: MemberEpoch::NONE,
+            topics: Some(vec![GroupPartitions { topic: id, partitions: vec![partition] }]),
+        };
+        router
+            .ask_coordinator(&operation, group, &request, |answer, _| {
+                let found = only(only(answer.topics)?.partitions)?;
+                if let Some(error) = found.error {
+                    return Err(error);
+                }
+                Ok((found.offset != Offset::NONE).then(|| Committed {
+                    topic: topic.clone(),
+                    partition,
+                    offset: found.offset,
+                    leader_epoch: found.leader_epoch,
+                    metadata: found.metadata,
+                    time: found.commit_time,
+                }))
+            })
+            .await
+    })
 }
 
 async fn partitions(
@@ -232,15 +236,17 @@ async fn partitions(
 }
 
 /// Resolves a start position to an offset.
-pub(crate) async fn resolve(
-    router: &Router,
-    topic: &TopicName,
+pub(crate) fn resolve<'a>(
+    router: &'a Router,
+    topic: &'a TopicName,
     partition: PartitionIndex,
     start: StartAt,
     isolation: Isolation,
-) -> Result<Offset, ConsumeError> {
-    let offsets = look_up_all(router, topic, &[partition], start, isolation).await;
-    Ok(offsets.map_err(consume_error)?[0])
+) -> BoxFuture<'a, Result<Offset, ConsumeError>> {
+    Box::pin(async move {
+        let offsets = look_up_all(router, topic, &[partition], start, isolation).await;
+        Ok(offsets.map_err(consume_error)?[0])
+    })
 }
 
 /// Returns one offset for each partition, in their order.

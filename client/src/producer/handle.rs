@@ -3,6 +3,7 @@
 use std::fmt;
 use std::sync::Arc;
 
+use futures_util::future::BoxFuture;
 use thalweg_protocol::native::{Acks, DescribeTopicsRequest};
 use thalweg_protocol::{ProducerPair, TopicName};
 use tokio::sync::{mpsc, oneshot};
@@ -100,8 +101,7 @@ impl Producer {
     pub async fn send(&self, record: Record<'_>) -> Result<Receipt, SendError> {
         match self.shared.accumulator.try_append(&record)? {
             Ok(receipt) => Ok(receipt),
-            // Boxed, to keep the future of the common case small.
-            Err(_) => Box::pin(self.shared.send_slowly(&record)).await,
+            Err(_) => self.shared.send_slowly(&record).await,
         }
     }
 
@@ -119,7 +119,7 @@ impl Producer {
         let mut receipts = Receipts::default();
         while self.shared.accumulator.try_append_all(&mut records, &mut receipts)?.is_some() {
             if let Some(record) = records.next() {
-                let receipt = Box::pin(self.shared.send_slowly(&record)).await?;
+                let receipt = self.shared.send_slowly(&record).await?;
                 receipts.add(&receipt.outcome, receipt.delta);
             }
         }
@@ -187,29 +187,37 @@ impl Shared {
         self.failures.take().map_or(Ok(()), Err)
     }
 
-    async fn send_slowly(&self, record: &Record<'_>) -> Result<Receipt, SendError> {
-        let started_at = now();
-        let deadline = started_at + self.options.send_timeout;
-        loop {
-            match self.accumulator.try_append(record)? {
-                Ok(receipt) => return Ok(receipt),
-                Err(Blocked::TopicUnknown) => self.find_topic(record, started_at, deadline).await?,
-                Err(Blocked::MemoryFull) => {
-                    let wake = || self.accumulator.wake.notify_one();
-                    let attempt = || match self.accumulator.try_append(record) {
-                        Ok(Err(Blocked::MemoryFull)) => None,
-                        other => Some(other),
-                    };
-                    let waiting = self.accumulator.memory.wait_for(deadline, wake, attempt);
-                    match waiting.await {
-                        Some(Ok(Ok(receipt))) => return Ok(receipt),
-                        Some(Ok(Err(_))) => {}
-                        Some(Err(error)) => return Err(error),
-                        None => return Err(self.memory_full(started_at)),
+    /// Waits for the topic or for memory. Boxed, to keep the future of the common case small.
+    fn send_slowly<'a>(
+        &'a self,
+        record: &'a Record<'_>,
+    ) -> BoxFuture<'a, Result<Receipt, SendError>> {
+        Box::pin(async move {
+            let started_at = now();
+            let deadline = started_at + self.options.send_timeout;
+            loop {
+                match self.accumulator.try_append(record)? {
+                    Ok(receipt) => return Ok(receipt),
+                    Err(Blocked::TopicUnknown) => {
+                        self.find_topic(record, started_at, deadline).await?;
+                    }
+                    Err(Blocked::MemoryFull) => {
+                        let wake = || self.accumulator.wake.notify_one();
+                        let attempt = || match self.accumulator.try_append(record) {
+                            Ok(Err(Blocked::MemoryFull)) => None,
+                            other => Some(other),
+                        };
+                        let waiting = self.accumulator.memory.wait_for(deadline, wake, attempt);
+                        match waiting.await {
+                            Some(Ok(Ok(receipt))) => return Ok(receipt),
+                            Some(Ok(Err(_))) => {}
+                            Some(Err(error)) => return Err(error),
+                            None => return Err(self.memory_full(started_at)),
+                        }
                     }
                 }
             }
-        }
+        })
     }
 
     fn memory_full(&self, started_at: Instant) -> SendError {

@@ -1,10 +1,10 @@
 //! The requests to the leaders of a queue's partitions, and to its coordinator.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use futures_util::future::{join_all, select_all};
+use futures_util::future::{BoxFuture, join_all, select_all};
 use thalweg_protocol::native::{
     self, ApiError, AssignedTopic, GroupPartitions, QueueHeartbeatRequest, ReceiveRequest,
     ReceiveResponse,
@@ -129,34 +129,45 @@ impl Queue {
     /// The topics in which the queue has start offsets, as far as the user may describe them. Fails
     /// if the user may describe none of them.
     pub async fn topics(&self) -> Result<Vec<TopicName>, AdminError> {
-        let known = || self.topics.lock().unwrap_or_else(PoisonError::into_inner);
-        let recent = known().clone().filter(|known| now() < known.named_at + TOPICS_AGE_MAX);
-        if let Some(recent) = recent {
-            return Ok(recent.names);
+        let known = self.known_topics().clone();
+        match known.filter(|known| now() < known.named_at + TOPICS_AGE_MAX) {
+            Some(recent) => Ok(recent.names),
+            None => self.look_up_topics().await,
         }
-        let described = Admin::new(Arc::clone(&self.router)).describe_queue(&self.group).await?;
-        let names = described.group.offsets.iter().filter_map(|it| TopicName::new(&it.name).ok());
-        let topics: Vec<_> = names.collect();
-        if topics.is_empty() && described.hidden_topics > 0 {
-            return Err(AdminError::Refused {
-                operation: format!("receive from queue {}", self.group),
-                code: ErrorCode::NotAuthorized,
-                message:
-                    "this user has no right on any topic of the queue; an admin allows it with \
-                          `thalweg user grant NAME --read TOPIC`"
-                        .to_owned(),
-            });
-        }
-        for topic in &topics {
-            self.router.metadata().want(topic);
-        }
-        // Also finds added partitions. If the refresh fails, the leaders are missing and looked up
-        // again.
-        let _ = self.router.refresh(self.router.image().version).await;
-        // A queue has no topic while its only topic is being replaced.
-        *known() =
-            (!topics.is_empty()).then(|| KnownTopics { names: topics.clone(), named_at: now() });
-        Ok(topics)
+    }
+
+    fn known_topics(&self) -> MutexGuard<'_, Option<KnownTopics>> {
+        self.topics.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn look_up_topics(&self) -> BoxFuture<'_, Result<Vec<TopicName>, AdminError>> {
+        Box::pin(async move {
+            let described =
+                Admin::new(Arc::clone(&self.router)).describe_queue(&self.group).await?;
+            let names =
+                described.group.offsets.iter().filter_map(|it| TopicName::new(&it.name).ok());
+            let topics: Vec<_> = names.collect();
+            if topics.is_empty() && described.hidden_topics > 0 {
+                return Err(AdminError::Refused {
+                    operation: format!("receive from queue {}", self.group),
+                    code: ErrorCode::NotAuthorized,
+                    message:
+                        "this user has no right on any topic of the queue; an admin allows it with \
+                         `thalweg user grant NAME --read TOPIC`"
+                            .to_owned(),
+                });
+            }
+            for topic in &topics {
+                self.router.metadata().want(topic);
+            }
+            // Also finds added partitions. If the refresh fails, the leaders are missing and looked
+            // up again.
+            let _ = self.router.refresh(self.router.image().version).await;
+            // A queue has no topic while its only topic is being replaced.
+            *self.known_topics() = (!topics.is_empty())
+                .then(|| KnownTopics { names: topics.clone(), named_at: now() });
+            Ok(topics)
+        })
     }
 
     /// Locks and returns up to `count` records. Waits up to `wait` for the first record, and
@@ -225,20 +236,32 @@ impl Queue {
         &self,
         acknowledgements: impl IntoIterator<Item = Acknowledgement>,
     ) -> Vec<Result<Duration, AdminError>> {
-        let mut by_partition: BTreeMap<_, (Vec<usize>, Vec<_>)> = BTreeMap::new();
-        for (index, Acknowledgement { topic, wire }) in acknowledgements.into_iter().enumerate() {
-            let (indexes, wires) =
-                by_partition.entry((topic, wire.topic, wire.partition)).or_default();
-            indexes.push(index);
-            wires.push(wire);
-        }
-        let sent =
-            by_partition.into_iter().map(|((topic, id, partition), (indexes, wires))| async move {
-                indexes.into_iter().zip(self.acknowledge_in(&topic, id, partition, wires).await)
-            });
-        let mut results: Vec<_> = join_all(sent).await.into_iter().flatten().collect();
-        results.sort_by_key(|(index, _)| *index);
-        results.into_iter().map(|(_, result)| result).collect()
+        let acknowledgements = acknowledgements.into_iter().collect();
+        self.acknowledge_by_partition(acknowledgements).await
+    }
+
+    fn acknowledge_by_partition(
+        &self,
+        acknowledgements: Vec<Acknowledgement>,
+    ) -> BoxFuture<'_, Vec<Result<Duration, AdminError>>> {
+        Box::pin(async move {
+            let mut by_partition: BTreeMap<_, (Vec<usize>, Vec<_>)> = BTreeMap::new();
+            for (index, Acknowledgement { topic, wire }) in acknowledgements.into_iter().enumerate()
+            {
+                let (indexes, wires) =
+                    by_partition.entry((topic, wire.topic, wire.partition)).or_default();
+                indexes.push(index);
+                wires.push(wire);
+            }
+            let sent = by_partition.into_iter().map(
+                |((topic, id, partition), (indexes, wires))| async move {
+                    indexes.into_iter().zip(self.acknowledge_in(&topic, id, partition, wires).await)
+                },
+            );
+            let mut results: Vec<_> = join_all(sent).await.into_iter().flatten().collect();
+            results.sort_by_key(|(index, _)| *index);
+            results.into_iter().map(|(_, result)| result).collect()
+        })
     }
 
     async fn acknowledge_in(
@@ -386,7 +409,7 @@ impl Queue {
         let mut errors = response.partitions.iter().filter_map(|it| it.error.as_ref());
         // The topic may have left the queue.
         if errors.any(|error| error.code == ErrorCode::UnknownTopic) {
-            *self.topics.lock().unwrap_or_else(PoisonError::into_inner) = None;
+            *self.known_topics() = None;
         }
         Ok(response)
     }

@@ -7,7 +7,7 @@
 use std::convert::Infallible;
 use std::time::Duration;
 
-use futures_util::future::{join, join_all};
+use futures_util::future::{BoxFuture, join, join_all};
 use thalweg_protocol::native::{DescribeClusterRequest, DescribedVoter, VotersRequest};
 use tokio::time::{sleep, timeout};
 
@@ -72,26 +72,28 @@ impl Router {
     }
 
     /// Sends a request to all voters in parallel, including fenced ones, which may still vote.
-    pub(crate) async fn attendance(
-        &self,
-        voters: &[DescribedVoter],
+    pub(crate) fn attendance<'a>(
+        &'a self,
+        voters: &'a [DescribedVoter],
         limit: Duration,
-    ) -> VoterAttendance {
-        let question = &DescribeClusterRequest {};
-        let asked = voters.iter().filter(|it| it.role != "learner").map(|voter| async move {
-            // A removed broker has no address.
-            let address = address(&voter.host, voter.port);
-            let is_voter = |cluster| responder(&cluster) == Some(voter.broker);
-            let answers = !voter.host.is_empty()
-                && self.pool.call_within(&address, question, limit).await.is_ok_and(is_voter);
-            (voter.broker, answers)
-        });
-        let asked: Vec<_> = asked.collect();
-        let mut attendance = VoterAttendance::default();
-        for (broker, answers) in join_all(asked).await {
-            let list = if answers { &mut attendance.answering } else { &mut attendance.silent };
-            list.push(broker);
-        }
-        attendance
+    ) -> BoxFuture<'a, VoterAttendance> {
+        Box::pin(async move {
+            let question = &DescribeClusterRequest {};
+            let asked = voters.iter().filter(|it| it.role != "learner").map(|voter| async move {
+                // A removed broker has no address.
+                let address = address(&voter.host, voter.port);
+                let is_voter = |cluster| responder(&cluster) == Some(voter.broker);
+                let answers = !voter.host.is_empty()
+                    && self.pool.call_within(&address, question, limit).await.is_ok_and(is_voter);
+                (voter.broker, answers)
+            });
+            let asked: Vec<_> = asked.collect();
+            let mut attendance = VoterAttendance::default();
+            for (broker, answers) in join_all(asked).await {
+                let list = if answers { &mut attendance.answering } else { &mut attendance.silent };
+                list.push(broker);
+            }
+            attendance
+        })
     }
 }

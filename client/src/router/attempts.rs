@@ -11,9 +11,23 @@ use tokio::time::{sleep_until, timeout_at};
 use super::waiting::{Wait, WaitList};
 use crate::clock::{Instant, now};
 use crate::config::ClientOptions;
+use crate::connection::Untyped;
 use crate::error::{AdminError, CallError};
 use crate::metadata::Image;
 use crate::retry::Backoff;
+
+/// Turns a response into the result of an operation, or into the error that it contains. The second
+/// argument is [`Attempts::maybe_done`].
+pub(super) type Judge<'a> = Box<dyn FnMut(Untyped, bool) -> Result<Untyped, ApiError> + Send + 'a>;
+
+/// Erases the types of a judge of responses `A`.
+pub(super) fn untyped_judge<'a, A: 'static, T: Send + 'static>(
+    mut judge: impl FnMut(A, bool) -> Result<T, ApiError> + Send + 'a,
+) -> Judge<'a> {
+    Box::new(move |answer: Untyped, maybe_done: bool| {
+        judge(answer.into_typed(), maybe_done).map(Untyped::new)
+    })
+}
 
 /// The attempts of one operation, up to its deadline.
 pub(super) struct Attempts<'a> {

@@ -3,12 +3,14 @@
 
 use std::sync::Arc;
 
+use futures_util::future::BoxFuture;
 use thalweg_protocol::native::{ApiError, FindCoordinatorRequest, GroupCoordinator, Request};
 use thalweg_protocol::{ErrorCode, Retry, TopicId, TopicName};
 
-use super::attempts::{Attempts, UNKNOWN_TOPIC_GRACE};
-use super::{CoordinatorKey, Role, Router, Target, only};
+use super::attempts::{Attempts, Judge, UNKNOWN_TOPIC_GRACE, untyped_judge};
+use super::{Call, CoordinatorKey, Role, Router, Target, only};
 use crate::clock::now;
+use crate::connection::{AnyRequest, Untyped};
 use crate::error::{AdminError, CallError};
 use crate::metadata::address;
 
@@ -20,6 +22,9 @@ pub(crate) struct CoordinatorLink {
     /// The number of requests that may have reached a coordinator.
     pub(crate) requests: u64,
 }
+
+/// Returns the error of an incomplete response.
+type Lacks<'a> = Box<dyn Fn(&Untyped) -> Option<ApiError> + Send + 'a>;
 
 impl Router {
     /// Looks up a coordinator, without retries after the last broker.
@@ -51,12 +56,8 @@ impl Router {
     }
 
     /// The coordinators of these groups, as far as one broker knows them.
-    pub(crate) async fn find_coordinators<S: AsRef<str>>(
-        &self,
-        groups: &[S],
-    ) -> Vec<(String, Arc<str>)> {
-        let groups = groups.iter().map(|group| group.as_ref().to_owned()).collect();
-        let request = FindCoordinatorRequest { groups, transactional: false };
+    pub(crate) async fn find_coordinators(&self, groups: &[String]) -> Vec<(String, Arc<str>)> {
+        let request = FindCoordinatorRequest { groups: groups.to_vec(), transactional: false };
         let Ok((_, answer)) = self.ask_any(&request).await else {
             return Vec::new();
         };
@@ -65,7 +66,7 @@ impl Router {
     }
 
     /// Sends a request to one broker, without retries.
-    pub(crate) async fn ask_once<R: Request>(
+    pub(crate) async fn ask_once<R: Request + Sync>(
         &self,
         address: &Arc<str>,
         request: &R,
@@ -74,32 +75,34 @@ impl Router {
     }
 
     /// Looks up the group's coordinator, with retries until the API timeout.
-    pub(crate) async fn locate_coordinator(
-        &self,
-        group: &str,
-    ) -> Result<GroupCoordinator, AdminError> {
-        let operation = format!("find the coordinator of group {group}");
-        let mut attempts = self.attempts(&operation);
-        loop {
-            match attempts.run(self.coordinator_of(CoordinatorKey::Group(group))).await {
-                Ok(found) => return Ok(found),
-                Err(error) => {
-                    let failure = attempts.failed(error)?;
-                    attempts.pause(failure).await?;
+    pub(crate) fn locate_coordinator<'a>(
+        &'a self,
+        group: &'a str,
+    ) -> BoxFuture<'a, Result<GroupCoordinator, AdminError>> {
+        Box::pin(async move {
+            let operation = format!("find the coordinator of group {group}");
+            let mut attempts = self.attempts(&operation);
+            loop {
+                match attempts.run(self.coordinator_of(CoordinatorKey::Group(group))).await {
+                    Ok(found) => return Ok(found),
+                    Err(error) => {
+                        let failure = attempts.failed(error)?;
+                        attempts.pause(failure).await?;
+                    }
                 }
             }
-        }
+        })
     }
 
     /// Sends a request to the group's coordinator until `judge` accepts a response or returns a
     /// final error, or until the API timeout. The second argument of `judge` is true if an earlier
     /// attempt may have succeeded.
-    pub(crate) async fn ask_coordinator<R: Request, T>(
+    pub(crate) async fn ask_coordinator<R: Request + Sync, T: Send + 'static>(
         &self,
         operation: &str,
         group: &str,
         request: &R,
-        judge: impl FnMut(R::Response, bool) -> Result<T, ApiError>,
+        judge: impl FnMut(R::Response, bool) -> Result<T, ApiError> + Send,
     ) -> Result<T, AdminError> {
         let key = CoordinatorKey::Group(group);
         let mut link = CoordinatorLink::default();
@@ -107,114 +110,147 @@ impl Router {
     }
 
     /// Like [`Self::ask_coordinator`], for any key, and beginning at the address in `link`.
-    pub(crate) async fn ask_coordinator_over<R: Request, T>(
+    pub(crate) async fn ask_coordinator_over<R: Request + Sync, T: Send + 'static>(
         &self,
         link: &mut CoordinatorLink,
         operation: &str,
         key: CoordinatorKey<'_>,
         request: &R,
-        mut judge: impl FnMut(R::Response, bool) -> Result<T, ApiError>,
+        judge: impl FnMut(R::Response, bool) -> Result<T, ApiError> + Send,
     ) -> Result<T, AdminError> {
-        let mut attempts = self.attempts(operation);
-        loop {
-            let coordinator = match link.address.take() {
-                Some(address) => Ok(address),
-                None => attempts.run(self.find_coordinator(key)).await,
-            };
-            let failure = match coordinator {
-                Ok(address) => {
-                    let timeout = attempts.timeout();
-                    link.requests += 1;
-                    let call = self.call_as(Role::Coordinator(key), &address, request, timeout);
-                    let failure = match attempts.run(call).await {
-                        Ok(answer) => match judge(answer, attempts.maybe_done) {
-                            Ok(done) => {
-                                link.address = Some(address);
-                                return Ok(done);
-                            }
-                            Err(error) => attempts.refused(&address, R::API.name(), error)?,
-                        },
-                        Err(error) => attempts.failed(error)?,
-                    };
-                    // After a temporary error, ask the same coordinator again; otherwise look it
-                    // up.
-                    if failure.retry() == Retry::Later {
-                        link.address = Some(address);
+        let asked = self.retry_at_coordinator(link, operation, key, request, untyped_judge(judge));
+        asked.await.map(Untyped::into_typed)
+    }
+
+    fn retry_at_coordinator<'a>(
+        &'a self,
+        link: &'a mut CoordinatorLink,
+        operation: &'a str,
+        key: CoordinatorKey<'a>,
+        request: &'a dyn AnyRequest,
+        mut judge: Judge<'a>,
+    ) -> BoxFuture<'a, Result<Untyped, AdminError>> {
+        Box::pin(async move {
+            let mut attempts = self.attempts(operation);
+            loop {
+                let coordinator = match link.address.take() {
+                    Some(address) => Ok(address),
+                    None => attempts.run(self.find_coordinator(key)).await,
+                };
+                let failure = match coordinator {
+                    Ok(address) => {
+                        link.requests += 1;
+                        let call =
+                            Call::control(Role::Coordinator(key), &address, attempts.timeout());
+                        let answer = attempts.run(self.call_untyped(call, request)).await;
+                        let failure = match answer {
+                            Ok(answer) => match judge(answer, attempts.maybe_done) {
+                                Ok(done) => {
+                                    link.address = Some(address);
+                                    return Ok(done);
+                                }
+                                Err(error) => {
+                                    attempts.refused(&address, request.api().name(), error)?
+                                }
+                            },
+                            Err(error) => attempts.failed(error)?,
+                        };
+                        // Only a temporary error spares the next attempt a new lookup.
+                        if failure.retry() == Retry::Later {
+                            link.address = Some(address);
+                        }
+                        failure
                     }
-                    failure
-                }
-                Err(error) => attempts.failed(error)?,
-            };
-            attempts.pause(failure).await?;
-        }
+                    Err(error) => attempts.failed(error)?,
+                };
+                attempts.pause(failure).await?;
+            }
+        })
     }
 
     /// The id of a topic, with retries until the API timeout.
-    pub(crate) async fn topic_id(
-        &self,
-        operation: &str,
-        name: &TopicName,
-    ) -> Result<TopicId, AdminError> {
-        let started_at = now();
-        let deadline = started_at + self.options.api_timeout;
-        match self.topic(name, deadline, UNKNOWN_TOPIC_GRACE).await {
-            Ok(Some(topic)) => Ok(topic.id),
-            Ok(None) => Err(AdminError::Refused {
-                operation: operation.to_owned(),
-                code: ErrorCode::UnknownTopic,
-                message: format!("topic {name} does not exist"),
-            }),
-            Err(last) => Err(AdminError::after(operation, 1, now() - started_at, last)),
-        }
+    pub(crate) fn topic_id<'a>(
+        &'a self,
+        operation: &'a str,
+        name: &'a TopicName,
+    ) -> BoxFuture<'a, Result<TopicId, AdminError>> {
+        Box::pin(async move {
+            let started_at = now();
+            let deadline = started_at + self.options.api_timeout;
+            match self.topic(name, deadline, UNKNOWN_TOPIC_GRACE).await {
+                Ok(Some(topic)) => Ok(topic.id),
+                Ok(None) => Err(AdminError::Refused {
+                    operation: operation.to_owned(),
+                    code: ErrorCode::UnknownTopic,
+                    message: format!("topic {name} does not exist"),
+                }),
+                Err(last) => Err(AdminError::after(operation, 1, now() - started_at, last)),
+            }
+        })
     }
 
     /// Sends a request to every live broker in `target` and retries until the API timeout. `lacks`
     /// returns the error of an incomplete response, which is requested again; at the deadline,
     /// incomplete responses are accepted.
-    pub(crate) async fn ask_every_broker<R: Request>(
+    pub(crate) async fn ask_every_broker<R: Request + Sync>(
         &self,
         operation: &str,
         target: Target<'_>,
         request: &R,
-        lacks: impl Fn(&R::Response) -> Option<ApiError>,
+        lacks: impl Fn(&R::Response) -> Option<ApiError> + Send,
     ) -> Result<Vec<R::Response>, AdminError> {
-        let mut attempts = self.attempts(operation);
-        let mut incomplete = None;
-        loop {
-            let seen = self.image().version;
-            let failure = match attempts.run(self.refresh(seen)).await {
-                Ok(()) => match self.ask_all(&mut attempts, target, request).await {
-                    Ok(answers) => {
-                        let (addresses, answers): (Vec<_>, Vec<_>) = answers.into_iter().unzip();
-                        let mut each = addresses.iter().zip(&answers);
-                        let lack = each.find_map(|(at, answer)| Some((at, lacks(answer)?)));
-                        let Some((address, error)) = lack else { return Ok(answers) };
-                        let failure = attempts.refused(address, R::API.name(), error)?;
-                        incomplete = Some(answers);
-                        failure
-                    }
-                    Err(error) => attempts.failed(error)?,
-                },
-                Err(error) => attempts.failed(error)?,
-            };
-            if let Err(error) = attempts.pause(failure).await {
-                return incomplete.ok_or(error);
-            }
-        }
+        let lacks = move |answer: &Untyped| lacks(answer.as_typed::<R::Response>());
+        let asked = self.retry_at_every_broker(operation, target, request, Box::new(lacks));
+        Ok(asked.await?.into_iter().map(Untyped::into_typed).collect())
     }
 
-    async fn ask_all<R: Request>(
+    fn retry_at_every_broker<'a>(
+        &'a self,
+        operation: &'a str,
+        target: Target<'a>,
+        request: &'a dyn AnyRequest,
+        lacks: Lacks<'a>,
+    ) -> BoxFuture<'a, Result<Vec<Untyped>, AdminError>> {
+        Box::pin(async move {
+            let mut attempts = self.attempts(operation);
+            let mut incomplete = None;
+            loop {
+                let seen = self.image().version;
+                let failure = match attempts.run(self.refresh(seen)).await {
+                    Ok(()) => match self.ask_all(&mut attempts, target, request).await {
+                        Ok(answers) => {
+                            let (addresses, answers): (Vec<_>, Vec<_>) =
+                                answers.into_iter().unzip();
+                            let mut each = addresses.iter().zip(&answers);
+                            let lack = each.find_map(|(at, answer)| Some((at, lacks(answer)?)));
+                            let Some((address, error)) = lack else { return Ok(answers) };
+                            let failure = attempts.refused(address, request.api().name(), error)?;
+                            incomplete = Some(answers);
+                            failure
+                        }
+                        Err(error) => attempts.failed(error)?,
+                    },
+                    Err(error) => attempts.failed(error)?,
+                };
+                if let Err(error) = attempts.pause(failure).await {
+                    return incomplete.ok_or(error);
+                }
+            }
+        })
+    }
+
+    async fn ask_all(
         &self,
         attempts: &mut Attempts<'_>,
         target: Target<'_>,
-        request: &R,
-    ) -> Result<Vec<(Arc<str>, R::Response)>, CallError> {
+        request: &dyn AnyRequest,
+    ) -> Result<Vec<(Arc<str>, Untyped)>, CallError> {
         let image = self.image();
         let mut answers = Vec::new();
         for address in image.brokers.values().filter(|address| target.includes(address)) {
-            let timeout = attempts.timeout();
-            let call = self.call_as(Role::Member, address, request, timeout);
-            answers.push((Arc::clone(address), attempts.run(call).await?));
+            let call = Call::control(Role::Member, address, attempts.timeout());
+            let answer = attempts.run(self.call_untyped(call, request)).await?;
+            answers.push((Arc::clone(address), answer));
         }
         if answers.is_empty() {
             return Err(CallError::NoLeader);

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use thalweg_protocol::TopicName;
 use thalweg_protocol::native::MetadataRequest;
 use tokio::time::{sleep_until, timeout_at};
@@ -15,17 +16,19 @@ use crate::pool::Lane;
 
 impl Router {
     /// Refreshes the metadata, unless that happened since version `seen`.
-    pub(crate) async fn refresh(&self, seen: u64) -> Result<(), CallError> {
-        let _refreshing = self.refreshing.lock().await;
-        if self.image().version > seen {
-            return Ok(());
-        }
-        let request = MetadataRequest { names: Some(self.metadata.wanted()), ids: Vec::new() };
-        let (_, answer) = self.ask_any(&request).await?;
-        self.pool.note_brokers(answer.brokers.len());
-        self.metadata.update(&answer, now());
-        self.drop_unknown_brokers();
-        Ok(())
+    pub(crate) fn refresh(&self, seen: u64) -> BoxFuture<'_, Result<(), CallError>> {
+        Box::pin(async move {
+            let _refreshing = self.refreshing.lock().await;
+            if self.image().version > seen {
+                return Ok(());
+            }
+            let request = MetadataRequest { names: Some(self.metadata.wanted()), ids: Vec::new() };
+            let (_, answer) = self.ask_any(&request).await?;
+            self.pool.note_brokers(answer.brokers.len());
+            self.metadata.update(&answer, now());
+            self.drop_unknown_brokers();
+            Ok(())
+        })
     }
 
     fn drop_unknown_brokers(&self) {
@@ -78,44 +81,46 @@ impl Router {
 
     /// Looks up a topic, with retries until `deadline`. `None` if brokers still report it as
     /// unknown after `grace`: a broker that has just started may not know it yet.
-    pub(crate) async fn topic(
-        &self,
-        name: &TopicName,
+    pub(crate) fn topic<'a>(
+        &'a self,
+        name: &'a TopicName,
         deadline: Instant,
         grace: Duration,
-    ) -> Result<Option<Arc<Topic>>, CallError> {
-        self.metadata.want(name);
-        let grace_ends = (now() + grace).min(deadline);
-        let mut backoff = self.backoff();
-        let mut last = CallError::NoLeader;
-        loop {
-            let image = self.image();
-            if let Some(topic) = image.topics.get(name) {
-                return Ok(Some(topic.clone()));
-            }
-            match timeout_at(deadline, self.refresh(image.version)).await {
-                Ok(Ok(())) => {
-                    let image = self.image();
-                    if image.missing.contains(name) && now() >= grace_ends {
-                        return Ok(None);
-                    }
-                    if image.topics.contains_key(name) {
-                        continue;
-                    }
-                    if let Some(error) = image.denied.get(name).cloned() {
-                        let address = "the brokers".to_owned();
-                        return Err(CallError::Refused { address, api: "Metadata", error });
-                    }
+    ) -> BoxFuture<'a, Result<Option<Arc<Topic>>, CallError>> {
+        Box::pin(async move {
+            self.metadata.want(name);
+            let grace_ends = (now() + grace).min(deadline);
+            let mut backoff = self.backoff();
+            let mut last = CallError::NoLeader;
+            loop {
+                let image = self.image();
+                if let Some(topic) = image.topics.get(name) {
+                    return Ok(Some(topic.clone()));
                 }
-                Ok(Err(error)) if error.final_refusal().is_some() => return Err(error),
-                Ok(Err(error)) => last = error,
-                Err(_) => return Err(last),
+                match timeout_at(deadline, self.refresh(image.version)).await {
+                    Ok(Ok(())) => {
+                        let image = self.image();
+                        if image.missing.contains(name) && now() >= grace_ends {
+                            return Ok(None);
+                        }
+                        if image.topics.contains_key(name) {
+                            continue;
+                        }
+                        if let Some(error) = image.denied.get(name).cloned() {
+                            let address = "the brokers".to_owned();
+                            return Err(CallError::Refused { address, api: "Metadata", error });
+                        }
+                    }
+                    Ok(Err(error)) if error.final_refusal().is_some() => return Err(error),
+                    Ok(Err(error)) => last = error,
+                    Err(_) => return Err(last),
+                }
+                let wake = now() + backoff.next(fastrand::f64());
+                if wake >= deadline {
+                    return Err(last);
+                }
+                sleep_until(wake).await;
             }
-            let wake = now() + backoff.next(fastrand::f64());
-            if wake >= deadline {
-                return Err(last);
-            }
-            sleep_until(wake).await;
-        }
+        })
     }
 }

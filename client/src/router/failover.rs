@@ -5,13 +5,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use thalweg_protocol::native::Request;
 use thalweg_protocol::{LeaderEpoch, PartitionIndex, TopicId};
 use tokio::time::sleep_until;
 
 use super::Router;
 use crate::clock::now;
-use crate::connection::Watcher;
+use crate::connection::{AnyRequest, Body, Untyped, Watcher};
 use crate::error::CallError;
 use crate::latency::ask_again_after;
 use crate::metadata::Image;
@@ -54,47 +55,72 @@ pub(crate) struct Call<'a> {
     pub(crate) watcher: Option<Box<dyn Watcher>>,
 }
 
+impl<'a> Call<'a> {
+    /// A call over the control connection, to which the broker responds at once.
+    pub(super) const fn control(role: Role<'a>, address: &'a Arc<str>, timeout: Duration) -> Self {
+        Self {
+            address,
+            lane: Lane::Control,
+            role,
+            timeout,
+            wait_max: Duration::ZERO,
+            watcher: None,
+        }
+    }
+}
+
 impl Router {
     /// Sends a request over the control connection.
-    pub(crate) async fn call_as<R: Request>(
+    pub(crate) async fn call_as<R: Request + Sync>(
         &self,
         role: Role<'_>,
         address: &Arc<str>,
         request: &R,
         timeout: Duration,
     ) -> Result<R::Response, CallError> {
-        let lane = Lane::Control;
-        let wait_max = Duration::ZERO;
-        let watcher = None;
-        self.call(Call { address, lane, role, timeout, wait_max, watcher }, request).await
+        self.call(Call::control(role, address, timeout), request).await
     }
 
     /// Sends a request. While the response is late, other brokers are asked about the called one
-    /// repeatedly.
-    pub(crate) async fn call<R: Request>(
+    /// repeatedly. Boxes neither its future nor the response, because fetches take this path.
+    pub(crate) async fn call<R: Request + Sync>(
         &self,
         call: Call<'_>,
         request: &R,
     ) -> Result<R::Response, CallError> {
-        let address = call.address;
-        let lane = call.lane;
-        let wait_max = call.wait_max;
+        self.call_and_decode(call, request, Body::decode::<R>).await
+    }
+
+    /// Like [`Self::call`], for the retry loops.
+    pub(super) async fn call_untyped(
+        &self,
+        call: Call<'_>,
+        request: &dyn AnyRequest,
+    ) -> Result<Untyped, CallError> {
+        self.call_and_decode(call, request, |body| request.decode_response(body)).await
+    }
+
+    async fn call_and_decode<T>(
+        &self,
+        call: Call<'_>,
+        request: &dyn AnyRequest,
+        decode: impl FnOnce(Body) -> Result<T, CallError>,
+    ) -> Result<T, CallError> {
+        let Call { address, lane, wait_max, .. } = call;
         let started_at = now();
-        let answer = self.wait(call, request).await;
+        let body = self.wait(call, request).await?;
+        let answer = decode(body);
+        self.pool.note_decoded(address, answer.as_ref().err());
         if answer.is_ok() {
             self.pool.record(address, lane, (now() - started_at).saturating_sub(wait_max));
         }
         answer
     }
 
-    async fn wait<R: Request>(
-        &self,
-        call: Call<'_>,
-        request: &R,
-    ) -> Result<R::Response, CallError> {
+    async fn wait(&self, call: Call<'_>, request: &dyn AnyRequest) -> Result<Body, CallError> {
         let Call { address, lane, role, timeout, wait_max, watcher } = call;
         let started_at = now();
-        let answer = self.pool.call_watched(address, lane, request, timeout, watcher);
+        let answer = self.pool.send(address, lane, request, timeout, watcher);
         tokio::pin!(answer);
         let mut ask_again_at = started_at + wait_max + self.pool.overdue_after(address, lane);
         loop {
@@ -109,7 +135,7 @@ impl Router {
                     is_replaced = self.is_replaced(address, role) => if is_replaced {
                         return Err(CallError::Lost {
                             address: address.to_string(),
-                            api: R::API.name(),
+                            api: request.api().name(),
                             reason: "it is silent, and another broker has taken over".to_owned(),
                             sent: true,
                         });
@@ -129,23 +155,25 @@ impl Router {
     }
 
     /// Whether other brokers report that the role has moved to another broker.
-    async fn is_replaced(&self, address: &Arc<str>, role: Role<'_>) -> bool {
-        if let Role::Coordinator(key) = role {
-            return self.find_coordinator(key).await.is_ok_and(|found| found != *address);
-        }
-        let has_moved = |image: &Image| match role {
-            Role::Leader(led) => led.iter().any(|led| image.has_moved(led, address)),
-            Role::Member | Role::Coordinator(_) => false,
-        };
-        let image = self.image();
-        if has_moved(&image) {
-            return true;
-        }
-        if self.refresh(image.version).await.is_err() {
-            return false;
-        }
-        let image = self.image();
-        has_moved(&image) || image.is_delisted(address)
+    fn is_replaced<'a>(&'a self, address: &'a Arc<str>, role: Role<'a>) -> BoxFuture<'a, bool> {
+        Box::pin(async move {
+            if let Role::Coordinator(key) = role {
+                return self.find_coordinator(key).await.is_ok_and(|found| found != *address);
+            }
+            let has_moved = |image: &Image| match role {
+                Role::Leader(led) => led.iter().any(|led| image.has_moved(led, address)),
+                Role::Member | Role::Coordinator(_) => false,
+            };
+            let image = self.image();
+            if has_moved(&image) {
+                return true;
+            }
+            if self.refresh(image.version).await.is_err() {
+                return false;
+            }
+            let image = self.image();
+            has_moved(&image) || image.is_delisted(address)
+        })
     }
 }
 

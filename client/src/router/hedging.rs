@@ -4,12 +4,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use thalweg_protocol::native::Request;
 use tokio::time::sleep_until;
 
 use super::{Router, Target};
 use crate::clock::now;
+use crate::connection::{AnyRequest, Untyped};
 use crate::error::{AdminError, CallError};
 use crate::pool::Lane;
 
@@ -17,31 +19,50 @@ use crate::pool::Lane;
 /// that a slow request does not reach all brokers of a large cluster.
 const HEDGE: Duration = Duration::from_millis(250);
 
+/// The address of the broker that has responded first, and its response.
+type FirstAnswer = (Arc<str>, Untyped);
+
 impl Router {
     /// Like [`Self::ask_any`], with retries until the API timeout.
-    pub(crate) async fn ask_hedged<R: Request>(
+    pub(crate) async fn ask_hedged<R: Request + Sync>(
         &self,
         operation: &str,
         request: &R,
     ) -> Result<(Arc<str>, R::Response), AdminError> {
-        let mut attempts = self.attempts(operation);
-        loop {
-            match attempts.run(self.ask_any(request)).await {
-                Ok(answer) => return Ok(answer),
-                Err(error) => {
-                    let failure = attempts.failed(error)?;
-                    attempts.pause(failure).await?;
+        let (address, answer) = self.retry_hedged(operation, request).await?;
+        Ok((address, answer.into_typed()))
+    }
+
+    fn retry_hedged<'a>(
+        &'a self,
+        operation: &'a str,
+        request: &'a dyn AnyRequest,
+    ) -> BoxFuture<'a, Result<FirstAnswer, AdminError>> {
+        Box::pin(async move {
+            let mut attempts = self.attempts(operation);
+            loop {
+                match attempts.run(self.hedge(request)).await {
+                    Ok(answer) => return Ok(answer),
+                    Err(error) => {
+                        let failure = attempts.failed(error)?;
+                        attempts.pause(failure).await?;
+                    }
                 }
             }
-        }
+        })
     }
 
     /// Returns the first response to a request that any broker can handle, and the broker's
     /// address.
-    pub(super) async fn ask_any<R: Request>(
+    pub(super) async fn ask_any<R: Request + Sync>(
         &self,
         request: &R,
     ) -> Result<(Arc<str>, R::Response), CallError> {
+        let (address, answer) = self.hedge(request).await?;
+        Ok((address, answer.into_typed()))
+    }
+
+    async fn hedge(&self, request: &dyn AnyRequest) -> Result<FirstAnswer, CallError> {
         let timeout = self.options.request_timeout;
         let mut candidates = self.candidates(Target::Any).into_iter().peekable();
         let mut asked = FuturesUnordered::new();

@@ -1,9 +1,8 @@
 //! Looks up offsets at the leaders of partitions.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
-use futures_util::future::try_join_all;
+use futures_util::future::{BoxFuture, try_join_all};
 use thalweg_protocol::native::{
     ApiError, ListOffsetsPartition, ListOffsetsRequest, ListOffsetsResponse, ListOffsetsTopic,
     ListedPartition, OffsetQuery,
@@ -12,11 +11,10 @@ use thalweg_protocol::{
     ErrorCode, Isolation, LeaderEpoch, Offset, PartitionIndex, TimestampMs, TopicName,
 };
 
-use super::Router;
+use super::{Route, Router};
 use crate::clock::{Instant, now};
 use crate::error::AdminError;
 use crate::metadata::Topic;
-use crate::pool::Lane;
 
 /// The most partitions in one request. It is below the lowest `limits.request_elements_max`.
 const PARTITIONS_MAX: usize = 512;
@@ -40,56 +38,60 @@ pub struct ListedOffset {
 
 impl Router {
     /// Finds an offset in one partition.
-    pub(crate) async fn list_offset(
-        &self,
-        topic: &TopicName,
+    pub(crate) fn list_offset<'a>(
+        &'a self,
+        topic: &'a TopicName,
         partition: PartitionIndex,
         query: OffsetQuery,
         isolation: Isolation,
-    ) -> Result<ListedOffset, AdminError> {
-        Ok(self.ask_for_offsets(topic, partition, &[], query, isolation, now()).await?.0)
+    ) -> BoxFuture<'a, Result<ListedOffset, AdminError>> {
+        Box::pin(async move {
+            Ok(self.ask_for_offsets(topic, partition, &[], query, isolation, now()).await?.0)
+        })
     }
 
     /// Finds an offset in each partition. Partitions with the same leader share requests. The
     /// results are in the order of `partitions`.
-    pub(crate) async fn list_offsets(
-        &self,
-        topic: &TopicName,
-        partitions: &[PartitionIndex],
+    pub(crate) fn list_offsets<'a>(
+        &'a self,
+        topic: &'a TopicName,
+        partitions: &'a [PartitionIndex],
         query: OffsetQuery,
         isolation: Isolation,
-    ) -> Result<Vec<ListedOffset>, AdminError> {
-        let started_at = now();
-        let partitions_max = match query {
-            OffsetQuery::Earliest | OffsetQuery::Latest => PARTITIONS_MAX,
-            OffsetQuery::MaxTimestamp | OffsetQuery::AtOrAfter(_) => SEARCHES_MAX,
-        };
-        let mut found: BTreeMap<PartitionIndex, ListedOffset> = BTreeMap::new();
-        let mut pending = partitions.to_vec();
-        pending.sort_unstable();
-        pending.dedup();
-        // Each round fails, or settles at least the first partition of each request.
-        while !pending.is_empty() {
-            let mut by_leader: BTreeMap<_, Vec<PartitionIndex>> = BTreeMap::new();
-            for partition in &pending {
-                let address = self.leader(topic, *partition).map(|it| it.address);
-                by_leader.entry(address).or_default().push(*partition);
+    ) -> BoxFuture<'a, Result<Vec<ListedOffset>, AdminError>> {
+        Box::pin(async move {
+            let started_at = now();
+            let partitions_max = match query {
+                OffsetQuery::Earliest | OffsetQuery::Latest => PARTITIONS_MAX,
+                OffsetQuery::MaxTimestamp | OffsetQuery::AtOrAfter(_) => SEARCHES_MAX,
+            };
+            let mut found: BTreeMap<PartitionIndex, ListedOffset> = BTreeMap::new();
+            let mut pending = partitions.to_vec();
+            pending.sort_unstable();
+            pending.dedup();
+            // Each round fails, or settles at least the first partition of each request.
+            while !pending.is_empty() {
+                let mut by_leader: BTreeMap<_, Vec<PartitionIndex>> = BTreeMap::new();
+                for partition in &pending {
+                    let address = self.leader(topic, *partition).map(|it| it.address);
+                    by_leader.entry(address).or_default().push(*partition);
+                }
+                let asked: Vec<_> = by_leader
+                    .values()
+                    .flat_map(|led| led.chunks(partitions_max))
+                    .filter_map(<[PartitionIndex]>::split_first)
+                    .map(|(first, others)| {
+                        self.ask_for_offsets(topic, *first, others, query, isolation, started_at)
+                    })
+                    .collect();
+                for (first, others) in try_join_all(asked).await? {
+                    found.insert(first.partition, first);
+                    found.extend(others.into_iter().map(|listed| (listed.partition, listed)));
+                }
+                pending.retain(|partition| !found.contains_key(partition));
             }
-            let asked: Vec<_> = by_leader
-                .values()
-                .flat_map(|led| led.chunks(partitions_max))
-                .filter_map(<[PartitionIndex]>::split_first)
-                .map(|(first, others)| {
-                    self.ask_for_offsets(topic, *first, others, query, isolation, started_at)
-                })
-                .collect();
-            for (first, others) in try_join_all(asked).await? {
-                found.insert(first.partition, first);
-                found.extend(others.into_iter().map(|listed| (listed.partition, listed)));
-            }
-            pending.retain(|partition| !found.contains_key(partition));
-        }
-        Ok(partitions.iter().filter_map(|partition| found.get(partition).copied()).collect())
+            Ok(partitions.iter().filter_map(|partition| found.get(partition).copied()).collect())
+        })
     }
 
     /// Retries until `first` has a result. Also returns the results of those `others` that have the
@@ -121,9 +123,8 @@ impl Router {
             let rest: Vec<_> = rest.into_iter().filter_map(|it| listed_offset(it).ok()).collect();
             Ok((listed_offset(only(required)?)?, rest))
         };
-        let route = (Lane::Produce, Duration::ZERO);
         let attempts = self.attempts(&operation).since(started_at);
-        self.retry_at_leader(route, attempts, topic, first, make, judge).await
+        self.ask_leader_with(Route::QUICK, attempts, topic, first, make, judge).await
     }
 }
 

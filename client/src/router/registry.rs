@@ -5,6 +5,7 @@
 
 use std::sync::{Arc, PoisonError};
 
+use futures_util::future::BoxFuture;
 use thalweg_protocol::Retry;
 use thalweg_protocol::native::{Api, CallRegistryRequest, CallRegistryResponse};
 
@@ -17,54 +18,56 @@ use crate::pool::Lane;
 impl Router {
     /// Repeats the call while a broker refuses it for a temporary cause. At the API timeout,
     /// returns the last refusal.
-    pub(crate) async fn ask_registry(
-        &self,
-        request: &CallRegistryRequest,
-    ) -> Result<CallRegistryResponse, AdminError> {
-        let mut attempts = self.attempts("call the schema registry");
-        let mut known = self.registry.lock().unwrap_or_else(PoisonError::into_inner).clone();
-        let mut has_paused = true;
-        loop {
-            let (asked, response) =
-                match self.try_registry(&mut attempts, known.take(), request).await {
-                    Ok(answered) => answered,
-                    Err(error) => {
-                        self.remember_registry(None);
-                        let failure = attempts.failed(error)?;
-                        attempts.pause(failure).await?;
-                        has_paused = true;
+    pub(crate) fn ask_registry<'a>(
+        &'a self,
+        request: &'a CallRegistryRequest,
+    ) -> BoxFuture<'a, Result<CallRegistryResponse, AdminError>> {
+        Box::pin(async move {
+            let mut attempts = self.attempts("call the schema registry");
+            let mut known = self.registry.lock().unwrap_or_else(PoisonError::into_inner).clone();
+            let mut has_paused = true;
+            loop {
+                let (asked, response) =
+                    match self.try_registry(&mut attempts, known.take(), request).await {
+                        Ok(answered) => answered,
+                        Err(error) => {
+                            self.remember_registry(None);
+                            let failure = attempts.failed(error)?;
+                            attempts.pause(failure).await?;
+                            has_paused = true;
+                            continue;
+                        }
+                    };
+                let Some(error) = response.error.clone().filter(|it| it.code.is_retriable()) else {
+                    // Any broker refuses a missing right.
+                    if response.error.is_none() {
+                        self.remember_registry(Some(asked));
+                    }
+                    return Ok(response);
+                };
+                known = response.leader.as_ref().map(|leader| address(&leader.host, leader.port));
+                if let Some(leader) = &known {
+                    let image = self.image();
+                    if !image.lists(leader) {
+                        // Only the metadata can tell later that a silent leader was replaced.
+                        let _ = attempts.run(self.refresh(image.version)).await;
+                    }
+                    // Two brokers may name each other for a moment.
+                    if std::mem::take(&mut has_paused) {
                         continue;
                     }
-                };
-            let Some(error) = response.error.clone().filter(|it| it.code.is_retriable()) else {
-                // Any broker refuses a missing right.
-                if response.error.is_none() {
-                    self.remember_registry(Some(asked));
+                } else if error.code.retry() == Retry::Later {
+                    known = Some(Arc::clone(&asked));
                 }
-                return Ok(response);
-            };
-            known = response.leader.as_ref().map(|leader| address(&leader.host, leader.port));
-            if let Some(leader) = &known {
-                let image = self.image();
-                if !image.lists(leader) {
-                    // Only the metadata can tell later that a silent leader was replaced.
-                    let _ = attempts.run(self.refresh(image.version)).await;
+                let address = asked.to_string();
+                let api = Api::CallRegistry.name();
+                let failure = attempts.failed(CallError::Refused { address, api, error })?;
+                if attempts.pause(failure).await.is_err() {
+                    return Ok(response);
                 }
-                // Two brokers may name each other for a moment.
-                if std::mem::take(&mut has_paused) {
-                    continue;
-                }
-            } else if error.code.retry() == Retry::Later {
-                known = Some(Arc::clone(&asked));
+                has_paused = true;
             }
-            let address = asked.to_string();
-            let api = Api::CallRegistry.name();
-            let failure = attempts.failed(CallError::Refused { address, api, error })?;
-            if attempts.pause(failure).await.is_err() {
-                return Ok(response);
-            }
-            has_paused = true;
-        }
+        })
     }
 
     /// Asks the broker at `known`, or else one broker after the other until one responds.

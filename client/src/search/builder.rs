@@ -4,6 +4,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
 use thalweg_protocol::batch::Record;
 use thalweg_protocol::filter::RecordFilter;
 use thalweg_protocol::native::MetadataRequest;
@@ -141,51 +142,60 @@ impl SearchBuilder {
 
     /// Checks the options, and looks up the topic and its offsets.
     pub async fn start(self) -> Result<Search, AdminError> {
-        let topic = TopicName::new(&self.topic).map_err(ConfigError::from)?;
-        self.filter.check().map_err(ConfigError::from)?;
-        let operation = format!("search topic {topic}");
-        let (topic_id, count) = self.describe(&operation).await?;
-        if let Some(other) = self.cursor.as_ref().and_then(|cursor| cursor.topic)
-            && other != topic_id
-        {
-            let message = format!(
-                "the cursor belongs to the topic with the id {other}, but {topic} has the id {topic_id}; search without the cursor"
-            );
-            return Err(AdminError::Refused {
-                operation,
-                code: ErrorCode::InvalidRequest,
-                message,
-            });
-        }
-        let positions = self.positions(count).map_err(|partition| AdminError::Refused {
-            operation,
-            code: ErrorCode::UnknownPartition,
-            message: format!(
-                "topic {topic} has {count} partitions, there is no partition {partition}"
-            ),
-        })?;
+        self.look_up().await
+    }
 
-        let Self { router, filter, isolation, start_at, stop_before, refinement, limits, .. } =
-            self;
-        let preferred = filter.key.as_ref().map(|key| partition_of_key(key, count));
-        let preferred = preferred.and_then(|it| i32::try_from(it).ok()).map(PartitionIndex::new);
-        let query = Query {
-            router,
-            topic,
-            topic_id,
-            filter,
-            isolation,
-            start_at,
-            stop_before,
-            refinement,
-            ranges: Mutex::default(),
-        };
-        // After a failure each partition resolves its own range, so only unavailable partitions
-        // fail.
-        let led: Vec<_> =
-            positions.iter().copied().filter(|it| query.leader(it.0).is_some()).collect();
-        drop(timeout(RESOLVE_MAX, query.resolve(&led)).await);
-        Ok(Search::new(query, Plan::new(positions, preferred, limits)))
+    fn look_up(self) -> BoxFuture<'static, Result<Search, AdminError>> {
+        Box::pin(async move {
+            let topic = TopicName::new(&self.topic).map_err(ConfigError::from)?;
+            self.filter.check().map_err(ConfigError::from)?;
+            let operation = format!("search topic {topic}");
+            let (topic_id, count) = self.describe(&operation).await?;
+            if let Some(other) = self.cursor.as_ref().and_then(|cursor| cursor.topic)
+                && other != topic_id
+            {
+                let message = format!(
+                    "the cursor belongs to the topic with the id {other}, but {topic} has the id \
+                     {topic_id}; search without the cursor"
+                );
+                return Err(AdminError::Refused {
+                    operation,
+                    code: ErrorCode::InvalidRequest,
+                    message,
+                });
+            }
+            let positions = self.positions(count).map_err(|partition| AdminError::Refused {
+                operation,
+                code: ErrorCode::UnknownPartition,
+                message: format!(
+                    "topic {topic} has {count} partitions, there is no partition {partition}"
+                ),
+            })?;
+
+            let Self {
+                router, filter, isolation, start_at, stop_before, refinement, limits, ..
+            } = self;
+            let preferred = filter.key.as_ref().map(|key| partition_of_key(key, count));
+            let preferred =
+                preferred.and_then(|it| i32::try_from(it).ok()).map(PartitionIndex::new);
+            let query = Query {
+                router,
+                topic,
+                topic_id,
+                filter,
+                isolation,
+                start_at,
+                stop_before,
+                refinement,
+                ranges: Mutex::default(),
+            };
+            // After a failure each partition resolves its own range, so only unavailable partitions
+            // fail.
+            let led: Vec<_> =
+                positions.iter().copied().filter(|it| query.leader(it.0).is_some()).collect();
+            drop(timeout(RESOLVE_MAX, query.resolve(&led)).await);
+            Ok(Search::new(query, Plan::new(positions, preferred, limits)))
+        })
     }
 
     /// The topic's id and its number of partitions. Cached metadata might lack a new partition,

@@ -17,11 +17,11 @@ use crate::consumer::{PartitionRange, RangeLookup, StartAt};
 use crate::error::AdminError;
 use crate::metadata::Topic;
 use crate::pool::Lane;
-use crate::router::Router;
+use crate::router::{Route, Router};
 
 /// Large responses must not delay a producer's acknowledgements, and a leader that searches for a
 /// second is not suspected of having failed.
-const ROUTE: (Lane, Duration) = (Lane::Fetch, Duration::from_secs(1));
+const ROUTE: Route = Route { lane: Lane::Fetch, wait_max: Duration::from_secs(1) };
 
 /// The parts of the requests that stay the same during a search.
 #[derive(Debug)]

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use thalweg_protocol::batch::control::Marker;
 use thalweg_protocol::native::{
     EndTransactionRequest, InitProducerRequest, Request, TransactionalWriter,
@@ -49,26 +50,30 @@ impl Coordinator {
 
     /// Gets a new epoch, and aborts the open transaction. The first call fences earlier producers.
     /// Later calls name the pair, so they are refused if another producer has fenced this one.
-    pub(super) async fn init(&mut self) -> Result<(), AdminError> {
-        let request = InitProducerRequest {
-            transactional_id: Some(self.id.clone()),
-            producer: self.pair.id,
-            epoch: self.pair.epoch,
-            transaction_timeout_ms: millis(self.timeout),
-        };
-        let response = self.ask("get an epoch for transactions", &request).await?;
-        self.pair = ProducerPair { id: response.producer, epoch: response.epoch };
-        Ok(())
+    pub(super) fn init(&mut self) -> BoxFuture<'_, Result<(), AdminError>> {
+        Box::pin(async move {
+            let request = InitProducerRequest {
+                transactional_id: Some(self.id.clone()),
+                producer: self.pair.id,
+                epoch: self.pair.epoch,
+                transaction_timeout_ms: millis(self.timeout),
+            };
+            let response = self.ask("get an epoch for transactions", &request).await?;
+            self.pair = ProducerPair { id: response.producer, epoch: response.epoch };
+            Ok(())
+        })
     }
 
     /// Ends the open transaction, and gets the epoch of the next one.
-    pub(super) async fn end(&mut self, outcome: Marker) -> Result<(), AdminError> {
-        let commit = outcome == Marker::Commit;
-        let operation = if commit { "commit a transaction" } else { "abort a transaction" };
-        let request = EndTransactionRequest { writer: self.writer(), commit };
-        let response = self.ask(operation, &request).await?;
-        self.pair = ProducerPair { id: response.producer, epoch: response.epoch };
-        Ok(())
+    pub(super) fn end(&mut self, outcome: Marker) -> BoxFuture<'_, Result<(), AdminError>> {
+        Box::pin(async move {
+            let commit = outcome == Marker::Commit;
+            let operation = if commit { "commit a transaction" } else { "abort a transaction" };
+            let request = EndTransactionRequest { writer: self.writer(), commit };
+            let response = self.ask(operation, &request).await?;
+            self.pair = ProducerPair { id: response.producer, epoch: response.epoch };
+            Ok(())
+        })
     }
 
     async fn ask<R: Request + Sync>(

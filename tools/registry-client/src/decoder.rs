@@ -26,7 +26,7 @@ use tokio::time::{Instant, timeout};
 use crate::cache::{Cache, KeyKind, Named};
 use crate::document::Part;
 use crate::error::{DecodeError, RegistryError};
-use crate::registry::Registry;
+use crate::registry::{BoxFuture, Registry};
 use crate::remote::{OptionsError, RegistryOptions};
 
 /// The longest wait for a schema with all its references.
@@ -305,28 +305,31 @@ impl Shared {
         if let Some(known) = self.cached(named) {
             return known;
         }
-        // Boxed, so that the rare fetch does not enlarge the future of every record.
-        timeout(FETCH_MAX, Box::pin(self.load(named))).await.unwrap_or_else(|_elapsed| {
+        timeout(FETCH_MAX, self.load(named)).await.unwrap_or_else(|_elapsed| {
             let cause = format!("{}: no response within {FETCH_MAX:?}", self.registry);
             Err(self.failed(named, DecodeError::Unavailable { cause }))
         })
     }
 
-    async fn load(&self, named: &Named) -> Result<Arc<Schema>, DecodeError> {
-        let _fetching = self.fetching.lock().await;
-        if let Some(known) = self.cached(named) {
-            return known;
-        }
-        let id = named.schema;
-        let source = self.fetch(named).await.map_err(|error| {
-            self.failed(named, DecodeError::of(id, &error, self.registry.is_of_cluster()))
-        })?;
-        let bytes = source.bytes();
-        let schema = Schema::compile(source).await.map(Arc::new);
-        let schema = schema
-            .map_err(|cause| self.failed(named, DecodeError::BadSchema { schema: id, cause }))?;
-        self.cache().insert(named.clone(), Arc::clone(&schema), bytes);
-        Ok(schema)
+    /// Boxed, so that the rare fetch does not enlarge the future of every record.
+    fn load<'a>(&'a self, named: &'a Named) -> BoxFuture<'a, Result<Arc<Schema>, DecodeError>> {
+        Box::pin(async move {
+            let _fetching = self.fetching.lock().await;
+            if let Some(known) = self.cached(named) {
+                return known;
+            }
+            let id = named.schema;
+            let source = self.fetch(named).await.map_err(|error| {
+                self.failed(named, DecodeError::of(id, &error, self.registry.is_of_cluster()))
+            })?;
+            let bytes = source.bytes();
+            let schema = Schema::compile(source).await.map(Arc::new);
+            let schema = schema.map_err(|cause| {
+                self.failed(named, DecodeError::BadSchema { schema: id, cause })
+            })?;
+            self.cache().insert(named.clone(), Arc::clone(&schema), bytes);
+            Ok(schema)
+        })
     }
 
     async fn fetch(&self, Named { schema, owner }: &Named) -> Result<Source, RegistryError> {

@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeSet, HashSet};
 use std::fmt;
+use std::pin::Pin;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -17,6 +18,8 @@ use tokio::time::timeout;
 use crate::document::{Document, Part, Version, VersionName, escaped, split_context};
 use crate::error::RegistryError;
 use crate::remote::{OptionsError, RegistryOptions, Remote};
+
+pub(crate) type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 
 /// The longest wait of work that may turn out not to need the registry.
 const PROBE_MAX: Duration = Duration::from_secs(2);
@@ -104,18 +107,32 @@ impl Registry {
         path: &str,
         body: Bytes,
     ) -> Result<T, RegistryError> {
-        // Boxed, so that the futures of all callers stay small.
-        let (body, url) = match &self.0 {
-            Backend::Cluster(admin) => (Box::pin(call(admin, method, path, body)).await?, ""),
-            Backend::Remote(remote) => {
-                assert_eq!(method, "GET", "another registry is only read");
-                (Box::pin(remote.get(path)).await?, remote.url.as_str())
-            }
+        let body = self.exchange(method, path, body).await?;
+        let url = match &self.0 {
+            Backend::Cluster(_) => "",
+            Backend::Remote(remote) => remote.url.as_str(),
         };
         serde_json::from_slice(&body).map_err(|error| {
             let problem = "did not return a schema registry's JSON";
             RegistryError::Unexpected(format!("{url}{path} {problem}: {}", cause(error)))
         })
+    }
+
+    /// Returns the body of the response. Boxed, so that the futures of all callers stay small, and
+    /// only this package compiles the call.
+    fn exchange<'a>(
+        &'a self,
+        method: &'a str,
+        path: &'a str,
+        body: Bytes,
+    ) -> BoxFuture<'a, Result<Bytes, RegistryError>> {
+        match &self.0 {
+            Backend::Cluster(admin) => Box::pin(call(admin, method, path, body)),
+            Backend::Remote(remote) => {
+                assert_eq!(method, "GET", "another registry is only read");
+                Box::pin(remote.get(path))
+            }
+        }
     }
 
     /// False if this is the cluster's registry, and it is known to have no schema that the client

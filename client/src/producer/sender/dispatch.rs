@@ -15,7 +15,7 @@ use super::super::sequence::{BatchId, Identity};
 use super::broker::{InflightRequest, RequestBatch};
 use super::{Event, PartitionQueue, Sender};
 use crate::clock::{Instant, now};
-use crate::connection::Connection;
+use crate::connection::{Body, Connection};
 use crate::error::CallError;
 use crate::pool::Lane;
 
@@ -336,7 +336,7 @@ impl Sender {
                 let address = address.clone();
                 self.events.push(Box::pin(async move {
                     let answer = if answered {
-                        pending.await.map(Some)
+                        pending.body().await.and_then(Body::decode::<ProduceRequest>).map(Some)
                     } else {
                         pending.written().await.map(|()| None)
                     };

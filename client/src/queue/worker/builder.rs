@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use thalweg_protocol::{MemberEpoch, MemberId};
 use tokio::sync::mpsc;
 
@@ -61,15 +62,21 @@ impl WorkerBuilder {
 
     /// Joins the queue, and starts to lock jobs. Fails if the queue does not exist.
     pub async fn build(self) -> Result<Worker, AdminError> {
-        let Self { queue, options } = self;
-        in_range("concurrency", options.concurrency as u64, 1, CONCURRENCY_MAX)?;
-        duration("renew_for", options.renew_for, 0)?;
-        let member = MemberId::from_bytes(fastrand::u128(..).to_be_bytes()).to_string();
-        let membership = queue.heartbeat(&member, MemberEpoch::JOIN).await?;
-        // The concurrency bounds both channels.
-        let (sender, jobs) = mpsc::unbounded_channel();
-        let (decisions, decided) = mpsc::unbounded_channel();
-        let driver = Driver::new(Arc::new(queue), member.clone(), options, sender, decisions);
-        Ok(Worker { jobs, member, driver: tokio::spawn(driver.run(membership, decided)) })
+        self.join().await
+    }
+
+    fn join(self) -> BoxFuture<'static, Result<Worker, AdminError>> {
+        Box::pin(async move {
+            let Self { queue, options } = self;
+            in_range("concurrency", options.concurrency as u64, 1, CONCURRENCY_MAX)?;
+            duration("renew_for", options.renew_for, 0)?;
+            let member = MemberId::from_bytes(fastrand::u128(..).to_be_bytes()).to_string();
+            let membership = queue.heartbeat(&member, MemberEpoch::JOIN).await?;
+            // The concurrency bounds both channels.
+            let (sender, jobs) = mpsc::unbounded_channel();
+            let (decisions, decided) = mpsc::unbounded_channel();
+            let driver = Driver::new(Arc::new(queue), member.clone(), options, sender, decisions);
+            Ok(Worker { jobs, member, driver: tokio::spawn(driver.run(membership, decided)) })
+        })
     }
 }
