@@ -28,6 +28,23 @@ const LAYERS: &[(&str, Layers)] = &[
     ("broker/tiering/src/", &["store", "backend objects", "cache"]),
     ("broker/partition/src/", &["state disk", "driver", "background"]),
     ("broker/src/", &["tiering", "replication coordinator", "queues", "api", "frontend", "server"]),
+    (
+        "client/src/",
+        &[
+            "attendance auth latency record system",
+            "clock error",
+            "connection_events metadata retry",
+            "tls",
+            "config",
+            "connection",
+            "pool",
+            "router",
+            "client",
+            "consumer producer",
+            "admin search transaction",
+            "queue",
+        ],
+    ),
 ];
 
 /// Finds uses of the same or a higher layer.
@@ -60,7 +77,11 @@ fn order_in(folder: &str, layers: Layers, files: &[Source]) -> Vec<String> {
     let mut complaints = Vec::new();
     for file in files.iter().filter(|file| !file.is_test()) {
         let Some(inside) = file.path.strip_prefix(folder) else { continue };
-        let Some((module, _)) = inside.split_once('/') else { continue };
+        let module = inside.split(['/', '.']).next().unwrap_or(inside);
+        // Every folder needs a layer. A file beside the folders is checked if it has one.
+        if !inside.contains('/') && layer(module).is_none() {
+            continue;
+        }
         let Some(from) = layer(module) else {
             complaints.push(format!("{}: module {module} is in no layer", file.path));
             continue;
@@ -151,6 +172,14 @@ fn storage_modules_use_lower_layers_only() {
     let up = Source::sample("broker/storage/src/segment/a.rs", "use crate::log::Log;");
     let down = Source::sample("broker/storage/src/log/a.rs", "use crate::segment::Segment;");
     assert_eq!(layer_order(&[up, down]).len(), 1);
+}
+
+#[test]
+fn file_beside_the_folders_uses_lower_layers_only() {
+    let up = Source::sample("client/src/client.rs", "use crate::admin::Admin;");
+    let down = Source::sample("client/src/admin.rs", "use crate::client::Client;");
+    let root = Source::sample("client/src/lib.rs", "pub use crate::admin::Admin;");
+    assert_eq!(layer_order(&[up, down, root]).len(), 1);
 }
 
 #[test]
