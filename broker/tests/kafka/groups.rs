@@ -234,10 +234,9 @@ async fn members_join_again_when_another_one_comes() {
     let (leader, follower) = within(async { tokio::join!(rejoin, second.join()) }).await;
     assert_eq!((leader.generation_id, leader.members.len()), (follower.generation_id, 2));
     assert!(follower.members.is_empty(), "only the leader assigns");
-    let (ids, other) = ((leader.member_id, follower.member_id), async {
-        // The follower waits for the leader.
-        second.sync(&[]).await
-    });
+    let ids = (leader.member_id, follower.member_id);
+    // The follower waits for the leader.
+    let other = async { second.sync(&[]).await };
     let assigns = async { first.sync(&[(&ids.0, b"one"), (&ids.1, b"two")]).await };
     let (other, own) = within(async { tokio::join!(other, assigns) }).await;
     assert_eq!((own.1, other.1), ("one".into(), "two".into()));

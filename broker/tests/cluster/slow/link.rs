@@ -73,7 +73,8 @@ impl Link {
     fn send(&mut self, bytes: usize) -> (Instant, Instant) {
         let start = self.free_at.map_or_else(Instant::now, |at| at.max(Instant::now()));
         let sent = start + self.per_byte * u32::try_from(bytes).unwrap();
-        (self.free_at, self.bytes) = (Some(sent), self.bytes + bytes);
+        self.free_at = Some(sent);
+        self.bytes += bytes;
         (sent, sent + self.round_trip / 2)
     }
 }

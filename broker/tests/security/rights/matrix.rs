@@ -202,7 +202,8 @@ impl Check<'_> {
         if self.row.refusal != Refusal::Always {
             self.check_prediction(case, false).await;
         }
-        let (before, names) = (self.state().await, self.names.clone());
+        let before = self.state().await;
+        let names = self.names.clone();
         for version in self.row.versions.clone() {
             let response = self.send(&names, version).await;
             let place =

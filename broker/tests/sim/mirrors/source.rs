@@ -170,7 +170,8 @@ impl SourceLog {
     pub fn delete_below(&mut self, before: i64) {
         let before = before.clamp(self.start, self.end());
         (self.start..before).for_each(|offset| self.remove(offset));
-        (self.start, self.start_max) = (before, self.start_max.max(before));
+        self.start = before;
+        self.start_max = self.start_max.max(before);
         self.batches.retain(|batch| batch.header.next_offset().get() > before);
     }
 

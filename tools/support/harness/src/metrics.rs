@@ -41,7 +41,7 @@ impl Metrics {
             };
             let start = format!("{label}=\"");
             let found =
-                labels.split(',').find_map(|it| it.trim_end_matches('}').strip_prefix(&start));
+                labels.split(',').find_map(|pair| pair.trim_end_matches('}').strip_prefix(&start));
             if let Some(found) = found {
                 *sums.entry(found.trim_end_matches('"').to_owned()).or_default() += value;
             }

@@ -169,8 +169,10 @@ impl Line {
             // The lookup can take 100 ms, and must not hold up the connections between healthy
             // brokers.
             let pid = block_in_place(|| process_of_connection(from, to, &pids));
-            let index =
-                state.brokers.iter().position(|it| it.is_some_and(|it| Some(it.pid) == pid));
+            let index = state
+                .brokers
+                .iter()
+                .position(|slot| slot.is_some_and(|broker| Some(broker.pid) == pid));
             index.map_or(Peer::Client, Peer::Broker)
         })
     }

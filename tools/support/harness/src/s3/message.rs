@@ -34,8 +34,9 @@ impl Request {
         let is_for_proxy = after_scheme.is_some();
         let (path, query) = target.split_once('?').unwrap_or((target, ""));
         let pairs = query.split('&').filter_map(|pair| pair.split_once('='));
-        let query =
-            pairs.map(|(name, it)| (name.to_owned(), decode(&it.replace('+', " ")))).collect();
+        let query = pairs
+            .map(|(name, value)| (name.to_owned(), decode(&value.replace('+', " "))))
+            .collect();
         let length = headers.get("content-length").and_then(|it| it.parse().ok()).unwrap_or(0);
         let mut body = Vec::new();
         if stream.take(length).read_to_end(&mut body)? as u64 != length {

@@ -155,8 +155,9 @@ impl Shared {
         let (state, _) = self.changed.wait_timeout_while(state, delay, |it| !it.is_stopped).ok()?;
         let hangs = |state: &mut State| state.fault == Fault::Hang && !state.is_stopped;
         let mut state = self.changed.wait_while(state, hangs).ok().filter(|it| !it.is_stopped)?;
-        let is_known =
-            request.header("authorization").is_some_and(|it| it.contains("Credential=mock-id/"));
+        let is_known = request
+            .header("authorization")
+            .is_some_and(|value| value.contains("Credential=mock-id/"));
         let has_checksum = request.header("x-amz-checksum-sha256").is_some();
         Some(match state.fault {
             _ if !is_known => Response::error(403, "InvalidAccessKeyId"),

@@ -12,5 +12,5 @@ pub fn describe(broker: &Broker, group: &str) -> Value {
 /// The owner of each partition, or `None` for a partition without one.
 pub fn owners(described: &Value) -> Vec<Option<String>> {
     let partitions = described["partitions"].as_array().unwrap();
-    partitions.iter().map(|it| it["owner"].as_str().map(str::to_owned)).collect()
+    partitions.iter().map(|partition| partition["owner"].as_str().map(str::to_owned)).collect()
 }
