@@ -50,8 +50,10 @@ pub(crate) async fn guard_changes(
     }
     let (mut parts, body) = request.into_parts();
     let caller = Caller::from_request_parts(&mut parts, &web).await?;
-    let address =
-        parts.extensions.get::<Connection>().map(|it| tracing::field::display(it.address));
+    let address = parts
+        .extensions
+        .get::<Connection>()
+        .map(|connection| tracing::field::display(connection.address));
     // Before the change, which goes on if the caller disconnects. Without the query, which may hold
     // a record's key.
     let user = caller.user();

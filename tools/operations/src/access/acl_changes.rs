@@ -21,8 +21,9 @@ pub async fn remove_acls(
     let mut acls = Vec::new();
     for acl in named {
         // Kafka's tools may have stored another spelling of the address.
-        let is_same = |it: &&Acl| {
-            it.address() == acl.address() && **it == Acl { host: it.host.clone(), ..acl.clone() }
+        let is_same = |other: &&Acl| {
+            other.address() == acl.address()
+                && **other == Acl { host: other.host.clone(), ..acl.clone() }
         };
         let stored: Vec<Acl> = has.iter().filter(is_same).cloned().collect();
         if stored.is_empty() {

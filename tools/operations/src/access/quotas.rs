@@ -119,8 +119,8 @@ pub async fn remove_quotas(
     only: &[Limit],
 ) -> Result<Warned<Vec<Quota>>, Failure> {
     let mut quotas = admin.list_quotas().await?;
-    quotas.retain(|it| {
-        it.entity == *entity && (only.is_empty() || only.contains(&Limit::of(it.key)))
+    quotas.retain(|quota| {
+        quota.entity == *entity && (only.is_empty() || only.contains(&Limit::of(quota.key)))
     });
     if quotas.is_empty() {
         return Err(Failure::new(
@@ -130,6 +130,7 @@ pub async fn remove_quotas(
             ),
         ));
     }
-    let removal = |it: &Quota| AccessChange::RemoveQuota { entity: entity.clone(), key: it.key };
+    let removal =
+        |quota: &Quota| AccessChange::RemoveQuota { entity: entity.clone(), key: quota.key };
     alter(admin, quotas.iter().map(removal).collect(), quotas).await
 }

@@ -38,7 +38,9 @@ impl Roles {
         ];
         let mut acls = Vec::new();
         for (operation, resource, names) in named {
-            acls.extend(names.iter().map(|it| Acl::allow(user, operation, pattern(resource, it))));
+            acls.extend(
+                names.iter().map(|name| Acl::allow(user, operation, pattern(resource, name))),
+            );
         }
         for (is_given, operation) in [(self.monitor, Describe), (self.admin, All)] {
             if is_given {
@@ -83,7 +85,7 @@ impl Roles {
             return Err(missing.clone());
         }
         let remaining =
-            has.iter().filter(|it| it.permission == Permission::Allow && !main.contains(it));
+            has.iter().filter(|acl| acl.permission == Permission::Allow && !main.contains(acl));
         let remaining: Vec<&Acl> = remaining.collect();
         let is_unneeded =
             |acl: &Acl| has.contains(acl) && !remaining.iter().any(|it| needs(it, acl));
@@ -198,7 +200,7 @@ mod tests {
     fn roles_expand_to_plain_acls() {
         let acls = roles("--write orders --read pay.*").granted("ada");
         let acls: Vec<String> =
-            acls.iter().map(|it| it.to_string().replace("allow user \"ada\" to ", "")).collect();
+            acls.iter().map(|acl| acl.to_string().replace("allow user \"ada\" to ", "")).collect();
         let expected = [
             r#"write topic "orders""#,
             r#"create topic "orders""#,

@@ -65,7 +65,7 @@ pub async fn describe_broker(admin: &Admin, id: i32) -> Result<BrokerDescription
         problem: inspection
             .state(broker)
             .problem(broker)
-            .map(|it| ShownProblem::from(it).to_string()),
+            .map(|problem| ShownProblem::from(problem).to_string()),
         status,
         settings_error: settings.as_ref().err().cloned(),
         settings: settings.into_iter().flatten().map(shown).collect(),

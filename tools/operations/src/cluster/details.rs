@@ -22,16 +22,17 @@ fn leaderless(topics: &[DescribedTopic]) -> Vec<String> {
     let partitions =
         topics.iter().flat_map(|topic| topic.partitions.iter().map(move |it| (topic, it)));
     let leaderless = partitions.filter(|(_, it)| it.leader == BrokerId::NONE);
-    let named = leaderless.map(|(topic, it)| {
-        let replicas: Vec<String> = it.replicas.iter().map(ToString::to_string).collect();
-        format!("{}:{} (replicas on {})", topic.name, it.partition, replicas.join(", "))
+    let named = leaderless.map(|(topic, partition)| {
+        let replicas: Vec<String> = partition.replicas.iter().map(ToString::to_string).collect();
+        format!("{}:{} (replicas on {})", topic.name, partition.partition, replicas.join(", "))
     });
     named.collect()
 }
 
 fn lines(leaderless: &[String]) -> Vec<String> {
     let named = leaderless.iter().take(NAMED_MAX);
-    let mut lines: Vec<String> = named.map(|it| format!("  without a leader: {it}")).collect();
+    let mut lines: Vec<String> =
+        named.map(|partition| format!("  without a leader: {partition}")).collect();
     if let Some(more @ 1..) = leaderless.len().checked_sub(NAMED_MAX) {
         lines.push(format!("  and {more} more: `thalweg topic describe TOPIC` shows them"));
     }

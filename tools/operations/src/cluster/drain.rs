@@ -56,10 +56,10 @@ pub async fn check_drain(admin: &Admin, broker: BrokerId) -> Result<(), Failure>
 
 fn placements(topics: &[DescribedTopic]) -> Vec<Placement<'_>> {
     let all = topics.iter().flat_map(|topic| topic.partitions.iter().map(move |it| (topic, it)));
-    let placements = all.map(|(topic, it)| Placement {
-        partition: (&topic.name, it.partition.get()),
-        brokers: it.moving.as_ref().map_or(&it.replicas, |moving| &moving.to),
-        bytes: u64::try_from(it.log_bytes).unwrap_or(0),
+    let placements = all.map(|(topic, partition)| Placement {
+        partition: (&topic.name, partition.partition.get()),
+        brokers: partition.moving.as_ref().map_or(&partition.replicas, |moving| &moving.to),
+        bytes: u64::try_from(partition.log_bytes).unwrap_or(0),
     });
     placements.collect()
 }
@@ -67,10 +67,10 @@ fn placements(topics: &[DescribedTopic]) -> Vec<Placement<'_>> {
 /// The bytes until all log directories are read-only. A reserve that cannot be read counts as 0.
 async fn writable(admin: &Admin, broker: &DescribedBroker) -> u64 {
     let settings = admin.broker_settings(broker).await.unwrap_or_default();
-    let reserve = settings.iter().find(|it| it.key == "storage.free_bytes_min");
+    let reserve = settings.iter().find(|setting| setting.key == "storage.free_bytes_min");
     let reserve = reserve.and_then(|it| it.value.parse().ok()).map_or(0, ByteSize::bytes);
     let online = broker.directories.iter().filter(|it| it.state == "online");
-    online.map(|it| it.free_bytes.saturating_sub(reserve)).sum()
+    online.map(|directory| directory.free_bytes.saturating_sub(reserve)).sum()
 }
 
 fn room_for_replicas(log_bytes: u64, writable_bytes: u64) -> u64 {

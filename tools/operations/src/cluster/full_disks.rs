@@ -36,7 +36,8 @@ impl FullDisks {
             && let Ok(topic) = admin.describe_topic_metadata(topic).await
         {
             let partitions = &topic.partitions;
-            full.brokers.retain(|it| partitions.iter().any(|one| one.replicas.contains(&it.id)));
+            full.brokers
+                .retain(|broker| partitions.iter().any(|one| one.replicas.contains(&broker.id)));
         }
         full
     }
@@ -76,6 +77,6 @@ impl FullDisks {
 
     fn has_no_more_space(&self, before: &DescribedDirectory) -> bool {
         let mut full = self.brokers.iter().flat_map(full_directories);
-        full.any(|it| it.id == before.id && it.free_bytes < before.free_bytes + FREED_BYTES_MIN)
+        full.any(|now| now.id == before.id && now.free_bytes < before.free_bytes + FREED_BYTES_MIN)
     }
 }

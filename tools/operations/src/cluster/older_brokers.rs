@@ -34,7 +34,9 @@ fn offline_replicas(health: &Health, offline: &[OfflineReplica]) -> Vec<Problem>
     }
     let problems = by_broker.into_iter().filter_map(|(broker, replicas)| {
         let count = values::count(replicas.len(), "replica");
-        let names = values::partitions(replicas.iter().map(|it| (&*it.topic, it.partition.get())));
+        let names = values::partitions(
+            replicas.iter().map(|replica| (&*replica.topic, replica.partition.get())),
+        );
         let reason = &replicas.first()?.reason;
         let message = format!("{count} offline on broker {broker}: {names}: {reason}");
         let topics: BTreeSet<_> = replicas.iter().map(|replica| replica.topic.clone()).collect();
@@ -45,7 +47,8 @@ fn offline_replicas(health: &Health, offline: &[OfflineReplica]) -> Vec<Problem>
 }
 
 fn single_replicas(topics: Vec<TopicListing>) -> Option<Problem> {
-    let single = topics.into_iter().filter(|it| it.replication_factor == 1 && !it.internal);
+    let single =
+        topics.into_iter().filter(|topic| topic.replication_factor == 1 && !topic.internal);
     let single: Vec<_> = single.map(|topic| topic.name).collect();
     if single.is_empty() {
         return None;

@@ -112,7 +112,11 @@ impl ClusterStatus {
             balance: moves.and_then(|it| it.balance.clone()),
             partitions_moving: moves.map(|it| it.moves.len()),
             balancer: moves.and_then(|it| it.balancer.as_ref()).map(ShownBalancer::of),
-            brokers: cluster.brokers.iter().map(|it| BrokerStatus::of(it, inspection)).collect(),
+            brokers: cluster
+                .brokers
+                .iter()
+                .map(|broker| BrokerStatus::of(broker, inspection))
+                .collect(),
             behind: behind.clone(),
             differing_defaults: health.messages(ProblemKind::DefaultsDiffer),
             health: health.clone(),

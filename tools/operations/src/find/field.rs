@@ -119,7 +119,7 @@ fn check_unquoted(operator: Operator, value: &str) -> Result<&str, String> {
         );
     }
     let digits = value.trim_matches(|it: char| !it.is_ascii_digit());
-    let is_numeric = digits.chars().all(|it| it.is_ascii_digit() || ".,_ ".contains(it));
+    let is_numeric = digits.chars().all(|sign| sign.is_ascii_digit() || ".,_ ".contains(sign));
     // A letter in front makes a name, such as A7.
     if is_numeric && !value.starts_with(char::is_alphabetic) {
         return Err(format!(

@@ -121,8 +121,10 @@ impl Finder {
     pub fn take_held(&mut self) -> Vec<Hit> {
         let mut hits = std::mem::take(&mut self.held);
         for Hit { record, groups } in &mut hits {
-            *groups =
-                self.groups.as_ref().and_then(|it| it.positions(record.partition, record.offset));
+            *groups = self
+                .groups
+                .as_ref()
+                .and_then(|offsets| offsets.positions(record.partition, record.offset));
         }
         hits
     }

@@ -80,7 +80,8 @@ impl GroupOffsets {
         }
         for topic in group.offsets.iter().filter(|it| it.name == topic) {
             let figures = queue.iter().flatten().filter(|it| it.topic == topic.topic);
-            let ends: BTreeMap<_, _> = figures.map(|it| (it.partition, it.end)).collect();
+            let ends: BTreeMap<_, _> =
+                figures.map(|figures| (figures.partition, figures.end)).collect();
             for offset in &topic.partitions {
                 let committed = offset.committed;
                 // A queue has no figures for a partition whose leader does not answer.

@@ -31,7 +31,8 @@ pub fn parse_offsets(text: &str) -> Result<Offsets, String> {
     let lines = || text.lines().take(LINES_MAX);
     let headline_index = lines().position(|line| headline(&cells(line)).is_some()).unwrap_or(0);
     for (index, line) in lines().enumerate() {
-        let (line, cells) = (line.trim(), cells(line));
+        let cells = cells(line);
+        let line = line.trim();
         // Spreadsheets may end tables with empty rows, and begin files with a line that names the
         // separator.
         if cells.iter().all(|cell| cell.is_empty()) || line.starts_with("sep=") {

@@ -24,7 +24,7 @@ pub struct Lag {
 impl Lag {
     pub fn of(group: &DescribedGroup) -> Self {
         let all: Vec<_> = topics(group).flat_map(|topic| &topic.partitions).collect();
-        let ages = all.iter().map(|it| Some(it.lag_ms).filter(|ms| *ms >= 0));
+        let ages = all.iter().map(|partition| Some(partition.lag_ms).filter(|ms| *ms >= 0));
         let ages: Option<Vec<i64>> = ages.collect();
         Self {
             records: all.iter().map(|it| it.lag_records.max(0)).sum(),

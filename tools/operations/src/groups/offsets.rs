@@ -22,7 +22,9 @@ pub fn committed(group: &DescribedGroup) -> Offsets {
     let mut offsets = Offsets::new();
     for topic in topics(group) {
         let with_offset = topic.partitions.iter().filter(|it| it.committed != Offset::NONE);
-        offsets.extend(with_offset.map(|it| ((topic.name.clone(), it.partition), it.committed)));
+        offsets.extend(
+            with_offset.map(|entry| ((topic.name.clone(), entry.partition), entry.committed)),
+        );
     }
     offsets
 }
@@ -33,5 +35,8 @@ pub async fn offsets(admin: &Admin, group: &str) -> Result<Offsets, Failure> {
         Err(AdminError::Refused { code: ErrorCode::UnknownGroup, .. }) => Vec::new(),
         committed => committed?,
     };
-    Ok(committed.into_iter().map(|it| ((it.topic.to_string(), it.partition), it.offset)).collect())
+    Ok(committed
+        .into_iter()
+        .map(|entry| ((entry.topic.to_string(), entry.partition), entry.offset))
+        .collect())
 }

@@ -71,8 +71,8 @@ pub struct ResetPartition {
 impl ResetPlan {
     /// The new offsets.
     pub fn offsets(&self) -> Offsets {
-        let each = self.partitions.iter().map(|it| {
-            ((it.topic.clone(), PartitionIndex::new(it.partition)), Offset::new(it.after))
+        let each = self.partitions.iter().map(|reset| {
+            ((reset.topic.clone(), PartitionIndex::new(reset.partition)), Offset::new(reset.after))
         });
         each.collect()
     }
@@ -197,7 +197,8 @@ async fn selected(
     }
     if scopes.is_empty() {
         for topic in described.into_iter().flat_map(topics) {
-            selected.extend(topic.partitions.iter().map(|it| (topic.name.clone(), it.partition)));
+            selected
+                .extend(topic.partitions.iter().map(|entry| (topic.name.clone(), entry.partition)));
         }
     }
     if selected.is_empty() {

@@ -50,7 +50,7 @@ impl QueueSettings {
 
     /// The values of [`Self::changed`], by key.
     pub fn changed_values(&self) -> BTreeMap<String, String> {
-        self.changed().map(|it| (it.key.clone(), it.value.clone())).collect()
+        self.changed().map(|setting| (setting.key.clone(), setting.value.clone())).collect()
     }
 
     /// `None` if the queue drops its dead records.

@@ -16,7 +16,7 @@ const DIFFERENCE_MAX_MS: u64 = 5_000;
 pub(crate) fn reference(clocks: &[BrokerClock], controller: BrokerId) -> Option<BrokerClock> {
     let mut sorted = clocks.to_vec();
     sorted.sort_by_key(|clock| clock.ahead_ms);
-    let of_controller = clocks.iter().find(|it| it.broker == controller && clocks.len() <= 2);
+    let of_controller = clocks.iter().find(|clock| clock.broker == controller && clocks.len() <= 2);
     of_controller.or_else(|| sorted.get(sorted.len() / 2)).copied()
 }
 
@@ -54,7 +54,10 @@ mod tests {
         };
         let clocks: Vec<_> = (1..).zip(ahead_ms).map(clock).collect();
         let warnings = problems(&clocks, BrokerId::new(1));
-        warnings.iter().map(|it| it.message.split(':').next().unwrap().to_owned()).collect()
+        warnings
+            .iter()
+            .map(|warning| warning.message.split(':').next().unwrap().to_owned())
+            .collect()
     }
 
     #[test]

@@ -45,6 +45,7 @@ fn shown_defaults(topics: Vec<Vec<DescribedConfig>>) -> Defaults {
             && ![MINIMUM, "durability"].contains(&setting.key.as_str())
     };
     let shown = topics.into_iter().flatten().filter(is_shown);
-    let topics = TopicOverrides::stored(shown.map(|it| (it.key, it.value)).collect());
+    let topics =
+        TopicOverrides::stored(shown.map(|setting| (setting.key, setting.value)).collect());
     Defaults { auto_create_topics: None, topics }
 }

@@ -52,7 +52,9 @@ pub async fn find(survey: &ClusterSurvey) -> Health {
     }
     for state in broker_states(survey) {
         // A silent broker may have been fenced since the survey.
-        let is_down = |it: &Problem| it.is(ProblemKind::BrokerDown) && it.broker == state.broker;
+        let is_down = |problem: &Problem| {
+            problem.is(ProblemKind::BrokerDown) && problem.broker == state.broker
+        };
         if state.is(ProblemKind::BrokerSilent) && problems.iter().any(is_down) {
             continue;
         }
@@ -118,13 +120,16 @@ fn completed(reported: ClusterProblem) -> Problem {
 fn broker_states(survey: &ClusterSurvey) -> Vec<Problem> {
     let brokers = survey.cluster.brokers.iter();
     brokers
-        .filter_map(|it| BrokerState::of(it, !survey.silent.contains(&it.id)).problem(it))
+        .filter_map(|broker| {
+            BrokerState::of(broker, !survey.silent.contains(&broker.id)).problem(broker)
+        })
         .collect()
 }
 
 /// Replaces the entry of the same kind and broker. Returns `better` if there is none.
 fn replace(problems: &mut [Problem], better: Problem) -> Option<Problem> {
-    let is_same = |it: &&mut Problem| it.code == better.code && it.broker == better.broker;
+    let is_same =
+        |problem: &&mut Problem| problem.code == better.code && problem.broker == better.broker;
     let Some(known) = problems.iter_mut().find(is_same) else { return Some(better) };
     *known = better;
     None
@@ -139,5 +144,7 @@ async fn obstacles(survey: &ClusterSurvey) -> Result<Vec<Problem>, AdminError> {
     let balancer = survey.admin.describe_moves().await?.balancer;
     let obstacles = balancer.into_iter().flat_map(|balancer| balancer.obstacles);
     let urgent = obstacles.filter(|obstacle| obstacle.is_urgent);
-    Ok(urgent.map(|it| Problem::new(ProblemKind::BalancerBlocked, it.message)).collect())
+    Ok(urgent
+        .map(|obstacle| Problem::new(ProblemKind::BalancerBlocked, obstacle.message))
+        .collect())
 }

@@ -45,14 +45,14 @@ fn lost_majority(cluster: &ClusterDescription, voters: &VoterAttendance) -> Opti
 
 fn silent_controller(cluster: &ClusterDescription, silent: &[BrokerId]) -> Option<String> {
     let controller = cluster.brokers.iter().find(|it| it.id == cluster.controller);
-    controller.filter(|it| silent.contains(&it.id)).map(|it| {
+    controller.filter(|it| silent.contains(&it.id)).map(|broker| {
         format!(
             "controller {id} DOES NOT ANSWER at {}:{}. Until it is back, or the voters have elected another one, there \
              are no elections and no changes of topics, and writes with acks=all wait where broker {id} is in sync. \
              The states below are the last known ones.\n",
-            it.host,
-            it.port,
-            id = it.id
+            broker.host,
+            broker.port,
+            id = broker.id
         )
     })
 }

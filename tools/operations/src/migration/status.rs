@@ -62,15 +62,16 @@ impl MirrorStatus {
         if silence_ms.is_some() {
             state = state.max(CopyState::Unattended);
         }
-        let lag = |it: &Reported| Some((it.report.source_end? - it.end.get()).max(0));
-        let problems = reports().filter_map(|it| Some((it.state, it.problem.as_ref()?)));
+        let lag = |copy: &Reported| Some((copy.report.source_end? - copy.end.get()).max(0));
+        let problems =
+            reports().filter_map(|report| Some((report.state, report.problem.as_ref()?)));
         Self {
             topic: topic.to_owned(),
             source: source.to_owned(),
             state,
             partitions,
             lag_records: report_age_ms.and_then(|_| reported.iter().map(lag).sum()),
-            lag_ms: reports().map(|it| it.lag_ms + silence_ms.unwrap_or(0)).max(),
+            lag_ms: reports().map(|report| report.lag_ms + silence_ms.unwrap_or(0)).max(),
             remaining_ms: reports()
                 .filter_map(|it| it.remaining_ms)
                 .max()
@@ -85,7 +86,7 @@ impl MirrorStatus {
     /// The state with its figures, as a sentence without a full stop.
     pub fn sentence(&self) -> String {
         let span = |ms: i64| values::span(Duration::from_millis(ms.unsigned_abs()));
-        let lag = self.lag_records.map(|it| format!(", {} behind", values::count(it, "record")));
+        let lag = self.lag_records.map(|lag| format!(", {} behind", values::count(lag, "record")));
         let lag = lag.unwrap_or_default();
         match (self.state, self.remaining_ms, self.report_age_ms) {
             (CopyState::Following, ..) => "It follows its source".to_owned(),
@@ -227,7 +228,10 @@ fn from_reports(
     topic: &DescribedTopic,
     reports: &BTreeMap<(TopicId, PartitionIndex), Reported>,
 ) -> Option<MirrorStatus> {
-    let reported = topic.partitions.iter().filter_map(|it| reports.get(&(topic.id, it.partition)));
+    let reported = topic
+        .partitions
+        .iter()
+        .filter_map(|described| reports.get(&(topic.id, described.partition)));
     let reported: Vec<_> = reported.cloned().collect();
     Some(MirrorStatus::of(&topic.name, mirror_source(topic)?, topic.partitions.len(), &reported))
 }

@@ -82,7 +82,8 @@ impl Diagnosed {
     pub(super) fn of(figures: Group) -> Self {
         let (status, culprit) = decide(&figures);
         let diagnosis = sentence(&figures, status, culprit);
-        let is_culprit = |it: &Followed| culprit.is_some_and(|culprit| std::ptr::eq(it, culprit));
+        let is_culprit =
+            |partition: &Followed| culprit.is_some_and(|culprit| std::ptr::eq(partition, culprit));
         let culprit = figures.partitions.iter().position(is_culprit);
         Self { figures, status, diagnosis, culprit }
     }
@@ -183,7 +184,9 @@ impl Diagnosed {
         let is_explained = |limit: QueueLimit| self.advice() == Some(words(limit).remedy);
         let limits = QueueLimit::ALL.iter().copied().filter(|limit| !is_explained(*limit));
         let mut remarks: Vec<String> = limits
-            .filter_map(|it| Some(format!("{}. {}", limit_sentence(self, it)?, words(it).remedy)))
+            .filter_map(|limit| {
+                Some(format!("{}. {}", limit_sentence(self, limit)?, words(limit).remedy))
+            })
             .collect();
         remarks.extend(self.queue_findings.unwrap_or_default().remarks());
         if self.hidden_topics > 0 && self.status != Status::HiddenTopics {
@@ -203,9 +206,9 @@ fn decide(group: &Group) -> (Status, Option<&Followed>) {
     let partitions: Vec<_> = group.partitions.iter().filter(|it| !it.topic.is_empty()).collect();
     let all = || partitions.iter().copied();
     let lag: i64 = all().map(lag_of).sum();
-    let deleted = all().filter(|it| it.findings.deleted_records > 0);
-    let held = all().filter(|it| it.findings.is_held && !is_recent(it));
-    let stuck = all().filter(|it| it.is_stalled() && !it.findings.is_held);
+    let deleted = all().filter(|partition| partition.findings.deleted_records > 0);
+    let held = all().filter(|partition| partition.findings.is_held && !is_recent(partition));
+    let stuck = all().filter(|partition| partition.is_stalled() && !partition.findings.is_held);
     let is_busy = group.has_readers() && all().any(|it| writes(it) > 0);
     let is_queue = group.queue.is_some();
     let is_drained = group.queue.is_some_and(|it| it.ready == 0);
@@ -239,7 +242,7 @@ fn decide(group: &Group) -> (Status, Option<&Followed>) {
         (Status::StuckPartition, Some(stalest))
     } else if let Some((cause, worst)) = blockage(group, &partitions) {
         (cause, Some(worst))
-    } else if all().all(|it| is_served(it) || is_recent(it)) || is_drained {
+    } else if all().all(|partition| is_served(partition) || is_recent(partition)) || is_drained {
         (Status::KeepingUp, None)
     } else if has_only_locks(group) && group.commits_per_minute == 0 {
         (Status::IdleLocks, None)
@@ -271,11 +274,17 @@ fn is_served(partition: &Followed) -> bool {
 fn blockage<'a>(group: &Group, partitions: &[&'a Followed]) -> Option<(Status, &'a Followed)> {
     let QueueRecords { ready, locked, delayed, dead, .. } = group.queue?;
     let behind_keys: u64 = partitions.iter().map(|it| it.behind_keys).sum();
-    let blocked = |it: &Followed| it.behind_keys + it.queue.map_or(0, |it| it.delayed + it.dead);
+    let blocked = |partition: &Followed| {
+        partition.behind_keys + partition.queue.map_or(0, |jobs| jobs.delayed + jobs.dead)
+    };
     // A working queue always has some records that wait for a moment.
-    let is_lasting =
-        |it: &Followed| !group.has_readers() || it.lag_ms.is_none_or(|ms| ms > RECENT_MS_MAX);
-    let lasting = partitions.iter().copied().filter(|it| blocked(it) > 0 && is_lasting(it));
+    let is_lasting = |partition: &Followed| {
+        !group.has_readers() || partition.lag_ms.is_none_or(|ms| ms > RECENT_MS_MAX)
+    };
+    let lasting = partitions
+        .iter()
+        .copied()
+        .filter(|partition| blocked(partition) > 0 && is_lasting(partition));
     let worst = lasting.max_by_key(|it| blocked(it))?;
     let cause = if dead > 0 && dead >= delayed.max(locked) {
         Status::UnwrittenLetters
@@ -310,7 +319,7 @@ fn is_recent(partition: &Followed) -> bool {
 fn hot<'a>(partitions: &[&'a Followed], lag: i64) -> Option<&'a Followed> {
     let worst = *partitions.iter().max_by_key(|it| lag_of(it))?;
     let siblings = partitions.iter().filter(|it| it.topic == worst.topic);
-    let others = siblings.filter(|it| it.partition != worst.partition);
+    let others = siblings.filter(|sibling| sibling.partition != worst.partition);
     let (count, sum) = others.fold((0, 0), |(count, sum), it| (count + 1, sum + writes(it)));
     let has_most_lag = lag_of(worst) > lag - lag_of(worst);
     (has_most_lag && writes(worst) * count > HOT_FACTOR_MIN * sum).then_some(worst)

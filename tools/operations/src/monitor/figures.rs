@@ -151,7 +151,8 @@ impl Figures {
 
     /// Whether a broker or a partition is visibly unwell.
     pub fn show_trouble(&self) -> bool {
-        let is_unwell = |it: &Broker| it.state != "gone" && it.health.health != "online";
+        let is_unwell =
+            |broker: &Broker| broker.state != "gone" && broker.health.health != "online";
         self.partitions_leaderless + self.partitions_under_replicated > 0
             || self.brokers.iter().any(is_unwell)
     }
@@ -220,7 +221,7 @@ fn topic(it: &DescribedTopic, sample: &Sample, history: &History) -> Topic {
         internal: it.internal,
         is_mirror: mirror_source(it).is_some(),
         is_tiered: is_tiered(it),
-        records: partitions.iter().map(|it| (it.high_watermark - it.log_start).max(0)).sum(),
+        records: partitions.iter().map(|log| (log.high_watermark - log.log_start).max(0)).sum(),
         record_count: RecordCount::of(it),
         log_bytes,
         bytes: log_bytes,

@@ -127,7 +127,8 @@ impl Group {
             .iter()
             .flat_map(|topic| topic.partitions.iter().map(move |offset| (topic, offset)))
             .map(|(topic, offset)| {
-                let figures = queue.and_then(|it| it.partition(topic.topic, offset.partition));
+                let figures =
+                    queue.and_then(|queue| queue.partition(topic.topic, offset.partition));
                 Followed::of(it, topic, offset, figures, holds, history)
             })
             .collect();
@@ -151,7 +152,7 @@ impl Group {
             hidden_topics: queue.map_or(0, |it| it.hidden_topics),
             full_broker: queue.and_then(|it| it.full_broker).map(BrokerId::get),
             is_copied: offsets().next().is_some()
-                && offsets().all(|it| it.leader_epoch == LeaderEpoch::COPIED),
+                && offsets().all(|offset| offset.leader_epoch == LeaderEpoch::COPIED),
             members: it.members.iter().map(Member::of).collect(),
             partitions,
         }
@@ -182,7 +183,9 @@ impl Group {
 
     pub(super) fn limited_by(&self, limit: QueueLimit) -> impl Iterator<Item = &Followed> {
         let has_limit = move |findings: QueueFindings| findings.limit == Some(limit);
-        self.partitions.iter().filter(move |it| it.queue_findings.is_some_and(has_limit))
+        self.partitions
+            .iter()
+            .filter(move |partition| partition.queue_findings.is_some_and(has_limit))
     }
 
     /// The findings of a queue in a few words, for a table; empty if there are none.

@@ -144,7 +144,8 @@ impl History {
         topic: TopicId,
         partition: PartitionIndex,
     ) -> Option<Progress> {
-        let (time, before, now) = self.ends(|it| it.position(group, (topic, partition)))?;
+        let (time, before, now) =
+            self.ends(|snapshot| snapshot.position(group, (topic, partition)))?;
         let written = now.high_watermark - before.high_watermark;
         let growth = now.lag_records - before.lag_records;
         Some(Progress {
@@ -174,7 +175,8 @@ impl History {
     fn ends<T>(&self, value: impl Fn(&CounterSnapshot) -> Option<T>) -> Option<(Duration, T, T)> {
         let newest = self.snapshots.back()?;
         let now = value(newest)?;
-        let (at, before) = self.snapshots.iter().find_map(|it| Some((it.at, value(it)?)))?;
+        let (at, before) =
+            self.snapshots.iter().find_map(|snapshot| Some((snapshot.at, value(snapshot)?)))?;
         (at < newest.at).then(|| (newest.at.saturating_sub(at), before, now))
     }
 }

@@ -101,7 +101,9 @@ async fn sample(
     groups_max: Option<Duration>,
 ) -> Result<Sample, AdminError> {
     let (cluster, silent, admin) = match scope {
-        Scope::Cluster => admin.survey().await.map(|it| (it.cluster, it.silent, it.admin))?,
+        Scope::Cluster => {
+            admin.survey().await.map(|survey| (survey.cluster, survey.silent, survey.admin))?
+        }
         Scope::TopicsAndGroups => (unknown_cluster(), Vec::new(), admin.clone()),
     };
     let is_in_trouble =

@@ -48,12 +48,12 @@ impl QueueRecords {
 
 impl Sum for QueueRecords {
     fn sum<I: Iterator<Item = Self>>(records: I) -> Self {
-        records.fold(Self::default(), |sum, it| Self {
-            ready: sum.ready + it.ready,
-            locked: sum.locked + it.locked,
-            delayed: sum.delayed + it.delayed,
-            waiting: sum.waiting + it.waiting,
-            dead: sum.dead + it.dead,
+        records.fold(Self::default(), |sum, part| Self {
+            ready: sum.ready + part.ready,
+            locked: sum.locked + part.locked,
+            delayed: sum.delayed + part.delayed,
+            waiting: sum.waiting + part.waiting,
+            dead: sum.dead + part.dead,
         })
     }
 }
@@ -89,7 +89,8 @@ impl Queues {
         let mut queues = BTreeMap::new();
         for GroupDetails { group, queue, hidden_topics, .. } in details {
             if let Some(figures) = queue {
-                let partitions = figures.iter().map(|it| ((it.topic, it.partition), *it)).collect();
+                let partitions =
+                    figures.iter().map(|entry| ((entry.topic, entry.partition), *entry)).collect();
                 let is_advancing = group.commits_per_minute > 0;
                 let queue = Queue { partitions, is_advancing, full_broker: None, hidden_topics };
                 queues.insert(group.group.clone(), queue);

@@ -103,13 +103,13 @@ impl Sum for QueueFindings {
         // A pause covers all partitions. The other limits are declared in the order of their
         // gravity.
         let gravity = |limit: &QueueLimit| (*limit == QueueLimit::Paused, *limit);
-        findings.fold(Self::default(), |sum, it| Self {
-            dead_jobs: sum.dead_jobs + it.dead_jobs,
-            lost_jobs: sum.lost_jobs + it.lost_jobs,
-            oldest_due_ms: sum.oldest_due_ms.max(it.oldest_due_ms),
-            limit: sum.limit.into_iter().chain(it.limit).max_by_key(gravity),
-            limited_records: sum.limited_records + it.limited_records,
-            unexamined_records: sum.unexamined_records + it.unexamined_records,
+        findings.fold(Self::default(), |sum, part| Self {
+            dead_jobs: sum.dead_jobs + part.dead_jobs,
+            lost_jobs: sum.lost_jobs + part.lost_jobs,
+            oldest_due_ms: sum.oldest_due_ms.max(part.oldest_due_ms),
+            limit: sum.limit.into_iter().chain(part.limit).max_by_key(gravity),
+            limited_records: sum.limited_records + part.limited_records,
+            unexamined_records: sum.unexamined_records + part.unexamined_records,
         })
     }
 }

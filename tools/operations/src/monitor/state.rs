@@ -78,7 +78,7 @@ impl Monitor {
     fn take(&mut self, mut sample: Sample) {
         self.history.add(&sample);
         let brokers = sample.cluster.brokers.iter();
-        self.brokers.extend(brokers.map(|it| (it.id.get(), it.clone())));
+        self.brokers.extend(brokers.map(|broker| (broker.id.get(), broker.clone())));
         self.groups_unknown = match &sample.groups {
             Err(reason) => vec![format!("groups are not known: {reason}")],
             Ok(_) => unknown::lines(std::mem::take(&mut sample.groups_unknown)),
@@ -89,7 +89,8 @@ impl Monitor {
             self.holds = std::mem::take(&mut sample.holds);
             self.queues = std::mem::take(&mut sample.queues);
         }
-        let diagnosed = |it| Diagnosed::of(Group::of(it, &self.queues, &self.holds, &self.history));
+        let diagnosed =
+            |group| Diagnosed::of(Group::of(group, &self.queues, &self.holds, &self.history));
         let groups = self.groups.iter().map(diagnosed).collect();
         self.figures = Arc::new(Figures::of(&sample, groups, &self.brokers, &self.history));
         self.health.take_if(|health| health.passes() && self.figures.show_trouble());

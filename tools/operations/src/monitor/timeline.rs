@@ -123,7 +123,7 @@ impl Timeline {
     pub fn series(&self, metric: &Metric) -> Series {
         let values = self.values.get(metric);
         let missing = self.times_ms.len() - values.map_or(0, VecDeque::len);
-        let known = values.into_iter().flatten().map(|it| (*it != UNKNOWN).then_some(*it));
+        let known = values.into_iter().flatten().map(|value| (*value != UNKNOWN).then_some(*value));
         let values = std::iter::repeat_n(None, missing).chain(known);
         Series { unit: metric.unit(), points: self.times_ms.iter().copied().zip(values).collect() }
     }

@@ -40,9 +40,11 @@ impl Unknown {
 /// were listed are not missing.
 pub fn by_cause(shards: &[MissingShard], groups: &[DescribedGroup]) -> Vec<Unknown> {
     let shards = shards.iter().map(|it| (Part::Shard, &it.error));
-    let groups = groups.iter().filter_map(|it| Some((Part::Group, it.error.as_ref()?)));
+    let groups = groups.iter().filter_map(|group| Some((Part::Group, group.error.as_ref()?)));
     let mut causes: BTreeMap<(Part, String), Unknown> = BTreeMap::new();
-    for (part, error) in shards.chain(groups.filter(|(_, it)| it.code != ErrorCode::UnknownGroup)) {
+    for (part, error) in
+        shards.chain(groups.filter(|(_, error)| error.code != ErrorCode::UnknownGroup))
+    {
         let alike = error.message.chars().filter(|it| !it.is_ascii_digit()).collect();
         let cause = causes.entry((part, alike)).or_insert_with(|| {
             let reason = error.message.clone();
@@ -55,7 +57,7 @@ pub fn by_cause(shards: &[MissingShard], groups: &[DescribedGroup]) -> Vec<Unkno
 
 /// One line for each of the most frequent causes, then the number of other causes.
 pub(super) fn lines(mut causes: Vec<Unknown>) -> Vec<String> {
-    causes.sort_by_key(|it| (it.part, Reverse(it.count)));
+    causes.sort_by_key(|cause| (cause.part, Reverse(cause.count)));
     if causes.len() <= LINES_MAX {
         return causes.iter().map(Unknown::line).collect();
     }

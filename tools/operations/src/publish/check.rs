@@ -74,8 +74,9 @@ impl TopicRules {
 
     /// A warning if retention may delete the records before they are due.
     pub fn delay_warning(&self, shape: &Shape) -> Option<String> {
-        let retention =
-            self.retention.filter(|it| shape.delay.is_some_and(|delay| delay >= *it))?;
+        let retention = self
+            .retention
+            .filter(|retention| shape.delay.is_some_and(|delay| delay >= *retention))?;
         Some(format!(
             "topic {} keeps records for only {}, so they may be deleted before their delay ends; raise its retention.ms",
             shape.topic,

@@ -109,8 +109,9 @@ impl EncoderCache {
         let id = SchemaId::new(version.id);
         let id = id.ok_or_else(|| unusable(format!("a record cannot name id {}", version.id)))?;
         let mut cached = self.0.lock().await;
-        if let Some(known) =
-            cached.iter().find(|it| (&it.name, it.id, &it.message) == (&name, id, &message))
+        if let Some(known) = cached
+            .iter()
+            .find(|entry| (&entry.name, entry.id, &entry.message) == (&name, id, &message))
         {
             return Ok(Arc::clone(known));
         }

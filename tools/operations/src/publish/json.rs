@@ -72,7 +72,7 @@ pub(super) fn record<'a>(
     let printed: Printed<'_> = serde_json::from_slice(line).map_err(|error| {
         explain(unfinished(line, &error).unwrap_or_else(|| problem(line, &error)))
     })?;
-    let timestamp = printed.timestamp.map(|it| moment(it.get(), printed.offset.is_some()));
+    let timestamp = printed.timestamp.map(|time| moment(time.get(), printed.offset.is_some()));
     let timestamp = timestamp.transpose()?.flatten();
     let is_base64 = printed.encoding == Some(Encoding::Base64);
     let field = |name: &str, shown: Option<&'_ RawValue>, exact: Option<String>| match exact {

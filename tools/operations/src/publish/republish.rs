@@ -78,9 +78,9 @@ async fn copy(
     // Each record is read twice, so that only one record at a time is in memory.
     for &place in &places {
         let check = async { rules.check(&shape, &draft(&read(place).await?)?) };
-        check
-            .await
-            .map_err(|it| it.map_text(|text| format!("nothing was published: {place}: {text}")))?;
+        check.await.map_err(|failure| {
+            failure.map_text(|text| format!("nothing was published: {place}: {text}"))
+        })?;
     }
     let mut copies = Vec::new();
     for &place in &places {

@@ -160,7 +160,8 @@ async fn apply(
 ) -> Result<Warned<QueueDone>, Failure> {
     let start = options.start()?;
     let Before { mut topics, mut settings } = before;
-    let begun = topics.iter().filter(|it| options.from.is_some() && options.topics.contains(*it));
+    let begun =
+        topics.iter().filter(|topic| options.from.is_some() && options.topics.contains(*topic));
     let mut warnings: Vec<_> = begun.map(|topic| kept_offsets_warning(group, topic)).collect();
     topics.extend(options.topics.clone());
     let mut missing = missing_topics(admin, options).await?;

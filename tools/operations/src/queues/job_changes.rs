@@ -168,7 +168,9 @@ async fn change(
         let positions = offsets.into_iter().map(position);
         match outcomes.map_err(Failure::into_text) {
             Ok(outcomes) => jobs.extend(
-                positions.zip(outcomes).map(|(job, it)| action.explain(&sources.group, job, it)),
+                positions
+                    .zip(outcomes)
+                    .map(|(job, outcome)| action.explain(&sources.group, job, outcome)),
             ),
             Err(cause) => jobs.extend(positions.map(|job| {
                 ChangedJob::new(job, "failed", false, &format!("may be changed or not: {cause}"))

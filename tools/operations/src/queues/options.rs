@@ -70,7 +70,10 @@ impl QueueOptions {
             Ok(Some(time.as_millis().to_string()))
         };
         let named = [
-            ("share.ordering", self.ordered.map(|it| if it { "key" } else { "none" }.to_owned())),
+            (
+                "share.ordering",
+                self.ordered.map(|ordered| if ordered { "key" } else { "none" }.to_owned()),
+            ),
             ("share.delivery.count.limit", self.attempts.map(|count| count.to_string())),
             ("share.record.lock.duration.ms", time("lock", self.lock.as_deref())?),
             (BACKOFF, time("backoff", self.backoff.as_deref())?),

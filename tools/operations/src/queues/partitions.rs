@@ -51,8 +51,11 @@ impl Sources {
             let indexes = topic.partitions.iter().map(|offset| offset.partition.get());
             all.extend(indexes.map(|partition| Source { topic: topic.name.clone(), partition }));
         }
-        let is_paused =
-            details.queue.iter().flatten().any(|it| it.limit == Some(QueueLimit::Paused));
+        let is_paused = details
+            .queue
+            .iter()
+            .flatten()
+            .any(|partition| partition.limit == Some(QueueLimit::Paused));
         Ok(Self { group: group.to_owned(), all, hidden_topics: details.hidden_topics, is_paused })
     }
 

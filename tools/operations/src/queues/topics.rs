@@ -55,7 +55,11 @@ pub(super) async fn missing_dead_letter_topic(
         admin.validate_topic(topic()).await.map_err(|error| advise(error.into()))?;
         return Ok(Some((name.to_owned(), topic())));
     };
-    if topic.configs.iter().any(|it| it.key == CLEANUP_POLICY && it.value.contains("compact")) {
+    if topic
+        .configs
+        .iter()
+        .any(|config| config.key == CLEANUP_POLICY && config.value.contains("compact"))
+    {
         return Err(unfit(name, "it is compacted"));
     }
     if mirror_source(&topic).is_some() {

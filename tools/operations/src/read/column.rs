@@ -70,7 +70,7 @@ mod tests {
             br#"{"id":9007199254740993,"a,b":"M\u00fcller","items":[{"n":1.50},{"n":"x"}]}"#;
         let Columns(columns) = r#"id, ["a,b"], items[].n, items[0], missing,"#.parse().unwrap();
         let cells: Vec<_> =
-            columns.iter().map(|it| it.cell(document).unwrap_or_default()).collect();
+            columns.iter().map(|column| column.cell(document).unwrap_or_default()).collect();
         assert_eq!(cells, ["9007199254740993", "Müller", r#"[1.50,"x"]"#, r#"{"n":1.50}"#, ""]);
     }
 }

@@ -54,8 +54,9 @@ impl CsvRows {
         ];
         if self.columns.0.is_empty() {
             let headers = record.headers.iter();
-            let headers: Vec<_> =
-                headers.map(|it| format!("{}={}", it.key_text(), text(it.value))).collect();
+            let headers: Vec<_> = headers
+                .map(|header| format!("{}={}", header.key_text(), text(header.value)))
+                .collect();
             cells.extend([text(value), headers.join("\n").into()]);
         }
         let fields = self.columns.0.iter().map(|column| column.cell(value?));

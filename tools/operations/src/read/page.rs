@@ -89,7 +89,7 @@ pub(super) async fn select(
     let selection = Selection::new(direction, count, request.newest_bytes_max, memory);
     let mut reading = Reading { client, request, tolerance, selection, damaged: Vec::new() };
     let mut next: BTreeMap<_, _> =
-        unread(ranges).map(|it| (it.partition, edge(it, direction))).collect();
+        unread(ranges).map(|range| (range.partition, edge(range, direction))).collect();
     let mut open = candidates(ranges, direction, count);
     let mut reach = i64::try_from(count).unwrap_or(i64::MAX);
     let mut read_whole = Vec::new();
@@ -116,7 +116,7 @@ pub(super) async fn select(
             Direction::Newer => *edge = record.offset.next(),
         });
     }
-    let ends = Positions(ranges.iter().map(|it| (it.partition, it.offsets.end)).collect());
+    let ends = Positions(ranges.iter().map(|range| (range.partition, range.offsets.end)).collect());
     let gaps = [Gap::in_ranges(ranges), damaged].concat();
     let next = (!next.is_empty()).then_some(Positions(next));
     Ok(Page { records, ends, next, gaps, is_cut, memory })
@@ -173,7 +173,7 @@ impl Reading<'_> {
     /// partitions.
     async fn read(&mut self, windows: &[PartitionRange]) -> Result<(), Failure> {
         let ends: BTreeMap<_, _> =
-            windows.iter().map(|it| (it.partition, it.offsets.end)).collect();
+            windows.iter().map(|window| (window.partition, window.offsets.end)).collect();
         self.selection.forget(|partition| ends.contains_key(&partition));
         self.damaged.retain(|gap| !ends.contains_key(&PartitionIndex::new(gap.partition)));
         let mut consumer = self.consumer(windows).await?;

@@ -114,12 +114,14 @@ impl Reader {
     pub fn positions(&self) -> Positions {
         let mut positions = match &self.rest {
             Rest::Consumer(consumer) => {
-                Positions(consumer.lag().iter().map(|it| (it.partition, it.position)).collect())
+                Positions(consumer.lag().iter().map(|lag| (lag.partition, lag.position)).collect())
             }
             Rest::Nothing(ends) => ends.clone(),
         };
         // In reverse, so that the first record of each partition wins.
-        positions.0.extend(self.backlog.iter().rev().map(|it| (it.partition, it.offset)));
+        positions
+            .0
+            .extend(self.backlog.iter().rev().map(|record| (record.partition, record.offset)));
         positions
     }
 }
@@ -153,7 +155,8 @@ async fn consumer(
     }
     // Only a consumer of the whole topic also reads partitions that are added later.
     let mut consumer = builder.topic(topic, StartAt::Latest).build().await?;
-    let starts: BTreeMap<_, _> = ranges.iter().map(|it| (it.partition, start(it))).collect();
+    let starts: BTreeMap<_, _> =
+        ranges.iter().map(|range| (range.partition, start(range))).collect();
     for lag in consumer.lag() {
         let start = starts.get(&lag.partition).copied().unwrap_or(StartAt::Earliest);
         consumer.seek(topic, lag.partition, start).await?;

@@ -162,7 +162,7 @@ impl ReadRequest {
     /// The same for a topic that is described already.
     pub fn check_against(&self, partitions: &[DescribedPartition]) -> Result<(), Failure> {
         let Some(partition) = self.partition else { return self.check_offsets(partitions) };
-        let Some(chosen) = partitions.iter().find(|it| it.partition.get() == partition) else {
+        let Some(chosen) = partitions.iter().find(|log| log.partition.get() == partition) else {
             let topic = &self.topic;
             let last = partitions.len().saturating_sub(1);
             return Err(Failure::new(
@@ -175,11 +175,11 @@ impl ReadRequest {
 
     fn check_offsets(&self, partitions: &[DescribedPartition]) -> Result<(), Failure> {
         let is_missing = |offset: &Offset| {
-            !partitions.iter().any(|it| {
+            !partitions.iter().any(|log| {
                 // A broker without a replica of the partition answers, but does not know the
                 // offsets.
-                it.high_watermark == Offset::NONE
-                    || (it.log_start..=it.high_watermark).contains(offset)
+                log.high_watermark == Offset::NONE
+                    || (log.log_start..=log.high_watermark).contains(offset)
             })
         };
         let from = match self.start {
@@ -192,10 +192,10 @@ impl ReadRequest {
             _ => None,
         };
         let Some(offset) = from.into_iter().chain(until).find(is_missing) else { return Ok(()) };
-        let range = |it: &DescribedPartition| {
+        let range = |log: &DescribedPartition| {
             format!(
                 "partition {} holds offsets {} up to {}",
-                it.partition, it.log_start, it.high_watermark
+                log.partition, log.log_start, log.high_watermark
             )
         };
         let ranges = partitions.iter().map(range).collect::<Vec<_>>().join("; ");

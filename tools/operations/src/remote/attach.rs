@@ -115,18 +115,18 @@ pub async fn attach(admin: &Admin, options: AttachOptions<'_>) -> Result<Attachm
         let described = admin.describe_topic_metadata(SCHEMAS_TOPIC).await;
         described.is_err_and(|error| error.code() == Some(ErrorCode::UnknownTopic))
     };
-    let replaced = effect.replaced.into_iter().map(|it| ReplacedRecords {
-        topic: it.topic,
-        partition: it.partition.get(),
-        start: it.offsets.start.get(),
-        end: it.offsets.end.get(),
+    let replaced = effect.replaced.into_iter().map(|range| ReplacedRecords {
+        topic: range.topic,
+        partition: range.partition.get(),
+        start: range.offsets.start.get(),
+        end: range.offsets.end.get(),
     });
-    let hidden = effect.hidden.into_iter().map(|it| HiddenRecords {
-        topic: it.topic,
-        partition: it.partition.get(),
-        start: it.offsets.start.get(),
-        end: it.offsets.end.get(),
-        cause: it.cause,
+    let hidden = effect.hidden.into_iter().map(|range| HiddenRecords {
+        topic: range.topic,
+        partition: range.partition.get(),
+        start: range.offsets.start.get(),
+        end: range.offsets.end.get(),
+        cause: range.cause,
     });
     let mut warnings = effect.warnings;
     warnings.extend(lacks_schemas.then(|| SCHEMAS_WARNING.to_owned()));
@@ -134,7 +134,9 @@ pub async fn attach(admin: &Admin, options: AttachOptions<'_>) -> Result<Attachm
         dry_run,
         changed: effect.is_changed,
         take_over,
-        catalog: effect.catalog.map(|it| StoreCatalog::new(&it.name, it.time, wall_clock())),
+        catalog: effect
+            .catalog
+            .map(|catalog| StoreCatalog::new(&catalog.name, catalog.time, wall_clock())),
         adopted: effect.is_adopted,
         partitions: effect.partitions,
         created_topics: effect.created_topics,
@@ -164,15 +166,15 @@ impl Attachment {
             None => format!("The cluster continues {partitions} from its own lists of objects."),
         }];
         effects.extend(
-            self.created_topics.iter().map(|it| format!("Topic {it} is created from the catalog.")),
-        );
-        effects.extend(
-            self.skipped_topics
+            self.created_topics
                 .iter()
-                .map(|it| format!("Topic {it} stays deleted here; the store keeps its objects.")),
+                .map(|topic| format!("Topic {topic} is created from the catalog.")),
         );
-        effects.extend(self.replaced.iter().map(|it| {
-            let offsets = offsets_of(&it.topic, it.partition, it.start..it.end);
+        effects.extend(self.skipped_topics.iter().map(|topic| {
+            format!("Topic {topic} stays deleted here; the store keeps its objects.")
+        }));
+        effects.extend(self.replaced.iter().map(|range| {
+            let offsets = offsets_of(&range.topic, range.partition, range.start..range.end);
             format!(
                 "This cluster may lose its own records at {offsets}, and its later records there."
             )

@@ -84,19 +84,22 @@ impl StoreCatalog {
 
 impl StoreStatus {
     fn of(remote: &RemoteStatus, topics: &[DescribedTopic], now: TimestampMs) -> Self {
-        let brokers = remote.brokers.iter().map(|it| StoreOfBroker {
-            broker: it.broker.get(),
-            url: it.url.clone(),
-            state: it.state.clone(),
+        let brokers = remote.brokers.iter().map(|store| StoreOfBroker {
+            broker: store.broker.get(),
+            url: store.url.clone(),
+            state: store.state.clone(),
         });
         let mut status = Self {
             brokers: brokers.collect(),
-            catalog: remote.catalog.as_ref().map(|it| StoreCatalog::new(&it.name, it.time, now)),
-            sweep: remote.sweep.as_ref().map(|it| StoreSweep {
-                age_ms: age_ms(it.time, now),
-                deleted_objects: it.deleted_objects,
-                missing_objects: it.missing_objects,
-                unknown_folders: it.unknown_folders,
+            catalog: remote
+                .catalog
+                .as_ref()
+                .map(|catalog| StoreCatalog::new(&catalog.name, catalog.time, now)),
+            sweep: remote.sweep.as_ref().map(|sweep| StoreSweep {
+                age_ms: age_ms(sweep.time, now),
+                deleted_objects: sweep.deleted_objects,
+                missing_objects: sweep.missing_objects,
+                unknown_folders: sweep.unknown_folders,
             }),
             hold_ms: remote.hold_end.map(|end| age_ms(now, end)).filter(|left| *left > 0),
             topics: Vec::new(),
@@ -127,8 +130,10 @@ impl StoreStatus {
                 "no store is configured; tiered topics need tiering.url on all brokers".to_owned(),
             );
         } else {
-            let problems =
-                remote.brokers.iter().filter_map(|it| Some((it.problem.as_deref()?, it.broker)));
+            let problems = remote
+                .brokers
+                .iter()
+                .filter_map(|store| Some((store.problem.as_deref()?, store.broker)));
             for (problem, brokers) in grouped(problems) {
                 let noun = if brokers.len() == 1 { "broker" } else { "brokers" };
                 self.problems.push(format!("{noun} {}: {problem}", values::brokers(&brokers)));
@@ -148,8 +153,9 @@ impl StoreStatus {
 
     fn judge_sweep(&mut self, remote: &RemoteStatus) {
         let Some(sweep) = &remote.sweep else { return };
-        self.problems
-            .extend(sweep.problem.iter().map(|it| format!("the last sweep is incomplete: {it}")));
+        self.problems.extend(
+            sweep.problem.iter().map(|problem| format!("the last sweep is incomplete: {problem}")),
+        );
         if sweep.missing_objects > 0 {
             self.problems.push(format!(
                 "the store lacks {}: remove any expiry rule of the bucket; `thalweg remote verify` names the objects",
@@ -192,7 +198,7 @@ impl StoreStatus {
             log_bytes: topic
                 .partitions
                 .iter()
-                .filter_map(|it| u64::try_from(it.log_bytes).ok())
+                .filter_map(|partition| u64::try_from(partition.log_bytes).ok())
                 .sum(),
             remote_bytes: remote_bytes.filter(|_| unknown == 0),
             backlog_bytes: led.iter().map(|it| it.backlog_bytes).sum(),
@@ -208,9 +214,9 @@ impl StoreStatus {
             let partitions = values::partitions(failing().map(name_of));
             self.problems.push(format!("the uploads of {partitions} fail: {problem}"));
         }
-        let held = remote.partitions.iter().filter_map(|it| {
-            let (producer, first) = it.open_transaction?;
-            (it.remote_end >= Some(first)).then(|| (producer.get(), name_of(it)))
+        let held = remote.partitions.iter().filter_map(|tiers| {
+            let (producer, first) = tiers.open_transaction?;
+            (tiers.remote_end >= Some(first)).then(|| (producer.get(), name_of(tiers)))
         });
         self.notes.extend(grouped(held).into_iter().map(|(producer, partitions)| {
             format!(

@@ -52,7 +52,8 @@ pub async fn remote_sizes(admin: &Admin, topics: &[DescribedTopic]) -> BTreeMap<
     let size = |topic: &DescribedTopic| {
         let first = all.partition_point(|it| it.topic < topic.name);
         let led = all.get(first..first + topic.partitions.len())?;
-        let bytes = led.iter().map(|it| it.remote_bytes.filter(|_| it.topic == topic.name));
+        let bytes =
+            led.iter().map(|tiers| tiers.remote_bytes.filter(|_| tiers.topic == topic.name));
         Some((topic.name.clone(), bytes.sum::<Option<u64>>()?))
     };
     tiered.into_iter().filter_map(size).collect()
@@ -63,7 +64,7 @@ pub fn is_tiered(topic: &DescribedTopic) -> bool {
 }
 
 pub(super) fn is_on(topic: &DescribedTopic, key: &str) -> bool {
-    topic.configs.iter().any(|it| it.key == key && it.value == "true")
+    topic.configs.iter().any(|config| config.key == key && config.value == "true")
 }
 
 /// Names a range as `offsets 10 to 19 of events:0`.

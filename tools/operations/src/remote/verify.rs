@@ -74,7 +74,7 @@ pub async fn verify(
         None => admin.remote_status().await?.partitions,
     };
     // A topic may have been created since the list of topics.
-    led.retain(|it| topics.binary_search_by(|topic| topic.name.cmp(&it.topic)).is_ok());
+    led.retain(|tiers| topics.binary_search_by(|topic| topic.name.cmp(&tiers.topic)).is_ok());
     let offsets_total = led.iter().map(|it| length(&stored(it))).sum();
     let advance = |offsets| progress(VerifyProgress { offsets, offsets_total });
     let checks = led.iter().map(|partition| verify_partition(admin, partition, records, &advance));
@@ -87,7 +87,7 @@ pub async fn verify(
         all.bytes += part.bytes;
         all.damaged.extend(part.damaged);
     }
-    all.damaged.sort_by_key(|it| (it.topic.clone(), it.partition, it.start));
+    all.damaged.sort_by_key(|object| (object.topic.clone(), object.partition, object.start));
     match catalogs(admin).await {
         Ok(listed) => {
             all.catalogs = Some(listed.catalogs.len());
@@ -105,9 +105,9 @@ pub async fn verify(
 impl Verification {
     /// One sentence for each finding, followed by the remedy for damage.
     pub fn findings(&self) -> Vec<String> {
-        let damaged = self.damaged.iter().map(|it| {
-            let offsets = offsets_of(&it.topic, it.partition, it.start..it.end);
-            format!("{offsets} cannot be read from /{}: {}", it.key, it.problem)
+        let damaged = self.damaged.iter().map(|object| {
+            let offsets = offsets_of(&object.topic, object.partition, object.start..object.end);
+            format!("{offsets} cannot be read from /{}: {}", object.key, object.problem)
         });
         let mut findings: Vec<_> = damaged.collect();
         if !findings.is_empty() {
@@ -126,7 +126,8 @@ impl Verification {
             );
         }
         if !self.unchecked.is_empty() {
-            let partitions = self.unchecked.iter().map(|it| (it.topic.as_str(), it.partition));
+            let partitions =
+                self.unchecked.iter().map(|entry| (entry.topic.as_str(), entry.partition));
             findings.push(format!(
                 "not checked, because no leader has answered: {}; see `thalweg cluster check`",
                 values::partitions(partitions),
@@ -155,12 +156,14 @@ fn unchecked(topics: &[DescribedTopic], led: &[PartitionTiers]) -> Vec<Unchecked
     let all = topics
         .iter()
         .flat_map(|topic| topic.partitions.iter().map(|it| (&topic.name, it.partition)));
-    all.filter(|wanted| led.binary_search_by_key(wanted, |it| (&it.topic, it.partition)).is_err())
-        .map(|(topic, partition)| UncheckedPartition {
-            topic: topic.clone(),
-            partition: partition.get(),
-        })
-        .collect()
+    all.filter(|wanted| {
+        led.binary_search_by_key(wanted, |tiers| (&tiers.topic, tiers.partition)).is_err()
+    })
+    .map(|(topic, partition)| UncheckedPartition {
+        topic: topic.clone(),
+        partition: partition.get(),
+    })
+    .collect()
 }
 
 async fn verify_partition(
@@ -182,13 +185,13 @@ async fn verify_partition(
         rest.start = next;
         found.objects += u64::from(step.objects);
         found.bytes += step.bytes;
-        found.damaged.extend(step.damaged.into_iter().map(|it| DamagedObject {
+        found.damaged.extend(step.damaged.into_iter().map(|object| DamagedObject {
             topic: tiers.topic.clone(),
             partition: tiers.partition.get(),
-            key: it.key,
-            start: it.offsets.start.get(),
-            end: it.offsets.end.get(),
-            problem: it.problem,
+            key: object.key,
+            start: object.offsets.start.get(),
+            end: object.offsets.end.get(),
+            problem: object.problem,
         }));
     }
     Ok(found)

@@ -125,9 +125,10 @@ pub async fn check(registry: &Registry, schemas: &[NewSchema]) -> Result<Vec<Ver
                 let changed = document
                     .references()
                     .iter()
-                    .map(|it| it.target().seen_from(&schema.subject).subject);
-                let changed =
-                    changed.filter(|it| is_listed(it) && !earlier.contains_key(it.as_str()));
+                    .map(|reference| reference.target().seen_from(&schema.subject).subject);
+                let changed = changed.filter(|subject| {
+                    is_listed(subject) && !earlier.contains_key(subject.as_str())
+                });
                 verdict.messages.extend(changed.map(|subject| {
                     format!("checked with the registered version of {subject}, not with its file")
                 }));

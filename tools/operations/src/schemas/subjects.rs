@@ -115,7 +115,7 @@ pub async fn show(registry: &Registry, name: &VersionName) -> Result<ShownVersio
     let number = name.version.or(versions.last().or(deleted_versions.last()).copied());
     let path = format!("{}?deleted=true", VersionName::new(&name.subject, number).path());
     if let Some(number) =
-        number.filter(|it| !versions.contains(it) && !deleted_versions.contains(it))
+        number.filter(|number| !versions.contains(number) && !deleted_versions.contains(number))
     {
         // The registry might answer with the version of another context.
         let text = format!("subject {} has no version {number}", name.subject);

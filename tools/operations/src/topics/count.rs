@@ -30,7 +30,7 @@ impl RecordCount {
         let has_gaps = topic
             .configs
             .iter()
-            .any(|it| it.key == "cleanup.policy" && it.value.contains("compact"));
+            .any(|config| config.key == "cleanup.policy" && config.value.contains("compact"));
         let mut count = Self { offsets: 0, has_gaps, partitions_unknown: 0 };
         for partition in &topic.partitions {
             match end(partition) {

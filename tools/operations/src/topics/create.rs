@@ -111,5 +111,5 @@ fn existing(topic: DescribedTopic) -> TopicCreation {
 /// The reason why a partition has no usable disk, if there is such a partition.
 fn offline(topic: &DescribedTopic) -> Option<&str> {
     let mut errors = topic.partitions.iter().filter_map(|it| it.error.as_ref());
-    errors.find(|it| it.code == ErrorCode::StorageOffline).map(|it| it.message.as_str())
+    errors.find(|error| error.code == ErrorCode::StorageOffline).map(|it| it.message.as_str())
 }

@@ -68,7 +68,7 @@ pub async fn plan_deletion(
             ),
         ));
     }
-    Ok(ends.iter().map(|it| (it.partition.get(), before.min(it.offset))).collect())
+    Ok(ends.iter().map(|end| (end.partition.get(), before.min(end.offset))).collect())
 }
 
 /// The records that a deletion would remove at this moment.
@@ -92,9 +92,9 @@ impl DeletionPreview {
     pub async fn of(admin: &Admin, topic: &str, plan: &[(i32, Offset)]) -> Result<Self, Failure> {
         let described = admin.describe_topic(topic).await?;
         let plan: BTreeMap<i32, Offset> = plan.iter().copied().collect();
-        let new_start = |it: &DescribedPartition| match *plan.get(&it.partition.get())? {
-            Offset::NONE => Some(it.high_watermark),
-            before => Some(before.max(it.log_start)),
+        let new_start = |log: &DescribedPartition| match *plan.get(&log.partition.get())? {
+            Offset::NONE => Some(log.high_watermark),
+            before => Some(before.max(log.log_start)),
         };
         let mut ranges = Vec::new();
         for it in &described.partitions {
@@ -156,6 +156,6 @@ pub async fn space_warnings(
 /// The sizes of the partitions whose leaders tell them.
 async fn log_sizes(admin: &Admin, topic: &str) -> BTreeMap<i32, u64> {
     let partitions = admin.describe_topic(topic).await.map(|it| it.partitions).unwrap_or_default();
-    let sizes = partitions.iter().map(|it| (it.partition.get(), u64::try_from(it.log_bytes)));
+    let sizes = partitions.iter().map(|log| (log.partition.get(), u64::try_from(log.log_bytes)));
     sizes.filter_map(|(partition, bytes)| Some((partition, bytes.ok()?))).collect()
 }

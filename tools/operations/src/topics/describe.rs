@@ -68,24 +68,24 @@ pub struct TopicSetting {
 
 impl TopicDescription {
     pub fn of(topic: DescribedTopic, sources: &SettingSources, tiers: &Tiers) -> Self {
-        let partition = |it: DescribedPartition| PartitionDescription {
-            partition: it.partition.get(),
-            leader: it.leader.get(),
-            leader_epoch: it.leader_epoch.get(),
-            replicas: values::broker_numbers(&it.replicas),
-            isr: values::broker_numbers(&it.isr),
-            eligible: values::broker_numbers(&it.eligible),
-            moving_to: it.moving.map(|moving| values::broker_numbers(&moving.to)),
-            pinned: it.is_pinned,
-            log_start: it.log_start.get(),
-            high_watermark: it.high_watermark.get(),
-            log_end: it.log_end.get(),
-            log_bytes: it.log_bytes,
-            local_start: tiers.local_start(it.partition),
-            remote_end: tiers.remote_end(it.partition),
-            saved_end: tiers.saved_end(it.partition),
-            remote_bytes: tiers.remote_bytes(it.partition),
-            error: it.error.map(|error| error.to_string()),
+        let partition = |described: DescribedPartition| PartitionDescription {
+            partition: described.partition.get(),
+            leader: described.leader.get(),
+            leader_epoch: described.leader_epoch.get(),
+            replicas: values::broker_numbers(&described.replicas),
+            isr: values::broker_numbers(&described.isr),
+            eligible: values::broker_numbers(&described.eligible),
+            moving_to: described.moving.map(|moving| values::broker_numbers(&moving.to)),
+            pinned: described.is_pinned,
+            log_start: described.log_start.get(),
+            high_watermark: described.high_watermark.get(),
+            log_end: described.log_end.get(),
+            log_bytes: described.log_bytes,
+            local_start: tiers.local_start(described.partition),
+            remote_end: tiers.remote_end(described.partition),
+            saved_end: tiers.saved_end(described.partition),
+            remote_bytes: tiers.remote_bytes(described.partition),
+            error: described.error.map(|error| error.to_string()),
         };
         let replication_factor = topic.replication_factor();
         let configs = topic.configs.into_iter().map(|config| TopicSetting {

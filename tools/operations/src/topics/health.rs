@@ -7,7 +7,9 @@ use crate::values;
 /// The replicas that are far behind, if a partition has records that wait for one. Empty if no
 /// leader responds.
 pub async fn lagging(admin: &Admin, topic: &DescribedTopic) -> Vec<(PartitionIndex, BrokerId)> {
-    let waits = |it: &DescribedPartition| it.isr.len() > 1 && it.high_watermark < it.log_end;
+    let waits = |partition: &DescribedPartition| {
+        partition.isr.len() > 1 && partition.high_watermark < partition.log_end
+    };
     if !topic.partitions.iter().any(waits) {
         return Vec::new();
     }
@@ -50,7 +52,9 @@ pub fn trouble(
         };
     }
     let mut trouble: Vec<String> = it.error.iter().map(ToString::to_string).collect();
-    trouble.extend(it.moving.iter().map(|it| format!("moving to {}", values::brokers(&it.to))));
+    trouble.extend(
+        it.moving.iter().map(|moving| format!("moving to {}", values::brokers(&moving.to))),
+    );
     let behind: Vec<_> = out_of_sync(it).collect();
     if !behind.is_empty() {
         trouble.push(format!("not in sync: {}", list(behind)));
@@ -77,7 +81,9 @@ pub fn placement(topic: &DescribedTopic) -> Vec<String> {
         format!("replication factor {}, automatic: it grows with the cluster", factor.replicas)
     });
     let pinned = topic.partitions.iter().filter(|it| it.is_pinned);
-    let pinned = values::partitions(pinned.map(|it| (topic.name.as_str(), it.partition.get())));
+    let pinned = values::partitions(
+        pinned.map(|described| (topic.name.as_str(), described.partition.get())),
+    );
     let pinned = (!pinned.is_empty()).then(|| {
         format!("pinned: {pinned}; `thalweg cluster move {} --unpin` leaves the placement to the balancer", topic.name)
     });

@@ -75,9 +75,9 @@ fn warning(queue: &DescribedGroup, topic: &str) -> Option<String> {
 
 async fn is_ordered(admin: &Admin, queue: &str) -> Result<bool, AdminError> {
     match admin.group_settings(queue).await {
-        Ok(settings) => {
-            Ok(settings.iter().any(|it| it.key == "share.ordering" && it.value == "key"))
-        }
+        Ok(settings) => Ok(settings
+            .iter()
+            .any(|setting| setting.key == "share.ordering" && setting.value == "key")),
         Err(error) if is_forbidden(&error) => Ok(false),
         Err(error) => Err(error),
     }

@@ -66,10 +66,15 @@ pub async fn list(admin: &Admin) -> Result<Vec<ListedTopic>, Failure> {
     let described = admin.describe_topics().await?;
     let mirrors = described.iter().filter(|topic| mirror_source(topic).is_some());
     let mirrors: BTreeSet<_> = mirrors.map(|topic| topic.id).collect();
-    let topics = admin.list_topics().await?.into_iter().map(|it| ListedTopic {
-        mirror: mirrors.contains(&it.id),
-        summary: TopicSummary::new(it.name, it.id, it.partitions, it.replication_factor),
-        internal: it.internal,
+    let topics = admin.list_topics().await?.into_iter().map(|topic| ListedTopic {
+        mirror: mirrors.contains(&topic.id),
+        summary: TopicSummary::new(
+            topic.name,
+            topic.id,
+            topic.partitions,
+            topic.replication_factor,
+        ),
+        internal: topic.internal,
     });
     Ok(topics.collect())
 }

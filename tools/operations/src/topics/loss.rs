@@ -105,15 +105,16 @@ fn decisive<'a>(
 }
 
 fn sets_itself(topic: &DescribedTopic, key: &str) -> bool {
-    topic.configs.iter().any(|it| it.key == key && it.source == ConfigSource::Topic)
+    topic.configs.iter().any(|config| config.key == key && config.source == ConfigSource::Topic)
 }
 
 /// The settings of any broker: all brokers apply the same defaults for deleting records.
 async fn applied_defaults(admin: &Admin) -> Option<BTreeMap<String, String>> {
     let survey = admin.survey().await.ok()?;
-    let broker = survey.cluster.brokers.iter().find(|it| !survey.silent.contains(&it.id))?;
+    let broker =
+        survey.cluster.brokers.iter().find(|broker| !survey.silent.contains(&broker.id))?;
     let settings = admin.broker_settings(broker).await.ok()?;
-    Some(settings.into_iter().map(|it| (it.key, it.value)).collect())
+    Some(settings.into_iter().map(|setting| (setting.key, setting.value)).collect())
 }
 
 async fn of_topic(admin: &Admin, topic: &DescribedTopic, new: &NewValues) -> Vec<String> {
@@ -123,7 +124,7 @@ async fn of_topic(admin: &Admin, topic: &DescribedTopic, new: &NewValues) -> Vec
         return Vec::new();
     }
     let mut entries: BTreeMap<_, _> =
-        topic.configs.iter().map(|it| (it.key.clone(), it.value.clone())).collect();
+        topic.configs.iter().map(|config| (config.key.clone(), config.value.clone())).collect();
     let before = TopicConfig::resolve(&TopicOverrides::new(), &entries);
     let mut effects = Vec::new();
     for (key, value) in new {
@@ -176,10 +177,10 @@ async fn describe(admin: &Admin, topic: &DescribedTopic, restriction: Restrictio
         }
         Restriction::Size { bytes } => {
             let tiers = Tiers::find(admin, topic).await;
-            let sizes = topic.partitions.iter().filter_map(|it| {
+            let sizes = topic.partitions.iter().filter_map(|log| {
                 Some(
-                    u64::try_from(it.log_bytes).ok()?
-                        + tiers.remote_bytes(it.partition).unwrap_or(0),
+                    u64::try_from(log.log_bytes).ok()?
+                        + tiers.remote_bytes(log.partition).unwrap_or(0),
                 )
             });
             let effect = match sizes.map(|size| size.saturating_sub(bytes)).sum::<u64>() {
@@ -198,8 +199,8 @@ async fn describe(admin: &Admin, topic: &DescribedTopic, restriction: Restrictio
         }
         Restriction::NoTiering => {
             let tiers = Tiers::find(admin, topic).await;
-            let only_remote = RecordCount::below(topic, |it: &DescribedPartition| {
-                Some(tiers.local_start(it.partition).map_or(it.high_watermark, Offset::new))
+            let only_remote = RecordCount::below(topic, |log: &DescribedPartition| {
+                Some(tiers.local_start(log.partition).map_or(log.high_watermark, Offset::new))
             });
             if only_remote.is_zero() {
                 return "stops being tiered: the disks still have all its records".to_owned();
@@ -215,9 +216,10 @@ async fn older_than(admin: &Admin, topic: &DescribedTopic, ms: u64) -> RecordCou
     let lookup = admin.list_offsets(&topic.name, OffsetQuery::AtOrAfter(limit));
     let listed = tokio::time::timeout(LOOKUP_MAX, lookup).await.ok().and_then(Result::ok);
     let recent = listed.into_iter().flatten().filter(|it| it.offset >= Offset::ZERO);
-    let first_recent: BTreeMap<_, _> = recent.map(|it| (it.partition, it.offset)).collect();
-    RecordCount::below(topic, |it: &DescribedPartition| {
-        Some(first_recent.get(&it.partition).copied().unwrap_or(it.high_watermark))
+    let first_recent: BTreeMap<_, _> =
+        recent.map(|found| (found.partition, found.offset)).collect();
+    RecordCount::below(topic, |log: &DescribedPartition| {
+        Some(first_recent.get(&log.partition).copied().unwrap_or(log.high_watermark))
     })
 }
 

@@ -23,7 +23,7 @@ pub async fn select(admin: &Admin, text: &str) -> Result<Vec<String>, Failure> {
     }
     let pattern = pattern(ResourceKind::Topic, text);
     let mut topics = admin.list_topics().await?;
-    topics.retain(|it| !it.internal && pattern.matches(ResourceKind::Topic, &it.name));
+    topics.retain(|topic| !topic.internal && pattern.matches(ResourceKind::Topic, &topic.name));
     if topics.is_empty() {
         let prefix = text.trim_end_matches(WILDCARD);
         return Err(Failure::new(

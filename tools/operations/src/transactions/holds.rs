@@ -28,7 +28,7 @@ impl Holds {
         let mut holds = Self::default();
         let ask = Box::pin(async {
             let ends = admin.stable_ends(groups).await;
-            holds.ends.extend(ends.into_iter().map(|it| ((it.topic, it.partition), it)));
+            holds.ends.extend(ends.into_iter().map(|ends| ((ends.topic, ends.partition), ends)));
             if !holds.ends.is_empty() {
                 holds.transactions = oldest_transactions(admin).await;
             }
@@ -45,7 +45,10 @@ impl Holds {
     /// coordinator knows it.
     pub(crate) fn transaction(&self, topic: &str, partition: i32) -> Option<&ShownTransaction> {
         self.transactions.iter().find(|transaction| {
-            transaction.partitions.iter().any(|it| it.topic == topic && it.partition == partition)
+            transaction
+                .partitions
+                .iter()
+                .any(|written| written.topic == topic && written.partition == partition)
         })
     }
 }
@@ -61,5 +64,5 @@ async fn oldest_transactions(admin: &Admin) -> Vec<ShownTransaction> {
         asked.push(admin.describe_transaction(&transaction.transactional_id));
     }
     let described = join_all(asked).await.into_iter().flatten();
-    described.map(|it| ShownTransaction::new(it, wall_clock())).collect()
+    described.map(|transaction| ShownTransaction::new(transaction, wall_clock())).collect()
 }

@@ -30,8 +30,10 @@ pub async fn list(
         described.into_iter().map(|it| ShownTransaction::new(it, now)).collect();
     // A listed transaction may have ended before it was described.
     shown.retain(|it| all || it.started_at.is_some());
-    shown.retain(|it| topic.is_none_or(|topic| it.partitions.iter().any(|at| at.topic == topic)));
-    shown.sort_by_key(|it| it.started_at.unwrap_or(i64::MAX));
+    if let Some(topic) = topic {
+        shown.retain(|transaction| transaction.partitions.iter().any(|it| it.topic == topic));
+    }
+    shown.sort_by_key(|transaction| transaction.started_at.unwrap_or(i64::MAX));
     Ok(Listing::new(shown, "transactions", &listing.missing))
 }
 

@@ -83,6 +83,8 @@ impl ShownTransaction {
         if self.partitions.is_empty() {
             return "-".to_owned();
         }
-        values::partitions(self.partitions.iter().map(|it| (it.topic.as_str(), it.partition)))
+        values::partitions(
+            self.partitions.iter().map(|written| (written.topic.as_str(), written.partition)),
+        )
     }
 }

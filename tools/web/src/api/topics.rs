@@ -105,7 +105,8 @@ async fn delete_records(
 ) -> Result<Response, HttpError> {
     let before = parsed("before", &old.before, topics::before)?;
     // Read as text, because an empty number would count as missing, and thus select all partitions.
-    let partition = old.partition.map(|it| parsed("partition", &it, values::whole)).transpose()?;
+    let partition =
+        old.partition.map(|text| parsed("partition", &text, values::whole)).transpose()?;
     let admin = caller.client().admin();
     let plan = topics::plan_deletion(&admin, &topic, partition, before).await?;
     let starts = topics::delete_records(&admin, &topic, plan).await?;

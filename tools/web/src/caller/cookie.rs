@@ -19,7 +19,7 @@ impl Cookie {
         // A login has an origin even if the proxy adds no header. Other requests have none, so the
         // name cannot depend on it.
         let is_secure = is_https
-            || headers.get(ORIGIN).is_some_and(|it| it.as_bytes().starts_with(b"https://"));
+            || headers.get(ORIGIN).is_some_and(|origin| origin.as_bytes().starts_with(b"https://"));
         let host = headers.get(HOST).and_then(|host| host.to_str().ok());
         let port = host.and_then(|host| host.rsplit_once(':')?.1.parse::<u16>().ok());
         // With this prefix, a browser accepts the cookie neither over plain HTTP nor from a sibling
@@ -67,5 +67,5 @@ pub(super) fn is_forwarded_https(headers: &HeaderMap) -> bool {
         pairs.find(|(name, _)| name.eq_ignore_ascii_case("proto")).map(|(_, value)| value)
     });
     let scheme = forwarded.or_else(|| first("x-forwarded-proto"));
-    scheme.is_some_and(|it| it.trim_matches([' ', '"']).eq_ignore_ascii_case("https"))
+    scheme.is_some_and(|scheme| scheme.trim_matches([' ', '"']).eq_ignore_ascii_case("https"))
 }

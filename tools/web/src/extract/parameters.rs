@@ -78,7 +78,8 @@ fn pairs(encoded: &[u8]) -> Result<Vec<Pair>, HttpError> {
 }
 
 fn decode(encoded: &[u8]) -> Option<String> {
-    let spaced: Vec<u8> = encoded.iter().map(|&it| if it == b'+' { b' ' } else { it }).collect();
+    let spaced: Vec<u8> =
+        encoded.iter().map(|&byte| if byte == b'+' { b' ' } else { byte }).collect();
     String::from_utf8(percent_decode(&spaced).collect()).ok()
 }
 

@@ -83,7 +83,7 @@ async fn page(viewer: Viewer, Query(query): Query<Parameters>) -> Result<Respons
     let matches = listing.matcher();
     let mut groups: Vec<&Diagnosed> =
         snapshot.figures.groups.iter().filter(|it| matches(&it.group)).collect();
-    groups.retain(|it| status.is_none_or(|status| it.status == status));
+    groups.retain(|group| status.is_none_or(|status| group.status == status));
     sort.apply(&mut groups);
     let paging = Paging::new(query.page, groups.len());
     let body = html! {

@@ -32,8 +32,8 @@ async fn results(viewer: Viewer, Query(query): Query<Parameters>) -> Html<String
     let figures = &viewer.snapshot.figures;
     let typed = query.q.trim().to_lowercase();
     let kind = |is_internal| if is_internal { Kind::InternalTopic } else { Kind::Topic };
-    let topics = figures.topics.iter().map(|it| (kind(it.internal), it.topic.as_str()));
-    let groups = figures.groups.iter().map(|it| (Kind::Group, it.group.as_str()));
+    let topics = figures.topics.iter().map(|topic| (kind(topic.internal), topic.topic.as_str()));
+    let groups = figures.groups.iter().map(|group| (Kind::Group, group.group.as_str()));
     let mut found: Vec<_> = topics
         .chain(groups)
         .filter_map(|(kind, name)| Some((rank(&name.to_lowercase(), &typed)?, kind, name)))

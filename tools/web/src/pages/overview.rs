@@ -100,7 +100,8 @@ fn problems(snapshot: &Snapshot) -> Markup {
 
 fn stats(snapshot: &Snapshot, topics: &[&Topic]) -> Markup {
     let figures = &snapshot.figures;
-    let rates = topics.iter().filter_map(|it| it.records_per_second.zip(it.bytes_per_second));
+    let rates =
+        topics.iter().filter_map(|topic| topic.records_per_second.zip(topic.bytes_per_second));
     let (records, bytes) = rates.reduce(|a, b| (a.0 + b.0, a.1 + b.1)).unzip();
     ui::stats(&[
         ("Records/s", ui::rate(records)),
@@ -119,8 +120,9 @@ fn writes(viewer: &Viewer, topics: &[&Topic]) -> Markup {
     shown.sort_by_key(|it| Reverse(it.records_per_second));
     shown.truncate(LINES_MAX);
     shown.sort_by_key(|it| &it.topic);
-    let series = |it: &Topic| viewer.series(&Metric::TopicRecords(it.topic.clone()));
-    let mut lines: Vec<_> = shown.iter().map(|it| (it.topic.as_str(), series(it))).collect();
+    let series = |topic: &Topic| viewer.series(&Metric::TopicRecords(topic.topic.clone()));
+    let mut lines: Vec<_> =
+        shown.iter().map(|topic| (topic.topic.as_str(), series(topic))).collect();
     if topics.is_empty() || topics.len() > LINES_MAX {
         lines.insert(0, ("all topics", viewer.series(&Metric::Records)));
     }
@@ -133,8 +135,8 @@ fn lags(viewer: &Viewer, groups: &[&Diagnosed]) -> Markup {
     }
     let mut shown: Vec<&Diagnosed> = groups.iter().copied().take(LINES_MAX).collect();
     shown.sort_by_key(|it| &it.group);
-    let series = |it: &Diagnosed| viewer.series(&Metric::GroupLag(it.group.clone()));
-    let lines: Vec<_> = shown.iter().map(|it| (it.group.as_str(), series(it))).collect();
+    let series = |group: &Diagnosed| viewer.series(&Metric::GroupLag(group.group.clone()));
+    let lines: Vec<_> = shown.iter().map(|group| (group.group.as_str(), series(group))).collect();
     ui::chart("Lag in records", &lines)
 }
 

@@ -57,13 +57,14 @@ impl Sort {
             Self::Name => {}
             Self::Partitions => topics.sort_by_key(|it| Reverse(it.partitions.len())),
             Self::Rate => {
-                topics
-                    .sort_by_cached_key(|it| Reverse((ui::topic_tone(it), it.records_per_second)));
+                topics.sort_by_cached_key(|topic| {
+                    Reverse((ui::topic_tone(topic), topic.records_per_second))
+                });
             }
             Self::Bytes => topics.sort_by_key(|it| Reverse(it.bytes_per_second)),
             Self::Records => topics.sort_by_key(|it| Reverse(it.records)),
-            Self::Size => topics.sort_by_key(|it| {
-                Reverse(it.log_bytes.max(it.remote_bytes.map_or(0, u64::cast_signed)))
+            Self::Size => topics.sort_by_key(|topic| {
+                Reverse(topic.log_bytes.max(topic.remote_bytes.map_or(0, u64::cast_signed)))
             }),
         }
     }
@@ -76,7 +77,7 @@ async fn page(viewer: Viewer, Query(query): Query<Parameters>) -> Response {
     let matches = listing.matcher();
     let all = viewer.snapshot.figures.topics.iter();
     let mut topics: Vec<&Topic> =
-        all.filter(|it| (query.internal || !it.internal) && matches(&it.topic)).collect();
+        all.filter(|topic| (query.internal || !topic.internal) && matches(&topic.topic)).collect();
     sort.apply(&mut topics);
     let paging = Paging::new(query.page, topics.len());
     let internal = html! {

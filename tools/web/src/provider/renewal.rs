@@ -45,7 +45,7 @@ impl RenewedToken {
     pub(crate) fn new(provider: Arc<dyn Provider>, tokens: Tokens) -> Self {
         let Tokens { id_token, refresh_token, subject, lifetime, .. } = tokens;
         let renewal =
-            refresh_token.map_or(Renewal::Impossible, |it| Renewal::plan(it, lifetime / 2));
+            refresh_token.map_or(Renewal::Impossible, |token| Renewal::plan(token, lifetime / 2));
         Self { provider, subject, current: Mutex::new(id_token), renewal: renewal.into() }
     }
 

@@ -76,7 +76,7 @@ impl Entry {
 /// All letters were read from each of the `read_starts` up to the next gap.
 pub(super) fn prepare(entries: &mut Vec<Entry>, read_starts: &BTreeSet<Place>) {
     // Letters with different copies are of different records: their topic was created again.
-    entries.sort_unstable_by_key(|it| (it.job, it.checksum, it.letter));
+    entries.sort_unstable_by_key(|entry| (entry.job, entry.checksum, entry.letter));
     entries.dedup_by(|next, kept| {
         let is_same = next.job == kept.job && (next.checksum == kept.checksum || !kept.has_copy());
         if is_same && next.replaces(kept) {

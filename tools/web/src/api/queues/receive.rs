@@ -85,8 +85,10 @@ pub(super) async fn receive(
     if deliveries.is_empty() {
         return Ok(StatusCode::NO_CONTENT.into_response());
     }
-    let returns: Vec<_> =
-        deliveries.iter().map(|it| Acknowledgement::new(&it.receipt, Verdict::Return)).collect();
+    let returns: Vec<_> = deliveries
+        .iter()
+        .map(|delivery| Acknowledgement::new(&delivery.receipt, Verdict::Return))
+        .collect();
     match lines(&web, &caller, deliveries, query.encoding.unwrap_or_default()).await {
         Ok(body) => Ok(([(CONTENT_TYPE, "application/x-ndjson")], body).into_response()),
         Err(failure) => {

@@ -184,7 +184,8 @@ struct Incomplete {
 /// retry.
 fn error_of(publication: &Publication) -> Option<HttpError> {
     let Publication { totals, failed, .. } = publication;
-    let unknown = failed.iter().find(|it| it.kind.status() == FailureKind::OutcomeUnknown.status());
+    let unknown =
+        failed.iter().find(|lines| lines.kind.status() == FailureKind::OutcomeUnknown.status());
     let cause = unknown.or(failed.first())?;
     let lines: usize = failed.iter().map(|it| it.lines.len()).sum();
     let message = format!(

@@ -151,7 +151,7 @@ impl TypedAcl {
     fn form(&self, viewer: &Viewer) -> Markup {
         let is_offered = |operation: &&Operation| {
             **operation == Operation::All
-                || RESOURCES.iter().any(|it| it.operations().contains(operation))
+                || RESOURCES.iter().any(|resource| resource.operations().contains(operation))
         };
         let operations = Operation::ALL.iter().filter(is_offered).map(|it| it.name());
         html! {

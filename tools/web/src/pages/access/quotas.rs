@@ -91,7 +91,8 @@ fn given(name: &str) -> Option<String> {
 }
 
 fn quota_report(done: &str, changed: Warned<Vec<Quota>>) -> Warned<String> {
-    let line = |it: &Quota| format!("{done} for {}: {}", it.entity, access::quota_in_words(it));
+    let line =
+        |quota: &Quota| format!("{done} for {}: {}", quota.entity, access::quota_in_words(quota));
     form::reported(changed, |quotas| quotas.iter().map(line).collect::<Vec<_>>().join("\n"))
 }
 

@@ -43,7 +43,7 @@ pub(super) fn note(partition: &Followed) -> Markup {
 }
 
 fn tone(group: &Diagnosed) -> Tone {
-    let needs_attention = |it: QueueFindings| it.has_failures() || it.is_paused();
+    let needs_attention = |findings: QueueFindings| findings.has_failures() || findings.is_paused();
     match (group.status, group.status.severity()) {
         (_, Severity::Grave) => Tone::Bad,
         _ if group.queue_findings.is_some_and(needs_attention) => Tone::Warn,

@@ -133,8 +133,8 @@ fn partitions(group: &Group, page: Option<usize>) -> Markup {
     let paging = Paging::new(page, partitions.len());
     // Rows that fit on one page keep their places while the lags change.
     if paging.slice(&partitions).len() < partitions.len() {
-        partitions.sort_by_cached_key(|it| {
-            (it.note().is_empty(), Reverse(it.lag_records.unwrap_or(i64::MAX)))
+        partitions.sort_by_cached_key(|partition| {
+            (partition.note().is_empty(), Reverse(partition.lag_records.unwrap_or(i64::MAX)))
         });
     }
     let lag_max = partitions.iter().filter_map(|it| it.lag_records).max().unwrap_or(0);

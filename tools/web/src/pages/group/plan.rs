@@ -19,7 +19,8 @@ pub(super) fn effect(plan: &ResetPlan) -> String {
     if !plan.is_queue {
         return summary(&plan.partitions);
     }
-    let delivered: i64 = plan.partitions.iter().map(|it| it.high_watermark - it.after).sum();
+    let delivered: i64 =
+        plan.partitions.iter().map(|reset| reset.high_watermark - reset.after).sum();
     format!(
         "The queue will deliver {} from the new offsets on, and give up its unfinished jobs before them.",
         values::count(delivered, "record")
@@ -48,7 +49,7 @@ fn summary(partitions: &[ResetPartition]) -> String {
 
 pub(super) fn table(partitions: &[ResetPartition]) -> Markup {
     let mut sorted: Vec<&ResetPartition> = partitions.iter().collect();
-    sorted.sort_by_key(|it| Reverse(shift(it).map(i64::abs)));
+    sorted.sort_by_key(|reset| Reverse(shift(reset).map(i64::abs)));
     let shown = Paging::new(None, sorted.len()).slice(&sorted);
     html! {
         div.scroll { table #reset-plan {

@@ -47,7 +47,8 @@ pub(super) fn state_headings() -> Markup {
 }
 
 pub(super) fn state_cells(records: Option<QueueRecords>) -> Markup {
-    let counts = records.map_or([None; 5], |it| it.counts().map(|count| count.try_into().ok()));
+    let counts =
+        records.map_or([None; 5], |records| records.counts().map(|count| count.try_into().ok()));
     html! {
         @for (index, count) in counts.into_iter().enumerate() {
             td.num.wide[index > 0].dim[count == Some(0)] { (ui::number(count)) }

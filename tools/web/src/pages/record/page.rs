@@ -35,7 +35,7 @@ async fn page(
 ) -> Result<Response, HttpError> {
     let admin = viewer.client.admin();
     let described = admin.describe_topic(&topic).await?;
-    let log = described.partitions.iter().find(|it| it.partition.get() == partition);
+    let log = described.partitions.iter().find(|log| log.partition.get() == partition);
     let log = log.filter(|it| it.error.is_none());
     if let (Some(seek), Some(log)) = (query.seek, log)
         && let Some(found) = seek.find(&viewer.client, &topic, log, offset).await?
@@ -45,7 +45,7 @@ async fn page(
     let (record, isolation) = fetch(&viewer.client, &topic, partition, offset).await?;
     let groups = GroupOffsets::fetch(&admin, &topic).await;
     let has_previous = log.is_some_and(|it| it.log_start < record.offset);
-    let has_next = log.is_some_and(|it| it.high_watermark.since(record.offset) > 1);
+    let has_next = log.is_some_and(|log| log.high_watermark.since(record.offset) > 1);
     let page = Page::new(Section::Topics, &format!("Partition {partition}, offset {offset}"))
         .crumb("Topics", "/topics")
         .crumb(&topic, &links::topic(&topic))

@@ -46,9 +46,12 @@ struct Fields {
 
 impl Fields {
     fn of(Version { subject, document, .. }: Version) -> Self {
-        let format = FORMATS.into_iter().find(|it| SchemaFormat::from(*it) == document.format());
-        let references =
-            document.references().iter().map(|it| format!("{}={}", it.name, it.target()));
+        let format =
+            FORMATS.into_iter().find(|name| SchemaFormat::from(*name) == document.format());
+        let references = document
+            .references()
+            .iter()
+            .map(|reference| format!("{}={}", reference.name, reference.target()));
         Self {
             subject,
             format: format.unwrap_or_default(),

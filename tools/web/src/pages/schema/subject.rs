@@ -74,7 +74,7 @@ fn head(viewer: &Viewer, shown: &ShownVersion) -> Page {
     let summary = html! {
         span.dim {
             (settings.to_string().replace(", ", " · "))
-            @if let Some(topic) = topic.filter(|it| viewer.snapshot.figures.topic(it).is_some()) {
+            @if let Some(topic) = topic.filter(|topic| viewer.snapshot.figures.topic(topic).is_some()) {
                 " · topic " a #subject-topic href=(links::topic(topic)) { (ui::name(topic)) }
             }
         }

@@ -93,7 +93,8 @@ impl NewTopic {
         let command = CommandLine::new("topic create", name)
             .option("--partitions", self.partitions.trim())
             .option("--replication-factor", self.replication_factor.trim());
-        form::lines(&self.configs).fold(command, |it, line| it.option("--config", &printed(line)))
+        form::lines(&self.configs)
+            .fold(command, |command, line| command.option("--config", &printed(line)))
     }
 
     fn page(&self, viewer: &Viewer, error: Option<&HttpError>) -> Response {

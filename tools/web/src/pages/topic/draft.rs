@@ -138,7 +138,8 @@ impl Fields {
     pub(super) fn draft(&self) -> Result<Draft<'_>, HttpError> {
         let mut headers = Vec::new();
         for (name, value) in self.header_pairs() {
-            let value = value.map(|it| decode("value of a header", it, self.headers_encoding()));
+            let value =
+                value.map(|text| decode("value of a header", text, self.headers_encoding()));
             headers.push((name.into(), value.transpose()?));
         }
         Ok(Draft {

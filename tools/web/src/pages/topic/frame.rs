@@ -55,7 +55,8 @@ pub(super) fn frame(viewer: &Viewer, topic: &str, current: Tab, body: &Markup) -
         });
     // A mirror has a notice of its own.
     let problems = viewer.snapshot.problems();
-    let problems = problems.filter(|(_, it)| it.afflicts(topic) && !it.code.starts_with("mirror-"));
+    let problems = problems
+        .filter(|(_, problem)| problem.afflicts(topic) && !problem.code.starts_with("mirror-"));
     let body = html! {
         div #topic-problems data-live {
             @for (tone, problem) in problems.take(PROBLEMS_MAX) { (ui::problem(tone, problem)) }

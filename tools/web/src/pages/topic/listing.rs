@@ -164,9 +164,9 @@ fn steps(
 
 /// Names a selected partition for which reading would wait in vain.
 fn unreadable(topic: &DescribedTopic, selected: Option<i32>) -> Option<String> {
-    topic.partitions.iter().find_map(|it| {
-        let number = it.partition.get();
-        let error = it.error.as_ref()?;
+    topic.partitions.iter().find_map(|described| {
+        let number = described.partition.get();
+        let error = described.error.as_ref()?;
         let is_selected = selected.is_none_or(|selected| selected == number);
         is_selected.then(|| {
             format!("Partition {number} cannot be read: {error}. Choose another partition.")

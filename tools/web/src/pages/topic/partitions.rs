@@ -22,11 +22,16 @@ pub(super) async fn tab(viewer: &Viewer, topic: &DescribedTopic, page: Option<us
     let minimum = topics::insync_replicas_min(topic);
     let trouble = |partition| (partition, topics::trouble(partition, minimum, &lagging));
     let mut rows: Vec<_> = topic.partitions.iter().map(trouble).collect();
-    rows.sort_by_key(|(it, trouble)| (it.leader != BrokerId::NONE, trouble.is_empty()));
+    rows.sort_by_key(|(partition, trouble)| {
+        (partition.leader != BrokerId::NONE, trouble.is_empty())
+    });
     let paging = Paging::new(page, rows.len());
     let sampled = viewer.snapshot.figures.topic(&topic.name);
-    let rate = |it: &DescribedPartition| {
-        sampled?.partitions.get(usize::try_from(it.partition.get()).ok()?)?.records_per_second
+    let rate = |described: &DescribedPartition| {
+        sampled?
+            .partitions
+            .get(usize::try_from(described.partition.get()).ok()?)?
+            .records_per_second
     };
     let series = |metric: fn(String) -> Metric| viewer.series(&metric(topic.name.clone()));
     let table = html! {

@@ -102,8 +102,8 @@ impl Search {
             }
         }
         let (from, until) = self.range()?;
-        (request.from, request.until) =
-            (from.unwrap_or(request.from), until.unwrap_or(request.until));
+        request.from = from.unwrap_or(request.from);
+        request.until = until.unwrap_or(request.until);
         request.partition = form::partition(&self.partition)?;
         request.resume = form::optional("cursor", &self.resume, str::parse::<SearchCursor>)?;
         Ok(request)

@@ -38,9 +38,9 @@ struct Setting {
 
 pub(super) async fn tab(viewer: &Viewer, topic: &DescribedTopic) -> Markup {
     let retention = topic.configs.iter().find(|it| it.key == "retention.ms");
-    let setting = retention.map(|it| Setting {
-        key: it.key.clone(),
-        value: topics::readable_value(&it.key, &it.value),
+    let setting = retention.map(|config| Setting {
+        key: config.key.clone(),
+        value: topics::readable_value(&config.key, &config.value),
         confirm: None,
     });
     body(viewer, topic, &setting.unwrap_or_default(), None).await
@@ -90,12 +90,12 @@ async fn body(
     report: Option<&Report>,
 ) -> Markup {
     let sources = SettingSources::find(&viewer.client.admin(), topic).await;
-    let rows = topic.configs.iter().map(|it| SettingRow {
-        key: &it.key,
-        value: topics::readable_value(&it.key, &it.value),
-        source: sources.name(it),
-        doc: &it.doc,
-        is_changed: it.source == ConfigSource::Topic,
+    let rows = topic.configs.iter().map(|config| SettingRow {
+        key: &config.key,
+        value: topics::readable_value(&config.key, &config.value),
+        source: sources.name(config),
+        doc: &config.doc,
+        is_changed: config.source == ConfigSource::Topic,
     });
     let mut rows: Vec<_> = rows.collect();
     let rank = |key| COMMON.iter().position(|it| *it == key).unwrap_or(COMMON.len());

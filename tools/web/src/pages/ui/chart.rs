@@ -21,7 +21,8 @@ pub(crate) fn chart(title: &str, lines: &[(&str, Series)]) -> Markup {
     let Some((_, first)) = lines.first() else { return html! {} };
     let period = Period::of(first);
     let unit = first.unit;
-    let points: Vec<Points> = lines.iter().map(|it| period.thin(&it.1, CHART_POINTS_MAX)).collect();
+    let points: Vec<Points> =
+        lines.iter().map(|line| period.thin(&line.1, CHART_POINTS_MAX)).collect();
     let highest = points.iter().flatten().filter_map(|it| it.1).max();
     let scale = Scale::reaching(highest.unwrap_or(0).max(0), unit);
     let xs: Vec<String> = points.iter().take(1).flatten().map(|it| it.0.to_string()).collect();

@@ -113,9 +113,9 @@ pub(crate) fn strip(topics: &[&Topic]) -> Markup {
     let tenths = |partition: &Partition| partition.records_per_second.map_or(0, Rate::tenths);
     let fastest = all.iter().map(|(_, it)| tenths(it)).max().unwrap_or(0).max(1);
     let per_cell = all.len().div_ceil(CELLS_MAX).max(1);
-    let cells = all
-        .chunks(per_cell)
-        .filter_map(|cell| cell.iter().max_by_key(|(_, it)| (Health::of(it), tenths(it))));
+    let cells = all.chunks(per_cell).filter_map(|cell| {
+        cell.iter().max_by_key(|(_, partition)| (Health::of(partition), tenths(partition)))
+    });
     let present = |health: &Health| all.iter().any(|(_, it)| Health::of(it) == *health);
     let troubles = [Health::Leaderless, Health::UnderReplicated, Health::Unknown];
     html! { div {

@@ -131,7 +131,7 @@ impl Page {
                         a href=(href) aria-current=[(self.section == Some(section)).then_some("page")]
                             data-key=(index + 1) data-key-help=(label) {
                             (icon(picture)) span { (label) }
-                            @if let Some((_, count)) = sidebar.counts.iter().find(|it| it.0 == section && it.1 > 0) {
+                            @if let Some((_, count)) = sidebar.counts.iter().find(|count| count.0 == section && count.1 > 0) {
                                 small { (count) }
                             }
                         }

@@ -136,7 +136,7 @@ pub(super) fn tick(value: i64, unit: Unit) -> String {
         return "0".to_owned();
     }
     let label = label(Some(value), unit);
-    let end = label.find(|it: char| !it.is_ascii_digit() && it != '.').unwrap_or(label.len());
+    let end = label.find(|sign: char| !sign.is_ascii_digit() && sign != '.').unwrap_or(label.len());
     let (number, rest) = label.split_at(end);
     let number = if number.contains('.') { number.trim_end_matches('0') } else { number };
     format!("{}{}", number.trim_end_matches('.'), rest.trim_end_matches("/s"))

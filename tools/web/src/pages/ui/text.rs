@@ -29,8 +29,9 @@ pub(crate) fn name(text: &str) -> Markup {
 
 /// The same as [`name`] for places without markup, such as the title of a tab.
 pub(super) fn plain_name(text: &str) -> String {
-    let shown =
-        |it: char| if is_invisible(it) { it.escape_default().to_string() } else { it.into() };
+    let shown = |sign: char| {
+        if is_invisible(sign) { sign.escape_default().to_string() } else { sign.into() }
+    };
     text.chars().map(shown).collect()
 }
 
