@@ -2,7 +2,6 @@
 //!
 //! Owns the roles, which exist only here: the brokers store the plain ACLs that roles expand to.
 
-mod acl_changes;
 mod acls;
 mod alter;
 mod names;
@@ -11,8 +10,7 @@ mod roles;
 mod user_changes;
 mod users;
 
-pub use acl_changes::{add_acls, remove_acls};
-pub use acls::{ShownAcl, pattern, shown};
+pub use acls::{ShownAcl, add_acls, pattern, remove_acls, shown};
 pub use names::{operation, token_group, topic_pattern, user_name};
 pub use quotas::{
     Limit, ShownQuota, byte_rate, quota_entity, quota_in_words, remove_quotas, set_quotas,

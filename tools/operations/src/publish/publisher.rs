@@ -12,9 +12,8 @@ use thalweg_client::{Client, Delivered, Producer, TopicId};
 
 use super::body::Body;
 use super::check::TopicRules;
-use super::delivery::deliver;
+use super::delivery::{Publication, deliver};
 use super::draft::Draft;
-use super::report::Publication;
 use super::shape::Shape;
 use crate::Failure;
 

@@ -16,7 +16,7 @@ use thalweg_schemas::{
     Document, Reference, Registry, RegistryError, SchemaFormat, Version, VersionName, escaped,
 };
 
-use super::faults::ambiguous_id;
+use super::topic::ambiguous_id;
 use crate::{Failure, FailureKind};
 
 /// A format as the value of an option or of a form's field.

@@ -6,7 +6,6 @@ mod add;
 mod change;
 mod comparison;
 mod failure;
-mod faults;
 mod import;
 mod listing;
 mod modes;
@@ -20,11 +19,10 @@ pub use change::{
     Deleted, JsonPolicy, Level, Mode, SettingChanges, Settings, Switch, delete, set, settings,
 };
 pub use clap::ValueEnum;
-pub(crate) use faults::ambiguous_id;
-pub use faults::fault_warnings;
 pub use import::{Import, ImportReport};
 pub use subjects::{
     ShownVersion, Summary, schema_key, show, subjects, subjects_of_topic, summaries, version_of,
 };
 pub use text::{Change, difference, readable};
-pub use topic::is_registry_topic;
+pub(crate) use topic::ambiguous_id;
+pub use topic::{fault_warnings, is_registry_topic};

@@ -1,11 +1,13 @@
-//! The description of a topic in JSON.
+//! The description of a topic in JSON, with the source of each setting.
+
+use std::collections::BTreeSet;
 
 use schemars::JsonSchema;
 use serde::Serialize;
-use thalweg_client::{DescribedPartition, DescribedTopic};
+use thalweg_base::config::Defaults;
+use thalweg_client::{Admin, ConfigSource, DescribedConfig, DescribedPartition, DescribedTopic};
 
 use super::list::TopicNames;
-use super::sources::SettingSources;
 use crate::remote::Tiers;
 use crate::values;
 
@@ -101,6 +103,39 @@ impl TopicDescription {
             automatic_factor: topic.factor.is_some_and(|factor| factor.is_automatic),
             partitions: topic.partitions.into_iter().map(partition).collect(),
             configs: configs.collect(),
+        }
+    }
+}
+
+/// Says where the value of a topic's setting comes from.
+///
+/// The description of a topic has one source for the defaults of brokers and of the cluster,
+/// because released clients know no other. The settings of the cluster tell the two apart.
+#[derive(Clone, Debug, Default)]
+pub struct SettingSources {
+    /// The full names of the settings that the cluster sets.
+    of_cluster: BTreeSet<String>,
+}
+
+impl SettingSources {
+    /// For a user who may not read the cluster's settings, its defaults count as the broker's.
+    pub async fn find(admin: &Admin, topic: &DescribedTopic) -> Self {
+        if topic.configs.iter().all(|setting| setting.source != ConfigSource::Broker) {
+            return Self::default();
+        }
+        let settings = admin.cluster_settings().await.unwrap_or_default();
+        let set = settings.into_iter().filter(|setting| !setting.is_default);
+        Self { of_cluster: set.map(|setting| setting.key).collect() }
+    }
+
+    /// The word for the origin of a setting's value.
+    pub fn name(&self, setting: &DescribedConfig) -> &'static str {
+        let is_of_cluster = || self.of_cluster.contains(&Defaults::name_of(&setting.key));
+        match setting.source {
+            ConfigSource::Default => "default",
+            ConfigSource::Topic => "topic",
+            ConfigSource::Broker if is_of_cluster() => "cluster",
+            ConfigSource::Broker => "broker",
         }
     }
 }

@@ -11,9 +11,7 @@ mod health;
 mod key_order;
 mod list;
 mod loss;
-mod selection;
 pub(crate) mod settings;
-mod sources;
 mod units;
 
 pub use alter::{Factor, TopicChange, TopicDone, alter};
@@ -23,12 +21,10 @@ pub use delete::{
     DeletedRange, DeletionPreview, NewStart, before, delete, delete_records, plan_deletion,
     space_warnings,
 };
-pub use describe::{PartitionDescription, TopicDescription, TopicSetting};
+pub use describe::{PartitionDescription, SettingSources, TopicDescription, TopicSetting};
 pub use health::{lagging, out_of_sync, placement, trouble};
 pub use key_order::{moved_keys_note, overtaking_warnings};
-pub use list::{ListedTopic, TopicNames, TopicSummary, list};
+pub use list::{ListedTopic, TopicNames, TopicSummary, is_pattern, list, select};
 pub use loss::{losses, losses_by_defaults};
-pub use selection::{is_pattern, select};
 pub use settings::{MINIMUM, insync_replicas_min, seconds_warnings};
-pub use sources::SettingSources;
 pub use units::{Quantity, readable_value, typed_value};
