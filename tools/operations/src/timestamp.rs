@@ -190,7 +190,7 @@ pub fn print(timestamp: TimestampMs) -> String {
     }
     let days = ms.div_euclid(MS_PER_DAY);
     let of_day = ms.rem_euclid(MS_PER_DAY);
-    let (year, month, day) = days_to_date(days);
+    let Date { year, month, day } = days_to_date(days);
     let hours = of_day / 3_600_000;
     let minutes = of_day / 60_000 % 60;
     let seconds = of_day / 1_000 % 60;
@@ -214,7 +214,7 @@ fn date_to_days(text: &str) -> Option<i64> {
     }
     let days = days_from_civil(year, month, day);
     // Otherwise the 31st of a shorter month would become a day of the next month.
-    (days_to_date(days) == (year, month, day)).then_some(days)
+    (days_to_date(days) == Date { year, month, day }).then_some(days)
 }
 
 /// The number of days since 1970 in the Gregorian calendar. Years start in March here, so that the
@@ -227,7 +227,15 @@ fn days_from_civil(year: i64, month: i64, day: i64) -> i64 {
     era * 146_097 + of_era * 365 + of_era / 4 - of_era / 100 + of_year - 719_468
 }
 
-fn days_to_date(days: i64) -> (i64, i64, i64) {
+/// A day of the Gregorian calendar. Months and days count from 1.
+#[derive(PartialEq, Eq)]
+struct Date {
+    year: i64,
+    month: i64,
+    day: i64,
+}
+
+fn days_to_date(days: i64) -> Date {
     let days = days + 719_468;
     let era = days.div_euclid(146_097);
     let of_era = days.rem_euclid(146_097);
@@ -236,7 +244,11 @@ fn days_to_date(days: i64) -> (i64, i64, i64) {
     let month = (5 * of_year + 2) / 153;
     let day = of_year - (153 * month + 2) / 5 + 1;
     let year = year + era * 400;
-    if month < 10 { (year, month + 3, day) } else { (year + 1, month - 9, day) }
+    if month < 10 {
+        Date { year, month: month + 3, day }
+    } else {
+        Date { year: year + 1, month: month - 9, day }
+    }
 }
 
 /// Splits the text into the clock time and the offset in milliseconds.

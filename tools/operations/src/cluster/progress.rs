@@ -21,7 +21,22 @@ pub struct CatchUp {
     pub remaining_ms: Option<u64>,
 }
 
-type Gaps = BTreeMap<(BrokerId, TopicId, PartitionIndex), u64>;
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Replica {
+    broker: BrokerId,
+    topic: TopicId,
+    partition: PartitionIndex,
+}
+
+type Gaps = BTreeMap<Replica, u64>;
+
+/// The lagging replicas of one broker, and the records that they lack in each sample.
+#[derive(Default)]
+struct Backlog {
+    replicas: usize,
+    records_before: u64,
+    records_now: u64,
+}
 
 /// Compares two samples that were taken `between` apart.
 pub(super) fn catch_up(
@@ -32,26 +47,26 @@ pub(super) fn catch_up(
 ) -> Vec<CatchUp> {
     let first = gaps(first);
     let second = gaps(second);
-    let mut brokers: BTreeMap<BrokerId, (usize, u64, u64)> = BTreeMap::new();
-    for (at, gap) in &second {
-        let (replicas, before, now) = brokers.entry(at.0).or_default();
-        *replicas += 1;
-        *before += first.get(at).unwrap_or(gap);
-        *now += gap;
+    let mut brokers: BTreeMap<BrokerId, Backlog> = BTreeMap::new();
+    for (replica, gap) in &second {
+        let backlog = brokers.entry(replica.broker).or_default();
+        backlog.replicas += 1;
+        backlog.records_before += first.get(replica).unwrap_or(gap);
+        backlog.records_now += gap;
     }
     // Logs are copied one after the other, so include those that have caught up since the first
     // sample.
-    for (at, gap) in first.iter().filter(|(at, _)| !second.contains_key(at)) {
-        if let Some((_, before, _)) = brokers.get_mut(&at.0) {
-            *before += gap;
+    for (replica, gap) in first.iter().filter(|(replica, _)| !second.contains_key(replica)) {
+        if let Some(backlog) = brokers.get_mut(&replica.broker) {
+            backlog.records_before += gap;
         }
     }
-    let summary = |(broker, (replicas, before, now)): (BrokerId, (usize, u64, u64))| CatchUp {
+    let summary = |(broker, backlog): (BrokerId, Backlog)| CatchUp {
         broker: broker.get(),
-        replicas,
+        replicas: backlog.replicas,
         offline_replicas: offline.iter().filter(|it| it.broker == broker).count(),
-        lag_records: now,
-        remaining_ms: remaining_ms(before, now, between),
+        lag_records: backlog.records_now,
+        remaining_ms: remaining_ms(backlog.records_before, backlog.records_now, between),
     };
     brokers.into_iter().map(summary).collect()
 }
@@ -71,7 +86,12 @@ fn gaps(topics: &[ReplicatedTopic]) -> Gaps {
                 // Count the whole log for a follower that has not fetched yet.
                 let end = follower.log_end.get().max(0);
                 let gap = u64::try_from(partition.log_end.get() - end).unwrap_or(0);
-                gaps.insert((follower.broker, topic.topic, partition.partition), gap);
+                let replica = Replica {
+                    broker: follower.broker,
+                    topic: topic.topic,
+                    partition: partition.partition,
+                };
+                gaps.insert(replica, gap);
             }
         }
     }

@@ -78,7 +78,7 @@ impl FromStr for FieldTest {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let Some((path, operator, written)) = split(text) else {
+        let Some(Condition { path, operator, value: written }) = split(text) else {
             // An open bracket hides the operator.
             let unclosed = parse_path(text).err().filter(|_| text.contains('['));
             return Err(unclosed.unwrap_or_else(|| FORMS.to_owned()));
@@ -95,14 +95,23 @@ impl FromStr for FieldTest {
     }
 }
 
+/// The parts of a condition as they were typed.
+struct Condition<'a> {
+    path: &'a str,
+    operator: Operator,
+    value: &'a str,
+}
+
 /// Splits at the first operator outside of brackets.
-fn split(text: &str) -> Option<(&str, Operator, &str)> {
+fn split(text: &str) -> Option<Condition<'_>> {
     let mut depth = 0_usize;
     text.char_indices().find_map(|(index, character)| {
         depth = depth.saturating_sub(usize::from(character == ']')) + usize::from(character == '[');
         let (path, rest) = text.split_at(index);
         let mut operators = OPERATORS.iter().filter(|_| depth == 0);
-        operators.find_map(|(sign, operator)| Some((path, *operator, rest.strip_prefix(sign)?)))
+        operators.find_map(|(sign, operator)| {
+            Some(Condition { path, operator: *operator, value: rest.strip_prefix(sign)? })
+        })
     })
 }
 

@@ -141,7 +141,7 @@ pub async fn plan_reset(
     };
     let mut partitions = Vec::new();
     let mut deleted = BTreeSet::new();
-    for (topic, indexes, to) in batches(wanted) {
+    for Step { topic, indexes, to } in steps(wanted) {
         if deleted.contains(&topic) {
             continue;
         }
@@ -224,20 +224,27 @@ fn within(offsets: Offsets, scopes: &[TopicScope]) -> Wanted {
     selected.map(|(at, offset)| (at, ResetTo::At(StartAt::Offset(offset)))).collect()
 }
 
+/// Partitions of a topic whose reset is planned with one call.
+struct Step {
+    topic: String,
+    indexes: Vec<PartitionIndex>,
+    to: ResetTo,
+}
+
 /// Joins neighbouring partitions of a topic that move to the same position.
-fn batches(wanted: Wanted) -> Vec<(String, Vec<PartitionIndex>, ResetTo)> {
-    let mut batches: Vec<(String, Vec<PartitionIndex>, ResetTo)> = Vec::new();
+fn steps(wanted: Wanted) -> Vec<Step> {
+    let mut steps: Vec<Step> = Vec::new();
     for ((topic, partition), to) in wanted {
-        match batches.last_mut() {
-            Some((name, partitions, same))
-                if *name == topic && *same == to && partitions.len() < PLANNED_AT_ONCE =>
+        match steps.last_mut() {
+            Some(last)
+                if last.topic == topic && last.to == to && last.indexes.len() < PLANNED_AT_ONCE =>
             {
-                partitions.push(partition);
+                last.indexes.push(partition);
             }
-            _ => batches.push((topic, vec![partition], to)),
+            _ => steps.push(Step { topic, indexes: vec![partition], to }),
         }
     }
-    batches
+    steps
 }
 
 /// A note if the requested offset is not in the log.

@@ -200,7 +200,8 @@ impl Diagnosed {
     }
 }
 
-/// The status, and the partition that causes it.
+/// The status, and the partition that causes it. The first condition that holds decides, so a
+/// specific cause of lag comes before the statuses that only describe the lag.
 fn decide(group: &Group) -> (Status, Option<&Followed>) {
     // The offsets of a deleted topic are kept for a while, without its name.
     let partitions: Vec<_> = group.partitions.iter().filter(|it| !it.topic.is_empty()).collect();
@@ -316,6 +317,8 @@ fn is_recent(partition: &Followed) -> bool {
         || lag_of(partition) <= writes(partition).saturating_mul(RECENT_MS_MAX) / 10_000
 }
 
+/// The partition that has more than half of the lag, if it also gets far more records than the
+/// other partitions of its topic do on average.
 fn hot<'a>(partitions: &[&'a Followed], lag: i64) -> Option<&'a Followed> {
     let worst = *partitions.iter().max_by_key(|it| lag_of(it))?;
     let siblings = partitions.iter().filter(|it| it.topic == worst.topic);

@@ -128,7 +128,7 @@ impl History {
     /// Records and bytes per second into a partition; `None` before the second sample.
     pub(super) fn log(&self, topic: &DescribedTopic, partition: PartitionIndex) -> Option<Growth> {
         let key = (topic.id, partition);
-        let (time, before, now) = self.ends(|snapshot| snapshot.logs.get(&key).copied())?;
+        let Ends { before, now, time } = self.ends(|snapshot| snapshot.logs.get(&key).copied())?;
         Some(Growth {
             records: Rate::of(now.0 - before.0, time),
             // Retention may have deleted bytes in the meantime. Then the rate is too low, but never
@@ -144,7 +144,7 @@ impl History {
         topic: TopicId,
         partition: PartitionIndex,
     ) -> Option<Progress> {
-        let (time, before, now) =
+        let Ends { before, now, time } =
             self.ends(|snapshot| snapshot.position(group, (topic, partition)))?;
         let written = now.high_watermark - before.high_watermark;
         let growth = now.lag_records - before.lag_records;
@@ -171,14 +171,21 @@ impl History {
         i64::try_from(newest.at.saturating_sub(since).as_millis()).ok()
     }
 
-    /// The first and the newest value of a counter within the window, and the time between them.
-    fn ends<T>(&self, value: impl Fn(&CounterSnapshot) -> Option<T>) -> Option<(Duration, T, T)> {
+    /// `None` unless two samples have the counter, the newest among them.
+    fn ends<T>(&self, value: impl Fn(&CounterSnapshot) -> Option<T>) -> Option<Ends<T>> {
         let newest = self.snapshots.back()?;
         let now = value(newest)?;
         let (at, before) =
             self.snapshots.iter().find_map(|snapshot| Some((snapshot.at, value(snapshot)?)))?;
-        (at < newest.at).then(|| (newest.at.saturating_sub(at), before, now))
+        (at < newest.at).then(|| Ends { before, now, time: newest.at.saturating_sub(at) })
     }
+}
+
+/// The first and the newest value of a counter within the window, and the time between them.
+struct Ends<T> {
+    before: T,
+    now: T,
+    time: Duration,
 }
 
 /// Records and bytes per second into a log.

@@ -124,7 +124,7 @@ async fn sample(
     };
     let (topics, groups, moves) = tokio::join!(admin.describe_topics(), groups, moves);
     let (groups, mut queues, groups_unknown) = match groups {
-        Ok((groups, queues, unknown)) => (Ok(groups), queues, unknown),
+        Ok(PolledGroups { described, queues, unknown }) => (Ok(described), queues, unknown),
         Err(reason) => (Err(reason), Queues::default(), Vec::new()),
     };
     let at = started.elapsed();
@@ -168,7 +168,13 @@ const fn unknown_cluster() -> ClusterDescription {
 }
 
 /// The groups that can be listed and described, and the errors for the others.
-async fn groups(admin: &Admin) -> Result<(Vec<DescribedGroup>, Queues, Vec<Unknown>), AdminError> {
+struct PolledGroups {
+    described: Vec<DescribedGroup>,
+    queues: Queues,
+    unknown: Vec<Unknown>,
+}
+
+async fn groups(admin: &Admin) -> Result<PolledGroups, AdminError> {
     let listing = admin.list_groups(&[]).await?;
     let names: Vec<String> = listing.groups.into_iter().map(|it| it.group).collect();
     let details = if names.is_empty() {
@@ -179,7 +185,7 @@ async fn groups(admin: &Admin) -> Result<(Vec<DescribedGroup>, Queues, Vec<Unkno
     let (mut described, queues) = Queues::split(details);
     let unknown = unknown::by_cause(&listing.missing, &described);
     described.retain(|it| it.error.is_none());
-    Ok((described, queues, unknown))
+    Ok(PolledGroups { described, queues, unknown })
 }
 
 /// Requests two samples, from which rates can be computed, and the list of problems. Any error is

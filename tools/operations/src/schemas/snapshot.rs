@@ -61,7 +61,7 @@ impl Snapshot {
         progress: impl Fn(usize, usize),
     ) -> Result<Self, Failure> {
         let mut snapshot = Self::default();
-        let (contexts, mut names) = list(source).await?;
+        let Contents { contexts, subjects: mut names } = list(source).await?;
         for prefix in contexts.iter().map(String::as_str).chain([""]) {
             if let Err(error) = offered(snapshot.read_schemas(source, prefix).await) {
                 snapshot
@@ -179,8 +179,14 @@ impl Snapshot {
     }
 }
 
-/// The prefixes of the contexts other than the default, and the subjects of all contexts.
-async fn list(source: &Registry) -> Result<(Vec<String>, BTreeSet<String>), Failure> {
+struct Contents {
+    /// The prefixes of the contexts other than the default.
+    contexts: Vec<String>,
+    /// The subjects of all contexts.
+    subjects: BTreeSet<String>,
+}
+
+async fn list(source: &Registry) -> Result<Contents, Failure> {
     let mut names = listing::all(source, "/subjects?deleted=true").await?;
     let contexts = offered(listing::all::<String>(source, "/contexts").await)?.unwrap_or_default();
     let contexts = contexts.iter().map(|it| it.trim_matches(':')).filter(|it| *it != ".");
@@ -190,7 +196,7 @@ async fn list(source: &Registry) -> Result<(Vec<String>, BTreeSet<String>), Fail
         let path = format!("/subjects?deleted=true&subjectPrefix={}", escaped(prefix));
         names.append(&mut listing::all(source, &path).await?);
     }
-    Ok((prefixes, names))
+    Ok(Contents { contexts: prefixes, subjects: names })
 }
 
 async fn read_subject(source: &Registry, name: &str, has_modes: bool) -> Result<Subject, Failure> {

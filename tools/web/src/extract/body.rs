@@ -16,11 +16,17 @@ use crate::caller::Caller;
 use crate::error::HttpError;
 use crate::web::Web;
 
-/// The size of a body, and the time for its arrival.
-const LIMITS: (usize, Duration) = (16 * 1024 * 1024, Duration::from_mins(2));
+struct Limits {
+    bytes_max: usize,
+    /// The time for the whole body to arrive.
+    arrival_max: Duration,
+}
+
+const LIMITS: Limits = Limits { bytes_max: 16 * 1024 * 1024, arrival_max: Duration::from_mins(2) };
 
 /// The limits before a login, so that unauthenticated clients cannot use up the memory for bodies.
-const UNAUTHENTICATED_LIMITS: (usize, Duration) = (64 * 1024, Duration::from_secs(10));
+const UNAUTHENTICATED_LIMITS: Limits =
+    Limits { bytes_max: 64 * 1024, arrival_max: Duration::from_secs(10) };
 
 const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 
@@ -46,7 +52,8 @@ impl FromRequest<Web> for RawBody {
         let media_type = media_type.and_then(|it| it.split(';').next());
         let media_type = media_type.map(|it| it.trim().to_ascii_lowercase());
         let has_caller = parts.extensions.get::<Caller>().is_some();
-        let (bytes_max, arrival_max) = if has_caller { LIMITS } else { UNAUTHENTICATED_LIMITS };
+        let Limits { bytes_max, arrival_max } =
+            if has_caller { LIMITS } else { UNAUTHENTICATED_LIMITS };
         let received =
             tokio::time::timeout(arrival_max, receive(body, bytes_max, web.body_budget()));
         let bytes = received.await.map_err(|_elapsed| {

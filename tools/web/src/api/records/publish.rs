@@ -124,10 +124,15 @@ impl PublishQuery {
     }
 }
 
-/// The kind of data in a body, and whether each of its lines is a record.
-fn layout(media_type: &str, shape: &Shape, lines: bool) -> (Content, bool) {
+struct Layout {
+    content: Content,
+    /// Whether each line of the body is a record.
+    has_lines: bool,
+}
+
+fn layout(media_type: &str, shape: &Shape, lines: bool) -> Layout {
     if shape.format == Format::Csv {
-        return (Content::Text, true);
+        return Layout { content: Content::Text, has_lines: true };
     }
     let is_json = media_type == "application/json" || media_type.ends_with("+json");
     let is_json_lines = matches!(media_type, LINES | "application/jsonl");
@@ -139,7 +144,7 @@ fn layout(media_type: &str, shape: &Shape, lines: bool) -> (Content, bool) {
         _ if has_lines || media_type == "text/plain" => Content::Text,
         _ => Content::Bytes,
     };
-    (content, has_lines)
+    Layout { content, has_lines }
 }
 
 pub(super) async fn publish(
@@ -152,7 +157,7 @@ pub(super) async fn publish(
     shape.encoders =
         caller.cached::<EncoderCache>().get(caller.client(), &query.schemas()?).await?;
     let media_type = raw.media_type.as_deref().unwrap_or_default();
-    let (content, has_lines) = layout(media_type, &shape, query.lines);
+    let Layout { content, has_lines } = layout(media_type, &shape, query.lines);
     // `raw` lives until the response, so that a converted body still counts against the memory for
     // bodies.
     let body = Body::new(&raw.bytes, content, has_lines)?;

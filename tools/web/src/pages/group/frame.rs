@@ -14,10 +14,16 @@ pub(super) enum Tab {
     Letters,
 }
 
-const TABS: [(Tab, &str, &str); 3] = [
-    (Tab::Overview, "Overview", ""),
-    (Tab::Jobs, "Jobs", "/jobs"),
-    (Tab::Letters, "Dead letters", "/letters"),
+struct TabLink {
+    tab: Tab,
+    label: &'static str,
+    path: &'static str,
+}
+
+const TABS: [TabLink; 3] = [
+    TabLink { tab: Tab::Overview, label: "Overview", path: "" },
+    TabLink { tab: Tab::Jobs, label: "Jobs", path: "/jobs" },
+    TabLink { tab: Tab::Letters, label: "Dead letters", path: "/letters" },
 ];
 
 /// The whole page, with `body` below the tabs.
@@ -48,7 +54,7 @@ pub(super) fn frame(viewer: &Viewer, name: &str, current: Tab, body: &Markup) ->
     let page = Page::new(Section::Groups, name).crumb("Groups", "/groups");
     let mut page = page.summary(summary).actions(actions);
     if findings.is_some() || current != Tab::Overview {
-        for (tab, label, path) in TABS {
+        for TabLink { tab, label, path } in TABS {
             page = page.tab(label, &format!("{href}{path}"), tab == current);
         }
     }

@@ -18,11 +18,17 @@ pub(super) enum Tab {
     Settings,
 }
 
-const TABS: [(Tab, &str, &str); 4] = [
-    (Tab::Records, "Records", ""),
-    (Tab::Partitions, "Partitions", "?tab=partitions"),
-    (Tab::Groups, "Groups", "?tab=groups"),
-    (Tab::Settings, "Settings", "?tab=settings"),
+struct TabLink {
+    tab: Tab,
+    label: &'static str,
+    query: &'static str,
+}
+
+const TABS: [TabLink; 4] = [
+    TabLink { tab: Tab::Records, label: "Records", query: "" },
+    TabLink { tab: Tab::Partitions, label: "Partitions", query: "?tab=partitions" },
+    TabLink { tab: Tab::Groups, label: "Groups", query: "?tab=groups" },
+    TabLink { tab: Tab::Settings, label: "Settings", query: "?tab=settings" },
 ];
 
 /// The number of problems above a tab. The overview has all.
@@ -49,10 +55,10 @@ pub(super) fn frame(viewer: &Viewer, topic: &str, current: Tab, body: &Markup) -
         }
     };
     let page = Page::new(Section::Topics, topic).crumb("Topics", "/topics");
-    let page =
-        TABS.iter().fold(page.summary(summary).actions(actions), |page, (tab, label, query)| {
-            page.tab(label, &format!("{href}{query}"), *tab == current)
-        });
+    let mut page = page.summary(summary).actions(actions);
+    for TabLink { tab, label, query } in TABS {
+        page = page.tab(label, &format!("{href}{query}"), tab == current);
+    }
     // A mirror has a notice of its own.
     let problems = viewer.snapshot.problems();
     let problems = problems

@@ -51,17 +51,38 @@ impl By {
     const ALL: [Self; 6] =
         [Self::Key, Self::KeyContains, Self::Contains, Self::Field, Self::Header, Self::KeyBase64];
 
-    /// The value in the form, the label, and the hint in the empty field.
-    const fn words(self) -> (&'static str, &'static str, &'static str) {
+    /// The value in the form.
+    const fn value(self) -> &'static str {
         match self {
-            Self::Key => ("key", "Key", "Find the records with this key"),
-            Self::KeyContains => {
-                ("key_contains", "Part of key", "Find keys that contain this text")
-            }
-            Self::Contains => ("contains", "Text", "Find values that contain this text"),
-            Self::Field => ("field", "JSON field", "customer.id=42, or total>100"),
-            Self::Header => ("header", "Header", "trace=4bf92f35"),
-            Self::KeyBase64 => ("key_base64", "Binary key", "The key in Base64"),
+            Self::Key => "key",
+            Self::KeyContains => "key_contains",
+            Self::Contains => "contains",
+            Self::Field => "field",
+            Self::Header => "header",
+            Self::KeyBase64 => "key_base64",
+        }
+    }
+
+    const fn label(self) -> &'static str {
+        match self {
+            Self::Key => "Key",
+            Self::KeyContains => "Part of key",
+            Self::Contains => "Text",
+            Self::Field => "JSON field",
+            Self::Header => "Header",
+            Self::KeyBase64 => "Binary key",
+        }
+    }
+
+    /// The text in the empty field.
+    const fn hint(self) -> &'static str {
+        match self {
+            Self::Key => "Find the records with this key",
+            Self::KeyContains => "Find keys that contain this text",
+            Self::Contains => "Find values that contain this text",
+            Self::Field => "customer.id=42, or total>100",
+            Self::Header => "trace=4bf92f35",
+            Self::KeyBase64 => "The key in Base64",
         }
     }
 }
@@ -123,7 +144,7 @@ impl Search {
             (true, true) => CommandLine::new("consume", topic).flag("--last 50"),
             (true, false) => CommandLine::new("consume", topic),
             (false, _) => CommandLine::new("find", topic)
-                .option(&format!("--{}", self.by.words().0.replace('_', "-")), &self.q),
+                .option(&format!("--{}", self.by.value().replace('_', "-")), &self.q),
         };
         command
             .option("--from", from)
@@ -143,7 +164,7 @@ impl Search {
                 &path,
                 &[
                     (
-                        self.by.words().0,
+                        self.by.value(),
                         if self.by == By::KeyBase64 { self.q.trim() } else { &self.q },
                     ),
                     ("from", self.from.trim()),
@@ -179,12 +200,11 @@ impl Search {
                 data-command={ (href) "/search/command" } {
                 div.toolbar {
                     select #search-by name="by" aria-label="Search by" { @for by in By::ALL {
-                        @let (value, label, hint) = by.words();
-                        option value=(value) data-hint=(hint) selected[by == self.by] { (label) }
+                        option value=(by.value()) data-hint=(by.hint()) selected[by == self.by] { (by.label()) }
                     } }
                     label.search.grow {
                         (ui::icon(Icon::Search))
-                        input #search-text type="search" name="q" value=(self.q) placeholder=(self.by.words().2)
+                        input #search-text type="search" name="q" value=(self.q) placeholder=(self.by.hint())
                             aria-label="Search" autocomplete="off" spellcheck="false" autofocus[!self.q.is_empty()]
                             data-key="/" data-key-help="Search the records";
                     }

@@ -19,14 +19,26 @@ pub(crate) enum Section {
     Schemas,
 }
 
-const SECTIONS: [(Section, &str, &str, Icon); 7] = [
-    (Section::Overview, "Overview", "/", Icon::Pulse),
-    (Section::Topics, "Topics", "/topics", Icon::Topics),
-    (Section::Groups, "Groups", "/groups", Icon::Groups),
-    (Section::Moves, "Moves", "/moves", Icon::Moves),
-    (Section::Transactions, "Transactions", "/transactions", Icon::Transactions),
-    (Section::Users, "Users", "/users", Icon::User),
-    (Section::Schemas, "Schemas", "/schemas", Icon::Schemas),
+struct Link {
+    section: Section,
+    label: &'static str,
+    href: &'static str,
+    icon: Icon,
+}
+
+const SECTIONS: [Link; 7] = [
+    Link { section: Section::Overview, label: "Overview", href: "/", icon: Icon::Pulse },
+    Link { section: Section::Topics, label: "Topics", href: "/topics", icon: Icon::Topics },
+    Link { section: Section::Groups, label: "Groups", href: "/groups", icon: Icon::Groups },
+    Link { section: Section::Moves, label: "Moves", href: "/moves", icon: Icon::Moves },
+    Link {
+        section: Section::Transactions,
+        label: "Transactions",
+        href: "/transactions",
+        icon: Icon::Transactions,
+    },
+    Link { section: Section::Users, label: "Users", href: "/users", icon: Icon::User },
+    Link { section: Section::Schemas, label: "Schemas", href: "/schemas", icon: Icon::Schemas },
 ];
 
 /// The parts of the sidebar that depend on the viewer.
@@ -119,7 +131,10 @@ impl Page {
         let is_offered = |section| {
             !(sidebar.hides_cluster && matches!(section, Section::Moves | Section::Users))
         };
-        let sections = SECTIONS.into_iter().enumerate().filter(|(_, it)| is_offered(it.0));
+        let sections = SECTIONS.into_iter().enumerate().filter(|(_, it)| is_offered(it.section));
+        let count_of = |section: Section| {
+            sidebar.counts.iter().find(|(counted, count)| *counted == section && *count > 0)
+        };
         html! {
             aside.sidebar {
                 a.brand href="/" { (logo()) "Thalweg" }
@@ -127,11 +142,11 @@ impl Page {
                     (icon(Icon::Search)) span { "Jump to" } kbd { "Ctrl K" }
                 }
                 nav #sections data-live aria-label="Sections" {
-                    @for (index, (section, label, href, picture)) in sections {
-                        a href=(href) aria-current=[(self.section == Some(section)).then_some("page")]
-                            data-key=(index + 1) data-key-help=(label) {
-                            (icon(picture)) span { (label) }
-                            @if let Some((_, count)) = sidebar.counts.iter().find(|count| count.0 == section && count.1 > 0) {
+                    @for (index, link) in sections {
+                        a href=(link.href) aria-current=[(self.section == Some(link.section)).then_some("page")]
+                            data-key=(index + 1) data-key-help=(link.label) {
+                            (icon(link.icon)) span { (link.label) }
+                            @if let Some((_, count)) = count_of(link.section) {
                                 small { (count) }
                             }
                         }
