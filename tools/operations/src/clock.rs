@@ -19,6 +19,11 @@ impl Started {
     pub fn elapsed(self) -> Duration {
         self.0.elapsed()
     }
+
+    /// The end of a time limit that runs from the start.
+    pub(crate) fn deadline(self, limit: Duration) -> Instant {
+        self.0 + limit
+    }
 }
 
 /// The current wall-clock time, to compute ages.

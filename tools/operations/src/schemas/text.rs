@@ -2,8 +2,11 @@
 
 use std::time::Duration;
 
-use similar::TextDiff;
+use similar::DiffableStr;
+use similar::algorithms::{Capture, Compact, Replace, myers};
 use thalweg_schemas::SchemaFormat;
+
+use crate::clock::Started;
 
 pub use similar::ChangeTag as Change;
 
@@ -53,9 +56,14 @@ pub fn readable(format: SchemaFormat, text: &str) -> String {
 pub fn difference(before: &str, after: &str) -> Vec<(Change, String)> {
     let before = format!("{before}\n");
     let after = format!("{after}\n");
-    let difference =
-        TextDiff::configure().timeout(DIFFERENCE_MAX).diff_lines(before.as_str(), after.as_str());
-    let lines = difference.iter_all_changes();
+    let old = before.as_str().tokenize_lines();
+    let new = after.as_str().tokenize_lines();
+    let deadline = Some(Started::now().deadline(DIFFERENCE_MAX));
+    // `TextDiff` chooses its algorithm at run time, and so compiles all of them: 1 MB of code.
+    let mut edits = Compact::new(Replace::new(Capture::new()), &old, &new);
+    let Ok(()) = myers::diff_deadline(&mut edits, &old, 0..old.len(), &new, 0..new.len(), deadline);
+    let edits = edits.into_inner().into_inner().into_ops();
+    let lines = edits.iter().flat_map(|edit| edit.iter_changes(&old, &new));
     lines.map(|line| (line.tag(), line.value().trim_end().to_owned())).collect()
 }
 
@@ -67,6 +75,18 @@ mod tests {
     fn json_keeps_its_order_digits_and_strings() {
         let text = readable(SchemaFormat::Avro, r#"{"b":[1.50, {}],"a":"x\", {\\"}"#);
         assert_eq!(text, "{\n  \"b\": [\n    1.50,\n    {}\n  ],\n  \"a\": \"x\\\", {\\\\\"\n}");
+    }
+
+    #[test]
+    fn changed_line_is_deleted_and_then_inserted() {
+        let lines = difference("a\nb\nc", "a\nx\nc");
+        let expected = [
+            (Change::Equal, "a"),
+            (Change::Delete, "b"),
+            (Change::Insert, "x"),
+            (Change::Equal, "c"),
+        ];
+        assert_eq!(lines, expected.map(|(change, line)| (change, line.to_owned())));
     }
 
     #[test]
