@@ -1,8 +1,13 @@
 //! One row of the table from which both the router and the OpenAPI document are made.
 
+use std::sync::Arc;
+
+use axum::extract::Request;
 use axum::handler::Handler;
 use axum::http::{Method, StatusCode};
+use axum::response::Response;
 use axum::routing::{self, MethodRouter};
+use futures_util::future::BoxFuture;
 use schemars::{JsonSchema, Schema, SchemaGenerator};
 
 use crate::changes::Effect;
@@ -14,6 +19,9 @@ pub(crate) const API_PREFIX: &str = "/v1";
 const JSON: &str = "application/json";
 
 pub(crate) type SchemaOf = fn(&mut SchemaGenerator) -> Schema;
+
+/// The future that axum makes of a function and its extractors.
+type Responding = BoxFuture<'static, Response>;
 
 pub(crate) struct Route {
     pub(crate) method: Method,
@@ -45,24 +53,39 @@ impl Content {
 impl Route {
     /// A GET must neither change nor search anything: a foreign page can cause it, though not read
     /// its response.
-    pub(crate) fn get<T: 'static>(path: &'static str, handler: impl Handler<T, Web>) -> Self {
-        Self::new(Method::GET, path, routing::get(handler)).changes_nothing()
+    pub(crate) fn get<T: 'static>(
+        path: &'static str,
+        handler: impl Handler<T, Web, Future = Responding>,
+    ) -> Self {
+        Self::new(Method::GET, path, routing::get(ErasedHandler::new(handler))).changes_nothing()
     }
 
-    pub(crate) fn post<T: 'static>(path: &'static str, handler: impl Handler<T, Web>) -> Self {
-        Self::new(Method::POST, path, routing::post(handler))
+    pub(crate) fn post<T: 'static>(
+        path: &'static str,
+        handler: impl Handler<T, Web, Future = Responding>,
+    ) -> Self {
+        Self::new(Method::POST, path, routing::post(ErasedHandler::new(handler)))
     }
 
-    pub(crate) fn put<T: 'static>(path: &'static str, handler: impl Handler<T, Web>) -> Self {
-        Self::new(Method::PUT, path, routing::put(handler))
+    pub(crate) fn put<T: 'static>(
+        path: &'static str,
+        handler: impl Handler<T, Web, Future = Responding>,
+    ) -> Self {
+        Self::new(Method::PUT, path, routing::put(ErasedHandler::new(handler)))
     }
 
-    pub(crate) fn patch<T: 'static>(path: &'static str, handler: impl Handler<T, Web>) -> Self {
-        Self::new(Method::PATCH, path, routing::patch(handler))
+    pub(crate) fn patch<T: 'static>(
+        path: &'static str,
+        handler: impl Handler<T, Web, Future = Responding>,
+    ) -> Self {
+        Self::new(Method::PATCH, path, routing::patch(ErasedHandler::new(handler)))
     }
 
-    pub(crate) fn delete<T: 'static>(path: &'static str, handler: impl Handler<T, Web>) -> Self {
-        Self::new(Method::DELETE, path, routing::delete(handler))
+    pub(crate) fn delete<T: 'static>(
+        path: &'static str,
+        handler: impl Handler<T, Web, Future = Responding>,
+    ) -> Self {
+        Self::new(Method::DELETE, path, routing::delete(ErasedHandler::new(handler)))
     }
 
     fn new(method: Method, path: &'static str, handler: MethodRouter<Web>) -> Self {
@@ -135,5 +158,25 @@ impl Route {
 
     pub(crate) fn publishes(self) -> Self {
         Self { effect: Effect::Publishes, ..self }
+    }
+}
+
+/// Hides the type of a handler, so that axum's services are compiled once, not for each route.
+#[derive(Clone)]
+struct ErasedHandler(Arc<dyn Fn(Request, Web) -> Responding + Send + Sync>);
+
+impl ErasedHandler {
+    fn new<T: 'static>(handler: impl Handler<T, Web, Future = Responding>) -> Self {
+        Self(Arc::new(move |request: Request, web: Web| {
+            Handler::<T, Web>::call(handler.clone(), request, web)
+        }))
+    }
+}
+
+impl Handler<(), Web> for ErasedHandler {
+    type Future = Responding;
+
+    fn call(self, request: Request, web: Web) -> Responding {
+        (self.0)(request, web)
     }
 }

@@ -117,17 +117,23 @@ impl<T: DeserializeOwned> FromRequest<Web> for JsonBody<T> {
 
     async fn from_request(request: Request, web: &Web) -> Result<Self, HttpError> {
         let RawBody { bytes, .. } = RawBody::from_request(request, web).await?;
-        let text = bytes.strip_prefix(BYTE_ORDER_MARK).unwrap_or(&bytes);
-        let text: &[u8] = if text.trim_ascii().is_empty() { b"{}" } else { text };
-        // Serde would also fill the fields of a struct from an array.
-        if text.trim_ascii_start().starts_with(b"[") {
-            return Err(HttpError::invalid("the body is a JSON array; expected an object"));
-        }
-        serde_json::from_slice(text).map(Self).map_err(|error| {
-            let problem = if error.is_data() { "does not fit this request" } else { "is not JSON" };
-            HttpError::invalid(format!("the body {problem}: {error}"))
-        })
+        serde_json::from_slice(json_text(&bytes)?).map(Self).map_err(|error| json_refusal(&error))
     }
+}
+
+fn json_text(body: &[u8]) -> Result<&[u8], HttpError> {
+    let text = body.strip_prefix(BYTE_ORDER_MARK).unwrap_or(body);
+    match text.trim_ascii_start().first() {
+        None => Ok(b"{}".as_slice()),
+        // Serde would also fill the fields of a struct from an array.
+        Some(b'[') => Err(HttpError::invalid("the body is a JSON array; expected an object")),
+        Some(_) => Ok(text),
+    }
+}
+
+fn json_refusal(error: &serde_json::Error) -> HttpError {
+    let problem = if error.is_data() { "does not fit this request" } else { "is not JSON" };
+    HttpError::invalid(format!("the body {problem}: {error}"))
 }
 
 /// The fields of a form, by the rules for a query.

@@ -26,30 +26,28 @@ const PAIRS_MAX: usize = 100_000;
 type ByName<'a> = BTreeMap<&'a str, Vec<Option<&'a str>>>;
 type Pair = (String, Option<String>);
 
+/// Compiled for each query and form, so all that does not depend on `T` is in other functions.
 pub(super) fn parse<T: DeserializeOwned>(encoded: &[u8]) -> Result<T, HttpError> {
     let pairs = pairs(encoded)?;
-    let mut by_name = ByName::new();
-    for (name, value) in &pairs {
-        by_name.entry(name).or_default().push(value.as_deref());
-    }
+    let mut by_name = group_by_name(&pairs);
     loop {
         let mut parameters = Parameters { rest: by_name.iter(), current: None };
         let error = match T::deserialize(&mut parameters) {
             Ok(parsed) => return Ok(parsed),
             Err(error) => error,
         };
-        match parameters.current {
-            // A form also sends the fields that are left empty.
-            Some((name, [Some("") | None])) => by_name.remove(name),
-            Some((name, _)) => {
-                return Err(HttpError::invalid(format!("invalid parameter `{name}`: {error}")));
-            }
-            None => {
-                let message = error.to_string().replace("missing field", "missing parameter");
-                return Err(HttpError::invalid(message));
-            }
-        };
+        // A form also sends the fields that are left empty, so try again without such a field.
+        let empty = parameters.empty_cause(&error)?;
+        by_name.remove(empty);
     }
+}
+
+fn group_by_name(pairs: &[Pair]) -> ByName<'_> {
+    let mut by_name = ByName::new();
+    for (name, value) in pairs {
+        by_name.entry(name).or_default().push(value.as_deref());
+    }
+    by_name
 }
 
 /// Whether a handler may read this boolean parameter as true.
@@ -89,6 +87,25 @@ struct Parameters<'a, 'b> {
     current: Option<(&'a str, &'b [Option<&'a str>])>,
 }
 
+impl<'a> Parameters<'a, '_> {
+    /// The name of the empty parameter that has caused `error`. Any other cause is refused.
+    fn empty_cause(&self, error: &Error) -> Result<&'a str, HttpError> {
+        let message = match self.current {
+            Some((name, [Some("") | None])) => return Ok(name),
+            Some((name, _)) => format!("invalid parameter `{name}`: {error}"),
+            None => error.to_string().replace("missing field", "missing parameter"),
+        };
+        Err(HttpError::invalid(message))
+    }
+
+    fn refuse_unknown(&self, fields: &[&str]) -> Result<(), Error> {
+        let mut names = self.rest.clone().map(|(name, _)| *name);
+        let Some(unknown) = names.find(|name| !fields.contains(name)) else { return Ok(()) };
+        let known = if fields.is_empty() { "none".to_owned() } else { fields.join(", ") };
+        Err(Error::custom(format!("unknown parameter {unknown:?}; this request takes {known}")))
+    }
+}
+
 impl<'de> Deserializer<'de> for &mut Parameters<'_, '_> {
     type Error = Error;
 
@@ -102,12 +119,8 @@ impl<'de> Deserializer<'de> for &mut Parameters<'_, '_> {
         fields: &'static [&'static str],
         visitor: V,
     ) -> Result<V::Value, Error> {
-        let mut names = self.rest.clone().map(|(name, _)| *name);
-        let Some(unknown) = names.find(|name| !fields.contains(name)) else {
-            return visitor.visit_map(self);
-        };
-        let known = if fields.is_empty() { "none".to_owned() } else { fields.join(", ") };
-        Err(Error::custom(format!("unknown parameter {unknown:?}; this request takes {known}")))
+        self.refuse_unknown(fields)?;
+        visitor.visit_map(self)
     }
 
     serde::forward_to_deserialize_any! {
