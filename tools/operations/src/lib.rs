@@ -26,6 +26,7 @@ mod remedy;
 pub mod remote;
 mod results;
 pub mod schemas;
+pub mod sorting;
 pub mod text;
 pub mod timestamp;
 pub mod topics;

@@ -10,6 +10,7 @@ use thalweg_base::ByteSize;
 use thalweg_base::config::DISK_FULL_PERCENT;
 use thalweg_client::{Admin, BrokerId, DescribedBroker, DescribedTopic};
 
+use crate::sorting::sort_by_key;
 use crate::{Failure, FailureKind, values};
 
 /// The replicas of a partition, once its move has finished if it has one.
@@ -86,7 +87,7 @@ fn left_behind<'a>(
     mut room: BTreeMap<BrokerId, u64>,
 ) -> Vec<&'a Placement<'a>> {
     let mut left: Vec<_> = placements.iter().filter(|it| it.brokers.contains(&broker)).collect();
-    left.sort_by_key(|it| Reverse(it.bytes));
+    sort_by_key(&mut left, |it| Reverse(it.bytes));
     left.retain(|replica| {
         let others = room.iter_mut().filter(|(other, _)| !replica.brokers.contains(other));
         let most = others.map(|(_, bytes)| bytes).max();

@@ -15,6 +15,7 @@ use tokio::time::timeout;
 use super::request::FindRequest;
 use crate::Failure;
 use crate::read::{End, ReadRequest, Start};
+use crate::sorting::sort_by_key;
 
 /// The sample has this number of offsets at both ends of the longest partitions.
 const OFFSETS: i64 = 16;
@@ -39,7 +40,7 @@ pub(super) async fn has_framed_keys(client: Client, request: FindRequest) -> Opt
 async fn sample(client: &Client, request: &ReadRequest) -> Result<bool, Failure> {
     let length = |range: &PartitionRange| range.offsets.end.since(range.offsets.start);
     let mut newest = request.ranges(client).await?;
-    newest.sort_by_key(|range| Reverse(length(range)));
+    sort_by_key(&mut newest, |range| Reverse(length(range)));
     newest.truncate(PARTITIONS_MAX);
     let mut oldest = newest.clone();
     for (newest, oldest) in newest.iter_mut().zip(&mut oldest) {

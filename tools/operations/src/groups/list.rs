@@ -11,6 +11,7 @@ use super::show;
 use crate::failure::Failure;
 use crate::monitor::{Diagnosed, QueueFindings, Queues, Status};
 use crate::results::Listing;
+use crate::sorting::sort_by_key;
 
 /// The most groups that one request describes, so that its response stays small.
 const DESCRIBED_MAX: usize = 100;
@@ -78,7 +79,7 @@ pub async fn list(
         }
     }
     if order == GroupOrder::Trouble {
-        groups.sort_by_key(|(trouble, _)| (trouble.is_none(), *trouble));
+        sort_by_key(&mut groups, |(trouble, _)| (trouble.is_none(), *trouble));
     }
     let groups = groups.into_iter().map(|(_, summary)| summary).collect();
     Ok(Listing::new(groups, "groups", &listing.missing))

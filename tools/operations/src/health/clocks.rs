@@ -5,6 +5,7 @@ use std::time::Duration;
 use thalweg_base::{Problem, ProblemKind};
 use thalweg_client::{BrokerClock, BrokerId};
 
+use crate::sorting::sort_by_key;
 use crate::values;
 
 /// Clocks that are synchronized differ by much less. Brokers raise their alert at the same
@@ -15,7 +16,7 @@ const DIFFERENCE_MAX_MS: u64 = 5_000;
 /// named even if it is the controller's. Of two clocks, the controller's.
 pub(crate) fn reference(clocks: &[BrokerClock], controller: BrokerId) -> Option<BrokerClock> {
     let mut sorted = clocks.to_vec();
-    sorted.sort_by_key(|clock| clock.ahead_ms);
+    sort_by_key(&mut sorted, |clock| clock.ahead_ms);
     let of_controller = clocks.iter().find(|clock| clock.broker == controller && clocks.len() <= 2);
     of_controller.or_else(|| sorted.get(sorted.len() / 2)).copied()
 }

@@ -13,6 +13,7 @@ use super::findings::{Finding, Findings, Subject};
 use super::report::{CopyState, Reported, reports, reports_at};
 use super::state::{Entry, MigrationState, STATE_TOPIC};
 use crate::clock::wall_clock;
+use crate::sorting::sort_by;
 use crate::{Failure, FailureKind, values};
 
 /// A copier reports about each topic every 5 s.
@@ -125,7 +126,7 @@ impl MirrorStatus {
 impl FromIterator<MirrorStatus> for MigrationStatus {
     fn from_iter<T: IntoIterator<Item = MirrorStatus>>(topics: T) -> Self {
         let mut topics: Vec<_> = topics.into_iter().collect();
-        topics.sort_by(|one, other| one.topic.cmp(&other.topic));
+        sort_by(&mut topics, |one, other| one.topic.cmp(&other.topic));
         let groups = topics.iter().flat_map(|it| it.groups_in_both.clone()).collect();
         Self { topics, groups_in_both_clusters: groups, findings: Vec::new() }
     }

@@ -6,6 +6,8 @@ use std::collections::BTreeMap;
 
 use thalweg_client::{DescribedGroup, ErrorCode, MissingShard};
 
+use crate::sorting::sort_by_key;
+
 /// Maximum number of lines, so that enough space is left for the figures.
 const LINES_MAX: usize = 4;
 
@@ -57,7 +59,7 @@ pub fn by_cause(shards: &[MissingShard], groups: &[DescribedGroup]) -> Vec<Unkno
 
 /// One line for each of the most frequent causes, then the number of other causes.
 pub(super) fn lines(mut causes: Vec<Unknown>) -> Vec<String> {
-    causes.sort_by_key(|cause| (cause.part, Reverse(cause.count)));
+    sort_by_key(&mut causes, |cause| (cause.part, Reverse(cause.count)));
     if causes.len() <= LINES_MAX {
         return causes.iter().map(Unknown::line).collect();
     }

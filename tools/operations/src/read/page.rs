@@ -14,6 +14,7 @@ use super::gap::{Gap, Reason};
 use super::positions::Positions;
 use super::request::{End, ReadRequest, Start};
 use super::selection::{Direction, Selection};
+use crate::sorting::sort_by_key;
 use crate::{Failure, Reservation};
 
 /// Factor by which a window grows if it contained too few records.
@@ -142,7 +143,7 @@ fn candidates(
 ) -> Vec<&PartitionRange> {
     let mut candidates: Vec<_> = unread(ranges).collect();
     if direction == Direction::Newer && candidates.iter().all(|it| it.start_timestamp.is_some()) {
-        candidates.sort_by_key(|range| (range.start_timestamp, range.partition));
+        sort_by_key(&mut candidates, |range| (range.start_timestamp, range.partition));
         candidates.truncate(count);
     }
     candidates

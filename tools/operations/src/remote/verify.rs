@@ -9,6 +9,7 @@ use thalweg_client::{Admin, AdminError, CallError, DescribedTopic, Offset, Parti
 
 use super::catalogs::catalogs;
 use super::tiers::{is_tiered, offsets_of};
+use crate::sorting::sort_by_key;
 use crate::{Failure, FailureKind, values};
 
 /// The number of partitions that are checked at a time.
@@ -87,7 +88,7 @@ pub async fn verify(
         all.bytes += part.bytes;
         all.damaged.extend(part.damaged);
     }
-    all.damaged.sort_by_key(|object| (object.topic.clone(), object.partition, object.start));
+    sort_by_key(&mut all.damaged, |object| (object.topic.clone(), object.partition, object.start));
     match catalogs(admin).await {
         Ok(listed) => {
             all.catalogs = Some(listed.catalogs.len());

@@ -2,6 +2,8 @@
 
 use std::cmp::Reverse;
 
+use crate::sorting::sort_by_key;
+
 /// In the order of preference: where cells are separated otherwise, a comma is ordinary text.
 const SEPARATORS: [u8; 4] = *b"\t;,|";
 
@@ -21,7 +23,9 @@ impl Candidates {
         let mut present: Vec<_> = counted.into_iter().filter(|(_, cells)| *cells > 1).collect();
         // Names have no tabs, but often a list in brackets, as in `Size (S;M;L)`.
         let unbracketed = without_brackets(first_row);
-        present.sort_by_key(|(sign, _)| Reverse((*sign == b'\t', cells(&unbracketed, *sign))));
+        sort_by_key(&mut present, |(sign, _)| {
+            Reverse((*sign == b'\t', cells(&unbracketed, *sign)))
+        });
         Self(present)
     }
 

@@ -9,6 +9,7 @@ use tokio::time::timeout;
 
 use super::shown::ShownTransaction;
 use crate::clock::wall_clock;
+use crate::sorting::sort_by_key;
 
 /// Only the oldest transactions are described, because a busy cluster has many that end at once.
 const DESCRIBED_MAX: usize = 32;
@@ -56,7 +57,7 @@ impl Holds {
 async fn oldest_transactions(admin: &Admin) -> Vec<ShownTransaction> {
     let Ok(listing) = admin.list_transactions(true).await else { return Vec::new() };
     let mut listed = listing.transactions;
-    listed.sort_by_key(|it| it.start_time);
+    sort_by_key(&mut listed, |it| it.start_time);
     listed.truncate(DESCRIBED_MAX);
     // A listing has no partitions.
     let mut asked = Vec::new();

@@ -7,6 +7,7 @@ use super::shown::ShownTransaction;
 use crate::clock::wall_clock;
 use crate::failure::Failure;
 use crate::results::Listing;
+use crate::sorting::sort_by_key;
 
 /// The number of transactions that are described at a time.
 const DESCRIBED_AT_ONCE: usize = 16;
@@ -33,7 +34,7 @@ pub async fn list(
     if let Some(topic) = topic {
         shown.retain(|transaction| transaction.partitions.iter().any(|it| it.topic == topic));
     }
-    shown.sort_by_key(|transaction| transaction.started_at.unwrap_or(i64::MAX));
+    sort_by_key(&mut shown, |transaction| transaction.started_at.unwrap_or(i64::MAX));
     Ok(Listing::new(shown, "transactions", &listing.missing))
 }
 

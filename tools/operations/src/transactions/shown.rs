@@ -6,6 +6,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use thalweg_client::{DescribedTransaction, TimestampMs};
 
+use crate::sorting::sort_by;
 use crate::values;
 
 #[derive(Clone, Debug, Serialize, JsonSchema)]
@@ -51,7 +52,7 @@ impl ShownTransaction {
                 ends: None,
             }));
         }
-        partitions.sort_by(|a, b| (&a.topic, a.partition).cmp(&(&b.topic, b.partition)));
+        sort_by(&mut partitions, |a, b| (&a.topic, a.partition).cmp(&(&b.topic, b.partition)));
         // The coordinator's clock may be ahead of this machine's.
         let age_ms = |start| u64::try_from(now.since(start)).unwrap_or(0);
         Self {

@@ -7,6 +7,7 @@ use axum::response::Response;
 use maud::{Markup, html};
 use serde::Deserialize;
 use thalweg_operations::monitor::{Diagnosed, Group, Metric, Status};
+use thalweg_operations::sorting::sort_by_key;
 use thalweg_operations::values::{count, grouped};
 
 use super::command_line::CommandLine;
@@ -55,14 +56,14 @@ impl Sort {
     }
 
     pub(super) fn apply(self, groups: &mut [&Diagnosed]) {
-        groups.sort_unstable_by_key(|it| &it.group);
+        sort_by_key(groups, |it| &it.group);
         match self {
-            Self::Trouble => groups.sort_by_key(|it| it.trouble()),
+            Self::Trouble => sort_by_key(groups, |it| it.trouble()),
             Self::Name => {}
-            Self::Members => groups.sort_by_key(|it| Reverse(it.members.len())),
-            Self::Read => groups.sort_by_key(|it| Reverse(it.read_per_second)),
-            Self::Lag => groups.sort_by_key(|it| Reverse(it.lag_records)),
-            Self::Behind => groups.sort_by_key(|it| Reverse(urgency(it))),
+            Self::Members => sort_by_key(groups, |it| Reverse(it.members.len())),
+            Self::Read => sort_by_key(groups, |it| Reverse(it.read_per_second)),
+            Self::Lag => sort_by_key(groups, |it| Reverse(it.lag_records)),
+            Self::Behind => sort_by_key(groups, |it| Reverse(urgency(it))),
         }
     }
 }

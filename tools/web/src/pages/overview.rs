@@ -5,6 +5,7 @@ use std::cmp::Reverse;
 use axum::response::Response;
 use maud::{Markup, html};
 use thalweg_operations::monitor::{Broker, Diagnosed, Metric, Topic};
+use thalweg_operations::sorting::sort_by_key;
 use thalweg_operations::values::{self, grouped};
 
 use super::snapshot::Snapshot;
@@ -117,9 +118,9 @@ fn stats(snapshot: &Snapshot, topics: &[&Topic]) -> Markup {
 /// each keeps its colour.
 fn writes(viewer: &Viewer, topics: &[&Topic]) -> Markup {
     let mut shown = topics.to_vec();
-    shown.sort_by_key(|it| Reverse(it.records_per_second));
+    sort_by_key(&mut shown, |it| Reverse(it.records_per_second));
     shown.truncate(LINES_MAX);
-    shown.sort_by_key(|it| &it.topic);
+    sort_by_key(&mut shown, |it| &it.topic);
     let series = |topic: &Topic| viewer.series(&Metric::TopicRecords(topic.topic.clone()));
     let mut lines: Vec<_> =
         shown.iter().map(|topic| (topic.topic.as_str(), series(topic))).collect();
@@ -134,7 +135,7 @@ fn lags(viewer: &Viewer, groups: &[&Diagnosed]) -> Markup {
         return ui::chart("Bytes per second", &[("all topics", viewer.series(&Metric::Bytes))]);
     }
     let mut shown: Vec<&Diagnosed> = groups.iter().copied().take(LINES_MAX).collect();
-    shown.sort_by_key(|it| &it.group);
+    sort_by_key(&mut shown, |it| &it.group);
     let series = |group: &Diagnosed| viewer.series(&Metric::GroupLag(group.group.clone()));
     let lines: Vec<_> = shown.iter().map(|group| (group.group.as_str(), series(group))).collect();
     ui::chart("Lag in records", &lines)

@@ -6,6 +6,7 @@ use axum::response::Response;
 use maud::{Markup, html};
 use serde::Deserialize;
 use thalweg_operations::monitor::{Metric, Topic};
+use thalweg_operations::sorting::sort_by_key;
 use thalweg_operations::values::{count, grouped};
 
 use super::command_line::CommandLine;
@@ -52,18 +53,18 @@ impl Sort {
     }
 
     pub(super) fn apply(self, topics: &mut [&Topic]) {
-        topics.sort_unstable_by_key(|it| &it.topic);
+        sort_by_key(topics, |it| &it.topic);
         match self {
             Self::Name => {}
-            Self::Partitions => topics.sort_by_key(|it| Reverse(it.partitions.len())),
+            Self::Partitions => sort_by_key(topics, |it| Reverse(it.partitions.len())),
             Self::Rate => {
                 topics.sort_by_cached_key(|topic| {
                     Reverse((ui::topic_tone(topic), topic.records_per_second))
                 });
             }
-            Self::Bytes => topics.sort_by_key(|it| Reverse(it.bytes_per_second)),
-            Self::Records => topics.sort_by_key(|it| Reverse(it.records)),
-            Self::Size => topics.sort_by_key(|topic| {
+            Self::Bytes => sort_by_key(topics, |it| Reverse(it.bytes_per_second)),
+            Self::Records => sort_by_key(topics, |it| Reverse(it.records)),
+            Self::Size => sort_by_key(topics, |topic| {
                 Reverse(topic.log_bytes.max(topic.remote_bytes.map_or(0, u64::cast_signed)))
             }),
         }

@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 
 use maud::{Markup, html};
 use thalweg_operations::groups::{ResetPartition, ResetPlan};
+use thalweg_operations::sorting::sort_by_key;
 use thalweg_operations::values;
 
 use crate::pages::ui::{self, Paging, Tone, links};
@@ -49,7 +50,7 @@ fn summary(partitions: &[ResetPartition]) -> String {
 
 pub(super) fn table(partitions: &[ResetPartition]) -> Markup {
     let mut sorted: Vec<&ResetPartition> = partitions.iter().collect();
-    sorted.sort_by_key(|reset| Reverse(shift(reset).map(i64::abs)));
+    sort_by_key(&mut sorted, |reset| Reverse(shift(reset).map(i64::abs)));
     let shown = Paging::new(None, sorted.len()).slice(&sorted);
     html! {
         div.scroll { table #reset-plan {

@@ -4,6 +4,7 @@ use maud::{Markup, html};
 use thalweg_client::{BrokerId, DescribedPartition, DescribedTopic};
 use thalweg_operations::monitor::{Metric, Rate};
 use thalweg_operations::remote::{Tiers, is_tiered};
+use thalweg_operations::sorting::sort_by_key;
 use thalweg_operations::{topics, values};
 
 use super::{add_partitions, delete_records};
@@ -22,7 +23,7 @@ pub(super) async fn tab(viewer: &Viewer, topic: &DescribedTopic, page: Option<us
     let minimum = topics::insync_replicas_min(topic);
     let trouble = |partition| (partition, topics::trouble(partition, minimum, &lagging));
     let mut rows: Vec<_> = topic.partitions.iter().map(trouble).collect();
-    rows.sort_by_key(|(partition, trouble)| {
+    sort_by_key(&mut rows, |(partition, trouble)| {
         (partition.leader != BrokerId::NONE, trouble.is_empty())
     });
     let paging = Paging::new(page, rows.len());

@@ -2,6 +2,7 @@
 
 use maud::{Markup, html};
 use thalweg_operations::monitor::Diagnosed;
+use thalweg_operations::sorting::sort_by_key;
 
 use crate::pages::command_line::CommandLine;
 use crate::pages::group;
@@ -32,7 +33,7 @@ impl<'a> Reader<'a> {
 pub(super) fn tab(viewer: &Viewer, topic: &str, page: Option<usize>) -> Markup {
     let groups = viewer.snapshot.figures.groups.iter();
     let mut readers: Vec<_> = groups.filter_map(|group| Reader::of(group, topic)).collect();
-    readers.sort_by_key(|it| it.group.trouble());
+    sort_by_key(&mut readers, |it| it.group.trouble());
     let paging = Paging::new(page, readers.len());
     let unknown = &viewer.snapshot.groups_unknown;
     html! {

@@ -4,6 +4,7 @@ use axum::response::{Html, Redirect, Response};
 use maud::{Markup, html};
 use serde::Deserialize;
 use thalweg_client::{ConfigSource, DescribedTopic};
+use thalweg_operations::sorting::sort_by_key;
 use thalweg_operations::topics::{self, RecordCount, SettingSources, TopicChange};
 
 use super::frame::{Tab, frame};
@@ -99,7 +100,7 @@ async fn body(
     });
     let mut rows: Vec<_> = rows.collect();
     let rank = |key| COMMON.iter().position(|it| *it == key).unwrap_or(COMMON.len());
-    rows.sort_by_key(|row| (!row.is_changed, rank(row.key)));
+    sort_by_key(&mut rows, |row| (!row.is_changed, rank(row.key)));
     let effect = html! {
         p { "This deletes the topic with " (RecordCount::of(topic)) ". It cannot be undone." }
         (CommandLine::new("topic delete", &topic.name).markup(viewer))
