@@ -108,14 +108,14 @@ registry-kills: ## rival schemas are registered at three brokers while their lea
 
 # With N below 20 the bounded lists of past changes are not full yet, so the test has to allow growth.
 memory: ## the heap of three brokers must stop growing while 4,000 topics are created and deleted
-	N=$(or $(N),20) $(TEST) --test memory -- --include-ignored --nocapture
+	N=$(or $(N),20) $(TEST) --test cost -- --include-ignored --nocapture memory::
 
 # The first run builds each release from the history. OLD_THALWEG names one binary to use instead.
 RELEASES ?= 0.3.0 $(if $(OLD_THALWEG),,0.2.0 0.1.0)
 upgrade-test: ## brokers of each earlier release and of this build in one cluster, under load: make upgrade-test RELEASES=0.1.0
 	for release in $(RELEASES); do \
 		old=$$(scripts/earlier-release.sh $$release) && \
-		OLD_THALWEG=$$old $(TEST) --test cluster -- --include-ignored --nocapture upgrade:: || exit; \
+		OLD_THALWEG=$$old $(TEST) --test broker --test cluster -- --include-ignored --nocapture upgrade:: || exit; \
 	done
 
 # From a thousand histories on an optimised build, which takes longer, pays.
@@ -132,7 +132,7 @@ sim-quorum: ## the real quorum of three brokers in a simulated network: make sim
 	$(TEST) --test metadata -- --include-ignored --nocapture voters_agree
 
 isr-model: ## every schedule of the rules on replication, N million states each: make isr-model N=20, or RULE=Joining
-	RULE=$(RULE) $(TEST) --test components -- --include-ignored --nocapture isr_model::
+	RULE=$(RULE) $(TEST) --test broker -- --include-ignored --nocapture isr_model::
 
 # Half of it for the decoders, half for the live port.
 SECONDS ?= 60

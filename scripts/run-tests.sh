@@ -10,7 +10,7 @@ cd "$(dirname "$0")/.."
 # These programs only compute, and have no deadlines. They get the time that the others leave.
 computing='^(broker:sim|broker/(storage|groups|queues|registry):.*|protocol:.*|protocol/tls:keys|tools/support/tidy:.*)$'
 # These programs take longest, so they start first.
-long='^tools:(cluster|cli)$'
+long='^(broker:broker|tools:(cluster|cli))$'
 
 cores=$(nproc 2>/dev/null || sysctl -n hw.ncpu)
 # On two cores a second program with deadlines saves no time, and makes tests miss them.

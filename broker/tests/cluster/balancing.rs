@@ -5,8 +5,7 @@ use thalweg_broker::config::{Address, Balance, BrokerConfig};
 use thalweg_client::{AlterCluster, NewTopic};
 use thalweg_harness::{until, until_async};
 use thalweg_protocol::BrokerId;
-
-use crate::support::{Cluster, publish_value, read_values, topic_on, within};
+use thalweg_test::internal::cluster::{Cluster, publish_value, read_values, topic_on, within};
 
 fn start(cluster: &mut Cluster, number: u16) {
     let http_address = Some(Address::new("127.0.0.1", 0));

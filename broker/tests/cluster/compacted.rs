@@ -8,8 +8,7 @@ use thalweg_client::{
     StartAt,
 };
 use thalweg_harness::PATIENCE;
-
-use crate::support::{Cluster, number, partition_until, within};
+use thalweg_test::internal::cluster::{Cluster, number, partition_until, within};
 
 pub const TOPIC: &str = "accounts";
 

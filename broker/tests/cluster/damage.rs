@@ -16,8 +16,7 @@ use thalweg_client::{
 };
 use thalweg_harness::{until, until_async};
 use thalweg_protocol::batch::{BatchHeader, checksum};
-
-use crate::support::{Cluster, number, partition_until, within};
+use thalweg_test::internal::cluster::{Cluster, number, partition_until, within};
 
 const TOPIC: &str = "events";
 const INTERNAL: &str = "__consumer_offsets";

@@ -4,8 +4,9 @@ use thalweg_broker::base::Millis;
 use thalweg_broker::config::{BrokerConfig, TopicOverrides};
 use thalweg_client::{AlterCluster, BrokerId, Client, LeaderChoice, NewTopic, PartitionIndex};
 use thalweg_harness::until;
-
-use crate::support::{Cluster, partition_until, publish_value, voters_until, within};
+use thalweg_test::internal::cluster::{
+    Cluster, partition_until, publish_value, voters_until, within,
+};
 
 const RETENTION: &str = "topic_defaults.retention.ms";
 

@@ -3,8 +3,7 @@
 use std::time::Duration;
 
 use thalweg_client::{Client, DescribedPartition, NewTopic, Offset, Producer, Record, SendError};
-
-use crate::support::{Cluster, number, partition_until, read_values, within};
+use thalweg_test::internal::cluster::{Cluster, number, partition_until, read_values, within};
 
 async fn create(client: &Client, topic: NewTopic) {
     within(client.admin().create_topic(topic.partitions(1))).await.unwrap();

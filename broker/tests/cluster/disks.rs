@@ -8,8 +8,7 @@ use thalweg_client::{
 };
 use thalweg_harness::{Gate, copy_folder, until_async};
 use thalweg_storage::fs::sim::SimDisk;
-
-use crate::support::{
+use thalweg_test::internal::cluster::{
     Cluster, number, partition_until, publish_value, read_values, topic_on, within,
 };
 

@@ -4,8 +4,9 @@ use thalweg_broker::config::{Address, BrokerConfig};
 use thalweg_client::{Acks, Client, NewTopic, OffsetQuery, Producer, Record};
 use thalweg_foundation::defects::Defect;
 use thalweg_harness::{assert_passes_with, has_defect, until, until_async};
-
-use crate::support::{Cluster, number, partition_until, read_values, topic_on, within};
+use thalweg_test::internal::cluster::{
+    Cluster, number, partition_until, read_values, topic_on, within,
+};
 
 async fn create(client: &Client, topic: &str) {
     let topic = NewTopic::new(topic).partitions(1).replication_factor(3);

@@ -5,8 +5,7 @@ use thalweg_broker::config::Address;
 use thalweg_client::{Client, Compression, DescribedPartition, Record};
 use thalweg_harness::until_async;
 use thalweg_protocol::filter::RecordFilter;
-
-use crate::support::{Cluster, number, partition_until, topic_on, within};
+use thalweg_test::internal::cluster::{Cluster, number, partition_until, topic_on, within};
 
 /// The offsets of the records with the key `key-7`.
 async fn find(client: &Client, topic: &str) -> Vec<i64> {

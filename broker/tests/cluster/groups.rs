@@ -6,8 +6,7 @@ use thalweg_client::{
     BrokerId, Client, CommitOffset, DescribedPartition, LeaderChoice, NewTopic, Offset, Record,
 };
 use thalweg_harness::{until, until_async};
-
-use crate::support::{Cluster, number, partition_until, within};
+use thalweg_test::internal::cluster::{Cluster, number, partition_until, within};
 
 #[tokio::test]
 async fn lag_in_partitions_of_other_leaders() {

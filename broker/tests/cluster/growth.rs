@@ -4,8 +4,7 @@ use thalweg_broker::cluster::OFFSETS_TOPIC;
 use thalweg_broker::config::BrokerConfig;
 use thalweg_client::{CommitOffset, NewTopic, Offset};
 use thalweg_harness::until;
-
-use crate::support::{Cluster, within};
+use thalweg_test::internal::cluster::{Cluster, within};
 
 /// The first broker has formed the cluster, and the others of its list are late.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -3,8 +3,7 @@
 use thalweg_broker::config::BrokerConfig;
 use thalweg_client::NewTopic;
 use thalweg_harness::copy_folder;
-
-use crate::support::{Cluster, start, within};
+use thalweg_test::internal::cluster::{Cluster, start, within};
 
 /// Checks that a broker with these settings does not start, and that the error contains all these
 /// texts.

@@ -2,8 +2,9 @@
 //! until it returns.
 
 use thalweg_client::{Client, NewTopic};
-
-use crate::support::{Cluster, number, partition_until, publish_value, read_values, within};
+use thalweg_test::internal::cluster::{
+    Cluster, number, partition_until, publish_value, read_values, within,
+};
 
 async fn create(client: &Client, topic: &str) {
     let topic = NewTopic::new(topic).partitions(1).replication_factor(1);

@@ -3,11 +3,11 @@
 use thalweg_client::{DescribedPartition, OffsetQuery};
 use thalweg_harness::until_async;
 use thalweg_protocol::{Offset, ProducerId};
-
-use crate::copier::{Copier, in_transaction, mirror, record};
-use crate::support::{
+use thalweg_test::internal::cluster::{
     Cluster, number, partition_until, publish_value, read_values, voters_until, within,
 };
+
+use crate::support::copier::{Copier, in_transaction, mirror, record};
 
 /// Starts three brokers with a mirror that has an open transaction. Also returns the number of the
 /// leading broker.

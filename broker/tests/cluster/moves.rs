@@ -17,9 +17,11 @@ use thalweg_protocol::kafka::init_producer_id::InitProducerIdRequest;
 use thalweg_protocol::kafka::produce::{ProducePartition, ProduceRequest, ProduceTopic};
 use thalweg_protocol::{Offset, PartitionIndex, Sequence, TimestampMs, TopicPartition};
 use thalweg_storage::fs::sim::SimDisk;
+use thalweg_test::internal::cluster::{
+    Cluster, number, publish, publish_value, read, read_values, within,
+};
 
-use crate::compacted;
-use crate::support::{Cluster, number, publish, publish_value, read, read_values, within};
+use crate::cluster::compacted;
 
 const TOPIC: &str = "events";
 

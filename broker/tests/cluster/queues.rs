@@ -6,8 +6,7 @@ use thalweg_client::{
     Acknowledgement, BrokerId, Delivery, LeaderChoice, NewQueue, NewTopic, Record, Verdict,
 };
 use thalweg_harness::until;
-
-use crate::support::{Cluster, number, read_values, voters_until, within};
+use thalweg_test::internal::cluster::{Cluster, number, read_values, voters_until, within};
 
 #[tokio::test]
 async fn locks_and_key_order_survive_their_leader() {

@@ -4,8 +4,9 @@ use std::fs::remove_dir_all;
 
 use thalweg_broker::{RecoverError, StoppedBroker};
 use thalweg_client::{BrokerId, Client, LeaderChoice, NewTopic};
-
-use crate::support::{Cluster, in_sync, number, publish, read, voters_until, within};
+use thalweg_test::internal::cluster::{
+    Cluster, in_sync, number, publish, read, voters_until, within,
+};
 
 /// Three brokers that vote, and a topic with a replica on each.
 async fn quorum() -> (Cluster, Client) {

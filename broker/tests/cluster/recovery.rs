@@ -3,12 +3,11 @@
 
 use thalweg_broker::{CopiedMetadata, RecoverError, StoppedBroker};
 use thalweg_client::{BrokerId, Client, NewTopic};
-
-use crate::support::{self, Cluster, in_sync, number, read, start, within};
+use thalweg_test::internal::cluster::{self, Cluster, in_sync, number, read, start, within};
 
 async fn publish(client: &Client, numbers: std::ops::Range<usize>) {
     let producer = client.producer().build().await.unwrap();
-    support::publish(&producer, numbers).await;
+    cluster::publish(&producer, numbers).await;
 }
 
 /// Three brokers with 50 records, replicated to all of them. The first one is the only controller.

@@ -1,8 +1,9 @@
 //! Removal of a broker that never comes back: others copy its replicas, and it cannot return.
 
 use thalweg_client::{BrokerId, StartAt};
-
-use crate::support::{Cluster, partition_until, publish_value, start, topic_on, within};
+use thalweg_test::internal::cluster::{
+    Cluster, partition_until, publish_value, start, topic_on, within,
+};
 
 #[tokio::test]
 async fn replicas_of_a_removed_broker_are_copied() {

@@ -15,13 +15,13 @@ use thalweg_client::{Client, NewTopic};
 use thalweg_harness::{Gate, until};
 use thalweg_storage::fs::FileSystem;
 use thalweg_storage::fs::sim::SimDisk;
+use thalweg_test::internal::cluster::number;
 use thalweg_test::internal::{Node, config};
 use tokio::net::TcpListener;
 use tokio::task::{JoinHandle, block_in_place};
 use tokio::time::Instant;
 
 use self::link::{SharedLink, forward};
-use crate::support::number;
 
 struct Machine {
     node: Node,

@@ -11,8 +11,7 @@ use thalweg_broker::coordinator::shard_of;
 use thalweg_client::{Client, NewTopic, Record, Transaction, TransactionalProducer};
 use thalweg_harness::until;
 use thalweg_protocol::ErrorCode;
-
-use crate::support::{Cluster, number, read_values, voters_until, within};
+use thalweg_test::internal::cluster::{Cluster, number, read_values, voters_until, within};
 
 const ID: &str = "billing";
 const PARTITIONS: i32 = 3;

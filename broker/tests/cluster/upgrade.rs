@@ -10,8 +10,7 @@ use std::path::Path;
 
 use thalweg_broker::cluster::QUORUM_SINCE;
 use thalweg_harness::copy_folder;
-
-use crate::support::{Cluster, in_sync, publish, read, voters_until};
+use thalweg_test::internal::cluster::{Cluster, in_sync, publish, read, voters_until};
 
 #[tokio::test]
 async fn cluster_without_voters_gets_three() {

@@ -4,8 +4,7 @@
 use thalweg_broker::cluster::VoterId;
 use thalweg_client::{BrokerId, NewTopic, VoterChoice};
 use thalweg_harness::{copy_folder, until, until_async};
-
-use crate::support::{Cluster, start, within};
+use thalweg_test::internal::cluster::{Cluster, start, within};
 
 const SECOND: BrokerId = BrokerId::new(2);
 

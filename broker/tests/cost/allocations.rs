@@ -3,27 +3,16 @@
 //! for fetching, and both need few.
 //!
 //! The test runs a real broker in this process, uses a raw connection on its own thread, and counts
-//! the allocations of all other threads. Other tests would be counted too, so there is only one.
-#![allow(
-    clippy::unwrap_used,
-    clippy::expect_used,
-    clippy::panic,
-    clippy::indexing_slicing,
-    unreachable_pub,
-    reason = "tests fail by panicking"
-)]
-
-mod raw;
+//! the allocations of all other threads.
 
 use bytes::Bytes;
-use raw::{Kafka, Native, Raw, Requests, batch};
 use thalweg_broker::base::ByteSize;
 use thalweg_counting::measure_others;
 use thalweg_protocol::TopicId;
 use thalweg_test::internal::one_broker::{Fixture, create};
 
-#[global_allocator]
-static ALLOCATOR: thalweg_counting::Counting = thalweg_counting::Counting;
+use crate::TURN;
+use crate::requests::{Kafka, Native, Raw, Requests, batch};
 
 /// The number of measured requests of each kind.
 const REQUESTS: usize = 200;
@@ -92,6 +81,7 @@ fn allocations(
 #[test]
 #[ignore = "slow: takes seconds"]
 fn record_count_does_not_change_memory_use() {
+    let _turn = TURN.blocking_lock();
     // On a slow machine, a pass of the key indexer would be counted for the requests.
     let fixture =
         Fixture::start_with(|it| it.storage.key_index_bytes_per_second = ByteSize::new(0));

@@ -29,10 +29,10 @@ use thalweg_protocol::kafka::sasl_authenticate::SaslAuthenticateRequest;
 use thalweg_protocol::kafka::sasl_handshake::SaslHandshakeRequest;
 use thalweg_protocol::kafka::{ErrorCode, request_frame};
 use thalweg_protocol::{BrokerId, Offset, PartitionIndex, TopicId};
+use thalweg_test::internal::one_broker::Fixture;
 
-use crate::client::{KafkaClient, start_connected};
-use crate::data::{batch, produce};
-use crate::support::Fixture;
+use crate::kafka::client::{KafkaClient, start_connected};
+use crate::kafka::data::{batch, produce};
 
 /// The types of resources.
 const TOPIC: i8 = 2;
@@ -159,7 +159,7 @@ async fn topics_need_distinct_names_in_metrics() {
     let codes: Vec<_> = created.iter().map(|topic| topic.error_code).collect();
     assert_eq!(codes, [ErrorCode::NONE, ErrorCode::INVALID_TOPIC_EXCEPTION, ErrorCode::NONE]);
     // Thalweg's own clients may create both, as before.
-    crate::support::create(&fixture.client(), "a_b", 1, &[]).await;
+    thalweg_test::internal::one_broker::create(&fixture.client(), "a_b", 1, &[]).await;
 }
 
 #[tokio::test]

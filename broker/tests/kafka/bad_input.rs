@@ -5,10 +5,10 @@ use fastrand::Rng;
 use thalweg_harness::mutate;
 use thalweg_protocol::kafka::api_versions::ApiVersionsRequest;
 use thalweg_protocol::kafka::{ErrorCode, request_frame};
+use thalweg_test::internal::one_broker::{Fixture, within};
 
-use crate::client::KafkaClient;
-use crate::data::batch;
-use crate::support::{Fixture, within};
+use crate::kafka::client::KafkaClient;
+use crate::kafka::data::batch;
 
 /// One message of each API, direction and version, as Kafka's own classes encode it.
 const MESSAGES: &str = include_str!("../../../protocol/tests/golden/kafka/messages.txt");

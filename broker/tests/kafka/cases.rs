@@ -45,11 +45,11 @@ use thalweg_protocol::kafka::offset_fetch::OffsetFetchRequest;
 use thalweg_protocol::kafka::{ApiKey, ErrorCode};
 use thalweg_protocol::{Offset, Sequence};
 use thalweg_storage::fs::sim::SimDisk;
+use thalweg_test::internal::one_broker::{Fixture, create, within};
 
-use crate::client::{KafkaClient, start_connected, start_with_events};
-use crate::data::{batch, fetch, fetched_values, idempotent_batch, produce};
-use crate::groups::{commit, committed, offset_fetch};
-use crate::support::{Fixture, create, within};
+use crate::kafka::client::{KafkaClient, start_connected, start_with_events};
+use crate::kafka::data::{batch, fetch, fetched_values, idempotent_batch, produce};
+use crate::kafka::groups::{commit, committed, offset_fetch};
 
 /// A broker on a simulated disk, with a topic.
 async fn on_disk(disk: &SimDisk, topic: &str) -> Fixture {

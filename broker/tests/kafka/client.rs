@@ -3,10 +3,9 @@
 use bytes::{Bytes, BytesMut};
 use thalweg_protocol::codec::Chunks;
 use thalweg_protocol::kafka::{Request, decode_response, request_frame};
+use thalweg_test::internal::one_broker::{Fixture, create, within};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
-
-use crate::support::{Fixture, create, within};
 
 /// The client id that all requests have.
 pub const CLIENT_ID: &str = "test-client";

@@ -2,10 +2,10 @@
 
 use thalweg_protocol::batch::{BatchBuilder, Compression, NO_HEADERS};
 use thalweg_protocol::{ProducerEpoch, ProducerId, Sequence, TimestampMs};
+use thalweg_test::internal::one_broker::{Fixture, create};
 
-use crate::client::KafkaClient;
-use crate::data::fetched_values;
-use crate::support::{Fixture, create};
+use crate::kafka::client::KafkaClient;
+use crate::kafka::data::fetched_values;
 
 /// Brokers write the base offset and the leader epoch before this position.
 const MAGIC: usize = 16;

@@ -4,10 +4,10 @@ use bytes::Bytes;
 use thalweg_broker::config::{Address, Listener, Protocol};
 use thalweg_protocol::kafka::api_versions::{ApiVersion, ApiVersionsRequest};
 use thalweg_protocol::kafka::{ApiKey, ErrorCode, request_frame};
+use thalweg_test::internal::one_broker::Fixture;
 
-use crate::bad_input::metrics;
-use crate::client::{KafkaClient, start_connected};
-use crate::support::Fixture;
+use crate::kafka::bad_input::metrics;
+use crate::kafka::client::{KafkaClient, start_connected};
 
 fn software(name: &str, version: &str) -> ApiVersionsRequest {
     ApiVersionsRequest {

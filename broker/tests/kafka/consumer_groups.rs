@@ -19,9 +19,9 @@ use thalweg_protocol::kafka::list_groups::ListGroupsRequest;
 use thalweg_protocol::kafka::offset_commit::{CommitPartition, CommitTopic, OffsetCommitRequest};
 use thalweg_protocol::kafka::offset_fetch::{OffsetFetchGroup, OffsetFetchRequest};
 use thalweg_protocol::{MemberEpoch, Offset, PartitionIndex, TopicId};
+use thalweg_test::internal::one_broker::{Fixture, create, within};
 
-use crate::client::KafkaClient;
-use crate::support::{Fixture, create, within};
+use crate::kafka::client::KafkaClient;
 
 fn one_shard(config: &mut BrokerConfig) {
     config.groups.offsets_partitions = 1;

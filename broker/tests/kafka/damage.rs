@@ -4,10 +4,10 @@ use std::os::unix::fs::FileExt;
 
 use thalweg_broker::base::{ByteSize, Millis};
 use thalweg_protocol::kafka::ErrorCode;
+use thalweg_test::internal::one_broker::{Fixture, create, numbered, within};
 
-use crate::client::KafkaClient;
-use crate::data::{batch, fetched_values};
-use crate::support::{Fixture, create, numbered, within};
+use crate::kafka::client::KafkaClient;
+use crate::kafka::data::{batch, fetched_values};
 
 #[tokio::test]
 async fn consumer_seeks_past_damaged_records() {

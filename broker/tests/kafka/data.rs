@@ -12,7 +12,7 @@ use thalweg_protocol::kafka::produce::{
 };
 use thalweg_protocol::{Offset, PartitionIndex, ProducerEpoch, ProducerId, Sequence, TimestampMs};
 
-use crate::client::KafkaClient;
+use crate::kafka::client::KafkaClient;
 
 /// A batch of records without keys.
 pub fn batch(values: &[&str]) -> Bytes {

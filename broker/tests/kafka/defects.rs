@@ -3,7 +3,7 @@
 use thalweg_foundation::defects::Defect;
 use thalweg_harness::assert_caught_in_child;
 
-use crate::{
+use crate::kafka::{
     cases, connection, fetch, listeners, produce, rejected_batches, sequences, sessions,
     transactions,
 };

@@ -9,10 +9,10 @@ use thalweg_protocol::kafka::fetch::FetchRequest;
 use thalweg_protocol::kafka::find_coordinator::FindCoordinatorRequest;
 use thalweg_protocol::kafka::produce::ProduceRequest;
 use thalweg_protocol::{LeaderEpoch, Offset};
+use thalweg_test::internal::one_broker::{Fixture, create, numbered, publish};
 
-use crate::client::{KafkaClient, start_with_events};
-use crate::data::{batch, fetch, fetched_values, produce};
-use crate::support::{Fixture, create, numbered, publish};
+use crate::kafka::client::{KafkaClient, start_with_events};
+use crate::kafka::data::{batch, fetch, fetched_values, produce};
 
 /// Longer than any test.
 const LONG_MS: i32 = 100_000;

@@ -5,10 +5,10 @@ use thalweg_protocol::PartitionIndex;
 use thalweg_protocol::kafka::ErrorCode;
 use thalweg_protocol::kafka::heartbeat::HeartbeatRequest;
 use thalweg_protocol::kafka::join_group::JoinGroupRequest;
+use thalweg_test::internal::one_broker::Fixture;
 
-use crate::client::KafkaClient;
-use crate::groups::{Member, commit, offset_fetch, start, start_with};
-use crate::support::Fixture;
+use crate::kafka::client::KafkaClient;
+use crate::kafka::groups::{Member, commit, offset_fetch, start, start_with};
 
 /// A group with one member.
 async fn stable(fixture: &Fixture) -> Member {

@@ -25,9 +25,9 @@ use thalweg_protocol::kafka::offset_fetch::{
 };
 use thalweg_protocol::kafka::sync_group::{MemberAssignment, SyncGroupRequest};
 use thalweg_protocol::{LeaderEpoch, Offset, PartitionIndex};
+use thalweg_test::internal::one_broker::{Fixture, create, within};
 
-use crate::client::KafkaClient;
-use crate::support::{Fixture, create, within};
+use crate::kafka::client::KafkaClient;
 
 /// A broker with a topic `t` that serves groups. New ones do not wait for more members.
 pub async fn start() -> Fixture {

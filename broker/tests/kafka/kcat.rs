@@ -7,9 +7,9 @@ use std::process::{Command, Output, Stdio};
 
 use thalweg_broker::base::Millis;
 use thalweg_protocol::batch::{BatchReader, Compression};
+use thalweg_test::internal::one_broker::{Fixture, create, numbered, publish, read, values};
 
-use crate::client::KafkaClient;
-use crate::support::{Fixture, create, numbered, publish, read, values};
+use crate::kafka::client::KafkaClient;
 
 /// Runs kcat for one broker.
 pub struct Kcat {

@@ -5,9 +5,9 @@ use thalweg_broker::config::{Address, Listener};
 use thalweg_protocol::kafka::describe_cluster::DescribeClusterRequest;
 use thalweg_protocol::kafka::find_coordinator::FindCoordinatorRequest;
 use thalweg_protocol::kafka::metadata::MetadataRequest;
+use thalweg_test::internal::one_broker::Fixture;
 
-use crate::client::KafkaClient;
-use crate::support::Fixture;
+use crate::kafka::client::KafkaClient;
 
 #[tokio::test]
 pub async fn client_behind_a_proxy_stays_behind_it() {

@@ -5,10 +5,10 @@ use thalweg_broker::base::ByteSize;
 use thalweg_harness::until_async;
 use thalweg_protocol::kafka::ApiKey;
 use thalweg_protocol::kafka::api_versions::ApiVersionsRequest;
+use thalweg_test::internal::one_broker::{Fixture, create};
 
-use crate::bad_input::metrics;
-use crate::client::KafkaClient;
-use crate::support::{Fixture, create};
+use crate::kafka::bad_input::metrics;
+use crate::kafka::client::KafkaClient;
 
 /// A frame with this body.
 fn frame(api: ApiKey, version: i16, body: &[u8]) -> Vec<u8> {

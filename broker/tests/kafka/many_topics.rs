@@ -29,11 +29,11 @@ use thalweg_protocol::kafka::offset_fetch::OffsetFetchRequest;
 use thalweg_protocol::kafka::produce::ProduceRequest;
 use thalweg_protocol::kafka::{ErrorCode, Request, decode_response};
 use thalweg_protocol::{Offset, PartitionIndex};
+use thalweg_test::internal::one_broker::Fixture;
 
-use crate::client::KafkaClient;
-use crate::data::{batch, produce};
-use crate::groups::start_without_topics;
-use crate::support::Fixture;
+use crate::kafka::client::KafkaClient;
+use crate::kafka::data::{batch, produce};
+use crate::kafka::groups::start_without_topics;
 
 /// With `__consumer_offsets`, the default of `limits.topics_max`.
 const TOPICS: usize = 19_999;

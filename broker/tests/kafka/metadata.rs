@@ -13,10 +13,10 @@ use thalweg_protocol::kafka::offset_for_leader_epoch::{
 };
 use thalweg_protocol::kafka::{ErrorCode, request_frame};
 use thalweg_protocol::{LeaderEpoch, Offset, TopicId};
+use thalweg_test::internal::one_broker::{Fixture, create, within};
 
-use crate::client::{KafkaClient, start_connected, start_with_events};
-use crate::data::batch;
-use crate::support::{Fixture, create, within};
+use crate::kafka::client::{KafkaClient, start_connected, start_with_events};
+use crate::kafka::data::batch;
 
 fn named(name: &str, allow_auto_topic_creation: bool) -> MetadataRequest {
     let topic = MetadataTopic { name: Some(name.to_owned()), ..Default::default() };

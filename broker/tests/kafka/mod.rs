@@ -2,14 +2,6 @@
 //!
 //! The tests are named after what a client does. `client.rs` sends single requests in any version;
 //! kcat is the unmodified program.
-#![allow(
-    clippy::unwrap_used,
-    clippy::expect_used,
-    clippy::panic,
-    clippy::indexing_slicing,
-    unreachable_pub,
-    reason = "tests fail by panicking"
-)]
 
 mod admin;
 mod bad_input;
@@ -47,5 +39,3 @@ mod topic_ids;
 mod transactions;
 mod unusual_groups;
 mod usage;
-
-use thalweg_test::internal::one_broker as support;

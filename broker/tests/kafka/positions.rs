@@ -9,10 +9,10 @@ use thalweg_protocol::kafka::offset_for_leader_epoch::{
     EpochPartition, EpochTopic, OffsetForLeaderEpochRequest,
 };
 use thalweg_protocol::{LeaderEpoch, Offset};
+use thalweg_test::internal::one_broker::{Fixture, create};
 
-use crate::client::{KafkaClient, start_with_events};
-use crate::data::{batch, fetch, fetched_values};
-use crate::support::{Fixture, create};
+use crate::kafka::client::{KafkaClient, start_with_events};
+use crate::kafka::data::{batch, fetch, fetched_values};
 
 /// The client then applies `auto.offset.reset`.
 #[tokio::test]

@@ -10,10 +10,10 @@ use thalweg_protocol::kafka::init_producer_id::InitProducerIdRequest;
 use thalweg_protocol::kafka::produce::ProduceRequest;
 use thalweg_protocol::kafka::{ErrorCode, decode_response, request_frame};
 use thalweg_protocol::{Offset, PartitionIndex, ProducerEpoch, ProducerId, Sequence, TimestampMs};
+use thalweg_test::internal::one_broker::{Fixture, create, numbered, read, values, within};
 
-use crate::client::{KafkaClient, start_connected, start_with_events};
-use crate::data::{batch, idempotent_batch, produce};
-use crate::support::{Fixture, create, numbered, read, values, within};
+use crate::kafka::client::{KafkaClient, start_connected, start_with_events};
+use crate::kafka::data::{batch, idempotent_batch, produce};
 
 #[tokio::test]
 async fn every_version_appends() {

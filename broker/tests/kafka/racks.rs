@@ -7,12 +7,12 @@ use thalweg_harness::until;
 use thalweg_protocol::BrokerId;
 use thalweg_protocol::kafka::ErrorCode;
 use thalweg_protocol::kafka::fetch::{FetchRequest, FetchedPartition};
+use thalweg_test::internal::one_broker::{Fixture, numbered, publish, values, within};
 
-use crate::client::KafkaClient;
-use crate::data::{fetch, fetched_values};
-use crate::kcat::Kcat;
-use crate::several_brokers::{create_events, id};
-use crate::support::{Fixture, numbered, publish, values, within};
+use crate::kafka::client::KafkaClient;
+use crate::kafka::data::{fetch, fetched_values};
+use crate::kafka::kcat::Kcat;
+use crate::kafka::several_brokers::{create_events, id};
 
 /// Returns follower and leader. The topic "events" has the records "v0" and "v1".
 async fn start() -> [Fixture; 2] {

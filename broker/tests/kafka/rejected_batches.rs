@@ -5,10 +5,10 @@ use bytes::Bytes;
 use thalweg_protocol::batch::{BatchBuilder, Compression, NO_HEADERS, checksum};
 use thalweg_protocol::kafka::ErrorCode;
 use thalweg_protocol::{ProducerEpoch, ProducerId, Sequence, TimestampMs};
+use thalweg_test::internal::one_broker::{Fixture, create};
 
-use crate::client::KafkaClient;
-use crate::data::{batch, fetched_values};
-use crate::support::{Fixture, create};
+use crate::kafka::client::KafkaClient;
+use crate::kafka::data::{batch, fetched_values};
 
 /// The positions of fields in a batch.
 const LENGTH: usize = 8;

@@ -20,15 +20,15 @@ use futures_util::future::join_all;
 use thalweg_broker::base::{Clock, SystemClock};
 use thalweg_protocol::kafka::ErrorCode;
 use thalweg_protocol::kafka::api_versions::ApiVersionsRequest;
+use thalweg_test::internal::one_broker::{PATIENCE, within};
 use tokio::time::Instant;
 
 use self::counterparts::Counterparts;
 use self::exchange::Exchange;
 use self::transcript::{Step, Transcript};
 use self::value::Value;
-use crate::client::KafkaClient;
-use crate::groups;
-use crate::support::{PATIENCE, within};
+use crate::kafka::client::KafkaClient;
+use crate::kafka::groups;
 
 #[tokio::test]
 async fn recorded_clients_get_kafkas_responses() {

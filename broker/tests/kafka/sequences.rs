@@ -6,8 +6,8 @@ use thalweg_protocol::kafka::produce::{ProduceRequest, ProducedPartition};
 use thalweg_protocol::kafka::{ErrorCode, request_frame};
 use thalweg_protocol::{ProducerEpoch, Sequence};
 
-use crate::client::{KafkaClient, start_with_events};
-use crate::data::{fetched_values, idempotent_batch, produce};
+use crate::kafka::client::{KafkaClient, start_with_events};
+use crate::kafka::data::{fetched_values, idempotent_batch, produce};
 
 async fn send(
     client: &mut KafkaClient,

@@ -4,10 +4,10 @@ use thalweg_broker::base::ByteSize;
 use thalweg_protocol::PartitionIndex;
 use thalweg_protocol::kafka::ErrorCode;
 use thalweg_protocol::kafka::fetch::{FetchPartition, FetchRequest, FetchResponse};
+use thalweg_test::internal::one_broker::{Fixture, create, values};
 
-use crate::client::KafkaClient;
-use crate::data::{batch, fetch, fetched_values, produce};
-use crate::support::{Fixture, create, values};
+use crate::kafka::client::KafkaClient;
+use crate::kafka::data::{batch, fetch, fetched_values, produce};
 
 /// A request that opens a session for two partitions, and returns one batch.
 fn open() -> FetchRequest {
@@ -82,7 +82,11 @@ pub async fn client_out_of_step_learns_why() {
         assert_eq!(response.error_code, expected, "the error in epoch {}", request.session_epoch);
         assert!(expected == ErrorCode::NONE || response.responses.is_empty());
     }
-    assert_eq!(values(&crate::support::read(&fixture.client(), "events", 4).await).len(), 4);
+    assert_eq!(
+        values(&thalweg_test::internal::one_broker::read(&fixture.client(), "events", 4).await)
+            .len(),
+        4
+    );
 }
 
 /// Opens a session for this many partitions, whether they exist or not.

@@ -18,11 +18,11 @@ use thalweg_protocol::kafka::list_offsets::{
 };
 use thalweg_protocol::kafka::{CurrentLeader, ErrorCode, NodeEndpoint};
 use thalweg_protocol::{BrokerId, PartitionIndex, Sequence};
+use thalweg_test::internal::one_broker::{Fixture, within};
 
-use crate::client::KafkaClient;
-use crate::data::{batch, fetch, fetched_values, idempotent_batch, produce};
-use crate::groups::{Member, commit, offset_fetch};
-use crate::support::{Fixture, within};
+use crate::kafka::client::KafkaClient;
+use crate::kafka::data::{batch, fetch, fetched_values, idempotent_batch, produce};
+use crate::kafka::groups::{Member, commit, offset_fetch};
 
 /// The controller comes last, so that it is dropped last: the other broker sends it a request when
 /// it stops.

@@ -30,10 +30,10 @@ use thalweg_protocol::kafka::share_group_heartbeat::{
     ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse,
 };
 use thalweg_protocol::{MemberEpoch, Offset, PartitionIndex, TopicId};
+use thalweg_test::internal::one_broker::{Fixture, create, within};
 
-use crate::client::KafkaClient;
-use crate::data::batch;
-use crate::support::{Fixture, create, within};
+use crate::kafka::client::KafkaClient;
+use crate::kafka::data::batch;
 
 const GROUP_RESOURCE: i8 = 32;
 const ACCEPT: i8 = 1;

@@ -12,8 +12,8 @@ use thalweg_protocol::kafka::list_offsets::{
 };
 use thalweg_protocol::{ProducerEpoch, ProducerId, Sequence, TimestampMs};
 
-use crate::client::{KafkaClient, start_with_events};
-use crate::data::batch;
+use crate::kafka::client::{KafkaClient, start_with_events};
+use crate::kafka::data::batch;
 
 async fn set_type(client: &mut KafkaClient, value: &str) {
     let change = ConfigChange {

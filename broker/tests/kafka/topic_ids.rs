@@ -6,11 +6,11 @@ use thalweg_protocol::kafka::delete_topics::DeleteTopicsRequest;
 use thalweg_protocol::kafka::metadata::{MetadataRequest, MetadataTopic};
 use thalweg_protocol::kafka::offset_fetch::{FetchedOffset, OffsetFetchRequest};
 use thalweg_protocol::{LeaderEpoch, TopicId};
+use thalweg_test::internal::one_broker::{Fixture, create};
 
-use crate::client::KafkaClient;
-use crate::data::{batch, fetch, fetched_values};
-use crate::groups::{commit, offset_fetch, start};
-use crate::support::{Fixture, create};
+use crate::kafka::client::KafkaClient;
+use crate::kafka::data::{batch, fetch, fetched_values};
+use crate::kafka::groups::{commit, offset_fetch, start};
 
 /// From version 10 on, offsets are committed and fetched by topic id.
 const WITH_IDS: i16 = 10;

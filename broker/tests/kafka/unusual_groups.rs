@@ -8,11 +8,11 @@ use thalweg_protocol::kafka::find_coordinator::FindCoordinatorRequest;
 use thalweg_protocol::kafka::list_groups::ListGroupsRequest;
 use thalweg_protocol::kafka::offset_fetch::OffsetFetchRequest;
 use thalweg_protocol::{LeaderEpoch, Offset};
+use thalweg_test::internal::one_broker::within;
 
-use crate::client::KafkaClient;
-use crate::data::batch;
-use crate::groups::{Member, commit, committed, offset_fetch, start};
-use crate::support::within;
+use crate::kafka::client::KafkaClient;
+use crate::kafka::data::batch;
+use crate::kafka::groups::{Member, commit, committed, offset_fetch, start};
 
 async fn delete(client: &mut KafkaClient, group: &str) -> ErrorCode {
     let request = DeleteGroupsRequest { groups_names: vec![group.to_owned()] };

@@ -2,10 +2,10 @@
 
 use thalweg_protocol::kafka::api_versions::ApiVersionsRequest;
 use thalweg_protocol::kafka::metadata::MetadataRequest;
+use thalweg_test::internal::one_broker::{Fixture, within};
 
-use crate::bad_input::metrics;
-use crate::client::KafkaClient;
-use crate::support::{Fixture, within};
+use crate::kafka::bad_input::metrics;
+use crate::kafka::client::KafkaClient;
 
 #[tokio::test]
 async fn old_clients_can_be_found_by_their_requests() {

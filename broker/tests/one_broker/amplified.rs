@@ -9,9 +9,9 @@ use thalweg_protocol::native::{
     MetadataRequest, MetadataResponse, OffsetQuery, ProduceResponse,
 };
 use thalweg_protocol::{ErrorCode, Isolation, LeaderEpoch, Offset, PartitionIndex, TopicId};
+use thalweg_test::internal::one_broker::{Fixture, create, within};
 
-use crate::bad_input::{Raw, good_batch, long_poll, produce, request};
-use crate::support::{Fixture, create, within};
+use crate::one_broker::bad_input::{Raw, good_batch, long_poll, produce, request};
 
 const MIB: f64 = 1_048_576.0;
 

@@ -15,10 +15,9 @@ use thalweg_protocol::{
     ErrorCode, Isolation, LeaderEpoch, Offset, PartitionIndex, ProducerEpoch, ProducerId, Sequence,
     TimestampMs, TopicId,
 };
+use thalweg_test::internal::one_broker::{Fixture, create, numbered, publish, within};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
-
-use crate::support::{Fixture, create, numbered, publish, within};
 
 /// A raw connection.
 pub struct Raw {

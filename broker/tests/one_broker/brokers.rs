@@ -6,10 +6,10 @@ use thalweg_protocol::native::{
     ClusterCallRequest, ClusterCallResponse, HandshakeRequest, HandshakeResponse, MetadataRequest,
     MetadataResponse, PREFACE, ProbeRequest, ProbeResponse, Purpose,
 };
+use thalweg_test::internal::one_broker::Fixture;
 use tokio::io::AsyncWriteExt;
 
-use crate::bad_input::{Raw, handshake, request};
-use crate::support::Fixture;
+use crate::one_broker::bad_input::{Raw, handshake, request};
 
 /// Sends the handshake of a broker, and returns the response.
 async fn greet(raw: &mut Raw) -> HandshakeResponse {

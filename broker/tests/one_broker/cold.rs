@@ -4,9 +4,9 @@ use std::fs::File;
 use std::path::Path;
 
 use rustix::fs::{Advice, fadvise, fstatfs};
+use thalweg_test::internal::one_broker::{Fixture, create, numbered, publish, read, values};
 
-use crate::metrics::Shown;
-use crate::support::{Fixture, create, numbered, publish, read, values};
+use crate::one_broker::metrics::Shown;
 
 /// The magic number of tmpfs, which has no disk to read from.
 const TMPFS: i64 = 0x0102_1994;

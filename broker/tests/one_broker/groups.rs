@@ -9,8 +9,7 @@ use thalweg_broker::config::BrokerConfig;
 use thalweg_client::{AlterTopic, Client, CommitOffset, NewTopic, Record};
 use thalweg_harness::{until, until_async};
 use thalweg_protocol::{ErrorCode, Offset};
-
-use crate::support::{Fixture, create, numbered, publish, within};
+use thalweg_test::internal::one_broker::{Fixture, create, numbered, publish, within};
 
 const INTERNAL: &str = "__consumer_offsets";
 

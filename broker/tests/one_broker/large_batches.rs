@@ -6,9 +6,9 @@ use futures_util::stream::{FuturesUnordered, StreamExt};
 use thalweg_protocol::batch::{BatchBuilder, Compression};
 use thalweg_protocol::native::{Acks, ProduceResponse};
 use thalweg_protocol::{ErrorCode, ProducerEpoch, ProducerId, Sequence, TimestampMs, TopicId};
+use thalweg_test::internal::one_broker::{Fixture, create, within};
 
-use crate::bad_input::{Raw, good_batch, produce, request};
-use crate::support::{Fixture, create, within};
+use crate::one_broker::bad_input::{Raw, good_batch, produce, request};
 
 /// A batch with one record of this size, mostly zeros, so that it compresses to about a hundredth.
 fn zeros(bytes: usize) -> Bytes {

@@ -1,10 +1,10 @@
 //! Limits on connections, deadlines, slow readers, and health checks.
 
 use thalweg_broker::base::Millis;
+use thalweg_test::internal::one_broker::{Fixture, create, within};
 use tokio::io::AsyncWriteExt;
 
-use crate::bad_input::Raw;
-use crate::support::{Fixture, create, within};
+use crate::one_broker::bad_input::Raw;
 
 #[tokio::test]
 async fn excess_connections_are_closed_immediately() {
@@ -19,7 +19,10 @@ async fn excess_connections_are_closed_immediately() {
             let mut raw = Raw::connect(&fixture).await;
             // Until then the broker closes the new connection at any point.
             let greeted = raw.stream.write_all(&thalweg_protocol::native::PREFACE).await;
-            let handshake = crate::bad_input::request(1, &crate::bad_input::handshake());
+            let handshake = crate::one_broker::bad_input::request(
+                1,
+                &crate::one_broker::bad_input::handshake(),
+            );
             if greeted.is_ok() && raw.try_send(&handshake).await.is_ok() {
                 let answer = raw.answer::<thalweg_protocol::native::HandshakeResponse>().await;
                 if answer.is_some() {

@@ -4,8 +4,9 @@ use thalweg_broker::base::ByteSize;
 use thalweg_broker::config::Address;
 use thalweg_client::{AlterTopic, ConsumeError, ErrorCode, NewTopic, StartAt};
 use thalweg_harness::{copy_folder, until};
-
-use crate::support::{Fixture, create, numbered, publish, read, values, within};
+use thalweg_test::internal::one_broker::{
+    Fixture, create, numbered, publish, read, values, within,
+};
 
 #[tokio::test]
 async fn second_broker_on_the_same_folder_is_refused() {

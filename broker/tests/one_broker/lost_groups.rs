@@ -8,9 +8,9 @@ use thalweg_broker::config::BrokerConfig;
 use thalweg_client::{Client, CommitOffset};
 use thalweg_harness::{until, until_async};
 use thalweg_protocol::{ErrorCode, Offset};
+use thalweg_test::internal::one_broker::{Fixture, create, numbered, publish, within};
 
-use crate::groups::groups_folder;
-use crate::support::{Fixture, create, numbered, publish, within};
+use crate::one_broker::groups::groups_folder;
 
 fn one_shard(config: &mut BrokerConfig) {
     config.groups.offsets_partitions = 1;

@@ -8,9 +8,11 @@ use thalweg_broker::base::Millis;
 use thalweg_broker::config::BrokerConfig;
 use thalweg_client::AlterTopic;
 use thalweg_harness::{copy_folder, until};
+use thalweg_test::internal::one_broker::{
+    Fixture, create, numbered, publish, read, values, within,
+};
 
-use crate::metrics::Shown;
-use crate::support::{Fixture, create, numbered, publish, read, values, within};
+use crate::one_broker::metrics::Shown;
 
 const TOPIC: &str = "events";
 const LOG: &str = "00000000000000000000.log";

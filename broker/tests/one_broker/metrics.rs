@@ -9,10 +9,10 @@ use thalweg_broker::base::ByteSize;
 use thalweg_client::Offset;
 use thalweg_harness::until_async;
 use thalweg_protocol::native::PREFACE;
+use thalweg_test::internal::one_broker::{Fixture, create, numbered, publish, read};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
-use crate::bad_input::{Raw, handshake, long_poll, request};
-use crate::support::{Fixture, create, numbered, publish, read};
+use crate::one_broker::bad_input::{Raw, handshake, long_poll, request};
 
 /// The response of `/metrics`.
 pub struct Shown(String);

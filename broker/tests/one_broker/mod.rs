@@ -2,14 +2,6 @@
 //! wiring, codecs, waits and restarts that unit tests cannot find.
 //!
 //! Each test has its own broker, on free ports, in a temporary folder.
-#![allow(
-    clippy::unwrap_used,
-    clippy::expect_used,
-    clippy::panic,
-    clippy::indexing_slicing,
-    unreachable_pub,
-    reason = "tests fail by panicking"
-)]
 
 mod amplified;
 mod bad_input;
@@ -41,5 +33,3 @@ mod topics;
 mod transactions;
 mod upkeep;
 mod waiting_fetch;
-
-use thalweg_test::internal::one_broker as support;

@@ -1,8 +1,9 @@
 //! Producing: codecs, acknowledgements, durabilities, idempotence.
 
 use thalweg_client::{Acks, Compression, Record, SendError, StartAt};
-
-use crate::support::{Fixture, create, numbered, publish, read, values, within};
+use thalweg_test::internal::one_broker::{
+    Fixture, create, numbered, publish, read, values, within,
+};
 
 #[tokio::test]
 async fn order_with_every_codec() {

@@ -11,8 +11,7 @@ use thalweg_client::{
 };
 use thalweg_harness::until_async;
 use thalweg_protocol::{ErrorCode, LeaderEpoch, MemberEpoch, Offset, TimestampMs};
-
-use crate::support::{Fixture, create, numbered, publish, read, within};
+use thalweg_test::internal::one_broker::{Fixture, create, numbered, publish, read, within};
 
 const LONG: Duration = Duration::from_secs(20);
 const DEAD_LETTERS: (&str, &str) = ("errors.deadletterqueue.topic.name", "dead");

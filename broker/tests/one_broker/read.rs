@@ -4,8 +4,7 @@ use thalweg_client::{
     Compression, ConsumeError, ErrorCode, Offset, OffsetQuery, Record, StartAt, TimestampMs,
 };
 use thalweg_harness::until_async;
-
-use crate::support::{Fixture, create, numbered, publish, values, within};
+use thalweg_test::internal::one_broker::{Fixture, create, numbered, publish, values, within};
 
 #[tokio::test]
 async fn read_from_every_offset_across_segments() {

@@ -5,8 +5,7 @@ use thalweg_client::{Admin, AdminError, AlterTopic, Client, MirrorAppend, NewTop
 use thalweg_harness::Metrics;
 use thalweg_protocol::batch::{BatchBuilder, Compression, NO_HEADERS};
 use thalweg_protocol::{ErrorCode, LeaderEpoch, Offset, PartitionIndex, TimestampMs};
-
-use crate::support::{Fixture, create};
+use thalweg_test::internal::one_broker::{Fixture, create};
 
 const TOPIC: &str = "_schemas";
 const COMPACT: (&str, &str) = ("cleanup.policy", "compact");

@@ -2,9 +2,11 @@
 
 use thalweg_client::{NewTopic, Record};
 use thalweg_harness::{get, until_async};
+use thalweg_test::internal::one_broker::{
+    Fixture, create, numbered, publish, read, values, within,
+};
 
-use crate::bad_input::{Raw, long_poll, request};
-use crate::support::{Fixture, create, numbered, publish, read, values, within};
+use crate::one_broker::bad_input::{Raw, long_poll, request};
 
 #[tokio::test]
 async fn clean_restart_keeps_everything() {

@@ -5,9 +5,9 @@ use std::os::unix::fs::FileExt;
 use thalweg_broker::base::{ByteSize, Millis};
 use thalweg_client::{Compression, ConsumeError, StartAt};
 use thalweg_harness::until_async;
+use thalweg_test::internal::one_broker::{Fixture, create, numbered, publish, within};
 
-use crate::metrics::Shown;
-use crate::support::{Fixture, create, numbered, publish, within};
+use crate::one_broker::metrics::Shown;
 
 #[tokio::test]
 async fn scrub_finds_a_flipped_bit() {

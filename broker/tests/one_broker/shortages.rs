@@ -3,9 +3,11 @@
 use std::sync::Arc;
 
 use thalweg_storage::fs::sim::SimDisk;
+use thalweg_test::internal::one_broker::{
+    Fixture, create, numbered, publish, read, values, within,
+};
 
-use crate::metrics::Shown;
-use crate::support::{Fixture, create, numbered, publish, read, values, within};
+use crate::one_broker::metrics::Shown;
 
 const TINY_SEGMENTS: (&str, &str) = ("segment.bytes", "1024");
 

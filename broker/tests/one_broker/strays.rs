@@ -5,8 +5,9 @@ use std::path::PathBuf;
 
 use thalweg_client::{AlterTopic, Client};
 use thalweg_harness::copy_folder;
-
-use crate::support::{Fixture, create, numbered, publish, read, values, within};
+use thalweg_test::internal::one_broker::{
+    Fixture, create, numbered, publish, read, values, within,
+};
 
 const TOPIC: &str = "events";
 

@@ -7,8 +7,7 @@ use thalweg_broker::config::Text;
 use thalweg_client::{AlterTopic, AttachRemote, Client, Compression, PartitionTiers};
 use thalweg_harness::until_async;
 use thalweg_protocol::Offset;
-
-use crate::support::{Fixture, create, numbered, publish};
+use thalweg_test::internal::one_broker::{Fixture, create, numbered, publish};
 
 fn start(store: &Path) -> Fixture {
     Fixture::start_with(|config| {

@@ -1,8 +1,7 @@
 //! Topics: create, describe, alter, delete.
 
 use thalweg_client::{Acks, AlterTopic, ErrorCode, NewTopic, Record, SendError};
-
-use crate::support::{Fixture, create, read, within};
+use thalweg_test::internal::one_broker::{Fixture, create, read, within};
 
 #[tokio::test]
 async fn topic_from_creation_to_deletion() {

@@ -3,9 +3,9 @@
 use std::path::PathBuf;
 
 use thalweg_harness::until;
+use thalweg_test::internal::one_broker::{Fixture, create, numbered, publish};
 
-use crate::metrics::Shown;
-use crate::support::{Fixture, create, numbered, publish};
+use crate::one_broker::metrics::Shown;
 
 /// The files with this name in the folders of partitions.
 fn files_named(fixture: &Fixture, name: &str) -> Vec<PathBuf> {

@@ -5,9 +5,9 @@ use thalweg_protocol::batch::BatchReader;
 use thalweg_protocol::native::{
     DescribeClusterRequest, DescribeClusterResponse, FetchResponse, FetchedPartition,
 };
+use thalweg_test::internal::one_broker::{Fixture, create, publish};
 
-use crate::bad_input::{Raw, long_poll_of, request};
-use crate::support::{Fixture, create, publish};
+use crate::one_broker::bad_input::{Raw, long_poll_of, request};
 
 #[tokio::test]
 async fn records_of_several_wake_ups_add_up() {

@@ -19,14 +19,14 @@ use thalweg_protocol::kafka::sasl_handshake::SaslHandshakeRequest;
 use thalweg_protocol::native::{
     AuthenticateRequest, HandshakeRequest, PREFACE, ProbeRequest, Purpose,
 };
+use thalweg_test::internal::cluster::{Cluster, in_sync, read_values, start, voters_until};
+use thalweg_test::internal::security::ADMIN_PASSWORD;
 use thalweg_tls::issuing::{Authority, always};
 use tokio::io::AsyncWriteExt;
 use tokio::net::{TcpSocket, TcpStream};
 
-use crate::caller::{Caller, kafka_frame, native_frame};
-use crate::cluster::{Cluster, in_sync, read_values, start, voters_until};
-use crate::sockets::{HOST, Keys, Raw};
-use crate::support::ADMIN_PASSWORD;
+use crate::security::caller::{Caller, kafka_frame, native_frame};
+use crate::security::sockets::{HOST, Keys, Raw};
 
 const OLD: &str = "the old secret of the test";
 const NEW: &str = "the new secret of the test";

@@ -2,14 +2,6 @@
 //! gets exactly what its login and its rights allow.
 //!
 //! Each test has its own brokers and its own CA, on free ports, in a temporary folder.
-#![allow(
-    clippy::unwrap_used,
-    clippy::expect_used,
-    clippy::panic,
-    clippy::indexing_slicing,
-    unreachable_pub,
-    reason = "tests fail by panicking"
-)]
 
 mod access;
 mod brokers;
@@ -21,5 +13,3 @@ mod rights;
 mod sockets;
 mod start;
 mod tls;
-
-use thalweg_test::internal::{cluster, security as support};

@@ -29,10 +29,10 @@ use thalweg_protocol::{
     TimestampMs, TopicId,
 };
 use thalweg_storage::fs::sim::SimDisk;
+use thalweg_test::internal::security::{ADMIN_PASSWORD, Secured};
 use tokio::time::Instant;
 
-use crate::caller::{Caller, kafka_frame, native_frame};
-use crate::support::{ADMIN_PASSWORD, Secured};
+use crate::security::caller::{Caller, kafka_frame, native_frame};
 
 const TOPIC: &str = "events";
 const USER: &str = "ann";

@@ -6,11 +6,11 @@ use serde_json::Value;
 use thalweg_broker::config::{AccessMode, Address, TlsMode};
 use thalweg_harness::{Log, until, until_async};
 use thalweg_protocol::native::Purpose;
+use thalweg_test::internal::security::Secured;
 use thalweg_tls::KeyFile;
 use thalweg_tls::issuing::{Authority, always};
 
-use crate::sockets::{HOST, Raw};
-use crate::support::Secured;
+use crate::security::sockets::{HOST, Raw};
 
 /// A CA that other CAs can certify.
 struct Ca {

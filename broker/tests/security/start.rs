@@ -7,9 +7,8 @@ use thalweg_broker::StartError;
 use thalweg_broker::config::{AccessMode, BrokerConfig, Sources, TlsMode};
 use thalweg_client::{AccessChange, Client, ClientBuilder, NewTopic, Tls};
 use thalweg_harness::Log;
+use thalweg_test::internal::security::{ADMIN_PASSWORD, Secured};
 use thalweg_tls::issuing::always;
-
-use crate::support::{ADMIN_PASSWORD, Secured};
 
 #[test]
 fn secret_that_others_can_read_gets_a_warning() {

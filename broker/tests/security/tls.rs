@@ -12,13 +12,13 @@ use thalweg_protocol::kafka::fetch::{FetchPartition, FetchRequest, FetchTopic};
 use thalweg_protocol::kafka::request_frame;
 use thalweg_protocol::native::{MetadataRequest, Purpose};
 use thalweg_protocol::{ErrorCode, Offset, PartitionIndex};
+use thalweg_test::internal::cluster::{Cluster, publish_value, start};
 use thalweg_tls::Cause;
 use thalweg_tls::issuing::{Authority, Pem, always};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 
-use crate::cluster::{Cluster, publish_value, start};
-use crate::sockets::{HOST, Keys, Raw};
+use crate::security::sockets::{HOST, Keys, Raw};
 
 /// Starts one broker, and returns it with its address.
 fn broker(change: impl FnOnce(BrokerConfig) -> BrokerConfig) -> (Cluster, Address) {

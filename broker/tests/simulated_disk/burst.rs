@@ -5,7 +5,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use thalweg_broker::partition::append_together;
 use thalweg_harness::until_blocking;
 
-use crate::flushed::{EPOCH, Flushed, append};
+use crate::simulated_disk::flushed::{EPOCH, Flushed, append};
 
 #[test]
 fn burst_wakes_every_flusher_even_after_a_panic() {

@@ -6,7 +6,7 @@ use thalweg_broker::base::ByteSize;
 use thalweg_client::StartAt;
 use thalweg_harness::until_blocking;
 
-use crate::machine::{Machine, TOPIC};
+use crate::simulated_disk::machine::{Machine, TOPIC};
 
 /// More than the broker has workers, and as many as it reads from disk concurrently.
 const READERS: usize = 8;

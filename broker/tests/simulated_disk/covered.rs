@@ -16,8 +16,8 @@ use thalweg_protocol::batch::{Batch, BatchReader};
 use thalweg_storage::fs::FileSystem;
 use thalweg_storage::fs::sim::SimDisk;
 
-use crate::flushed::{EPOCH, Flushed, append};
-use crate::verdict::{Verdict, demand};
+use crate::simulated_disk::flushed::{EPOCH, Flushed, append};
+use crate::simulated_disk::verdict::{Verdict, demand};
 
 const PARTITIONS: i32 = 8;
 const THREADS: usize = 4;

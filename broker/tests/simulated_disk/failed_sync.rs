@@ -5,7 +5,7 @@ use thalweg_client::NewTopic;
 use thalweg_harness::until_blocking;
 use thalweg_storage::fs::sim::{Crash, Survivors};
 
-use crate::machine::{Machine, TOPIC};
+use crate::simulated_disk::machine::{Machine, TOPIC};
 
 #[test]
 #[ignore = "slow: takes seconds"]

@@ -3,7 +3,7 @@
 use thalweg_client::{AlterTopic, NewTopic};
 use thalweg_harness::Gate;
 
-use crate::machine::{Machine, TOPIC};
+use crate::simulated_disk::machine::{Machine, TOPIC};
 
 #[test]
 fn blocked_creation_delays_no_setting_and_no_write() {

@@ -4,7 +4,7 @@
 use thalweg_client::{ConsumedRecord, ErrorCode, NewTopic, Offset, SendError};
 use thalweg_harness::until_blocking;
 
-use crate::machine::{Machine, TOPIC};
+use crate::simulated_disk::machine::{Machine, TOPIC};
 
 /// The capacity in addition to the 1 MiB that must remain free.
 const CAPACITY_BYTES: u64 = 8 * 1024 * 1024;

@@ -16,9 +16,9 @@ use thalweg_protocol::{ErrorCode, MemberEpoch, Offset};
 use thalweg_storage::fs::sim::{Crash, Survivors};
 use tokio::time::timeout;
 
-use crate::machine::{Machine, TOPIC, answered_after};
-use crate::metadata::metadata;
-use crate::verdict::{Verdict, demand};
+use crate::simulated_disk::machine::{Machine, TOPIC, answered_after};
+use crate::simulated_disk::verdict::{Verdict, demand};
+use crate::support::metadata::metadata;
 
 const PATIENCE: Duration = Duration::from_secs(20);
 

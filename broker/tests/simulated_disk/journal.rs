@@ -5,7 +5,7 @@ use thalweg_broker::base::ByteSize;
 use thalweg_harness::until_blocking;
 use thalweg_storage::fs::sim::{Crash, Survivors};
 
-use crate::machine::Machine;
+use crate::simulated_disk::machine::Machine;
 
 const PARTITIONS: i32 = 4;
 

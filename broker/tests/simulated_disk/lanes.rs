@@ -3,7 +3,7 @@
 use thalweg_client::{Acks, Client, NewTopic, Producer, Record};
 use thalweg_harness::{Gate, until_blocking};
 
-use crate::machine::{Machine, TOPIC};
+use crate::simulated_disk::machine::{Machine, TOPIC};
 
 /// A topic without `synced` durability, and the number of unsynced bytes that makes a sync of it
 /// due.

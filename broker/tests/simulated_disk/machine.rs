@@ -14,7 +14,7 @@ use thalweg_storage::fs::sim::{Crash, SimDisk};
 use tokio::runtime::Runtime;
 use tokio::time::timeout;
 
-use crate::verdict::{Verdict, demand};
+use crate::simulated_disk::verdict::{Verdict, demand};
 
 /// The topic of all scenarios.
 pub const TOPIC: &str = "events";

@@ -4,7 +4,7 @@ use thalweg_client::NewTopic;
 use thalweg_harness::until_blocking;
 use thalweg_storage::fs::sim::{Crash, Survivors};
 
-use crate::machine::{Machine, TOPIC};
+use crate::simulated_disk::machine::{Machine, TOPIC};
 
 /// The folders of both partitions are created concurrently.
 const PARTITIONS: i32 = 2;

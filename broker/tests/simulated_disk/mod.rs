@@ -5,15 +5,6 @@
 //! which loses unsynced data. Each scenario returns an error if something is wrong: the correct
 //! build must pass it, and the same build with the defect must fail. A defect on one thread is
 //! planted there; one in the threads of a broker is planted in a child process of this test binary.
-#![allow(
-    clippy::unwrap_used,
-    clippy::expect_used,
-    clippy::panic,
-    clippy::indexing_slicing,
-    clippy::print_stderr,
-    unreachable_pub,
-    reason = "tests fail by panicking"
-)]
 
 mod burst;
 mod cold;
@@ -27,8 +18,6 @@ mod journal;
 mod lanes;
 mod machine;
 mod making;
-#[path = "../support/metadata.rs"]
-mod metadata;
 mod one_partition;
 mod partition;
 mod pinned;

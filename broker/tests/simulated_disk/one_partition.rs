@@ -8,8 +8,8 @@ use thalweg_broker::partition::{
 use thalweg_harness::Gate;
 use thalweg_protocol::{BrokerId, Isolation, LeaderEpoch, Offset};
 
-pub use crate::flushed::EPOCH;
-use crate::flushed::{Flushed, append};
+pub use crate::simulated_disk::flushed::EPOCH;
+use crate::simulated_disk::flushed::{Flushed, append};
 
 pub struct OnePartition {
     pub partition: Arc<Partition>,

@@ -7,8 +7,8 @@ use thalweg_foundation::defects::Defect;
 use thalweg_harness::assert_caught;
 use thalweg_protocol::{BrokerId, ErrorCode, LeaderEpoch, Offset};
 
-use crate::one_partition::{EPOCH, OnePartition};
-use crate::verdict::{Verdict, demand};
+use crate::simulated_disk::one_partition::{EPOCH, OnePartition};
+use crate::simulated_disk::verdict::{Verdict, demand};
 
 #[test]
 fn acks_all_waits_for_the_sync_unless_defective() {

@@ -17,7 +17,7 @@ use thalweg_storage::fs::FileSystem;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-use crate::machine::{Machine, TOPIC};
+use crate::simulated_disk::machine::{Machine, TOPIC};
 
 const SEGMENT_BYTES: usize = 8 * 1024 * 1024;
 

@@ -4,7 +4,7 @@ use thalweg_broker::base::Millis;
 use thalweg_client::{NewTopic, Record};
 use thalweg_harness::until_blocking;
 
-use crate::machine::{Machine, TOPIC};
+use crate::simulated_disk::machine::{Machine, TOPIC};
 
 const PANICS: &str = "thalweg_task_panics_total";
 

@@ -8,8 +8,8 @@ use thalweg_protocol::kafka::init_producer_id::InitProducerIdRequest;
 use thalweg_storage::fs::FileSystem;
 use thalweg_storage::fs::sim::{Crash, SimDisk, Survivors};
 
-use crate::machine::Machine;
-use crate::verdict::{Verdict, demand};
+use crate::simulated_disk::machine::Machine;
+use crate::simulated_disk::verdict::{Verdict, demand};
 
 #[test]
 fn acknowledged_records_survive_a_power_cut_unless_defective() {

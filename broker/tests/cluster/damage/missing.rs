@@ -115,5 +115,8 @@ async fn single_broker_names_the_gap_until_it_is_given_up() {
     let later: Vec<_> = (next..RECORDS).map(value).collect();
     assert_eq!(read(&client, next).await.0, later);
     within(client.admin().delete_records(TOPIC, 0, next_good)).await.unwrap();
-    assert_eq!(crate::support::read_values(&client, TOPIC, later.len()).await, later);
+    assert_eq!(
+        thalweg_test::internal::cluster::read_values(&client, TOPIC, later.len()).await,
+        later
+    );
 }

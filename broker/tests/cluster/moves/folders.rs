@@ -6,10 +6,10 @@ use thalweg_broker::config::BrokerConfig;
 use thalweg_client::{AlterCluster, BrokerId, NewTopic, PartitionMove};
 use thalweg_harness::{copy_folder, until};
 use thalweg_protocol::{DirectoryId, PartitionIndex, TopicPartition};
+use thalweg_test::internal::cluster::{Cluster, within};
 
 use super::{Scene, TOPIC};
-use crate::recovery::recover;
-use crate::support::{Cluster, within};
+use crate::cluster::recovery::recover;
 
 impl Scene {
     /// Returns once a broker has had the time to delete folders. It deletes those of topics first,

@@ -10,10 +10,10 @@ use thalweg_client::{
 };
 use thalweg_harness::{until, until_async};
 use thalweg_protocol::{Offset, ProducerId};
+use thalweg_test::internal::cluster::{number, publish_value, read_values, within};
 
 use super::{Scene, TOPIC};
-use crate::copier::{Copier, in_transaction, mirror, record};
-use crate::support::{number, publish_value, read_values, within};
+use crate::support::copier::{Copier, in_transaction, mirror, record};
 
 impl Scene {
     /// Makes a broker the only replica of all partitions of a topic.

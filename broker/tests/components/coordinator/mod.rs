@@ -6,8 +6,6 @@
 
 mod clock;
 mod defects;
-#[path = "../../support/metadata.rs"]
-mod metadata;
 mod one_shard;
 mod pending;
 mod shards;

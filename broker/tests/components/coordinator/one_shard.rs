@@ -387,7 +387,7 @@ impl Drop for OneShard {
 
 /// The metadata of a broker that leads these shards, one topic to read and one to write.
 async fn metadata(broker: BrokerId, shards: i32) -> MetadataHandle {
-    let metadata = super::metadata::metadata(broker, PATIENCE).await;
+    let metadata = crate::support::metadata::metadata(broker, PATIENCE).await;
     let topic = |name: &str, partitions, internal| NewTopic {
         name: name.to_owned(),
         partitions: Some(partitions),

@@ -27,7 +27,8 @@ impl Plant for RelaxedOrderings {}
 fn in_every_order(scenario: impl Fn() + Send + Sync + 'static) {
     let mut model = loom::model::Builder::new();
     model.preemption_bound = Some(3);
-    model.check(scenario);
+    // Loom traces each step, on small stacks. Keep that out of the logs that other tests capture.
+    tracing::dispatcher::with_default(&tracing::Dispatch::none(), || model.check(scenario));
 }
 
 #[test]

@@ -8,12 +8,12 @@ use thalweg_counting::bytes_live;
 use thalweg_harness::{TokenSigner, until, within};
 use thalweg_protocol::kafka::request_frame;
 use thalweg_protocol::kafka::sasl_handshake::SaslHandshakeRequest;
+use thalweg_test::internal::security::Secured;
 use thalweg_tls::{Stream, client_config, server_name};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
 use crate::TURN;
-use thalweg_test::internal::security::Secured;
 
 const CONNECTIONS: usize = 100;
 

@@ -1,19 +1,7 @@
-//! The heap of a cluster levels off while topics are created, used and deleted, and connections
-//! take little before their login.
+//! The heap of a cluster levels off while topics are created, used and deleted.
 //!
-//! The brokers run in this process, whose allocator counts the bytes that are not freed. Other
-//! tests would be counted too, so they take turns. `N=20` runs long enough to fill every bounded
-//! list of past changes, and then allows almost no growth.
-#![allow(
-    clippy::unwrap_used,
-    clippy::expect_used,
-    clippy::panic,
-    clippy::indexing_slicing,
-    unreachable_pub,
-    reason = "tests fail by panicking"
-)]
-
-mod before_login;
+//! `N=20` runs long enough to fill every bounded list of past changes, and then allows almost no
+//! growth.
 
 use futures_util::future::join_all;
 use thalweg_broker::base::Millis;
@@ -23,10 +11,7 @@ use thalweg_counting::bytes_live;
 use thalweg_harness::until_async;
 use thalweg_test::internal::cluster::{Cluster, voters_until, within};
 
-#[global_allocator]
-static ALLOCATOR: thalweg_counting::Counting = thalweg_counting::Counting;
-
-static TURN: tokio::sync::Mutex<()> = tokio::sync::Mutex::const_new(());
+use crate::TURN;
 
 const BROKERS: u16 = 3;
 

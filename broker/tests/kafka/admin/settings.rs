@@ -8,7 +8,7 @@ use thalweg_protocol::batch::{BatchBuilder, Compression, NO_HEADERS};
 use thalweg_protocol::kafka::find_coordinator::FindCoordinatorRequest;
 
 use super::*;
-use crate::data::fetched_values;
+use crate::kafka::data::fetched_values;
 
 const INT_MAX: &str = "2147483647";
 const LONG_MAX: &str = "9223372036854775807";

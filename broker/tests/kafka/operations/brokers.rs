@@ -9,7 +9,7 @@ use thalweg_protocol::kafka::describe_quorum::{
 use thalweg_protocol::kafka::unregister_broker::UnregisterBrokerRequest;
 
 use super::support::Cluster;
-use crate::client::KafkaClient;
+use crate::kafka::client::KafkaClient;
 
 fn quorum_of(topic: &str) -> DescribeQuorumRequest {
     let partitions = vec![QuorumPartition::default()];

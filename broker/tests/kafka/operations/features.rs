@@ -4,10 +4,10 @@ use thalweg_broker::cluster::METADATA_VERSION;
 use thalweg_protocol::kafka::ErrorCode;
 use thalweg_protocol::kafka::api_versions::ApiVersionsRequest;
 use thalweg_protocol::kafka::update_features::{FeatureUpdate, UpdateFeaturesRequest};
+use thalweg_test::internal::one_broker::{Fixture, create};
 
 use super::throttles::{FOLLOWER, alter};
-use crate::client::KafkaClient;
-use crate::support::{Fixture, create};
+use crate::kafka::client::KafkaClient;
 
 const FEATURE: &str = "thalweg.version";
 const NEWEST: i16 = METADATA_VERSION.cast_signed();

@@ -9,8 +9,8 @@ use thalweg_protocol::kafka::list_partition_reassignments::{
 };
 
 use super::support::{Cluster, FIRST, ids, reassignment};
-use crate::client::KafkaClient;
-use crate::data::{batch, fetched_values};
+use crate::kafka::client::KafkaClient;
+use crate::kafka::data::{batch, fetched_values};
 
 /// The moves of one partition, or all moves.
 async fn list(client: &mut KafkaClient, named: Option<(&str, i32)>) -> Vec<MovingTopic> {

@@ -5,10 +5,10 @@ use thalweg_protocol::kafka::ErrorCode;
 use thalweg_protocol::kafka::describe_topic_partitions::{
     Cursor, DescribeTopicPartitionsRequest, DescribedTopic, NamedTopic,
 };
+use thalweg_test::internal::one_broker::create;
 
 use super::support::{Cluster, ids};
-use crate::client::{KafkaClient, start_connected};
-use crate::support::create;
+use crate::kafka::client::{KafkaClient, start_connected};
 
 fn request(names: &[&str], response_partition_limit: i32) -> DescribeTopicPartitionsRequest {
     let topics = names.iter().map(|name| NamedTopic { name: (*name).to_owned() }).collect();

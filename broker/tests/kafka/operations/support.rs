@@ -15,9 +15,9 @@ use thalweg_protocol::kafka::create_topics::{
     CreatableTopic, CreateTopicsRequest, ReplicaAssignment,
 };
 use thalweg_protocol::{BrokerId, PartitionIndex};
+use thalweg_test::internal::one_broker::Fixture;
 
-use crate::client::KafkaClient;
-use crate::support::Fixture;
+use crate::kafka::client::KafkaClient;
 
 pub const FIRST: PartitionIndex = PartitionIndex::new(0);
 

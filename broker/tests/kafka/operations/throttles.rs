@@ -8,7 +8,7 @@ use thalweg_protocol::kafka::incremental_alter_configs::{
     ConfigChange, IncrementalAlterConfigsRequest, IncrementalAlterConfigsResource,
 };
 
-use crate::client::{KafkaClient, start_connected, start_with_events};
+use crate::kafka::client::{KafkaClient, start_connected, start_with_events};
 
 pub const FOLLOWER: &str = "follower.replication.throttled.rate";
 

@@ -7,7 +7,7 @@ use thalweg_protocol::kafka::{ApiKey, decode_request_header};
 
 use super::counterparts::Counterparts;
 use super::value::Value;
-use crate::messages::{self, Message};
+use crate::kafka::messages::{self, Message};
 
 /// The wait of a fetch for which Kafka found no records.
 const EMPTY_FETCH_WAIT_MS: i64 = 1;

@@ -8,9 +8,9 @@ use thalweg_protocol::kafka::end_txn::EndTxnRequest;
 use thalweg_protocol::kafka::produce::ProduceRequest;
 
 use super::producer::{OK, Producer, TV1, TV2, VERSIONS};
-use crate::client::KafkaClient;
-use crate::data::idempotent_batch;
-use crate::groups::{start, start_with};
+use crate::kafka::client::KafkaClient;
+use crate::kafka::data::idempotent_batch;
+use crate::kafka::groups::{start, start_with};
 
 const OLD_EPOCH: ErrorCode = ErrorCode::INVALID_PRODUCER_EPOCH;
 const FENCED: ErrorCode = ErrorCode::PRODUCER_FENCED;

@@ -6,8 +6,8 @@ use thalweg_protocol::kafka::find_coordinator::FindCoordinatorRequest;
 
 use super::offsets::stable_offset;
 use super::producer::{OK, Producer, TV1, TV2};
-use crate::client::KafkaClient;
-use crate::operations::support::Cluster;
+use crate::kafka::client::KafkaClient;
+use crate::kafka::operations::support::Cluster;
 
 /// A key of this type whose coordinator is this broker.
 async fn key_at(client: &mut KafkaClient, key_type: i8, broker: i32) -> String {

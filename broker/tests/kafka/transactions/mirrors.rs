@@ -9,14 +9,14 @@ use thalweg_protocol::kafka::alter_configs::{
 use thalweg_protocol::kafka::offset_for_leader_epoch::{
     EpochPartition, EpochTopic, OffsetForLeaderEpochRequest,
 };
+use thalweg_test::internal::one_broker::Fixture;
 
-use super::copier::{Copier, SOURCE_EPOCH, in_transaction, marker, mirror, record};
 use super::producer::{OK, Producer, TV1, TV2};
 use super::reader::committed_values;
-use crate::client::KafkaClient;
-use crate::data::{batch, fetch};
-use crate::groups::start_without_topics;
-use crate::support::Fixture;
+use crate::kafka::client::KafkaClient;
+use crate::kafka::data::{batch, fetch};
+use crate::kafka::groups::start_without_topics;
+use crate::support::copier::{Copier, SOURCE_EPOCH, in_transaction, marker, mirror, record};
 
 async fn start() -> (Fixture, Copier, KafkaClient) {
     let fixture = start_without_topics(|_| {}).await;
@@ -83,7 +83,7 @@ async fn consumer_with_an_epoch_of_the_source_keeps_its_place() {
             (OK, SOURCE_EPOCH, Offset::new(2))
         );
         let fetched = &client.call(12, &request).await.responses[0].partitions[0];
-        assert_eq!(crate::data::fetched_values(fetched), ["b"]);
+        assert_eq!(crate::kafka::data::fetched_values(fetched), ["b"]);
     }
 }
 

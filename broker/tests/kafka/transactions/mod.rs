@@ -3,8 +3,6 @@
 
 mod bad_input;
 mod brokers;
-#[path = "../../one_broker/mirrors/copier.rs"]
-mod copier;
 mod mirrors;
 mod offsets;
 mod permits;

@@ -8,8 +8,8 @@ use thalweg_protocol::kafka::offset_fetch::OffsetFetchRequest;
 use thalweg_protocol::kafka::txn_offset_commit::TxnOffsetCommitRequest;
 
 use super::producer::{OK, Producer, TV1, TV2, VERSIONS};
-use crate::client::KafkaClient;
-use crate::groups::{Member, committed, offset_fetch, start};
+use crate::kafka::client::KafkaClient;
+use crate::kafka::groups::{Member, committed, offset_fetch, start};
 
 /// The code and the offset of the first partition in the response.
 async fn fetch_stable(client: &mut KafkaClient, request: OffsetFetchRequest) -> (ErrorCode, i64) {

@@ -4,8 +4,8 @@ use thalweg_protocol::kafka::ErrorCode;
 use thalweg_protocol::kafka::produce::{ProduceRequest, ProduceResponse};
 
 use super::producer::{OK, Producer, TV2};
-use crate::data::{batch, produce};
-use crate::groups::start;
+use crate::kafka::data::{batch, produce};
+use crate::kafka::groups::start;
 
 /// One request with the batches of both requests.
 fn merged(mut first: ProduceRequest, mut second: ProduceRequest) -> ProduceRequest {

@@ -19,10 +19,10 @@ use thalweg_protocol::kafka::txn_offset_commit::{
 use thalweg_protocol::{
     Offset, PartitionIndex, ProducerEpoch, ProducerId, ProducerPair, Sequence, TimestampMs,
 };
+use thalweg_test::internal::one_broker::Fixture;
 
-use crate::client::KafkaClient;
-use crate::data::produce;
-use crate::support::Fixture;
+use crate::kafka::client::KafkaClient;
+use crate::kafka::data::produce;
 
 /// The versions of `EndTxn`. A producer sends its other requests in versions of the same age.
 pub const VERSIONS: RangeInclusive<i16> = 0..=5;

@@ -8,8 +8,8 @@ use thalweg_protocol::batch::BatchReader;
 use thalweg_protocol::kafka::fetch::{FetchRequest, FetchedPartition};
 
 use super::producer::OK;
-use crate::client::KafkaClient;
-use crate::data::fetch;
+use crate::kafka::client::KafkaClient;
+use crate::kafka::data::fetch;
 
 pub fn fetch_committed(partition: i32, offset: i64, max_wait_ms: i32) -> FetchRequest {
     let mut request = FetchRequest { isolation_level: 1, ..fetch("t", offset, max_wait_ms) };

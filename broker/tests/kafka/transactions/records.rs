@@ -5,13 +5,13 @@ use thalweg_protocol::kafka::list_offsets::{
     ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic,
 };
 use thalweg_protocol::{Offset, ProducerEpoch};
+use thalweg_test::internal::one_broker::{read, values};
 
 use super::producer::{OK, Producer, TV1, TV2, VERSIONS};
 use super::reader::{committed_values, fetch_committed};
-use crate::client::KafkaClient;
-use crate::data::{batch, fetched_values};
-use crate::groups::start;
-use crate::support::{read, values};
+use crate::kafka::client::KafkaClient;
+use crate::kafka::data::{batch, fetched_values};
+use crate::kafka::groups::start;
 
 #[tokio::test]
 async fn producers_commit_and_abort_in_every_version() {

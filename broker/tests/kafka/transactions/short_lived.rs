@@ -5,8 +5,8 @@ use thalweg_harness::{Log, until_async};
 use thalweg_protocol::kafka::ErrorCode;
 
 use super::producer::{OK, Producer, TV2, VERSIONS};
-use crate::bad_input::metrics;
-use crate::groups::start_with;
+use crate::kafka::bad_input::metrics;
+use crate::kafka::groups::start_with;
 
 #[tokio::test]
 async fn only_open_transactions_fill_a_partition() {

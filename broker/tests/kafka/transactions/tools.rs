@@ -16,9 +16,9 @@ use thalweg_protocol::kafka::write_txn_markers::{
 use thalweg_protocol::{PartitionIndex, ProducerPair, TimestampMs};
 
 use super::producer::{OK, Producer, TV1, TV2};
-use crate::client::{KafkaClient, start_connected};
-use crate::data::batch;
-use crate::groups::{start, start_with};
+use crate::kafka::client::{KafkaClient, start_connected};
+use crate::kafka::data::batch;
+use crate::kafka::groups::{start, start_with};
 
 const FIRST: PartitionIndex = PartitionIndex::new(0);
 

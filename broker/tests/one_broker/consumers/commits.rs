@@ -6,9 +6,9 @@ use thalweg_client::{
     CommitError, CommitOffset, ErrorCode, Event, GroupEvent, Offset, ResetTo, StartAt,
 };
 use thalweg_harness::{until, until_async};
+use thalweg_test::internal::one_broker::{create, numbered, publish, within};
 
 use super::members::{GROUP, Member, broker, shared, subscribed};
-use crate::support::{create, numbered, publish, within};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn current_records_are_committed_by_the_next_call() {

@@ -5,9 +5,9 @@ use std::time::Duration;
 use thalweg_broker::config::{Address, Listener};
 use thalweg_client::{CommitError, ErrorCode, GroupEvent, Offset};
 use thalweg_harness::{until, until_async};
+use thalweg_test::internal::one_broker::{create, numbered, publish, within};
 
 use super::members::{GROUP, Member, broker, quick, shared, subscribed, tally};
-use crate::support::{create, numbered, publish, within};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn uncommitted_records_of_a_dead_member() {

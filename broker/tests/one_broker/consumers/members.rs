@@ -6,10 +6,9 @@ use std::time::Duration;
 
 use thalweg_client::{Client, Consumer, ConsumerBuilder, GroupEvent, GroupPartition};
 use thalweg_harness::until;
+use thalweg_test::internal::one_broker::{Fixture, PATIENCE};
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
-
-use crate::support::{Fixture, PATIENCE};
 
 pub const GROUP: &str = "g";
 

@@ -3,9 +3,9 @@
 
 use thalweg_client::{AlterTopic, GroupEvent, GroupState};
 use thalweg_harness::{until, until_async};
+use thalweg_test::internal::one_broker::{create, numbered, publish};
 
 use super::members::{GROUP, Member, broker, shared, subscribed, tally};
-use crate::support::{create, numbered, publish};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn partitions_of_a_leaving_member_move() {

@@ -3,9 +3,9 @@
 use thalweg_broker::base::Millis;
 use thalweg_client::{CommitOffset, Offset};
 use thalweg_harness::until_async;
+use thalweg_test::internal::one_broker::{Fixture, create, numbered, publish};
 
 use super::members::{GROUP, quick};
-use crate::support::{Fixture, create, numbered, publish};
 
 /// The group's series in the response of `/metrics`.
 async fn series(broker: &Fixture) -> Vec<String> {

@@ -3,9 +3,9 @@
 use thalweg_broker::base::{ByteSize, Millis};
 use thalweg_broker::config::BrokerConfig;
 use thalweg_harness::until_async;
+use thalweg_test::internal::one_broker::within;
 
 use super::setup::{Setup, TOPIC, bytes_read, offsets};
-use crate::support::within;
 
 const SKIPPED: &str = "thalweg_search_skipped_offsets_total";
 const READ_BYTES: &str = "thalweg_key_index_read_bytes_total";

@@ -7,11 +7,11 @@ use thalweg_harness::until_async;
 use thalweg_protocol::filter::RecordFilter;
 use thalweg_protocol::native::{FindRecordsRequest, FindRecordsResponse};
 use thalweg_protocol::{ErrorCode, Isolation, LeaderEpoch, Offset, PartitionIndex, TopicId};
+use thalweg_test::internal::one_broker::within;
 use tokio::io::AsyncWriteExt;
 
 use super::setup::{Setup, TOPIC, VALUE_BYTES, offsets};
-use crate::bad_input::{Raw, request};
-use crate::support::within;
+use crate::one_broker::bad_input::{Raw, request};
 
 async fn with_records(count: i64) -> Setup {
     let setup = Setup::start(|_| {}).await;

@@ -8,10 +8,10 @@ use thalweg_client::{Compression, Record};
 use thalweg_protocol::filter::RecordFilter;
 use thalweg_protocol::native::{ApiError, FindRecordsRequest, FindRecordsResponse};
 use thalweg_protocol::{Isolation, LeaderEpoch, Offset, PartitionIndex, TopicId};
+use thalweg_test::internal::one_broker::{Fixture, create, within};
 
-use crate::bad_input::{Raw, request};
-use crate::metrics::Shown;
-use crate::support::{Fixture, create, within};
+use crate::one_broker::bad_input::{Raw, request};
+use crate::one_broker::metrics::Shown;
 
 pub const TOPIC: &str = "orders";
 

@@ -1,5 +1,4 @@
 //! Mirrors through the native protocol. The test takes the place of the copier.
 
-mod copier;
 mod offsets;
 mod records;

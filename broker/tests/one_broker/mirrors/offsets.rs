@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use thalweg_client::{Acknowledgement, Client, CommitOffset, Committed, CopiedOffset, Verdict};
 use thalweg_protocol::{ErrorCode, LeaderEpoch, Offset, PartitionIndex};
+use thalweg_test::internal::one_broker::{Fixture, within};
 
-use super::copier::{Copier, mirror, record};
-use crate::support::{Fixture, within};
+use crate::support::copier::{Copier, mirror, record};
 
 const CONFLICT: Result<(), Option<ErrorCode>> = Err(Some(ErrorCode::OffsetConflict));
 

@@ -11,9 +11,11 @@ use thalweg_client::{
 use thalweg_harness::until_async;
 use thalweg_protocol::batch::control::{self, Marker};
 use thalweg_protocol::{ErrorCode, Offset, PartitionIndex, ProducerId};
+use thalweg_test::internal::one_broker::{
+    Fixture, create, numbered, publish, read, values, within,
+};
 
-use super::copier::{Copier, SOURCE_EPOCH, at, in_transaction, marker, mirror, record};
-use crate::support::{Fixture, create, numbered, publish, read, values, within};
+use crate::support::copier::{Copier, SOURCE_EPOCH, at, in_transaction, marker, mirror, record};
 
 const PRODUCER: ProducerId = ProducerId::new(77);
 

@@ -6,9 +6,9 @@ use thalweg_client::{ConsumeError, Record, RecordFilter, StartAt};
 use thalweg_harness::until_async;
 use thalweg_protocol::batch::{BatchHeader, HEADER_BYTES};
 use thalweg_protocol::kafka::ErrorCode;
+use thalweg_test::internal::one_broker::{publish, read, values, within};
 
 use super::setup::{OLD, Site, committed, files};
-use crate::support::{publish, read, values, within};
 
 /// Changes the file if it has these bytes.
 fn flip(path: &Path, bytes: &[u8]) -> bool {

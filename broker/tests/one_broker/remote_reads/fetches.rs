@@ -6,9 +6,9 @@ use thalweg_harness::s3::Fault;
 use thalweg_harness::until_async;
 use thalweg_protocol::kafka::ErrorCode;
 use thalweg_protocol::kafka::fetch::FetchRequest;
+use thalweg_test::internal::one_broker::{create, numbered, publish, read, values, within};
 
 use super::setup::{CACHE_MIB, OLD, Site, committed, fetch, size, topic};
-use crate::support::{create, numbered, publish, read, values, within};
 
 #[tokio::test]
 async fn new_leader_offers_the_history_from_the_log_start() {

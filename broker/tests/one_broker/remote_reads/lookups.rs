@@ -3,9 +3,9 @@
 use thalweg_client::{CommitOffset, Producer, Record, RecordFilter, TimestampMs};
 use thalweg_harness::until_async;
 use thalweg_protocol::Offset;
+use thalweg_test::internal::one_broker::{create, within};
 
 use super::setup::{OLD, Site};
-use crate::support::{create, within};
 
 async fn send(producer: &Producer, topic: &str, records: &[(&str, i64)]) {
     let mut receipts = Vec::new();

@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use thalweg_client::{Acknowledgement, Delivery, NewQueue, Record, Verdict};
 use thalweg_harness::s3::Fault;
+use thalweg_test::internal::one_broker::{create, read, values, within};
 
 use super::setup::{OLD, Site};
-use crate::support::{create, read, values, within};
 
 /// Receives exactly these offsets.
 async fn take(site: &Site, expected: &[i64]) -> Vec<Delivery> {

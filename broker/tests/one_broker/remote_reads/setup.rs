@@ -16,8 +16,7 @@ use thalweg_protocol::kafka::list_offsets::{
     ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic,
 };
 use thalweg_protocol::{AbortedTransaction, Offset, PartitionIndex};
-
-use crate::support::{Fixture, create, within};
+use thalweg_test::internal::one_broker::{Fixture, create, within};
 
 /// The tiered topic.
 pub const OLD: &str = "old";

@@ -7,11 +7,11 @@ use std::time::Duration;
 
 use thalweg_client::{Acks, ErrorCode, Isolation, Record, TransactionError, TransactionState};
 use thalweg_harness::until_async;
+use thalweg_test::internal::one_broker::{create, publish, read, within};
 
 use super::setup::{
     ID, assert_aborted, assert_fenced, commit, open, producer, send, settled, start, visible,
 };
-use crate::support::{create, publish, read, within};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn readers_wait_for_the_commit() {

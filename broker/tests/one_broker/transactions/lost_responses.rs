@@ -6,11 +6,11 @@ use thalweg_broker::config::Address;
 use thalweg_client::{Client, ConsumeError, TransactionError};
 use thalweg_harness::until;
 use thalweg_protocol::native::Api;
+use thalweg_test::internal::one_broker::{Fixture, create, within};
 
 use super::offsets::{committed, fill_input};
 use super::proxy::Proxy;
 use super::setup::{commit, member, next, open, producer, send, settled};
-use crate::support::{Fixture, create, within};
 
 /// A broker that is only reached through a proxy, and a client that gives up after `api_timeout`.
 async fn start(api_timeout: Duration) -> (Fixture, Proxy, Client) {

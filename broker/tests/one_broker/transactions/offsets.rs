@@ -8,9 +8,9 @@ use thalweg_client::{
     Client, Consumer, GroupEvent, Offset, OnOutOfRange, StartAt, TransactionalProducer,
 };
 use thalweg_harness::until;
+use thalweg_test::internal::one_broker::{numbered, publish, within};
 
 use super::setup::{assert_aborted, member, next, open, producer, send, settled, start};
-use crate::support::{numbered, publish, within};
 
 pub async fn fill_input(client: &Client) {
     publish(&client.producer().build().await.unwrap(), "input", 0, &numbered("v", 5)).await;

@@ -8,10 +8,10 @@ use thalweg_protocol::native::{
     TransactionalWriter,
 };
 use thalweg_protocol::{ErrorCode, Isolation, LeaderEpoch, MemberEpoch, Offset, PartitionIndex};
+use thalweg_test::internal::one_broker::within;
 
 use super::setup::{ID, commit, open, producer, settled, start};
-use crate::bad_input::{Raw, request};
-use crate::support::within;
+use crate::one_broker::bad_input::{Raw, request};
 
 const FIRST: PartitionIndex = PartitionIndex::new(0);
 

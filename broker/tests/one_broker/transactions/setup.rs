@@ -6,8 +6,7 @@ use thalweg_client::{
     TransactionalProducer,
 };
 use thalweg_harness::until_async;
-
-use crate::support::{Fixture, create, values, within};
+use thalweg_test::internal::one_broker::{Fixture, create, values, within};
 
 pub const ID: &str = "copier";
 

@@ -10,11 +10,11 @@ use thalweg_protocol::access::{
 };
 use thalweg_protocol::native::AccessChange::{self, AddAcl, AddUser, RemoveAcls, SetQuota};
 use thalweg_protocol::native::{AlterAccessRequest, AlterAccessResponse, ApiError};
+use thalweg_test::internal::cluster::Cluster;
+use thalweg_test::internal::security::ADMIN_PASSWORD;
 
-use crate::caller::Caller;
-use crate::cluster::Cluster;
-use crate::sockets::Keys;
-use crate::support::ADMIN_PASSWORD;
+use crate::security::caller::Caller;
+use crate::security::sockets::Keys;
 
 const USER: &str = "operator";
 const PASSWORD: &str = "pencil";

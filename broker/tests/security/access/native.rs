@@ -13,7 +13,7 @@ use thalweg_protocol::native::{
 };
 
 use super::setup::Setup;
-use crate::caller::Caller;
+use crate::security::caller::Caller;
 
 const NOTHING: DescribeAccessResponse =
     DescribeAccessResponse { users: Vec::new(), acls: Vec::new(), quotas: Vec::new() };

@@ -9,8 +9,7 @@ use thalweg_protocol::kafka::alter_user_scram_credentials::{
 };
 use thalweg_protocol::kafka::describe_client_quotas::DescribeClientQuotasRequest;
 use thalweg_protocol::native::AccessChange;
-
-use crate::support::{ADMIN_PASSWORD, Secured};
+use thalweg_test::internal::security::{ADMIN_PASSWORD, Secured};
 
 #[tokio::test]
 async fn password_in_clear_text_needs_the_setting() {

@@ -6,9 +6,9 @@ use thalweg_protocol::native::{
     AccessChange, AlterAccessRequest, AlterAccessResponse, ApiError, DescribeAccessRequest,
     DescribeAccessResponse,
 };
+use thalweg_test::internal::security::{ADMIN_PASSWORD, Secured};
 
-use crate::caller::Caller;
-use crate::support::{ADMIN_PASSWORD, Secured};
+use crate::security::caller::Caller;
 
 pub struct Setup {
     pub broker: Secured,

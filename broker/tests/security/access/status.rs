@@ -2,10 +2,10 @@
 
 use thalweg_broker::config::{AccessMode, TlsMode};
 use thalweg_protocol::native::{AccessChange, DeleteTopicsRequest, SecurityStatusRequest};
+use thalweg_test::internal::security::Secured;
 
 use super::setup::Setup;
-use crate::caller::Caller;
-use crate::support::Secured;
+use crate::security::caller::Caller;
 
 #[tokio::test]
 async fn status_shows_what_stricter_modes_would_refuse() {

@@ -12,7 +12,7 @@ use thalweg_protocol::kafka::describe_user_scram_credentials::{
 use thalweg_sasl::salt_password;
 
 use super::setup::Setup;
-use crate::caller::Caller;
+use crate::security::caller::Caller;
 
 /// A credential with which no password logs in.
 fn upsertion(user: &str, hash: ScramHash, iterations: i32) -> CredentialUpsertion {

@@ -9,11 +9,11 @@ use thalweg_broker::config::{AccessMode, TlsMode};
 use thalweg_client::access::{Acl, AclFilter, Operation, Pattern};
 use thalweg_client::{AccessChange, Acks, Client, NewTopic, Record, Tls};
 use thalweg_harness::{until_async, within};
+use thalweg_test::internal::cluster::{Cluster, publish, read, read_values};
+use thalweg_test::internal::security::{ADMIN_PASSWORD, Secured};
 
 use super::wire::{admin_client, token, with_issuer};
-use crate::cluster::{Cluster, publish, read, read_values};
-use crate::sockets::Keys;
-use crate::support::{ADMIN_PASSWORD, Secured};
+use crate::security::sockets::Keys;
 
 /// A client whose tokens have this lifetime. Its provider fails while `is_down` is set.
 /// Before it come the broker, which has the topic `events`, and a client of the admin.

@@ -7,10 +7,10 @@ use thalweg_broker::config::{AccessMode, TlsMode};
 use thalweg_harness::within;
 use thalweg_protocol::access::{Acl, Operation, Pattern};
 use thalweg_protocol::native::AccessChange;
+use thalweg_test::internal::security::Secured;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use super::wire::{admin_client, connect_tls, token, with_issuer};
-use crate::support::Secured;
 
 /// `admin:the password of the admin`
 const ADMIN: &str = "Basic YWRtaW46dGhlIHBhc3N3b3JkIG9mIHRoZSBhZG1pbg==";

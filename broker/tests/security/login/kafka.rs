@@ -11,9 +11,9 @@ use thalweg_protocol::kafka::ErrorCode;
 use thalweg_protocol::kafka::api_versions::ApiVersionsRequest;
 use thalweg_protocol::kafka::sasl_authenticate::SaslAuthenticateRequest;
 use thalweg_sasl::ClientLogin;
+use thalweg_test::internal::security::{ADMIN_PASSWORD, Secured};
 
 use super::wire::{ISSUER, Login, Wire, admin_client, admin_login, token, with_issuer};
-use crate::support::{ADMIN_PASSWORD, Secured};
 
 const HOUR: Duration = Duration::from_hours(1);
 

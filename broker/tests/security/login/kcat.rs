@@ -3,8 +3,7 @@
 use std::process::Command;
 
 use thalweg_broker::config::{AccessMode, TlsMode};
-
-use crate::support::{ADMIN_PASSWORD, Secured};
+use thalweg_test::internal::security::{ADMIN_PASSWORD, Secured};
 
 /// Whether kcat gets the metadata, and its errors.
 fn list(broker: &Secured, mechanism: &str, password: &str, seconds: u32) -> (bool, String) {

@@ -7,9 +7,9 @@ use thalweg_broker::config::{AccessMode, TlsMode};
 use thalweg_protocol::kafka::api_versions::ApiVersionsRequest;
 use thalweg_protocol::kafka::metadata::{MetadataRequest, MetadataTopic};
 use thalweg_sasl::ClientLogin;
+use thalweg_test::internal::security::Secured;
 
 use super::wire::{Wire, admin_login, token, with_issuer};
-use crate::support::Secured;
 
 /// A connection that has sent its first request.
 async fn greeted(broker: &Secured) -> Wire {

@@ -10,9 +10,9 @@ use thalweg_protocol::native::{
     RequestHeader, SecurityStatusRequest, Tags,
 };
 use thalweg_sasl::ClientLogin;
+use thalweg_test::internal::security::Secured;
 
 use super::wire::{Login, Wire, admin_login, token, with_issuer};
-use crate::support::Secured;
 
 type Answer<T> = Result<(T, Option<LoggedIn>), ErrorCode>;
 

@@ -13,10 +13,10 @@ use thalweg_protocol::kafka::sasl_authenticate::SaslAuthenticateRequest;
 use thalweg_protocol::kafka::sasl_handshake::SaslHandshakeRequest;
 use thalweg_protocol::native::AccessChange;
 use thalweg_sasl::ClientLogin;
+use thalweg_test::internal::security::Secured;
 use thalweg_tls::issuing::{Authority, always};
 
 use super::wire::{Login, Wire, admin_client, admin_login, token, with_issuer};
-use crate::support::Secured;
 
 fn lasting(signer: &TokenSigner, user: &str) -> Login {
     ClientLogin::bearer(&token(signer, user, Duration::from_hours(1)))

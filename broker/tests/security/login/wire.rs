@@ -17,12 +17,11 @@ use thalweg_protocol::kafka::sasl_authenticate::{
 use thalweg_protocol::kafka::sasl_handshake::{SaslHandshakeRequest, SaslHandshakeResponse};
 use thalweg_protocol::kafka::{ErrorCode, Request, decode_response, request_frame};
 use thalweg_sasl::ClientLogin;
+use thalweg_test::internal::security::{ADMIN_PASSWORD, Secured};
 use thalweg_tls::issuing::always;
 use thalweg_tls::{Stream, client_config, server_name};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
-
-use crate::support::{ADMIN_PASSWORD, Secured};
 
 pub const ISSUER: &str = "https://issuer.test";
 

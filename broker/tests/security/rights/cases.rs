@@ -17,7 +17,7 @@ use thalweg_protocol::native::{self, ApiError};
 use thalweg_protocol::{ErrorCode, MemberEpoch, TopicId, kafka};
 
 use super::setup::{PASSWORD, Setup, USER, allow, batch, create, fetch, find, join, produce};
-use crate::caller::{Caller, kafka_frame, native_frame, native_response};
+use crate::security::caller::{Caller, kafka_frame, native_frame, native_response};
 
 const FORBIDDEN_TOPIC: kafka::ErrorCode = kafka::ErrorCode::TOPIC_AUTHORIZATION_FAILED;
 

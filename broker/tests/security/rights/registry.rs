@@ -10,7 +10,7 @@ use thalweg_protocol::native::CallRegistryRequest;
 
 use super::row::{Row, native};
 use super::setup::{Setup, USER, allow};
-use crate::caller::Caller;
+use crate::security::caller::Caller;
 
 /// The routes with a subject, which stands for `{}`.
 const OF_SUBJECT: [(Operation, &str); 16] = [

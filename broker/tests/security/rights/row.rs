@@ -10,7 +10,7 @@ use thalweg_protocol::kafka::{self, ApiKey};
 use thalweg_protocol::native::{self, Api};
 use thalweg_protocol::{ProducerPair, TopicId};
 
-use crate::caller::{kafka_frame, native_frame, native_response};
+use crate::security::caller::{kafka_frame, native_frame, native_response};
 
 /// An operation on the topic, the group or the transactional id of the request, or on the cluster.
 pub type Right = (Operation, ResourceKind);

@@ -13,9 +13,9 @@ use thalweg_protocol::{
     Isolation, LeaderEpoch, MemberEpoch, Offset, PartitionIndex, ProducerEpoch, ProducerId,
     ProducerPair, Sequence, TimestampMs, TopicId,
 };
+use thalweg_test::internal::security::{ADMIN_PASSWORD, Secured};
 
-use crate::caller::Caller;
-use crate::support::{ADMIN_PASSWORD, Secured};
+use crate::security::caller::Caller;
 
 pub const USER: &str = "billing";
 pub const PASSWORD: &str = "a password for tests";

@@ -6,10 +6,10 @@ use thalweg_protocol::access::{Acl, Operation, Pattern, ResourceKind};
 use thalweg_protocol::batch::{BatchBuilder, Compression, NO_HEADERS};
 use thalweg_protocol::native::{self, AccessChange, AlterAccessRequest};
 use thalweg_protocol::{ErrorCode, ProducerEpoch, ProducerPair, Sequence, TimestampMs, TopicId};
+use thalweg_test::internal::security::{ADMIN_PASSWORD, Secured};
 
 use super::setup::{commit, create, init, join, produce};
-use crate::caller::Caller;
-use crate::support::{ADMIN_PASSWORD, Secured};
+use crate::security::caller::Caller;
 
 const PASSWORD: &str = "pencil";
 

@@ -4,7 +4,7 @@
 
 mod access;
 mod buckets;
-#[path = "../../../../broker/tests/one_broker/mirrors/copier.rs"]
+#[path = "../../../../broker/tests/support/copier.rs"]
 #[allow(dead_code, reason = "other tests use the rest")]
 mod copier;
 mod disaster;

@@ -1,0 +1,4 @@
+//! Limits the bytes that brokers have allocated and not freed.
+
+mod before_login;
+mod topics;

@@ -1,0 +1,4 @@
+//! The parts that several themes of these tests share.
+
+pub mod copier;
+pub mod metadata;
