@@ -19,8 +19,7 @@ type PartitionKey = (TopicId, PartitionIndex);
 #[derive(Debug, Default)]
 struct CounterSnapshot {
     at: Duration,
-    /// The high watermark and the size in bytes.
-    logs: BTreeMap<PartitionKey, (i64, i64)>,
+    logs: BTreeMap<PartitionKey, LogCounters>,
     /// By group and partition, if the lag is known.
     positions: BTreeMap<String, BTreeMap<PartitionKey, Position>>,
 }
@@ -29,6 +28,12 @@ impl CounterSnapshot {
     fn position(&self, group: &DescribedGroup, key: PartitionKey) -> Option<Position> {
         self.positions.get(&group.group)?.get(&key).copied()
     }
+}
+
+#[derive(Clone, Copy, Debug)]
+struct LogCounters {
+    high_watermark: i64,
+    bytes: i64,
 }
 
 /// The position of a group in a partition.
@@ -61,9 +66,10 @@ impl History {
     pub(super) fn add(&mut self, sample: &Sample) {
         let mut snapshot = CounterSnapshot { at: sample.at, ..CounterSnapshot::default() };
         for topic in &sample.topics {
-            for it in topic.partitions.iter().filter(|it| it.error.is_none()) {
-                let counters = (it.high_watermark.get(), it.log_bytes);
-                snapshot.logs.insert((topic.id, it.partition), counters);
+            for log in topic.partitions.iter().filter(|it| it.error.is_none()) {
+                let counters =
+                    LogCounters { high_watermark: log.high_watermark.get(), bytes: log.log_bytes };
+                snapshot.logs.insert((topic.id, log.partition), counters);
             }
         }
         let mut trends = std::mem::take(&mut self.trends);
@@ -92,25 +98,25 @@ impl History {
         let former = self.snapshots.back().and_then(|it| it.positions.get(&group.group));
         let mut positions = BTreeMap::new();
         for topic in &group.offsets {
-            for it in topic.partitions.iter().filter(|it| it.lag_records >= 0) {
-                let key = (topic.topic, it.partition);
-                let committed = it.committed.get();
+            for offset in topic.partitions.iter().filter(|it| it.lag_records >= 0) {
+                let key = (topic.topic, offset.partition);
+                let committed = offset.committed.get();
                 let unmoved =
                     former.and_then(|it| it.get(&key)).filter(|it| it.committed == committed);
                 let since = unmoved.and_then(|it| it.stalled_since).unwrap_or(at);
                 let is_waiting = match queue {
-                    None => it.lag_records > 0 && !it.owner.is_empty(),
+                    None => offset.lag_records > 0 && !offset.owner.is_empty(),
                     // Workers own no partition, so a finished record anywhere shows that they work.
                     Some(queue) => {
-                        let figures = queue.partition(topic.topic, it.partition);
+                        let figures = queue.partition(topic.topic, offset.partition);
                         let is_ready = figures.is_some_and(|it| it.ready > 0);
                         is_ready && !group.members.is_empty() && !queue.is_advancing()
                     }
                 };
                 let position = Position {
                     committed,
-                    high_watermark: it.high_watermark.get(),
-                    lag_records: it.lag_records,
+                    high_watermark: offset.high_watermark.get(),
+                    lag_records: offset.lag_records,
                     stalled_since: is_waiting.then_some(since),
                 };
                 positions.insert(key, position);
@@ -130,10 +136,10 @@ impl History {
         let key = (topic.id, partition);
         let Ends { before, now, time } = self.ends(|snapshot| snapshot.logs.get(&key).copied())?;
         Some(Growth {
-            records: Rate::of(now.0 - before.0, time),
+            records: Rate::of(now.high_watermark - before.high_watermark, time),
             // Retention may have deleted bytes in the meantime. Then the rate is too low, but never
             // negative.
-            bytes: Rate::of((now.1 - before.1).max(0), time),
+            bytes: Rate::of((now.bytes - before.bytes).max(0), time),
         })
     }
 
