@@ -4,6 +4,9 @@
 //!
 //! An operation takes a client and returns data or a [`Failure`]. It prints nothing, and has only
 //! the rights of the client's user.
+//!
+//! A large operation that several packages await returns a `BoxFuture`. The body of an `async fn`
+//! would be compiled again in each of them.
 
 pub mod access;
 pub mod advertised;

@@ -1,6 +1,7 @@
 //! Adds and removes users, and changes their passwords and roles. Each change returns the ACLs
 //! that it concerns.
 
+use futures_util::future::BoxFuture;
 use thalweg_client::access::{
     ADMIN, ANONYMOUS, Acl, AclFilter, Permission, TOKEN_GROUP_PREFIX, check_user_name,
 };
@@ -28,24 +29,32 @@ pub fn check_changeable(user: &str) -> Result<(), Failure> {
     }
 }
 
-pub async fn add_user(admin: &Admin, user: &str, password: &str, roles: &Roles) -> Changed {
-    check_changeable(user)?;
-    let acls = roles.granted(user);
-    check_overlap(admin, user, &acls).await?;
-    let mut changes = additions(&acls);
-    changes.insert(0, AccessChange::AddUser { user: user.to_owned(), password: password.into() });
-    let inherited = lasting_denials(user, &admin.list_acls(AclFilter::of_user(user)).await?);
-    let mut added = alter(admin, changes, acls).await?;
-    added.warnings.extend(inherited);
-    if user.starts_with(TOKEN_GROUP_PREFIX) {
-        added.warnings.push(format!(
-            "with `oidc.groups_claim`, {user} stands for a group of tokens and cannot log in; `thalweg user grant` gives a group roles without a password"
-        ));
-    }
-    if added.result.is_empty() {
-        added.warnings.push("no role was given; `thalweg user grant` adds roles".to_owned());
-    }
-    Ok(added)
+pub fn add_user<'a>(
+    admin: &'a Admin,
+    user: &'a str,
+    password: &'a str,
+    roles: &'a Roles,
+) -> BoxFuture<'a, Changed> {
+    Box::pin(async move {
+        check_changeable(user)?;
+        let acls = roles.granted(user);
+        check_overlap(admin, user, &acls).await?;
+        let mut changes = additions(&acls);
+        changes
+            .insert(0, AccessChange::AddUser { user: user.to_owned(), password: password.into() });
+        let inherited = lasting_denials(user, &admin.list_acls(AclFilter::of_user(user)).await?);
+        let mut added = alter(admin, changes, acls).await?;
+        added.warnings.extend(inherited);
+        if user.starts_with(TOKEN_GROUP_PREFIX) {
+            added.warnings.push(format!(
+                "with `oidc.groups_claim`, {user} stands for a group of tokens and cannot log in; `thalweg user grant` gives a group roles without a password"
+            ));
+        }
+        if added.result.is_empty() {
+            added.warnings.push("no role was given; `thalweg user grant` adds roles".to_owned());
+        }
+        Ok(added)
+    })
 }
 
 /// Refuses a name if one user's groups and transactional ids, `NAME.*`, would include those of
@@ -80,103 +89,121 @@ fn named_acls(user: &str, roles: &Roles) -> Result<Vec<Acl>, Failure> {
     Ok(acls)
 }
 
-pub async fn grant(admin: &Admin, user: &str, roles: &Roles) -> Changed {
-    let acls = named_acls(user, roles)?;
-    if acls.iter().any(is_own_prefix) {
-        check_overlap(admin, user, &acls).await?;
-    }
-    let lacks_password =
-        user != ANONYMOUS && !admin.list_users().await?.iter().any(|it| it.name == user);
-    let mut granted = alter(admin, additions(&acls), acls).await?;
-    if let Some(group) = user.strip_prefix(TOKEN_GROUP_PREFIX) {
-        granted.warnings.push(format!(
-            "the roles apply to tokens that list {group:?} in the claim that the brokers' `oidc.groups_claim` names"
-        ));
-    } else if lacks_password {
-        granted.warnings.push(format!(
-            "user {user} has no password, so the roles apply to certificates and tokens with this name"
-        ));
-    }
-    Ok(granted)
+pub fn grant<'a>(admin: &'a Admin, user: &'a str, roles: &'a Roles) -> BoxFuture<'a, Changed> {
+    Box::pin(async move {
+        let acls = named_acls(user, roles)?;
+        if acls.iter().any(is_own_prefix) {
+            check_overlap(admin, user, &acls).await?;
+        }
+        let lacks_password =
+            user != ANONYMOUS && !admin.list_users().await?.iter().any(|it| it.name == user);
+        let mut granted = alter(admin, additions(&acls), acls).await?;
+        if let Some(group) = user.strip_prefix(TOKEN_GROUP_PREFIX) {
+            granted.warnings.push(format!(
+                "the roles apply to tokens that list {group:?} in the claim that the brokers' `oidc.groups_claim` names"
+            ));
+        } else if lacks_password {
+            granted.warnings.push(format!(
+                "user {user} has no password, so the roles apply to certificates and tokens with this name"
+            ));
+        }
+        Ok(granted)
+    })
 }
 
-pub async fn revoke(admin: &Admin, user: &str, roles: &Roles) -> Changed {
-    named_acls(user, roles)?;
-    let has = admin.list_acls(AclFilter::of_user(user)).await?;
-    let acls = roles.revoked(user, &has).map_err(|missing| {
-        Failure::new(FailureKind::NotFound, format!(
-            "there is no ACL to {missing}, so nothing was changed\n  hint: `thalweg user list` shows the roles; \
-             `thalweg acl add --deny` makes an exception from a wider one"
-        ))
-    })?;
-    alter(admin, removals(&acls), acls).await
+pub fn revoke<'a>(admin: &'a Admin, user: &'a str, roles: &'a Roles) -> BoxFuture<'a, Changed> {
+    Box::pin(async move {
+        named_acls(user, roles)?;
+        let has = admin.list_acls(AclFilter::of_user(user)).await?;
+        let acls = roles.revoked(user, &has).map_err(|missing| {
+            Failure::new(FailureKind::NotFound, format!(
+                "there is no ACL to {missing}, so nothing was changed\n  hint: `thalweg user list` shows the roles; \
+                 `thalweg acl add --deny` makes an exception from a wider one"
+            ))
+        })?;
+        alter(admin, removals(&acls), acls).await
+    })
 }
 
 /// Closes the user's connections.
-pub async fn set_password(admin: &Admin, user: &str, password: &str) -> Changed {
-    check_changeable(user)?;
-    let acls = admin.list_acls(AclFilter::of_user(user)).await?;
-    let change = AccessChange::SetPassword { user: user.to_owned(), password: password.into() };
-    alter(admin, vec![change], acls).await
+pub fn set_password<'a>(
+    admin: &'a Admin,
+    user: &'a str,
+    password: &'a str,
+) -> BoxFuture<'a, Changed> {
+    Box::pin(async move {
+        check_changeable(user)?;
+        let acls = admin.list_acls(AclFilter::of_user(user)).await?;
+        let change = AccessChange::SetPassword { user: user.to_owned(), password: password.into() };
+        alter(admin, vec![change], acls).await
+    })
 }
 
 /// Denies the user everything, whatever its roles are.
-pub async fn block(admin: &Admin, user: &str) -> Changed {
-    check_changeable(user)?;
-    let acls = blocking(user);
-    if let Some(Acl { operation, pattern, .. }) = acls.first()
-        && admin
-            .explain_access(user, *operation, pattern.resource, &pattern.name, None)
-            .await?
-            .super_user
-    {
-        return Err(Failure::new(
-            FailureKind::Conflict,
-            format!(
-                "no ACL can block user {user}: remove it from the brokers' `access.super_users` first"
-            ),
-        ));
-    }
-    alter(admin, additions(&acls), acls).await
+pub fn block<'a>(admin: &'a Admin, user: &'a str) -> BoxFuture<'a, Changed> {
+    Box::pin(async move {
+        check_changeable(user)?;
+        let acls = blocking(user);
+        if let Some(Acl { operation, pattern, .. }) = acls.first()
+            && admin
+                .explain_access(user, *operation, pattern.resource, &pattern.name, None)
+                .await?
+                .super_user
+        {
+            return Err(Failure::new(
+                FailureKind::Conflict,
+                format!(
+                    "no ACL can block user {user}: remove it from the brokers' `access.super_users` first"
+                ),
+            ));
+        }
+        alter(admin, additions(&acls), acls).await
+    })
 }
 
-pub async fn unblock(admin: &Admin, user: &str) -> Changed {
-    check_changeable(user)?;
-    let has = admin.list_acls(AclFilter::of_user(user)).await?;
-    let mut acls = blocking(user);
-    acls.retain(|acl| has.contains(acl));
-    if acls.is_empty() {
-        return Err(Failure::new(FailureKind::Conflict, format!("user {user} is not blocked")));
-    }
-    alter(admin, removals(&acls), acls).await
+pub fn unblock<'a>(admin: &'a Admin, user: &'a str) -> BoxFuture<'a, Changed> {
+    Box::pin(async move {
+        check_changeable(user)?;
+        let has = admin.list_acls(AclFilter::of_user(user)).await?;
+        let mut acls = blocking(user);
+        acls.retain(|acl| has.contains(acl));
+        if acls.is_empty() {
+            return Err(Failure::new(FailureKind::Conflict, format!("user {user} is not blocked")));
+        }
+        alter(admin, removals(&acls), acls).await
+    })
 }
 
 /// Removes the user's password, rights and quotas. Its denials stay, because a certificate or a
 /// token can still have its name.
-pub async fn remove_user(admin: &Admin, user: &str) -> Changed {
-    check_changeable(user)?;
-    let mut acls = admin.list_acls(AclFilter::of_user(user)).await?;
-    let lasting = lasting_denials(user, &acls);
-    // A controller of release 0.2.0 removes the denials with their user.
-    let denials =
-        acls.extract_if(.., |acl| acl.permission == Permission::Deny).map(AccessChange::AddAcl);
-    let changes = std::iter::once(AccessChange::RemoveUser { user: user.to_owned() })
-        .chain(denials)
-        .collect();
-    match (alter(admin, changes, acls).await, lasting) {
-        (Ok(mut removed), lasting) => {
-            removed.warnings.extend(lasting);
-            Ok(removed)
+pub fn remove_user<'a>(admin: &'a Admin, user: &'a str) -> BoxFuture<'a, Changed> {
+    Box::pin(async move {
+        check_changeable(user)?;
+        let mut acls = admin.list_acls(AclFilter::of_user(user)).await?;
+        let lasting = lasting_denials(user, &acls);
+        // A controller of release 0.2.0 removes the denials with their user.
+        let denials =
+            acls.extract_if(.., |acl| acl.permission == Permission::Deny).map(AccessChange::AddAcl);
+        let changes = std::iter::once(AccessChange::RemoveUser { user: user.to_owned() })
+            .chain(denials)
+            .collect();
+        match (alter(admin, changes, acls).await, lasting) {
+            (Ok(mut removed), lasting) => {
+                removed.warnings.extend(lasting);
+                Ok(removed)
+            }
+            (Err(failure), Some(lasting))
+                if failure.kind() == FailureKind::Refused(ErrorCode::UnknownUser) =>
+            {
+                Err(failure.map_text(|_| {
+                    format!(
+                        "user {user} has no password, right or quota to remove\n  hint: {lasting}"
+                    )
+                }))
+            }
+            (Err(failure), _) => Err(failure),
         }
-        (Err(failure), Some(lasting))
-            if failure.kind() == FailureKind::Refused(ErrorCode::UnknownUser) =>
-        {
-            Err(failure.map_text(|_| {
-                format!("user {user} has no password, right or quota to remove\n  hint: {lasting}")
-            }))
-        }
-        (Err(failure), _) => Err(failure),
-    }
+    })
 }
 
 /// The warning about the denials among the ACLs of a user, if there are any.

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use futures_util::future::BoxFuture;
 use schemars::JsonSchema;
 use serde::Serialize;
 use thalweg_client::Admin;
@@ -41,24 +42,26 @@ impl ListedUser {
 }
 
 /// The users by name, without the built-in user.
-pub async fn users(admin: &Admin) -> Result<Vec<ListedUser>, Failure> {
-    let (stored, acls) =
-        tokio::try_join!(admin.list_users(), admin.list_acls(AclFilter::default()))?;
-    let mut users: BTreeMap<String, (Vec<&'static str>, Vec<Acl>)> = BTreeMap::new();
-    for user in stored {
-        let mechanisms = user.credentials.iter().map(|it| it.hash.name()).collect();
-        users.insert(user.name, (mechanisms, Vec::new()));
-    }
-    for acl in acls {
-        let (_, own) = users.entry(acl.user.clone()).or_default();
-        own.push(acl);
-    }
-    let listed = users.into_iter().map(|(user, (mechanisms, acls))| ListedUser {
-        mechanisms,
-        blocked: is_blocked(&user, &acls),
-        roles: summary(&user, &acls),
-        acls: shown(&acls),
-        user,
-    });
-    Ok(listed.collect())
+pub fn users(admin: &Admin) -> BoxFuture<'_, Result<Vec<ListedUser>, Failure>> {
+    Box::pin(async move {
+        let (stored, acls) =
+            tokio::try_join!(admin.list_users(), admin.list_acls(AclFilter::default()))?;
+        let mut users: BTreeMap<String, (Vec<&'static str>, Vec<Acl>)> = BTreeMap::new();
+        for user in stored {
+            let mechanisms = user.credentials.iter().map(|it| it.hash.name()).collect();
+            users.insert(user.name, (mechanisms, Vec::new()));
+        }
+        for acl in acls {
+            let (_, own) = users.entry(acl.user.clone()).or_default();
+            own.push(acl);
+        }
+        let listed = users.into_iter().map(|(user, (mechanisms, acls))| ListedUser {
+            mechanisms,
+            blocked: is_blocked(&user, &acls),
+            roles: summary(&user, &acls),
+            acls: shown(&acls),
+            user,
+        });
+        Ok(listed.collect())
+    })
 }

@@ -1,5 +1,6 @@
 //! Describes one broker: its state, its disks and its settings.
 
+use futures_util::future::BoxFuture;
 use schemars::JsonSchema;
 use serde::Serialize;
 use thalweg_client::{Admin, BrokerSetting};
@@ -45,29 +46,38 @@ impl ShownSetting {
 }
 
 /// A broker that does not answer, or refuses its settings, is described without them.
-pub async fn describe_broker(admin: &Admin, id: i32) -> Result<BrokerDescription, Failure> {
-    let inspection = inspect(admin).await?;
-    let brokers = &inspection.survey.cluster.brokers;
-    let Some(broker) = brokers.iter().find(|it| it.id.get() == id) else {
-        let known = values::brokers(&brokers.iter().map(|it| it.id).collect::<Vec<_>>());
-        let text = format!("there is no broker {id}; the brokers are {known}");
-        return Err(Failure::new(FailureKind::NotFound, text));
-    };
-    let status = BrokerStatus::of(broker, &inspection);
-    let settings = if status.answers {
-        admin.broker_settings(broker).await.map_err(|error| Failure::from(error).into_text())
-    } else {
-        Err(format!("only broker {id} knows its settings, and it does not answer"))
-    };
-    let shown =
-        |BrokerSetting { key, value, source, doc, .. }| ShownSetting { key, value, source, doc };
-    Ok(BrokerDescription {
-        problem: inspection
-            .state(broker)
-            .problem(broker)
-            .map(|problem| ShownProblem::from(problem).to_string()),
-        status,
-        settings_error: settings.as_ref().err().cloned(),
-        settings: settings.into_iter().flatten().map(shown).collect(),
+pub fn describe_broker(
+    admin: &Admin,
+    id: i32,
+) -> BoxFuture<'_, Result<BrokerDescription, Failure>> {
+    Box::pin(async move {
+        let inspection = inspect(admin).await?;
+        let brokers = &inspection.survey.cluster.brokers;
+        let Some(broker) = brokers.iter().find(|it| it.id.get() == id) else {
+            let known = values::brokers(&brokers.iter().map(|it| it.id).collect::<Vec<_>>());
+            let text = format!("there is no broker {id}; the brokers are {known}");
+            return Err(Failure::new(FailureKind::NotFound, text));
+        };
+        let status = BrokerStatus::of(broker, &inspection);
+        let settings = if status.answers {
+            admin.broker_settings(broker).await.map_err(|error| Failure::from(error).into_text())
+        } else {
+            Err(format!("only broker {id} knows its settings, and it does not answer"))
+        };
+        let shown = |BrokerSetting { key, value, source, doc, .. }| ShownSetting {
+            key,
+            value,
+            source,
+            doc,
+        };
+        Ok(BrokerDescription {
+            problem: inspection
+                .state(broker)
+                .problem(broker)
+                .map(|problem| ShownProblem::from(problem).to_string()),
+            status,
+            settings_error: settings.as_ref().err().cloned(),
+            settings: settings.into_iter().flatten().map(shown).collect(),
+        })
     })
 }

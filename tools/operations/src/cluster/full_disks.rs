@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use thalweg_client::{Admin, DescribedBroker, DescribedDirectory};
 
 use crate::broker_state::full_directories;
@@ -30,16 +31,19 @@ impl FullDisks {
     }
 
     /// Like [`Self::find`], among the brokers that have replicas of `topic`.
-    pub async fn of_topic(admin: &Admin, topic: &str) -> Self {
-        let mut full = Self::find(admin).await;
-        if !full.is_empty()
-            && let Ok(topic) = admin.describe_topic_metadata(topic).await
-        {
-            let partitions = &topic.partitions;
-            full.brokers
-                .retain(|broker| partitions.iter().any(|one| one.replicas.contains(&broker.id)));
-        }
-        full
+    pub fn of_topic<'a>(admin: &'a Admin, topic: &'a str) -> BoxFuture<'a, Self> {
+        Box::pin(async move {
+            let mut full = Self::find(admin).await;
+            if !full.is_empty()
+                && let Ok(topic) = admin.describe_topic_metadata(topic).await
+            {
+                let partitions = &topic.partitions;
+                full.brokers.retain(|broker| {
+                    partitions.iter().any(|one| one.replicas.contains(&broker.id))
+                });
+            }
+            full
+        })
     }
 
     pub(crate) fn brokers(&self) -> &[DescribedBroker] {
@@ -52,27 +56,29 @@ impl FullDisks {
 
     /// Call this after a change that may delete records. Waits a moment for space, and returns a
     /// warning for each full disk that has got none.
-    pub async fn not_freed(mut self, admin: &Admin) -> Vec<String> {
-        let started = Started::now();
-        while !self.brokers.is_empty() && started.elapsed() < FREEING_MAX {
-            tokio::time::sleep(PAUSE).await;
-            let later = Self::find(admin).await;
-            for broker in &mut self.brokers {
-                broker.directories.retain(|before| later.has_no_more_space(before));
+    pub fn not_freed(mut self, admin: &Admin) -> BoxFuture<'_, Vec<String>> {
+        Box::pin(async move {
+            let started = Started::now();
+            while !self.brokers.is_empty() && started.elapsed() < FREEING_MAX {
+                tokio::time::sleep(PAUSE).await;
+                let later = Self::find(admin).await;
+                for broker in &mut self.brokers {
+                    broker.directories.retain(|before| later.has_no_more_space(before));
+                }
+                self.brokers.retain(|broker| !broker.directories.is_empty());
             }
-            self.brokers.retain(|broker| !broker.directories.is_empty());
-        }
-        let warnings = self.brokers.iter().flat_map(|broker| {
-            full_directories(broker).map(|directory| {
-                format!(
-                    "warning: nothing was freed so far in {} of broker {}, whose disk is still \
-                     full. The broker may still be copying the rest of a segment; if \
-                     `thalweg cluster status` shows no change within a minute, delete more records",
-                    directory.path, broker.id
-                )
-            })
-        });
-        warnings.collect()
+            let warnings = self.brokers.iter().flat_map(|broker| {
+                full_directories(broker).map(|directory| {
+                    format!(
+                        "warning: nothing was freed so far in {} of broker {}, whose disk is still \
+                         full. The broker may still be copying the rest of a segment; if \
+                         `thalweg cluster status` shows no change within a minute, delete more records",
+                        directory.path, broker.id
+                    )
+                })
+            });
+            warnings.collect()
+        })
     }
 
     fn has_no_more_space(&self, before: &DescribedDirectory) -> bool {

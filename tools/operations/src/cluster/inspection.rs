@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use thalweg_client::{
     Admin, BrokerId, ClusterSurvey, DescribedBroker, Moves, OfflineReplica, ReplicatedTopic,
     VoterAttendance,
@@ -43,19 +44,21 @@ impl Inspection {
 }
 
 /// Asks all brokers. While replicas lag, measuring their speed takes half a second.
-pub async fn inspect(admin: &Admin) -> Result<Inspection, Failure> {
-    let survey = admin.survey().await?;
-    let (mut health, lagging, voters, moves) = tokio::join!(
-        Box::pin(health::find(&survey)),
-        look_twice(&survey),
-        attendance(&survey),
-        moves(&survey)
-    );
-    let (behind, offline) = lagging?;
-    if survey.cluster.metadata_version < LISTS_PROBLEMS_SINCE {
-        older_brokers::complete(&mut health, &survey, &offline).await;
-    }
-    Ok(Inspection { survey, health, behind, voters: voters?, moves })
+pub fn inspect(admin: &Admin) -> BoxFuture<'_, Result<Inspection, Failure>> {
+    Box::pin(async move {
+        let survey = admin.survey().await?;
+        let (mut health, lagging, voters, moves) = tokio::join!(
+            health::find(&survey),
+            look_twice(&survey),
+            attendance(&survey),
+            moves(&survey)
+        );
+        let (behind, offline) = lagging?;
+        if survey.cluster.metadata_version < LISTS_PROBLEMS_SINCE {
+            older_brokers::complete(&mut health, &survey, &offline).await;
+        }
+        Ok(Inspection { survey, health, behind, voters: voters?, moves })
+    })
 }
 
 /// The moves, if a controller can report them. The rest of the status must not depend on it.

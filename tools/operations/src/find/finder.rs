@@ -10,6 +10,7 @@
 
 use std::sync::Arc;
 
+use futures_util::future::BoxFuture;
 use thalweg_client::{
     Admin, Client, ConfigError, ConsumedRecord, FoundRecord, LeaderEpoch, Search, SearchPage,
     StartAt, TopicName,
@@ -56,38 +57,43 @@ pub struct Finder {
 
 impl Finder {
     /// Checks the request, and finds the partitions to search.
-    pub async fn start(client: &Client, request: &FindRequest) -> Result<Self, Failure> {
-        let topic = TopicName::new(&request.topic).map_err(ConfigError::from)?;
-        let mut filter = request.filter();
-        let decoding = DecodingFilter::new(request, &filter).await;
-        let search = match decoding.clone() {
-            Some(decoding) => {
-                if let Some(text) = request.key_text()
-                    && has_framed_keys(client.clone(), request.clone()).await != Some(false)
-                {
-                    // Scan instead of using the index. The refinement compares the whole key.
-                    filter.key = None;
-                    filter = filter.key_contains(text);
+    pub fn start<'a>(
+        client: &'a Client,
+        request: &'a FindRequest,
+    ) -> BoxFuture<'a, Result<Self, Failure>> {
+        Box::pin(async move {
+            let topic = TopicName::new(&request.topic).map_err(ConfigError::from)?;
+            let mut filter = request.filter();
+            let decoding = DecodingFilter::new(request, &filter).await;
+            let search = match decoding.clone() {
+                Some(decoding) => {
+                    if let Some(text) = request.key_text()
+                        && has_framed_keys(client.clone(), request.clone()).await != Some(false)
+                    {
+                        // Scan instead of using the index. The refinement compares the whole key.
+                        filter.key = None;
+                        filter = filter.key_contains(text);
+                    }
+                    let keep = move |records| Arc::clone(&decoding).keep(records);
+                    request.search(client, filter.pass_framed()).refine(keep)
                 }
-                let keep = move |records| Arc::clone(&decoding).keep(records);
-                request.search(client, filter.pass_framed()).refine(keep)
+                None => request.search(client, filter),
+            };
+            let mut sample = JoinSet::new();
+            if decoding.is_none() && request.key_text().is_some() {
+                sample.spawn(has_framed_keys(client.clone(), request.clone()));
             }
-            None => request.search(client, filter),
-        };
-        let mut sample = JoinSet::new();
-        if decoding.is_none() && request.key_text().is_some() {
-            sample.spawn(has_framed_keys(client.clone(), request.clone()));
-        }
-        Ok(Self {
-            topic,
-            search: search.start().await?,
-            decoding,
-            admin: request.with_groups.then(|| client.admin()),
-            groups: None,
-            held: Vec::new(),
-            request: request.clone(),
-            sample,
-            has_framed_keys: false,
+            Ok(Self {
+                topic,
+                search: search.start().await?,
+                decoding,
+                admin: request.with_groups.then(|| client.admin()),
+                groups: None,
+                held: Vec::new(),
+                request: request.clone(),
+                sample,
+                has_framed_keys: false,
+            })
         })
     }
 

@@ -1,5 +1,6 @@
 //! Commits and deletes offsets, and deletes groups.
 
+use futures_util::future::BoxFuture;
 use schemars::JsonSchema;
 use serde::Serialize;
 use thalweg_client::{Admin, CommitError, CommitOffset, ErrorCode, PartitionIndex};
@@ -20,18 +21,24 @@ pub struct GroupDone {
 
 /// Commits exactly these offsets. The coordinator refuses all of them while the group has members.
 /// If it refuses only some offsets, it commits the others. A queue is reset to these offsets.
-pub async fn commit(admin: &Admin, group: &str, offsets: &Offsets) -> Result<GroupDone, Failure> {
-    let mut commits = Vec::new();
-    for ((topic, partition), offset) in offsets {
-        commits.push(CommitOffset::new(topic, *partition, *offset));
-    }
-    match admin.commit_group_offsets(group, commits.clone()).await {
-        Err(CommitError::Refused { code: ErrorCode::GroupKind, .. }) => {
-            admin.reset_queue(group, commits).await?;
+pub fn commit<'a>(
+    admin: &'a Admin,
+    group: &'a str,
+    offsets: &'a Offsets,
+) -> BoxFuture<'a, Result<GroupDone, Failure>> {
+    Box::pin(async move {
+        let mut commits = Vec::new();
+        for ((topic, partition), offset) in offsets {
+            commits.push(CommitOffset::new(topic, *partition, *offset));
         }
-        committed => committed?,
-    }
-    Ok(GroupDone { group: group.to_owned(), done: "committed", offsets: offsets.len() })
+        match admin.commit_group_offsets(group, commits.clone()).await {
+            Err(CommitError::Refused { code: ErrorCode::GroupKind, .. }) => {
+                admin.reset_queue(group, commits).await?;
+            }
+            committed => committed?,
+        }
+        Ok(GroupDone { group: group.to_owned(), done: "committed", offsets: offsets.len() })
+    })
 }
 
 /// Deletes a group without members, and all its offsets.
@@ -52,17 +59,23 @@ pub struct OffsetDeletion {
 
 impl OffsetDeletion {
     /// Checks that the group, the topics and their partitions exist.
-    pub async fn plan(admin: &Admin, group: &str, scopes: &[TopicScope]) -> Result<Self, Failure> {
-        let known = committed(&admin.describe_group(group).await?);
-        let mut topics = Vec::new();
-        for scope in scopes {
-            let partitions = scope.partitions_of(&admin.describe_topic(&scope.topic).await?)?;
-            topics.push((scope.topic.clone(), partitions));
-        }
-        let selected = known
-            .keys()
-            .filter(|(topic, partition)| scopes.iter().any(|it| it.contains(topic, *partition)));
-        Ok(Self { group: group.to_owned(), topics, offsets: selected.count() })
+    pub fn plan<'a>(
+        admin: &'a Admin,
+        group: &'a str,
+        scopes: &'a [TopicScope],
+    ) -> BoxFuture<'a, Result<Self, Failure>> {
+        Box::pin(async move {
+            let known = committed(&admin.describe_group(group).await?);
+            let mut topics = Vec::new();
+            for scope in scopes {
+                let partitions = scope.partitions_of(&admin.describe_topic(&scope.topic).await?)?;
+                topics.push((scope.topic.clone(), partitions));
+            }
+            let selected = known.keys().filter(|(topic, partition)| {
+                scopes.iter().any(|it| it.contains(topic, *partition))
+            });
+            Ok(Self { group: group.to_owned(), topics, offsets: selected.count() })
+        })
     }
 
     /// The coordinator refuses a topic to which a member is subscribed.

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use schemars::JsonSchema;
 use serde::Serialize;
 use thalweg_client::{
@@ -30,14 +31,16 @@ pub struct Inspected {
 }
 
 /// Describes and diagnoses a group of any kind.
-pub async fn inspect(admin: &Admin, name: &str) -> Result<Inspected, Failure> {
-    let details = admin.describe_group_or_queue(name).await?;
-    let group = details.group.clone();
-    let is_queue = details.queue.is_some();
-    let (_, mut queues) = Queues::split(vec![details]);
-    let settings = if is_queue { Some(QueueSettings::find(admin, name).await) } else { None };
-    let holds = find_causes(admin, std::slice::from_ref(&group), &mut queues).await;
-    Ok(Inspected { diagnosed: Diagnosed::once(&group, &queues, &holds), group, settings })
+pub fn inspect<'a>(admin: &'a Admin, name: &'a str) -> BoxFuture<'a, Result<Inspected, Failure>> {
+    Box::pin(async move {
+        let details = admin.describe_group_or_queue(name).await?;
+        let group = details.group.clone();
+        let is_queue = details.queue.is_some();
+        let (_, mut queues) = Queues::split(vec![details]);
+        let settings = if is_queue { Some(QueueSettings::find(admin, name).await) } else { None };
+        let holds = find_causes(admin, std::slice::from_ref(&group), &mut queues).await;
+        Ok(Inspected { diagnosed: Diagnosed::once(&group, &queues, &holds), group, settings })
+    })
 }
 
 /// False for a group of another kind, and for an unknown group.

@@ -1,6 +1,7 @@
 //! Lists groups with their lag and their status.
 
 use clap::ValueEnum;
+use futures_util::future::BoxFuture;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use thalweg_client::{Admin, DescribedGroup, GroupState, ListedGroup};
@@ -54,35 +55,37 @@ pub enum GroupOrder {
 /// The groups that the user may see: those in one of the `states` and with one of the `statuses`.
 /// An empty list selects all groups. A group whose status is not known may have any status, so it
 /// is always listed.
-pub async fn list(
-    admin: &Admin,
-    states: &[GroupState],
-    statuses: &[Status],
+pub fn list<'a>(
+    admin: &'a Admin,
+    states: &'a [GroupState],
+    statuses: &'a [Status],
     order: GroupOrder,
-) -> Result<Listing<GroupSummary>, Failure> {
-    let (listing, queue_names) = admin.list_groups_and_queues(states).await?;
-    let names: Vec<String> = listing.groups.iter().map(|it| it.group.clone()).collect();
-    let mut details = Vec::new();
-    for names in names.chunks(DESCRIBED_MAX) {
-        details.extend(admin.describe_groups_and_queues(names).await?);
-    }
-    let (described, mut queues) = Queues::split(details);
-    let holds = find_causes(admin, &described, &mut queues).await;
-    let mut groups = Vec::new();
-    for (listed, group) in listing.groups.into_iter().zip(&described) {
-        let diagnosed = group.error.is_none().then(|| Diagnosed::once(group, &queues, &holds));
-        let status = diagnosed.as_ref().map(|it| it.status);
-        if statuses.is_empty() || status.is_none_or(|status| statuses.contains(&status)) {
-            let kind = show::kind(listed.kind, queue_names.contains(&listed.group));
-            let summary = summary(listed, kind, group, diagnosed.as_ref());
-            groups.push((diagnosed.map(|it| it.trouble()), summary));
+) -> BoxFuture<'a, Result<Listing<GroupSummary>, Failure>> {
+    Box::pin(async move {
+        let (listing, queue_names) = admin.list_groups_and_queues(states).await?;
+        let names: Vec<String> = listing.groups.iter().map(|it| it.group.clone()).collect();
+        let mut details = Vec::new();
+        for names in names.chunks(DESCRIBED_MAX) {
+            details.extend(admin.describe_groups_and_queues(names).await?);
         }
-    }
-    if order == GroupOrder::Trouble {
-        sort_by_key(&mut groups, |(trouble, _)| (trouble.is_none(), *trouble));
-    }
-    let groups = groups.into_iter().map(|(_, summary)| summary).collect();
-    Ok(Listing::new(groups, "groups", &listing.missing))
+        let (described, mut queues) = Queues::split(details);
+        let holds = find_causes(admin, &described, &mut queues).await;
+        let mut groups = Vec::new();
+        for (listed, group) in listing.groups.into_iter().zip(&described) {
+            let diagnosed = group.error.is_none().then(|| Diagnosed::once(group, &queues, &holds));
+            let status = diagnosed.as_ref().map(|it| it.status);
+            if statuses.is_empty() || status.is_none_or(|status| statuses.contains(&status)) {
+                let kind = show::kind(listed.kind, queue_names.contains(&listed.group));
+                let summary = summary(listed, kind, group, diagnosed.as_ref());
+                groups.push((diagnosed.map(|it| it.trouble()), summary));
+            }
+        }
+        if order == GroupOrder::Trouble {
+            sort_by_key(&mut groups, |(trouble, _)| (trouble.is_none(), *trouble));
+        }
+        let groups = groups.into_iter().map(|(_, summary)| summary).collect();
+        Ok(Listing::new(groups, "groups", &listing.missing))
+    })
 }
 
 fn summary(

@@ -3,6 +3,7 @@
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 
+use futures_util::future::BoxFuture;
 use schemars::JsonSchema;
 use serde::Serialize;
 use thalweg_client::{
@@ -118,67 +119,69 @@ impl ResetPartition {
 
 /// Plans a reset of the partitions in `scopes`. Without a scope, these are all partitions of the
 /// target or of the group.
-pub async fn plan_reset(
-    admin: &Admin,
-    group: &str,
-    scopes: &[TopicScope],
+pub fn plan_reset<'a>(
+    admin: &'a Admin,
+    group: &'a str,
+    scopes: &'a [TopicScope],
     target: ResetTarget,
-) -> Result<Warned<ResetPlan>, Failure> {
-    // For an unknown group, the reset commits its first offsets.
-    let details = match admin.describe_group_or_queue(group).await {
-        Err(AdminError::Refused { code: ErrorCode::UnknownGroup, .. }) => None,
-        details => Some(details?),
-    };
-    let is_queue = details.as_ref().is_some_and(|it| it.queue.is_some());
-    let described = details.map(|it| it.group);
-    let is_file = matches!(target, ResetTarget::Offsets(_));
-    let wanted = match target {
-        ResetTarget::Everywhere(to) => {
-            let selected = selected(admin, group, described.as_ref(), scopes).await?;
-            selected.into_iter().map(|at| (at, to)).collect()
-        }
-        ResetTarget::Offsets(offsets) => within(offsets, scopes),
-    };
-    let mut partitions = Vec::new();
-    let mut deleted = BTreeSet::new();
-    for Step { topic, indexes, to } in steps(wanted) {
-        if deleted.contains(&topic) {
-            continue;
-        }
-        match admin.plan_group_reset(group, &topic, Some(&indexes), to).await {
-            Err(AdminError::Refused { code: ErrorCode::UnknownTopic, .. }) if is_file => {
-                deleted.insert(topic);
+) -> BoxFuture<'a, Result<Warned<ResetPlan>, Failure>> {
+    Box::pin(async move {
+        // For an unknown group, the reset commits its first offsets.
+        let details = match admin.describe_group_or_queue(group).await {
+            Err(AdminError::Refused { code: ErrorCode::UnknownGroup, .. }) => None,
+            details => Some(details?),
+        };
+        let is_queue = details.as_ref().is_some_and(|it| it.queue.is_some());
+        let described = details.map(|it| it.group);
+        let is_file = matches!(target, ResetTarget::Offsets(_));
+        let wanted = match target {
+            ResetTarget::Everywhere(to) => {
+                let selected = selected(admin, group, described.as_ref(), scopes).await?;
+                selected.into_iter().map(|at| (at, to)).collect()
             }
-            planned => partitions.extend(planned?.iter().map(|it| ResetPartition::of(it, to))),
+            ResetTarget::Offsets(offsets) => within(offsets, scopes),
+        };
+        let mut partitions = Vec::new();
+        let mut deleted = BTreeSet::new();
+        for Step { topic, indexes, to } in steps(wanted) {
+            if deleted.contains(&topic) {
+                continue;
+            }
+            match admin.plan_group_reset(group, &topic, Some(&indexes), to).await {
+                Err(AdminError::Refused { code: ErrorCode::UnknownTopic, .. }) if is_file => {
+                    deleted.insert(topic);
+                }
+                planned => partitions.extend(planned?.iter().map(|it| ResetPartition::of(it, to))),
+            }
         }
-    }
-    if partitions.is_empty() {
-        let names = Vec::from_iter(deleted).join(", ");
-        let text =
-            format!("no topic of the file exists: nothing was changed; the file names {names}");
-        return Err(Failure::new(FailureKind::Refused(ErrorCode::UnknownTopic), text));
-    }
-    let warnings = deleted.iter().map(|topic| {
-        format!("warning: topic {topic} does not exist: the file's offsets for it are left out")
-    });
-    let creation = described.is_none().then(|| {
-        format!(
-            "warning: there is no group {} yet, so this reset creates it; `thalweg group list` shows the groups",
-            printable(group)
-        )
-    });
-    let repetition = is_queue.then(|| QUEUE_WARNING.to_owned());
-    let former = described.as_ref().map(committed).unwrap_or_default();
-    let members = described.map(|it| it.members).unwrap_or_default();
-    let result = ResetPlan {
-        group: group.to_owned(),
-        executed: false,
-        partitions,
-        members,
-        former,
-        is_queue,
-    };
-    Ok(Warned { result, warnings: warnings.chain(creation).chain(repetition).collect() })
+        if partitions.is_empty() {
+            let names = Vec::from_iter(deleted).join(", ");
+            let text =
+                format!("no topic of the file exists: nothing was changed; the file names {names}");
+            return Err(Failure::new(FailureKind::Refused(ErrorCode::UnknownTopic), text));
+        }
+        let warnings = deleted.iter().map(|topic| {
+            format!("warning: topic {topic} does not exist: the file's offsets for it are left out")
+        });
+        let creation = described.is_none().then(|| {
+            format!(
+                "warning: there is no group {} yet, so this reset creates it; `thalweg group list` shows the groups",
+                printable(group)
+            )
+        });
+        let repetition = is_queue.then(|| QUEUE_WARNING.to_owned());
+        let former = described.as_ref().map(committed).unwrap_or_default();
+        let members = described.map(|it| it.members).unwrap_or_default();
+        let result = ResetPlan {
+            group: group.to_owned(),
+            executed: false,
+            partitions,
+            members,
+            former,
+            is_queue,
+        };
+        Ok(Warned { result, warnings: warnings.chain(creation).chain(repetition).collect() })
+    })
 }
 
 /// The new position of each partition.

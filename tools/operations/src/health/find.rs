@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use thalweg_base::{Problem, ProblemKind};
 use thalweg_client::{Admin, AdminError, BrokerId, CallError, ClusterProblem, ClusterSurvey};
 use tokio::time::timeout;
@@ -20,54 +21,58 @@ const QUESTION_MAX: Duration = Duration::from_secs(3);
 /// Like [`find`], for a caller without a survey.
 pub async fn survey_and_find(admin: &Admin) -> Health {
     match admin.survey().await {
-        Ok(survey) => Box::pin(find(&survey)).await,
+        Ok(survey) => find(&survey).await,
         Err(error) => Health::from_iter([not_checked(&error.to_string())]),
     }
 }
 
 /// All problems of the cluster. Never fails: a question without an answer is an entry.
-pub async fn find(survey: &ClusterSurvey) -> Health {
-    let (checked, attendance, differences, obstacles) = tokio::join!(
-        timeout(CHECK_MAX, survey.problems(None)),
-        ask("the voters", voters::attendance(survey)),
-        ask("the defaults", async { Ok::<_, String>(defaults::differences(survey).await) }),
-        ask("the balancer", obstacles(survey)),
-    );
-    let mut problems = Vec::new();
-    let mut is_unsupported = false;
-    match checked {
-        Ok(Ok(checked)) => {
-            problems.extend(checked.problems.into_iter().map(completed));
-            let of_mirrors = ask("the mirrors", mirrors::problems(survey, checked.mirrors)).await;
-            problems.extend(entries(of_mirrors));
+pub fn find(survey: &ClusterSurvey) -> BoxFuture<'_, Health> {
+    Box::pin(async move {
+        let (checked, attendance, differences, obstacles) = tokio::join!(
+            timeout(CHECK_MAX, survey.problems(None)),
+            ask("the voters", voters::attendance(survey)),
+            ask("the defaults", async { Ok::<_, String>(defaults::differences(survey).await) }),
+            ask("the balancer", obstacles(survey)),
+        );
+        let mut problems = Vec::new();
+        let mut is_unsupported = false;
+        match checked {
+            Ok(Ok(checked)) => {
+                problems.extend(checked.problems.into_iter().map(completed));
+                let of_mirrors =
+                    ask("the mirrors", mirrors::problems(survey, checked.mirrors)).await;
+                problems.extend(entries(of_mirrors));
+            }
+            Ok(Err(AdminError::Unreachable { last: CallError::Unsupported { .. }, .. })) => {
+                is_unsupported = true;
+                let message = "no broker that answers runs a release that can check the cluster";
+                let problem = Problem::new(ProblemKind::PartlyChecked, message);
+                problems.push(problem.with_remedy("upgrade the brokers"));
+            }
+            Ok(Err(error)) => problems.push(not_checked(&error.to_string())),
+            Err(_) => problems.push(not_checked(&format!("no answer within {CHECK_MAX:?}"))),
         }
-        Ok(Err(AdminError::Unreachable { last: CallError::Unsupported { .. }, .. })) => {
-            is_unsupported = true;
-            let message = "no broker that answers runs a release that can check the cluster";
-            let problem = Problem::new(ProblemKind::PartlyChecked, message);
-            problems.push(problem.with_remedy("upgrade the brokers"));
+        for state in broker_states(survey) {
+            // A silent broker may have been fenced since the survey.
+            let is_down = |problem: &Problem| {
+                problem.is(ProblemKind::BrokerDown) && problem.broker == state.broker
+            };
+            if state.is(ProblemKind::BrokerSilent) && problems.iter().any(is_down) {
+                continue;
+            }
+            if let Some(new) = replace(&mut problems, state) {
+                problems.push(new);
+            }
         }
-        Ok(Err(error)) => problems.push(not_checked(&error.to_string())),
-        Err(_) => problems.push(not_checked(&format!("no answer within {CHECK_MAX:?}"))),
-    }
-    for state in broker_states(survey) {
-        // A silent broker may have been fenced since the survey.
-        let is_down = |problem: &Problem| {
-            problem.is(ProblemKind::BrokerDown) && problem.broker == state.broker
-        };
-        if state.is(ProblemKind::BrokerSilent) && problems.iter().any(is_down) {
-            continue;
-        }
-        if let Some(new) = replace(&mut problems, state) {
-            problems.push(new);
-        }
-    }
-    problems.extend(entries(differences));
-    problems.extend(clocks::problems(&survey.clocks, survey.cluster.controller));
-    problems.extend(entries(obstacles));
-    let headline = headline::headline(&survey.cluster, &survey.silent, attendance.as_ref().ok());
-    problems.extend(attendance.map_or_else(Some, |it| voters::problem(&it)));
-    Health { headline, is_unsupported, ..Health::from_iter(problems) }
+        problems.extend(entries(differences));
+        problems.extend(clocks::problems(&survey.clocks, survey.cluster.controller));
+        problems.extend(entries(obstacles));
+        let headline =
+            headline::headline(&survey.cluster, &survey.silent, attendance.as_ref().ok());
+        problems.extend(attendance.map_or_else(Some, |it| voters::problem(&it)));
+        Health { headline, is_unsupported, ..Health::from_iter(problems) }
+    })
 }
 
 /// The reasons why a broker may not be stopped now, and the consequences of its stop. Other

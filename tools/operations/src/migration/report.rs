@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use futures_util::future::BoxFuture;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use thalweg_client::{Admin, ErrorCode, Offset, PartitionIndex, TimestampMs, TopicId};
@@ -121,27 +122,31 @@ pub async fn reports(
 }
 
 /// Like [`reports`], with their ages at `now`.
-pub(super) async fn reports_at(
+pub(super) fn reports_at(
     admin: &Admin,
     now: TimestampMs,
-) -> Result<BTreeMap<(TopicId, PartitionIndex), Reported>, Failure> {
-    let group = match admin.describe_group(PROGRESS_GROUP).await {
-        Err(error) if error.code() == Some(ErrorCode::UnknownGroup) => return Ok(BTreeMap::new()),
-        group => group?,
-    };
-    let mut reports = BTreeMap::new();
-    for topic in &group.offsets {
-        for it in &topic.partitions {
-            if let Ok(report) = serde_json::from_str(&it.metadata) {
-                let age_ms = now.since(it.commit_time).max(0);
-                reports.insert(
-                    (topic.topic, it.partition),
-                    Reported { end: it.committed, age_ms, report },
-                );
+) -> BoxFuture<'_, Result<BTreeMap<(TopicId, PartitionIndex), Reported>, Failure>> {
+    Box::pin(async move {
+        let group = match admin.describe_group(PROGRESS_GROUP).await {
+            Err(error) if error.code() == Some(ErrorCode::UnknownGroup) => {
+                return Ok(BTreeMap::new());
+            }
+            group => group?,
+        };
+        let mut reports = BTreeMap::new();
+        for topic in &group.offsets {
+            for it in &topic.partitions {
+                if let Ok(report) = serde_json::from_str(&it.metadata) {
+                    let age_ms = now.since(it.commit_time).max(0);
+                    reports.insert(
+                        (topic.topic, it.partition),
+                        Reported { end: it.committed, age_ms, report },
+                    );
+                }
             }
         }
-    }
-    Ok(reports)
+        Ok(reports)
+    })
 }
 
 #[cfg(test)]

@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -81,19 +82,21 @@ impl MigrationState {
     }
 
     /// Reads all changes that were stored before this call.
-    pub async fn refresh(&mut self, admin: &Admin) -> Result<(), Failure> {
-        let Ok(read) = timeout(READ_TIME_MAX, Box::pin(self.read_changes(admin))).await else {
-            let text = format!("cannot read topic {STATE_TOPIC} of the target to its end");
-            return Err(Failure::new(FailureKind::Unavailable, text));
-        };
-        match read.as_ref().map_err(Failure::kind) {
-            Err(FailureKind::Refused(ErrorCode::UnknownTopic)) => *self = Self::default(),
-            Err(FailureKind::Refused(ErrorCode::NotAuthorized)) => {
-                *self = Self { is_hidden: true, ..Self::default() };
+    pub fn refresh<'a>(&'a mut self, admin: &'a Admin) -> BoxFuture<'a, Result<(), Failure>> {
+        Box::pin(async move {
+            let Ok(read) = timeout(READ_TIME_MAX, Box::pin(self.read_changes(admin))).await else {
+                let text = format!("cannot read topic {STATE_TOPIC} of the target to its end");
+                return Err(Failure::new(FailureKind::Unavailable, text));
+            };
+            match read.as_ref().map_err(Failure::kind) {
+                Err(FailureKind::Refused(ErrorCode::UnknownTopic)) => *self = Self::default(),
+                Err(FailureKind::Refused(ErrorCode::NotAuthorized)) => {
+                    *self = Self { is_hidden: true, ..Self::default() };
+                }
+                _ => return read,
             }
-            _ => return read,
-        }
-        Ok(())
+            Ok(())
+        })
     }
 
     async fn read_changes(&mut self, admin: &Admin) -> Result<(), Failure> {
@@ -132,18 +135,24 @@ impl MigrationState {
     }
 
     /// Writes the changes that make a difference, in their order.
-    pub async fn store(&mut self, admin: &Admin, mut changes: Vec<Change>) -> Result<(), Failure> {
-        changes.retain(|change| self.entries.get(&change.key) != change.value.as_ref());
-        if changes.is_empty() {
-            return Ok(());
-        }
-        Box::pin(self.write(admin, &changes)).await.map_err(|failure| {
-            failure.map_text(|text| format!("cannot write to topic {STATE_TOPIC}: {text}"))
-        })?;
-        for change in changes {
-            self.apply(change);
-        }
-        Ok(())
+    pub fn store<'a>(
+        &'a mut self,
+        admin: &'a Admin,
+        mut changes: Vec<Change>,
+    ) -> BoxFuture<'a, Result<(), Failure>> {
+        Box::pin(async move {
+            changes.retain(|change| self.entries.get(&change.key) != change.value.as_ref());
+            if changes.is_empty() {
+                return Ok(());
+            }
+            Box::pin(self.write(admin, &changes)).await.map_err(|failure| {
+                failure.map_text(|text| format!("cannot write to topic {STATE_TOPIC}: {text}"))
+            })?;
+            for change in changes {
+                self.apply(change);
+            }
+            Ok(())
+        })
     }
 
     async fn write(&self, admin: &Admin, changes: &[Change]) -> Result<(), Failure> {

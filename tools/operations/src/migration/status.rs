@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use thalweg_client::{Admin, DescribedTopic, PartitionIndex, TimestampMs, TopicId};
@@ -190,28 +191,30 @@ impl Entry for PromotedId {
 }
 
 /// Like [`status`] without the findings, for a caller that knows the brokers' time.
-pub(crate) async fn status_at(
-    admin: &Admin,
-    names: &[String],
+pub(crate) fn status_at<'a>(
+    admin: &'a Admin,
+    names: &'a [String],
     now: TimestampMs,
-) -> Result<MigrationStatus, Failure> {
-    let mut topics = if names.is_empty() { admin.describe_topics().await? } else { Vec::new() };
-    topics.retain(|topic| mirror_source(topic).is_some());
-    for name in names.iter().collect::<BTreeSet<_>>() {
-        let topic = admin.describe_topic_metadata(name).await?;
-        if mirror_source(&topic).is_none() {
-            let text = format!(
-                "topic {name} is no mirror\n  hint: `thalweg migrate status` lists the mirrors"
-            );
-            return Err(Failure::new(FailureKind::Conflict, text));
+) -> BoxFuture<'a, Result<MigrationStatus, Failure>> {
+    Box::pin(async move {
+        let mut topics = if names.is_empty() { admin.describe_topics().await? } else { Vec::new() };
+        topics.retain(|topic| mirror_source(topic).is_some());
+        for name in names.iter().collect::<BTreeSet<_>>() {
+            let topic = admin.describe_topic_metadata(name).await?;
+            if mirror_source(&topic).is_none() {
+                let text = format!(
+                    "topic {name} is no mirror\n  hint: `thalweg migrate status` lists the mirrors"
+                );
+                return Err(Failure::new(FailureKind::Conflict, text));
+            }
+            topics.push(topic);
         }
-        topics.push(topic);
-    }
-    if topics.is_empty() {
-        return Ok(MigrationStatus::default());
-    }
-    let reports = reports_at(admin, now).await?;
-    Ok(topics.iter().filter_map(|topic| from_reports(topic, &reports)).collect())
+        if topics.is_empty() {
+            return Ok(MigrationStatus::default());
+        }
+        let reports = reports_at(admin, now).await?;
+        Ok(topics.iter().filter_map(|topic| from_reports(topic, &reports)).collect())
+    })
 }
 
 /// The state of a topic; `None` if it is no mirror.

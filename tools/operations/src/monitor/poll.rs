@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use futures_util::TryFutureExt;
+use futures_util::future::BoxFuture;
 use thalweg_client::{
     Admin, AdminError, BrokerId, ClusterDescription, ClusterId, DescribedGroup, ErrorCode,
 };
@@ -94,58 +95,60 @@ pub async fn round(
     })
 }
 
-async fn sample(
+fn sample(
     admin: &Admin,
     scope: Scope,
     started: Started,
     groups_max: Option<Duration>,
-) -> Result<Sample, AdminError> {
-    let (cluster, silent, admin) = match scope {
-        Scope::Cluster => {
-            admin.survey().await.map(|survey| (survey.cluster, survey.silent, survey.admin))?
-        }
-        Scope::TopicsAndGroups => (unknown_cluster(), Vec::new(), admin.clone()),
-    };
-    let is_in_trouble =
-        !silent.is_empty() || cluster.brokers.iter().any(|it| it.sickness.is_some());
-    let groups = async {
-        let groups = groups(&admin).map_err(|error| error.to_string());
-        let Some(limit) = is_in_trouble.then_some(GROUPS_IN_TROUBLE_MAX).or(groups_max) else {
-            return groups.await;
+) -> BoxFuture<'_, Result<Sample, AdminError>> {
+    Box::pin(async move {
+        let (cluster, silent, admin) = match scope {
+            Scope::Cluster => {
+                admin.survey().await.map(|survey| (survey.cluster, survey.silent, survey.admin))?
+            }
+            Scope::TopicsAndGroups => (unknown_cluster(), Vec::new(), admin.clone()),
         };
-        let late = format!("a coordinator does not answer within {limit:.0?}");
-        timeout(limit, groups).await.unwrap_or(Err(late))
-    };
-    let moves = async {
-        if !cluster.is_current {
-            return None;
-        }
-        timeout(MOVES_MAX, admin.describe_moves()).await.ok()?.ok()
-    };
-    let (topics, groups, moves) = tokio::join!(admin.describe_topics(), groups, moves);
-    let (groups, mut queues, groups_unknown) = match groups {
-        Ok(PolledGroups { described, queues, unknown }) => (Ok(described), queues, unknown),
-        Err(reason) => (Err(reason), Queues::default(), Vec::new()),
-    };
-    let at = started.elapsed();
-    let topics = topics?;
-    let (holds, _, remote_bytes) = tokio::join!(
-        Holds::find(&admin, groups.as_deref().unwrap_or_default(), HOLDS_MAX),
-        timeout(HOLDS_MAX, queues.find_full_disks(&admin, &cluster.brokers)),
-        timeout(HOLDS_MAX, Box::pin(remote_sizes(&admin, &topics)))
-    );
-    let remote_bytes = remote_bytes.unwrap_or_default();
-    Ok(Sample {
-        at,
-        cluster,
-        silent,
-        topics,
-        remote_bytes,
-        groups,
-        groups_unknown,
-        queues,
-        holds,
-        moves,
+        let is_in_trouble =
+            !silent.is_empty() || cluster.brokers.iter().any(|it| it.sickness.is_some());
+        let groups = async {
+            let groups = groups(&admin).map_err(|error| error.to_string());
+            let Some(limit) = is_in_trouble.then_some(GROUPS_IN_TROUBLE_MAX).or(groups_max) else {
+                return groups.await;
+            };
+            let late = format!("a coordinator does not answer within {limit:.0?}");
+            timeout(limit, groups).await.unwrap_or(Err(late))
+        };
+        let moves = async {
+            if !cluster.is_current {
+                return None;
+            }
+            timeout(MOVES_MAX, admin.describe_moves()).await.ok()?.ok()
+        };
+        let (topics, groups, moves) = tokio::join!(admin.describe_topics(), groups, moves);
+        let (groups, mut queues, groups_unknown) = match groups {
+            Ok(PolledGroups { described, queues, unknown }) => (Ok(described), queues, unknown),
+            Err(reason) => (Err(reason), Queues::default(), Vec::new()),
+        };
+        let at = started.elapsed();
+        let topics = topics?;
+        let (holds, _, remote_bytes) = tokio::join!(
+            Holds::find(&admin, groups.as_deref().unwrap_or_default(), HOLDS_MAX),
+            timeout(HOLDS_MAX, queues.find_full_disks(&admin, &cluster.brokers)),
+            timeout(HOLDS_MAX, Box::pin(remote_sizes(&admin, &topics)))
+        );
+        let remote_bytes = remote_bytes.unwrap_or_default();
+        Ok(Sample {
+            at,
+            cluster,
+            silent,
+            topics,
+            remote_bytes,
+            groups,
+            groups_unknown,
+            queues,
+            holds,
+            moves,
+        })
     })
 }
 

@@ -8,6 +8,7 @@ use std::borrow::Cow;
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+use futures_util::future::BoxFuture;
 use serde::de::IgnoredAny;
 use serde_json::Value;
 use thalweg_client::Client;
@@ -95,35 +96,38 @@ impl EncoderCache {
         Ok(encoders)
     }
 
-    async fn encoder(
-        &self,
-        registry: &Registry,
-        name: &VersionName,
+    fn encoder<'a>(
+        &'a self,
+        registry: &'a Registry,
+        name: &'a VersionName,
         message: Option<String>,
-    ) -> Result<Arc<VersionEncoder>, Failure> {
-        let version = named_version(registry, name).await?;
-        let name = version.name();
-        let unusable = |cause: String| {
-            Failure::new(FailureKind::Invalid, format!("cannot encode with {name}: {cause}"))
-        };
-        let id = SchemaId::new(version.id);
-        let id = id.ok_or_else(|| unusable(format!("a record cannot name id {}", version.id)))?;
-        let mut cached = self.0.lock().await;
-        if let Some(known) = cached
-            .iter()
-            .find(|entry| (&entry.name, entry.id, &entry.message) == (&name, id, &message))
-        {
-            return Ok(Arc::clone(known));
-        }
-        if let Some(fault) = ambiguous_id(registry, &version).await? {
-            return Err(unusable(fault));
-        }
-        let source = registry.source(&version.subject, version.document).await?;
-        let encoder = Encoder::compile(source, message.clone()).await.map_err(unusable)?;
-        let encoder = Arc::new(VersionEncoder { name, id, message, encoder });
-        cached.truncate(CACHED_MAX - 1);
-        cached.push_front(Arc::clone(&encoder));
-        Ok(encoder)
+    ) -> BoxFuture<'a, Result<Arc<VersionEncoder>, Failure>> {
+        Box::pin(async move {
+            let version = named_version(registry, name).await?;
+            let name = version.name();
+            let unusable = |cause: String| {
+                Failure::new(FailureKind::Invalid, format!("cannot encode with {name}: {cause}"))
+            };
+            let id = SchemaId::new(version.id);
+            let id =
+                id.ok_or_else(|| unusable(format!("a record cannot name id {}", version.id)))?;
+            let mut cached = self.0.lock().await;
+            if let Some(known) = cached
+                .iter()
+                .find(|entry| (&entry.name, entry.id, &entry.message) == (&name, id, &message))
+            {
+                return Ok(Arc::clone(known));
+            }
+            if let Some(fault) = ambiguous_id(registry, &version).await? {
+                return Err(unusable(fault));
+            }
+            let source = registry.source(&version.subject, version.document).await?;
+            let encoder = Encoder::compile(source, message.clone()).await.map_err(unusable)?;
+            let encoder = Arc::new(VersionEncoder { name, id, message, encoder });
+            cached.truncate(CACHED_MAX - 1);
+            cached.push_front(Arc::clone(&encoder));
+            Ok(encoder)
+        })
     }
 }
 

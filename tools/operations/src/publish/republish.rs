@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 use std::collections::BTreeSet;
 
+use futures_util::future::BoxFuture;
 use schemars::JsonSchema;
 use serde::Serialize;
 use thalweg_client::{Client, ConsumedRecord, Isolation};
@@ -32,25 +33,25 @@ pub struct Republished {
 /// Copies committed records with their bytes, headers and timestamps, each partition in the order
 /// of its offsets. A copy keeps its partition if both topics have as many partitions. Checks every
 /// record before it publishes the first.
-pub async fn republish(
-    client: &Client,
-    publisher: &Publisher,
-    source: &str,
-    places: &[Place],
-    target: &str,
-) -> Result<Vec<Republished>, Failure> {
-    copy(client, publisher, source, places, target, draft).await
+pub fn republish<'a>(
+    client: &'a Client,
+    publisher: &'a Publisher,
+    source: &'a str,
+    places: &'a [Place],
+    target: &'a str,
+) -> BoxFuture<'a, Result<Vec<Republished>, Failure>> {
+    Box::pin(copy(client, publisher, source, places, target, draft))
 }
 
 /// Like [`republish`], without the headers that a queue has added to its dead letters.
-pub async fn republish_as_jobs(
-    client: &Client,
-    publisher: &Publisher,
-    source: &str,
-    places: &[Place],
-    target: &str,
-) -> Result<Vec<Republished>, Failure> {
-    copy(client, publisher, source, places, target, job_draft).await
+pub fn republish_as_jobs<'a>(
+    client: &'a Client,
+    publisher: &'a Publisher,
+    source: &'a str,
+    places: &'a [Place],
+    target: &'a str,
+) -> BoxFuture<'a, Result<Vec<Republished>, Failure>> {
+    Box::pin(copy(client, publisher, source, places, target, job_draft))
 }
 
 async fn copy(

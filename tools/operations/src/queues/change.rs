@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use futures_util::future::BoxFuture;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use thalweg_base::config::{DEAD_LETTER_COPY, DEAD_LETTER_TOPIC, GroupSettings};
@@ -73,70 +74,82 @@ struct Before {
     settings: BTreeMap<String, String>,
 }
 
-pub async fn create(admin: &Admin, request: &QueueRequest) -> Result<Warned<QueueDone>, Failure> {
-    let QueueRequest { group, if_not_exists, options } = request;
-    if !(1..=NAME_BYTES_MAX).contains(&group.len()) {
-        return Err(Failure::usage(format!("the name of a queue has 1 to {NAME_BYTES_MAX} bytes")));
-    }
-    if options.topics.is_empty() {
-        return Err(Failure::usage("a queue needs at least one topic"));
-    }
-    let mut changes = options.changes(&[])?;
-    let existing = match admin.describe_queue(group).await {
-        Ok(queue) if *if_not_exists => {
-            let Before { topics, settings } =
-                Before::read(admin, group, Some(&queue.group)).await?;
-            let result = QueueDone::new(group, topics, &settings);
-            return Ok(Warned { result, warnings: Vec::new() });
+pub fn create<'a>(
+    admin: &'a Admin,
+    request: &'a QueueRequest,
+) -> BoxFuture<'a, Result<Warned<QueueDone>, Failure>> {
+    Box::pin(async move {
+        let QueueRequest { group, if_not_exists, options } = request;
+        if !(1..=NAME_BYTES_MAX).contains(&group.len()) {
+            return Err(Failure::usage(format!(
+                "the name of a queue has 1 to {NAME_BYTES_MAX} bytes"
+            )));
         }
-        Ok(_) => {
-            let text =
-                format!("queue {group} exists already; `thalweg queue alter {group}` changes it");
-            return Err(Failure::new(FailureKind::Conflict, text));
+        if options.topics.is_empty() {
+            return Err(Failure::usage("a queue needs at least one topic"));
         }
-        Err(error) => match error.code() {
-            Some(ErrorCode::UnknownGroup) => None,
-            Some(ErrorCode::GroupKind) => Some(idle_group(admin, group).await?),
-            _ => return Err(error.into()),
-        },
-    };
-    let before = Before::read(admin, group, existing.as_ref()).await?;
-    let presets = presets(group);
-    let kept = before
-        .settings
-        .iter()
-        .filter(|(key, value)| !changes.contains_key(*key) && presets.get(*key) != Some(*value));
-    let mut warnings: Vec<_> =
-        kept.map(|(key, value)| kept_setting_warning(group, key, value)).collect();
-    if existing.is_some() {
-        warnings
-            .push(format!("note: the queue continues at the offsets of consumer group {group}"));
-    }
-    for (key, value) in presets.into_iter().filter(|(key, _)| !before.settings.contains_key(key)) {
-        changes.entry(key).or_insert(Some(value));
-    }
-    let done = apply(admin, group, options, changes, before).await?;
-    warnings.extend(done.warnings);
-    Ok(Warned { result: QueueDone { created: true, ..done.result }, warnings })
+        let mut changes = options.changes(&[])?;
+        let existing = match admin.describe_queue(group).await {
+            Ok(queue) if *if_not_exists => {
+                let Before { topics, settings } =
+                    Before::read(admin, group, Some(&queue.group)).await?;
+                let result = QueueDone::new(group, topics, &settings);
+                return Ok(Warned { result, warnings: Vec::new() });
+            }
+            Ok(_) => {
+                let text = format!(
+                    "queue {group} exists already; `thalweg queue alter {group}` changes it"
+                );
+                return Err(Failure::new(FailureKind::Conflict, text));
+            }
+            Err(error) => match error.code() {
+                Some(ErrorCode::UnknownGroup) => None,
+                Some(ErrorCode::GroupKind) => Some(idle_group(admin, group).await?),
+                _ => return Err(error.into()),
+            },
+        };
+        let before = Before::read(admin, group, existing.as_ref()).await?;
+        let presets = presets(group);
+        let kept = before.settings.iter().filter(|(key, value)| {
+            !changes.contains_key(*key) && presets.get(*key) != Some(*value)
+        });
+        let mut warnings: Vec<_> =
+            kept.map(|(key, value)| kept_setting_warning(group, key, value)).collect();
+        if existing.is_some() {
+            warnings.push(format!(
+                "note: the queue continues at the offsets of consumer group {group}"
+            ));
+        }
+        for (key, value) in
+            presets.into_iter().filter(|(key, _)| !before.settings.contains_key(key))
+        {
+            changes.entry(key).or_insert(Some(value));
+        }
+        let done = apply(admin, group, options, changes, before).await?;
+        warnings.extend(done.warnings);
+        Ok(Warned { result: QueueDone { created: true, ..done.result }, warnings })
+    })
 }
 
-pub async fn alter(
-    admin: &Admin,
-    group: &str,
-    change: &QueueChange,
-) -> Result<Warned<QueueDone>, Failure> {
-    let QueueChange { resets, options } = change;
-    if resets.is_empty() && *options == QueueOptions::default() {
-        return Err(Failure::usage("nothing to change: name a setting, or a topic to add"));
-    }
-    let mut changes = options.changes(resets)?;
-    let queue = admin.describe_queue(group).await?;
-    let before = Before::read(admin, group, Some(&queue.group)).await?;
-    let names_topic = options.dead_letter_topic.as_ref().is_some_and(|name| !name.is_empty());
-    if names_topic && !before.settings.contains_key(DEAD_LETTER_COPY) {
-        changes.entry(DEAD_LETTER_COPY.to_owned()).or_insert(Some("true".to_owned()));
-    }
-    apply(admin, group, options, changes, before).await
+pub fn alter<'a>(
+    admin: &'a Admin,
+    group: &'a str,
+    change: &'a QueueChange,
+) -> BoxFuture<'a, Result<Warned<QueueDone>, Failure>> {
+    Box::pin(async move {
+        let QueueChange { resets, options } = change;
+        if resets.is_empty() && *options == QueueOptions::default() {
+            return Err(Failure::usage("nothing to change: name a setting, or a topic to add"));
+        }
+        let mut changes = options.changes(resets)?;
+        let queue = admin.describe_queue(group).await?;
+        let before = Before::read(admin, group, Some(&queue.group)).await?;
+        let names_topic = options.dead_letter_topic.as_ref().is_some_and(|name| !name.is_empty());
+        if names_topic && !before.settings.contains_key(DEAD_LETTER_COPY) {
+            changes.entry(DEAD_LETTER_COPY.to_owned()).or_insert(Some("true".to_owned()));
+        }
+        apply(admin, group, options, changes, before).await
+    })
 }
 
 async fn idle_group(admin: &Admin, group: &str) -> Result<DescribedGroup, Failure> {

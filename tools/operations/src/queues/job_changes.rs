@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use futures_util::future::BoxFuture;
 use futures_util::stream::{self, StreamExt as _};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -98,43 +99,47 @@ enum Action {
 }
 
 /// Makes delayed jobs ready.
-pub async fn retry(
-    client: &Client,
-    group: &str,
-    choice: &JobChoice,
-) -> Result<ChangedJobs, Failure> {
-    choice.check()?;
-    let sources = Sources::find(&client.admin(), group).await?;
-    let mut changed = change(client, &sources, choice, &Action::Retry).await?;
-    if sources.is_paused {
-        changed.notes.push(format!(
-            "the queue is paused, so no job runs until `thalweg queue resume {}`",
-            values::shell_word(group)
-        ));
-    }
-    Ok(changed)
+pub fn retry<'a>(
+    client: &'a Client,
+    group: &'a str,
+    choice: &'a JobChoice,
+) -> BoxFuture<'a, Result<ChangedJobs, Failure>> {
+    Box::pin(async move {
+        choice.check()?;
+        let sources = Sources::find(&client.admin(), group).await?;
+        let mut changed = change(client, &sources, choice, &Action::Retry).await?;
+        if sources.is_paused {
+            changed.notes.push(format!(
+                "the queue is paused, so no job runs until `thalweg queue resume {}`",
+                values::shell_word(group)
+            ));
+        }
+        Ok(changed)
+    })
 }
 
 /// Finishes jobs without running them. Drops a job only if the request says so.
-pub async fn skip(
-    client: &Client,
-    group: &str,
-    request: &SkipRequest,
-) -> Result<ChangedJobs, Failure> {
-    request.choice.check()?;
-    let admin = client.admin();
-    let sources = Sources::find(&admin, group).await?;
-    let letter_topic =
-        if request.no_dead_letter { None } else { find_letter_topic(&admin, group).await? };
-    if letter_topic.is_none() && !request.no_dead_letter {
-        let text = format!(
-            "nothing was skipped: queue {group} has no dead-letter topic, so a skipped job would be dropped for good; \
-             {SKIP_WITHOUT_LETTER}"
-        );
-        return Err(Failure::new(FailureKind::Conflict, text));
-    }
-    let action = Action::Skip { letter_topic, force: request.force };
-    change(client, &sources, &request.choice, &action).await
+pub fn skip<'a>(
+    client: &'a Client,
+    group: &'a str,
+    request: &'a SkipRequest,
+) -> BoxFuture<'a, Result<ChangedJobs, Failure>> {
+    Box::pin(async move {
+        request.choice.check()?;
+        let admin = client.admin();
+        let sources = Sources::find(&admin, group).await?;
+        let letter_topic =
+            if request.no_dead_letter { None } else { find_letter_topic(&admin, group).await? };
+        if letter_topic.is_none() && !request.no_dead_letter {
+            let text = format!(
+                "nothing was skipped: queue {group} has no dead-letter topic, so a skipped job would be dropped for good; \
+                 {SKIP_WITHOUT_LETTER}"
+            );
+            return Err(Failure::new(FailureKind::Conflict, text));
+        }
+        let action = Action::Skip { letter_topic, force: request.force };
+        change(client, &sources, &request.choice, &action).await
+    })
 }
 
 async fn change(

@@ -5,6 +5,7 @@ use std::borrow::Cow;
 use std::cmp::Reverse;
 use std::str::FromStr;
 
+use futures_util::future::BoxFuture;
 use schemars::JsonSchema;
 use serde::Serialize;
 use thalweg_client::{
@@ -162,31 +163,33 @@ pub struct ListedLetter {
 }
 
 /// Lists the `limit` newest letters; by default 100.
-pub async fn list_letters(
-    client: &Client,
-    group: &str,
+pub fn list_letters<'a>(
+    client: &'a Client,
+    group: &'a str,
     limit: Option<usize>,
-) -> Result<LetterListing, Failure> {
-    let limit = checked_limit(limit)?;
-    let admin = client.admin();
-    require(&admin, group).await?;
-    let topic = letter_topic(&admin, group).await?;
-    let ranges = ReadRequest::new(&topic).ranges(client).await?;
-    let mut newest = Newest { group, limit, letters: Vec::new(), has_older: false };
-    let mut gaps = Gap::in_ranges(&ranges);
-    for range in &ranges {
-        gaps.extend(newest.read(client, range).await?);
-    }
-    let Newest { letters, has_older, .. } = newest;
-    let mut notes = Gap::describe_all(&topic, &gaps);
-    if has_older && letters.len() < limit {
-        let offsets = values::grouped(REACH_MAX);
-        notes.push(format!("only the last {offsets} offsets of each partition were read"));
-    } else if has_older {
-        notes.push("this leaves out older letters; a higher limit shows more".to_owned());
-    }
-    let group = group.to_owned();
-    Ok(LetterListing { group, dead_letter_topic: topic, letters, has_older, notes })
+) -> BoxFuture<'a, Result<LetterListing, Failure>> {
+    Box::pin(async move {
+        let limit = checked_limit(limit)?;
+        let admin = client.admin();
+        require(&admin, group).await?;
+        let topic = letter_topic(&admin, group).await?;
+        let ranges = ReadRequest::new(&topic).ranges(client).await?;
+        let mut newest = Newest { group, limit, letters: Vec::new(), has_older: false };
+        let mut gaps = Gap::in_ranges(&ranges);
+        for range in &ranges {
+            gaps.extend(newest.read(client, range).await?);
+        }
+        let Newest { letters, has_older, .. } = newest;
+        let mut notes = Gap::describe_all(&topic, &gaps);
+        if has_older && letters.len() < limit {
+            let offsets = values::grouped(REACH_MAX);
+            notes.push(format!("only the last {offsets} offsets of each partition were read"));
+        } else if has_older {
+            notes.push("this leaves out older letters; a higher limit shows more".to_owned());
+        }
+        let group = group.to_owned();
+        Ok(LetterListing { group, dead_letter_topic: topic, letters, has_older, notes })
+    })
 }
 
 struct Newest<'a> {

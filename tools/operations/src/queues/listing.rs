@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use futures_util::stream::{self, StreamExt as _};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -143,25 +144,27 @@ pub struct ListedJob {
 
 /// Fails if no partition answers. If only some partitions do not answer, [`JobListing::check`]
 /// fails.
-pub async fn list_jobs(
-    client: &Client,
-    group: &str,
-    filter: &JobFilter,
-) -> Result<JobListing, Failure> {
-    let limit = checked_limit(filter.limit)?;
-    let sources = Sources::find(&client.admin(), group).await?;
-    // Without key order the leaders know no keys, so many jobs may have to be read for one match.
-    let candidates_max = if filter.key.is_some() { LISTED_MAX } else { limit };
-    let (mut listing, candidates) = ask(client, &sources, filter, candidates_max).await?;
-    listing.jobs = with_keys(client, candidates).await;
-    if let Some(key) = &filter.key {
-        listing.jobs.retain(|job| job.key.equals(key) != Some(false));
-    }
-    listing.more += listing.jobs.len().saturating_sub(limit) as u64;
-    listing.jobs.truncate(limit);
-    listing.notes = listing.find_notes(filter);
-    listing.notes.extend(sources.hidden_note());
-    Ok(listing)
+pub fn list_jobs<'a>(
+    client: &'a Client,
+    group: &'a str,
+    filter: &'a JobFilter,
+) -> BoxFuture<'a, Result<JobListing, Failure>> {
+    Box::pin(async move {
+        let limit = checked_limit(filter.limit)?;
+        let sources = Sources::find(&client.admin(), group).await?;
+        // Without key order the leaders know no keys, so many jobs may have to be read for one match.
+        let candidates_max = if filter.key.is_some() { LISTED_MAX } else { limit };
+        let (mut listing, candidates) = ask(client, &sources, filter, candidates_max).await?;
+        listing.jobs = with_keys(client, candidates).await;
+        if let Some(key) = &filter.key {
+            listing.jobs.retain(|job| job.key.equals(key) != Some(false));
+        }
+        listing.more += listing.jobs.len().saturating_sub(limit) as u64;
+        listing.jobs.truncate(limit);
+        listing.notes = listing.find_notes(filter);
+        listing.notes.extend(sources.hidden_note());
+        Ok(listing)
+    })
 }
 
 pub(super) fn checked_limit(limit: Option<usize>) -> Result<usize, Failure> {

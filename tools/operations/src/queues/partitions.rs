@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
+use futures_util::future::BoxFuture;
 use futures_util::stream::{self, BoxStream, StreamExt as _};
 use thalweg_client::{Admin, ErrorCode, JobList, JobQuery, PartitionIndex, QueueLimit};
 use tokio::time::{Instant, timeout_at};
@@ -44,19 +45,31 @@ pub(super) struct Sources {
 }
 
 impl Sources {
-    pub(super) async fn find(admin: &Admin, group: &str) -> Result<Self, Failure> {
-        let details = require(admin, group).await?;
-        let mut all = BTreeSet::new();
-        for topic in details.group.offsets.iter().filter(|topic| !topic.name.is_empty()) {
-            let indexes = topic.partitions.iter().map(|offset| offset.partition.get());
-            all.extend(indexes.map(|partition| Source { topic: topic.name.clone(), partition }));
-        }
-        let is_paused = details
-            .queue
-            .iter()
-            .flatten()
-            .any(|partition| partition.limit == Some(QueueLimit::Paused));
-        Ok(Self { group: group.to_owned(), all, hidden_topics: details.hidden_topics, is_paused })
+    pub(super) fn find<'a>(
+        admin: &'a Admin,
+        group: &'a str,
+    ) -> BoxFuture<'a, Result<Self, Failure>> {
+        Box::pin(async move {
+            let details = require(admin, group).await?;
+            let mut all = BTreeSet::new();
+            for topic in details.group.offsets.iter().filter(|topic| !topic.name.is_empty()) {
+                let indexes = topic.partitions.iter().map(|offset| offset.partition.get());
+                all.extend(
+                    indexes.map(|partition| Source { topic: topic.name.clone(), partition }),
+                );
+            }
+            let is_paused = details
+                .queue
+                .iter()
+                .flatten()
+                .any(|partition| partition.limit == Some(QueueLimit::Paused));
+            Ok(Self {
+                group: group.to_owned(),
+                all,
+                hidden_topics: details.hidden_topics,
+                is_paused,
+            })
+        })
     }
 
     /// The topic of a queue that has exactly one.

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures_util::StreamExt as _;
+use futures_util::future::BoxFuture;
 use schemars::JsonSchema;
 use serde::Serialize;
 use thalweg_base::config::QUEUE_PAUSED;
@@ -29,33 +30,35 @@ pub struct QueuePause {
 
 /// After an error that names partitions, the setting is stored, and their leaders apply it as soon
 /// as it reaches them.
-pub async fn set_paused(
-    admin: &Admin,
-    group: &str,
+pub fn set_paused<'a>(
+    admin: &'a Admin,
+    group: &'a str,
     paused: bool,
-) -> Result<Warned<QueuePause>, Failure> {
-    let sources = Sources::find(admin, group).await?;
-    let change = [(QUEUE_PAUSED, paused.then_some("true"))];
-    admin.alter_group_settings(group, change).await.map_err(|error| match error.code() {
-        // An earlier release calls the setting unknown.
-        Some(ErrorCode::InvalidConfig) => Failure::from(error).map_text(|text| {
-            format!("{text}\n  hint: a pause needs metadata version 6; `thalweg cluster status` shows the release of each broker")
-        }),
-        _ => error.into(),
-    })?;
-    if let Some(failure) = failure_of(unconfirmed(admin, &sources, paused).await) {
-        let done = if paused { "paused" } else { "resumed" };
-        return Err(failure.map_text(|text| {
-            format!("queue {group} is {done}, but no leader has confirmed that for {text}")
-        }));
-    }
-    let warnings = sources.hidden_note().map(|note| {
-        format!(
-            "note: the setting applies to all topics, but only the leaders of the visible topics were asked; {note}"
-        )
-    });
-    let result = QueuePause { group: group.to_owned(), paused };
-    Ok(Warned { result, warnings: warnings.into_iter().collect() })
+) -> BoxFuture<'a, Result<Warned<QueuePause>, Failure>> {
+    Box::pin(async move {
+        let sources = Sources::find(admin, group).await?;
+        let change = [(QUEUE_PAUSED, paused.then_some("true"))];
+        admin.alter_group_settings(group, change).await.map_err(|error| match error.code() {
+            // An earlier release calls the setting unknown.
+            Some(ErrorCode::InvalidConfig) => Failure::from(error).map_text(|text| {
+                format!("{text}\n  hint: a pause needs metadata version 6; `thalweg cluster status` shows the release of each broker")
+            }),
+            _ => error.into(),
+        })?;
+        if let Some(failure) = failure_of(unconfirmed(admin, &sources, paused).await) {
+            let done = if paused { "paused" } else { "resumed" };
+            return Err(failure.map_text(|text| {
+                format!("queue {group} is {done}, but no leader has confirmed that for {text}")
+            }));
+        }
+        let warnings = sources.hidden_note().map(|note| {
+            format!(
+                "note: the setting applies to all topics, but only the leaders of the visible topics were asked; {note}"
+            )
+        });
+        let result = QueuePause { group: group.to_owned(), paused };
+        Ok(Warned { result, warnings: warnings.into_iter().collect() })
+    })
 }
 
 async fn unconfirmed(admin: &Admin, sources: &Sources, paused: bool) -> BTreeMap<Source, Failure> {

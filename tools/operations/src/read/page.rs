@@ -6,6 +6,7 @@
 
 use std::collections::BTreeMap;
 
+use futures_util::future::BoxFuture;
 use thalweg_client::{
     Client, ConsumeError, ConsumedRecord, Consumer, Offset, PartitionIndex, PartitionRange, StartAt,
 };
@@ -57,25 +58,27 @@ pub async fn newest(client: &Client, request: &ReadRequest, count: usize) -> Res
 
 /// Reads up to `count` records from the edge of the request's range, or from the cursor of an
 /// earlier page.
-pub async fn page(
-    client: &Client,
-    request: &ReadRequest,
+pub fn page<'a>(
+    client: &'a Client,
+    request: &'a ReadRequest,
     direction: Direction,
-    cursor: Option<&Positions>,
+    cursor: Option<&'a Positions>,
     count: usize,
-) -> Result<Page, Failure> {
-    let mut ranges = request.ranges(client).await?;
-    if let Some(Positions(cursor)) = cursor {
-        ranges.retain_mut(|range| {
-            let Some(&offset) = cursor.get(&range.partition) else { return false };
-            match direction {
-                Direction::Older => range.stop_before(offset),
-                Direction::Newer => range.start_at(offset),
-            }
-            true
-        });
-    }
-    select(client, request, &ranges, direction, count, Tolerance::Partial).await
+) -> BoxFuture<'a, Result<Page, Failure>> {
+    Box::pin(async move {
+        let mut ranges = request.ranges(client).await?;
+        if let Some(Positions(cursor)) = cursor {
+            ranges.retain_mut(|range| {
+                let Some(&offset) = cursor.get(&range.partition) else { return false };
+                match direction {
+                    Direction::Older => range.stop_before(offset),
+                    Direction::Newer => range.start_at(offset),
+                }
+                true
+            });
+        }
+        select(client, request, &ranges, direction, count, Tolerance::Partial).await
+    })
 }
 
 pub(super) async fn select(

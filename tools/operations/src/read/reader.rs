@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use thalweg_client::{Client, ConsumeError, ConsumedRecord, Consumer, PartitionRange, StartAt};
 use tokio::time::timeout;
 
@@ -41,21 +42,26 @@ impl Reader {
     pub const METADATA_AGE_MAX: Duration = Duration::from_secs(3);
 
     /// Checks the request, and starts to prefetch.
-    pub async fn open(client: &Client, request: &ReadRequest) -> Result<Self, Failure> {
-        request.check(client).await?;
-        let ranges = if follows_from_earliest(request) {
-            // The ends only name the gaps here. A leader without a controller withholds them, but
-            // still serves its records.
-            let ranges = timeout(ENDS_WAIT_MAX, request.ranges(client)).await;
-            ranges.ok().and_then(Result::ok).unwrap_or_default()
-        } else {
-            request.ranges(client).await?
-        };
-        if let Start::Last(count) = request.start {
-            return Self::open_newest(client, request, &ranges, count).await;
-        }
-        let rest = Rest::Consumer(Box::new(consumer(client, request, &ranges).await?));
-        Ok(Self { backlog: VecDeque::new(), memory: None, rest, gaps: Gap::in_ranges(&ranges) })
+    pub fn open<'a>(
+        client: &'a Client,
+        request: &'a ReadRequest,
+    ) -> BoxFuture<'a, Result<Self, Failure>> {
+        Box::pin(async move {
+            request.check(client).await?;
+            let ranges = if follows_from_earliest(request) {
+                // The ends only name the gaps here. A leader without a controller withholds them, but
+                // still serves its records.
+                let ranges = timeout(ENDS_WAIT_MAX, request.ranges(client)).await;
+                ranges.ok().and_then(Result::ok).unwrap_or_default()
+            } else {
+                request.ranges(client).await?
+            };
+            if let Start::Last(count) = request.start {
+                return Self::open_newest(client, request, &ranges, count).await;
+            }
+            let rest = Rest::Consumer(Box::new(consumer(client, request, &ranges).await?));
+            Ok(Self { backlog: VecDeque::new(), memory: None, rest, gaps: Gap::in_ranges(&ranges) })
+        })
     }
 
     async fn open_newest(

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use futures_util::future::BoxFuture;
 use schemars::JsonSchema;
 use serde::Deserialize;
 use thalweg_client::{
@@ -99,45 +100,53 @@ impl ReadRequest {
     }
 
     /// The offsets to read in each partition, as of now.
-    pub async fn ranges(&self, client: &Client) -> Result<Vec<PartitionRange>, Failure> {
-        let admin = client.admin();
-        let topic = &self.topic;
-        // Do not wait for other partitions, which may have no leader.
-        let partitions = if let Some(partition) = self.partition {
-            vec![PartitionIndex::new(partition)]
-        } else {
-            let described = admin.describe_topic_metadata(topic).await?.partitions;
-            described.into_iter().map(|it| it.partition).collect()
-        };
-        let (from, positions) = match &self.start {
-            Start::At(start) => (*start, BTreeMap::new()),
-            Start::Last(_) => (StartAt::Earliest, BTreeMap::new()),
-            Start::Resume(positions) => (StartAt::Earliest, positions.0.clone()),
-            Start::Group { name, otherwise } => {
-                let mut committed = groups::offsets(&admin, name).await?;
-                committed.retain(|(name, _), _| name == topic);
-                (*otherwise, committed.into_iter().map(|((_, at), offset)| (at, offset)).collect())
+    pub fn ranges<'a>(
+        &'a self,
+        client: &'a Client,
+    ) -> BoxFuture<'a, Result<Vec<PartitionRange>, Failure>> {
+        Box::pin(async move {
+            let admin = client.admin();
+            let topic = &self.topic;
+            // Do not wait for other partitions, which may have no leader.
+            let partitions = if let Some(partition) = self.partition {
+                vec![PartitionIndex::new(partition)]
+            } else {
+                let described = admin.describe_topic_metadata(topic).await?.partitions;
+                described.into_iter().map(|it| it.partition).collect()
+            };
+            let (from, positions) = match &self.start {
+                Start::At(start) => (*start, BTreeMap::new()),
+                Start::Last(_) => (StartAt::Earliest, BTreeMap::new()),
+                Start::Resume(positions) => (StartAt::Earliest, positions.0.clone()),
+                Start::Group { name, otherwise } => {
+                    let mut committed = groups::offsets(&admin, name).await?;
+                    committed.retain(|(name, _), _| name == topic);
+                    (
+                        *otherwise,
+                        committed.into_iter().map(|((_, at), offset)| (at, offset)).collect(),
+                    )
+                }
+            };
+            let until = if let End::Before(place) = self.end { place } else { StartAt::Latest };
+            let mut ranges = client.ranges(topic, &partitions, from, until, self.isolation).await?;
+            for range in &mut ranges {
+                let Some(&offset) = positions.get(&range.partition) else { continue };
+                // Open transactions do not lower the high watermark, and a new leader reports it only
+                // once it is known.
+                if offset > range.log.end && matches!(self.start, Start::Resume(_)) {
+                    return Err(Failure::new(
+                        FailureKind::Refused(ErrorCode::OffsetOutOfRange),
+                        format!(
+                            "cannot resume {topic}:{} at offset {offset}: its high watermark is {}; the topic may have been \
+                             created again or truncated, so start again without this position",
+                            range.partition, range.log.end
+                        ),
+                    ));
+                }
+                range.start_at(offset);
             }
-        };
-        let until = if let End::Before(place) = self.end { place } else { StartAt::Latest };
-        let mut ranges = client.ranges(topic, &partitions, from, until, self.isolation).await?;
-        for range in &mut ranges {
-            let Some(&offset) = positions.get(&range.partition) else { continue };
-            // Open transactions do not lower the high watermark, and a new leader reports it only
-            // once it is known.
-            if offset > range.log.end && matches!(self.start, Start::Resume(_)) {
-                return Err(Failure::new(
-                    FailureKind::Refused(ErrorCode::OffsetOutOfRange),
-                    format!(
-                        "cannot resume {topic}:{} at offset {offset}: its high watermark is {}; the topic may have been \
-                         created again or truncated, so start again without this position",
-                        range.partition, range.log.end
-                    ),
-                ));
-            }
-            range.start_at(offset);
-        }
-        Ok(ranges)
+            Ok(ranges)
+        })
     }
 
     /// The builder of a consumer with all options except its partitions, their starts and their

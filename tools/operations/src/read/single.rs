@@ -3,6 +3,7 @@
 use std::fmt;
 use std::str::FromStr;
 
+use futures_util::future::BoxFuture;
 use thalweg_client::{
     Client, ConsumeError, ConsumedRecord, Isolation, Offset, PartitionRange, StartAt,
 };
@@ -35,37 +36,44 @@ impl fmt::Display for Place {
 }
 
 /// The record at exactly this offset. If there is none, the failure says why.
-pub async fn record(
-    client: &Client,
-    topic: &str,
+pub fn record<'a>(
+    client: &'a Client,
+    topic: &'a str,
     partition: i32,
     offset: i64,
     isolation: Isolation,
-) -> Result<ConsumedRecord, Failure> {
-    if partition < 0 || offset < 0 {
-        return Err(Failure::usage("a partition and an offset are not negative"));
-    }
-    let end = End::Before(StartAt::Offset(Offset::new(offset.saturating_add(1))));
-    let request =
-        ReadRequest { partition: Some(partition), end, isolation, ..ReadRequest::new(topic) };
-    request.check(client).await?;
-    let offset = Offset::new(offset);
-    let mut ranges = request.ranges(client).await?;
-    for range in &mut ranges {
-        range.start_at(offset);
-    }
-    match request.builder(client).ranges(&ranges).build().await?.next().await {
-        Some(Ok(record)) => return Ok(record),
-        // Retention has just deleted the record.
-        Some(Err(ConsumeError::OffsetOutOfRange { .. })) => ranges = request.ranges(client).await?,
-        Some(Err(error)) => return Err(error.into()),
-        None => {}
-    }
-    let cause: String = ranges.iter().map(|range| why_missing(range, offset, isolation)).collect();
-    Err(Failure::new(
-        FailureKind::NotFound,
-        format!("partition {partition} of topic {topic} has no record at offset {offset}: {cause}"),
-    ))
+) -> BoxFuture<'a, Result<ConsumedRecord, Failure>> {
+    Box::pin(async move {
+        if partition < 0 || offset < 0 {
+            return Err(Failure::usage("a partition and an offset are not negative"));
+        }
+        let end = End::Before(StartAt::Offset(Offset::new(offset.saturating_add(1))));
+        let request =
+            ReadRequest { partition: Some(partition), end, isolation, ..ReadRequest::new(topic) };
+        request.check(client).await?;
+        let offset = Offset::new(offset);
+        let mut ranges = request.ranges(client).await?;
+        for range in &mut ranges {
+            range.start_at(offset);
+        }
+        match request.builder(client).ranges(&ranges).build().await?.next().await {
+            Some(Ok(record)) => return Ok(record),
+            // Retention has just deleted the record.
+            Some(Err(ConsumeError::OffsetOutOfRange { .. })) => {
+                ranges = request.ranges(client).await?
+            }
+            Some(Err(error)) => return Err(error.into()),
+            None => {}
+        }
+        let cause: String =
+            ranges.iter().map(|range| why_missing(range, offset, isolation)).collect();
+        Err(Failure::new(
+            FailureKind::NotFound,
+            format!(
+                "partition {partition} of topic {topic} has no record at offset {offset}: {cause}"
+            ),
+        ))
+    })
 }
 
 fn why_missing(range: &PartitionRange, offset: Offset, isolation: Isolation) -> String {

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use futures_util::future::BoxFuture;
 use schemars::JsonSchema;
 use serde::Serialize;
 use thalweg_client::{Admin, DescribedTopic, PartitionTiers, RemoteStatus, TimestampMs};
@@ -69,11 +70,13 @@ pub struct TieredTopic {
     pub backlog_ms: u64,
 }
 
-pub async fn status(admin: &Admin) -> Result<StoreStatus, Failure> {
-    let remote = admin.remote_status().await?;
-    let mut topics = admin.describe_topics().await?;
-    topics.retain(is_tiered);
-    Ok(StoreStatus::of(&remote, &topics, wall_clock()))
+pub fn status(admin: &Admin) -> BoxFuture<'_, Result<StoreStatus, Failure>> {
+    Box::pin(async move {
+        let remote = admin.remote_status().await?;
+        let mut topics = admin.describe_topics().await?;
+        topics.retain(is_tiered);
+        Ok(StoreStatus::of(&remote, &topics, wall_clock()))
+    })
 }
 
 impl StoreCatalog {

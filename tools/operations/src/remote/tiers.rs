@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
+use futures_util::future::BoxFuture;
 use thalweg_base::config::REMOTE_STORAGE_ENABLE;
 use thalweg_client::{Admin, DescribedTopic, Offset, PartitionIndex, PartitionTiers};
 
@@ -14,11 +15,13 @@ pub struct Tiers(Vec<PartitionTiers>);
 
 impl Tiers {
     /// Never fails, because the rest of a topic's description must not depend on it.
-    pub async fn find(admin: &Admin, topic: &DescribedTopic) -> Self {
-        if !is_tiered(topic) {
-            return Self::default();
-        }
-        Self(admin.describe_tiers(&topic.name).await.unwrap_or_default())
+    pub fn find<'a>(admin: &'a Admin, topic: &'a DescribedTopic) -> BoxFuture<'a, Self> {
+        Box::pin(async move {
+            if !is_tiered(topic) {
+                return Self::default();
+            }
+            Self(admin.describe_tiers(&topic.name).await.unwrap_or_default())
+        })
     }
 
     fn of(&self, partition: PartitionIndex) -> Option<&PartitionTiers> {

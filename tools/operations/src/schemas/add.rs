@@ -10,6 +10,7 @@
 
 use std::collections::HashMap;
 
+use futures_util::future::BoxFuture;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use thalweg_schemas::{
@@ -107,42 +108,51 @@ pub async fn add(
 ///
 /// A reference needs a registered version. So where an import has changed, the schemas that use it
 /// are checked with its latest version, and the verdict says so.
-pub async fn check(registry: &Registry, schemas: &[NewSchema]) -> Result<Vec<Verdict>, Failure> {
-    let mut earlier = Earlier::new();
-    let mut verdicts = Vec::<Verdict>::new();
-    for schema in schemas {
-        let is_listed = |subject: &str| verdicts.iter().any(|it| it.subject == subject);
-        let mut verdict =
-            Verdict { subject: schema.subject.clone(), compatible: true, messages: Vec::new() };
-        match resolve(registry, schema, &earlier).await? {
-            Ok(document) => {
-                if let Some(known) = look_up(registry, &schema.subject, &document).await? {
-                    earlier.insert(&schema.subject, known.version);
-                } else {
-                    (verdict.compatible, verdict.messages) =
-                        ask(registry, schema, &document).await?;
+pub fn check<'a>(
+    registry: &'a Registry,
+    schemas: &'a [NewSchema],
+) -> BoxFuture<'a, Result<Vec<Verdict>, Failure>> {
+    Box::pin(async move {
+        let mut earlier = Earlier::new();
+        let mut verdicts = Vec::<Verdict>::new();
+        for schema in schemas {
+            let is_listed = |subject: &str| verdicts.iter().any(|it| it.subject == subject);
+            let mut verdict =
+                Verdict { subject: schema.subject.clone(), compatible: true, messages: Vec::new() };
+            match resolve(registry, schema, &earlier).await? {
+                Ok(document) => {
+                    if let Some(known) = look_up(registry, &schema.subject, &document).await? {
+                        earlier.insert(&schema.subject, known.version);
+                    } else {
+                        (verdict.compatible, verdict.messages) =
+                            ask(registry, schema, &document).await?;
+                    }
+                    let changed = document
+                        .references()
+                        .iter()
+                        .map(|reference| reference.target().seen_from(&schema.subject).subject);
+                    let changed = changed.filter(|subject| {
+                        is_listed(subject) && !earlier.contains_key(subject.as_str())
+                    });
+                    verdict.messages.extend(changed.map(|subject| {
+                        format!(
+                            "checked with the registered version of {subject}, not with its file"
+                        )
+                    }));
                 }
-                let changed = document
-                    .references()
-                    .iter()
-                    .map(|reference| reference.target().seen_from(&schema.subject).subject);
-                let changed = changed.filter(|subject| {
-                    is_listed(subject) && !earlier.contains_key(subject.as_str())
-                });
-                verdict.messages.extend(changed.map(|subject| {
-                    format!("checked with the registered version of {subject}, not with its file")
-                }));
+                Err(target) if is_listed(&target.subject) => {
+                    let latest = VersionName::new(&schema.subject, None);
+                    verdict.compatible = registry.version(&latest, false).await?.is_none();
+                    verdict
+                        .messages
+                        .push(format!("cannot be checked until {target} is registered"));
+                }
+                Err(target) => return Err(missing_reference(&target)),
             }
-            Err(target) if is_listed(&target.subject) => {
-                let latest = VersionName::new(&schema.subject, None);
-                verdict.compatible = registry.version(&latest, false).await?.is_none();
-                verdict.messages.push(format!("cannot be checked until {target} is registered"));
-            }
-            Err(target) => return Err(missing_reference(&target)),
+            verdicts.push(verdict);
         }
-        verdicts.push(verdict);
-    }
-    Ok(verdicts)
+        Ok(verdicts)
+    })
 }
 
 async fn ask(

@@ -3,6 +3,7 @@
 use std::fmt;
 
 use clap::ValueEnum;
+use futures_util::future::BoxFuture;
 use schemars::JsonSchema;
 use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
@@ -167,45 +168,52 @@ pub(super) fn setting_path(kind: &str, subject: Option<&str>) -> String {
 }
 
 /// The settings of a subject, or of the whole registry.
-pub async fn settings(registry: &Registry, subject: Option<&str>) -> Result<Settings, Failure> {
-    #[derive(Deserialize)]
-    #[serde(rename_all = "camelCase")]
-    struct Config {
-        compatibility_level: String,
-        compatibility_policy: Option<String>,
-        normalize: Option<bool>,
-        validate_new_schemas: Option<bool>,
-    }
-    let path = |kind| format!("{}?defaultToGlobal=true", setting_path(kind, subject));
-    let config: Config = registry.get(&path("config")).await?;
-    let ModeBody { mode } = registry.get(&path("mode")).await?;
-    Ok(Settings {
-        compatibility: config.compatibility_level,
-        mode,
-        json_policy: config.compatibility_policy.unwrap_or_else(|| STRICT.to_owned()),
-        normalize: config.normalize.unwrap_or_default(),
-        check_defaults: config.validate_new_schemas.unwrap_or_default(),
+pub fn settings<'a>(
+    registry: &'a Registry,
+    subject: Option<&'a str>,
+) -> BoxFuture<'a, Result<Settings, Failure>> {
+    Box::pin(async move {
+        #[derive(Deserialize)]
+        #[serde(rename_all = "camelCase")]
+        struct Config {
+            compatibility_level: String,
+            compatibility_policy: Option<String>,
+            normalize: Option<bool>,
+            validate_new_schemas: Option<bool>,
+        }
+        let path = |kind| format!("{}?defaultToGlobal=true", setting_path(kind, subject));
+        let config: Config = registry.get(&path("config")).await?;
+        let ModeBody { mode } = registry.get(&path("mode")).await?;
+        Ok(Settings {
+            compatibility: config.compatibility_level,
+            mode,
+            json_policy: config.compatibility_policy.unwrap_or_else(|| STRICT.to_owned()),
+            normalize: config.normalize.unwrap_or_default(),
+            check_defaults: config.validate_new_schemas.unwrap_or_default(),
+        })
     })
 }
 
 /// Returns the settings that apply afterwards. `force` allows the mode `IMPORT` where there are
 /// schemas.
-pub async fn set(
-    registry: &Registry,
-    subject: Option<&str>,
+pub fn set<'a>(
+    registry: &'a Registry,
+    subject: Option<&'a str>,
     changes: SettingChanges,
     force: bool,
-) -> Result<Warned<Settings>, Failure> {
-    let before = settings(registry, subject).await?;
-    let mode = changes.mode;
-    // A read-only subject refuses a level.
-    let (mode_before, mode_after) =
-        if mode == Some(Mode::Readonly) { (None, mode) } else { (mode, None) };
-    set_mode(registry, subject, mode_before, force).await?;
-    set_config(registry, subject, changes).await?;
-    set_mode(registry, subject, mode_after, force).await?;
-    let after = settings(registry, subject).await?;
-    Ok(Warned { warnings: changes.side_effects(&before, &after), result: after })
+) -> BoxFuture<'a, Result<Warned<Settings>, Failure>> {
+    Box::pin(async move {
+        let before = settings(registry, subject).await?;
+        let mode = changes.mode;
+        // A read-only subject refuses a level.
+        let (mode_before, mode_after) =
+            if mode == Some(Mode::Readonly) { (None, mode) } else { (mode, None) };
+        set_mode(registry, subject, mode_before, force).await?;
+        set_config(registry, subject, changes).await?;
+        set_mode(registry, subject, mode_after, force).await?;
+        let after = settings(registry, subject).await?;
+        Ok(Warned { warnings: changes.side_effects(&before, &after), result: after })
+    })
 }
 
 async fn set_config(
@@ -253,18 +261,20 @@ async fn remove(registry: &Registry, path: &str) -> Result<(), Failure> {
 
 /// Deletes a version, or without a number the whole subject. A permanent deletion includes the soft
 /// deletion.
-pub async fn delete(
-    registry: &Registry,
-    name: &VersionName,
+pub fn delete<'a>(
+    registry: &'a Registry,
+    name: &'a VersionName,
     permanent: bool,
-) -> Result<Deleted, Failure> {
-    let versions = if permanent {
-        RegistryError::optional(delete_once(registry, name, false).await)?;
-        delete_once(registry, name, true).await?
-    } else {
-        delete_once(registry, name, false).await?
-    };
-    Ok(Deleted { subject: name.subject.clone(), versions, permanent })
+) -> BoxFuture<'a, Result<Deleted, Failure>> {
+    Box::pin(async move {
+        let versions = if permanent {
+            RegistryError::optional(delete_once(registry, name, false).await)?;
+            delete_once(registry, name, true).await?
+        } else {
+            delete_once(registry, name, false).await?
+        };
+        Ok(Deleted { subject: name.subject.clone(), versions, permanent })
+    })
 }
 
 async fn delete_once(

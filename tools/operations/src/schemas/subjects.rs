@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use futures_util::future::try_join_all;
+use futures_util::future::{BoxFuture, try_join_all};
 use schemars::JsonSchema;
 use serde::Serialize;
 use thalweg_schemas::{
@@ -86,13 +86,18 @@ pub async fn subjects_of_topic(registry: &Registry, topic: &str) -> Vec<String> 
 }
 
 /// Leaves out the subjects that no longer exist.
-pub async fn summaries(registry: &Registry, subjects: &[String]) -> Result<Vec<Summary>, Failure> {
-    let mut summaries = Vec::new();
-    for chunk in subjects.chunks(SUBJECTS_AT_ONCE) {
-        let calls: Vec<_> = chunk.iter().map(|subject| summary(registry, subject)).collect();
-        summaries.extend(try_join_all(calls).await?.into_iter().flatten());
-    }
-    Ok(summaries)
+pub fn summaries<'a>(
+    registry: &'a Registry,
+    subjects: &'a [String],
+) -> BoxFuture<'a, Result<Vec<Summary>, Failure>> {
+    Box::pin(async move {
+        let mut summaries = Vec::new();
+        for chunk in subjects.chunks(SUBJECTS_AT_ONCE) {
+            let calls: Vec<_> = chunk.iter().map(|subject| summary(registry, subject)).collect();
+            summaries.extend(try_join_all(calls).await?.into_iter().flatten());
+        }
+        Ok(summaries)
+    })
 }
 
 async fn summary(registry: &Registry, subject: &str) -> Result<Option<Summary>, Failure> {
@@ -107,32 +112,37 @@ async fn summary(registry: &Registry, subject: &str) -> Result<Option<Summary>, 
 }
 
 /// Also finds a soft-deleted version by its number, and the last version of a soft-deleted subject.
-pub async fn show(registry: &Registry, name: &VersionName) -> Result<ShownVersion, Failure> {
-    let path = format!("/subjects/{}/versions", escaped(&name.subject));
-    let mut deleted_versions: Vec<i32> = registry.get(&format!("{path}?deleted=true")).await?;
-    let versions: Vec<i32> = registry.find(&path).await?.unwrap_or_default();
-    deleted_versions.retain(|version| versions.binary_search(version).is_err());
-    let number = name.version.or(versions.last().or(deleted_versions.last()).copied());
-    let path = format!("{}?deleted=true", VersionName::new(&name.subject, number).path());
-    if let Some(number) =
-        number.filter(|number| !versions.contains(number) && !deleted_versions.contains(number))
-    {
-        // The registry might answer with the version of another context.
-        let text = format!("subject {} has no version {number}", name.subject);
-        return Err(Failure::new(FailureKind::NotFound, text));
-    }
-    let Version { subject, version, id, document } = registry.get(&path).await?;
-    Ok(ShownVersion {
-        settings: settings(registry, Some(&subject)).await?,
-        subject,
-        version,
-        id,
-        format: document.format(),
-        guid: document.guid,
-        schema: document.schema,
-        references: document.references.unwrap_or_default(),
-        versions,
-        deleted_versions,
+pub fn show<'a>(
+    registry: &'a Registry,
+    name: &'a VersionName,
+) -> BoxFuture<'a, Result<ShownVersion, Failure>> {
+    Box::pin(async move {
+        let path = format!("/subjects/{}/versions", escaped(&name.subject));
+        let mut deleted_versions: Vec<i32> = registry.get(&format!("{path}?deleted=true")).await?;
+        let versions: Vec<i32> = registry.find(&path).await?.unwrap_or_default();
+        deleted_versions.retain(|version| versions.binary_search(version).is_err());
+        let number = name.version.or(versions.last().or(deleted_versions.last()).copied());
+        let path = format!("{}?deleted=true", VersionName::new(&name.subject, number).path());
+        if let Some(number) =
+            number.filter(|number| !versions.contains(number) && !deleted_versions.contains(number))
+        {
+            // The registry might answer with the version of another context.
+            let text = format!("subject {} has no version {number}", name.subject);
+            return Err(Failure::new(FailureKind::NotFound, text));
+        }
+        let Version { subject, version, id, document } = registry.get(&path).await?;
+        Ok(ShownVersion {
+            settings: settings(registry, Some(&subject)).await?,
+            subject,
+            version,
+            id,
+            format: document.format(),
+            guid: document.guid,
+            schema: document.schema,
+            references: document.references.unwrap_or_default(),
+            versions,
+            deleted_versions,
+        })
     })
 }
 
@@ -144,17 +154,20 @@ pub fn schema_key(text: &str) -> Result<SchemaKey, String> {
 }
 
 /// A version with the schema that a record names, preferably of the record's topic.
-pub async fn version_of(
-    registry: &Registry,
+pub fn version_of<'a>(
+    registry: &'a Registry,
     schema: SchemaKey,
-    topic: Option<&str>,
-) -> Result<VersionName, Failure> {
-    let missing = || Failure::new(FailureKind::NotFound, format!("no subject has schema {schema}"));
-    let (context, id) = registry.locate(schema, topic).await?;
-    let path = format!("/schemas/ids/{id}/versions?deleted=true&subject={}", escaped(&context));
-    let names: Vec<VersionName> = registry.get(&path).await?;
-    let is_foreign = |name: &VersionName| {
-        split_context(&name.subject).1.rsplit_once('-').map(|it| it.0) != topic
-    };
-    names.into_iter().min_by_key(is_foreign).ok_or_else(missing)
+    topic: Option<&'a str>,
+) -> BoxFuture<'a, Result<VersionName, Failure>> {
+    Box::pin(async move {
+        let missing =
+            || Failure::new(FailureKind::NotFound, format!("no subject has schema {schema}"));
+        let (context, id) = registry.locate(schema, topic).await?;
+        let path = format!("/schemas/ids/{id}/versions?deleted=true&subject={}", escaped(&context));
+        let names: Vec<VersionName> = registry.get(&path).await?;
+        let is_foreign = |name: &VersionName| {
+            split_context(&name.subject).1.rsplit_once('-').map(|it| it.0) != topic
+        };
+        names.into_iter().min_by_key(is_foreign).ok_or_else(missing)
+    })
 }

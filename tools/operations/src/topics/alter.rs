@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 use std::str::FromStr;
 
+use futures_util::future::BoxFuture;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -126,46 +127,50 @@ impl TopicChange {
     }
 }
 
-pub async fn alter(
-    admin: &Admin,
-    topic: &str,
-    change: &TopicChange,
-) -> Result<Warned<TopicDone>, Failure> {
-    if change.is_empty() {
-        return Err(Failure::usage(
-            "nothing to change: give partitions, replication_factor, configs or resets",
-        ));
-    }
-    settings::check_counts(change.partitions, None)?;
-    let may_delete = !change.validate && change.concerns_retention();
-    let full_disks = if may_delete { Some(FullDisks::of_topic(admin, topic).await) } else { None };
-    let mut key_warnings = Vec::new();
-    if change.partitions.is_some() {
-        key_warnings.push(moved_keys_note(topic));
-        // Before the change, because the lag of new partitions is unknown at first.
-        key_warnings.extend(overtaking_warnings(admin, &[topic.to_owned()]).await);
-    }
-    let (altered, done) = if change.validate {
-        (admin.validate_alter(change.request(topic)).await, "could alter")
-    } else {
-        (admin.alter_topic(change.request(topic)).await, "altered")
-    };
-    altered.map_err(|error| change.failure(error))?;
-    let mut warnings = seconds_warnings(change.configs.iter().map(|(key, value)| (key, value)));
-    warnings.extend(key_warnings);
-    let sets_minimum = change.configs.iter().any(|(key, _)| key == MINIMUM);
-    if !change.validate && (sets_minimum || change.replication_factor.is_some()) {
-        // The change is complete, so ignore errors.
-        let described = admin.describe_topic(topic).await.ok();
-        warnings.extend(described.as_ref().and_then(minimum_warning));
-    }
-    let takes_over = |(key, value): &(String, String)| key == SCHEMA_REGISTRY && value == "true";
-    if !change.validate && change.configs.iter().any(takes_over) {
-        let faults = fault_warnings(admin).await;
-        warnings.extend(faults.iter().map(|fault| format!("warning: {}", printable(fault))));
-    }
-    if let Some(full_disks) = full_disks {
-        warnings.extend(full_disks.not_freed(admin).await);
-    }
-    Ok(Warned { result: TopicDone { topic: topic.to_owned(), done }, warnings })
+pub fn alter<'a>(
+    admin: &'a Admin,
+    topic: &'a str,
+    change: &'a TopicChange,
+) -> BoxFuture<'a, Result<Warned<TopicDone>, Failure>> {
+    Box::pin(async move {
+        if change.is_empty() {
+            return Err(Failure::usage(
+                "nothing to change: give partitions, replication_factor, configs or resets",
+            ));
+        }
+        settings::check_counts(change.partitions, None)?;
+        let may_delete = !change.validate && change.concerns_retention();
+        let full_disks =
+            if may_delete { Some(FullDisks::of_topic(admin, topic).await) } else { None };
+        let mut key_warnings = Vec::new();
+        if change.partitions.is_some() {
+            key_warnings.push(moved_keys_note(topic));
+            // Before the change, because the lag of new partitions is unknown at first.
+            key_warnings.extend(overtaking_warnings(admin, &[topic.to_owned()]).await);
+        }
+        let (altered, done) = if change.validate {
+            (admin.validate_alter(change.request(topic)).await, "could alter")
+        } else {
+            (admin.alter_topic(change.request(topic)).await, "altered")
+        };
+        altered.map_err(|error| change.failure(error))?;
+        let mut warnings = seconds_warnings(change.configs.iter().map(|(key, value)| (key, value)));
+        warnings.extend(key_warnings);
+        let sets_minimum = change.configs.iter().any(|(key, _)| key == MINIMUM);
+        if !change.validate && (sets_minimum || change.replication_factor.is_some()) {
+            // The change is complete, so ignore errors.
+            let described = admin.describe_topic(topic).await.ok();
+            warnings.extend(described.as_ref().and_then(minimum_warning));
+        }
+        let takes_over =
+            |(key, value): &(String, String)| key == SCHEMA_REGISTRY && value == "true";
+        if !change.validate && change.configs.iter().any(takes_over) {
+            let faults = fault_warnings(admin).await;
+            warnings.extend(faults.iter().map(|fault| format!("warning: {}", printable(fault))));
+        }
+        if let Some(full_disks) = full_disks {
+            warnings.extend(full_disks.not_freed(admin).await);
+        }
+        Ok(Warned { result: TopicDone { topic: topic.to_owned(), done }, warnings })
+    })
 }

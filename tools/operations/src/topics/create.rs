@@ -1,5 +1,6 @@
 //! Creates a topic.
 
+use futures_util::future::BoxFuture;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use thalweg_client::{Admin, CreatedTopic, DescribedTopic, ErrorCode, NewTopic};
@@ -62,39 +63,43 @@ impl TopicRequest {
     }
 }
 
-pub async fn create(
-    admin: &Admin,
-    request: &TopicRequest,
-) -> Result<Warned<TopicCreation>, Failure> {
-    let mut warnings = seconds_warnings(request.configs.iter().map(|(key, value)| (key, value)));
-    let topic = request.new_topic()?;
-    let created = if request.validate {
-        admin.validate_topic(topic).await
-    } else {
-        admin.create_topic(topic).await
-    };
-    let CreatedTopic { name, id, partitions, replication_factor } = match created {
-        Err(error) if request.if_not_exists && error.code() == Some(ErrorCode::TopicExists) => {
-            let result = existing(admin.describe_topic(&request.topic).await?);
-            return Ok(Warned { result, warnings });
+pub fn create<'a>(
+    admin: &'a Admin,
+    request: &'a TopicRequest,
+) -> BoxFuture<'a, Result<Warned<TopicCreation>, Failure>> {
+    Box::pin(async move {
+        let mut warnings =
+            seconds_warnings(request.configs.iter().map(|(key, value)| (key, value)));
+        let topic = request.new_topic()?;
+        let created = if request.validate {
+            admin.validate_topic(topic).await
+        } else {
+            admin.create_topic(topic).await
+        };
+        let CreatedTopic { name, id, partitions, replication_factor } = match created {
+            Err(error) if request.if_not_exists && error.code() == Some(ErrorCode::TopicExists) => {
+                let result = existing(admin.describe_topic(&request.topic).await?);
+                return Ok(Warned { result, warnings });
+            }
+            created => created?,
+        };
+        // The topic is created, so ignore errors and leave out details that are not available.
+        let described =
+            if request.validate { None } else { admin.describe_topic(&name).await.ok() };
+        if let Some(error) = described.as_ref().and_then(offline) {
+            warnings.push(format!(
+                "warning: nothing can be written to topic {name}: {error}; `thalweg cluster status` shows the disks"
+            ));
         }
-        created => created?,
-    };
-    // The topic is created, so ignore errors and leave out details that are not available.
-    let described = if request.validate { None } else { admin.describe_topic(&name).await.ok() };
-    if let Some(error) = described.as_ref().and_then(offline) {
-        warnings.push(format!(
-            "warning: nothing can be written to topic {name}: {error}; `thalweg cluster status` shows the disks"
-        ));
-    }
-    warnings.extend(described.as_ref().and_then(minimum_warning));
-    let result = TopicCreation {
-        summary: TopicSummary::new(name, id, partitions, replication_factor),
-        created: !request.validate,
-        existed: false,
-        insync_replicas_min: described.as_ref().map(insync_replicas_min),
-    };
-    Ok(Warned { result, warnings })
+        warnings.extend(described.as_ref().and_then(minimum_warning));
+        let result = TopicCreation {
+            summary: TopicSummary::new(name, id, partitions, replication_factor),
+            created: !request.validate,
+            existed: false,
+            insync_replicas_min: described.as_ref().map(insync_replicas_min),
+        };
+        Ok(Warned { result, warnings })
+    })
 }
 
 fn existing(topic: DescribedTopic) -> TopicCreation {

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use futures_util::future::BoxFuture;
 use schemars::JsonSchema;
 use serde::Serialize;
 use thalweg_client::{Admin, DescribedPartition, ErrorCode, Offset, OffsetQuery};
@@ -122,23 +123,25 @@ impl DeletionPreview {
 }
 
 /// Carries out the result of [`plan_deletion`].
-pub async fn delete_records(
-    admin: &Admin,
-    topic: &str,
+pub fn delete_records<'a>(
+    admin: &'a Admin,
+    topic: &'a str,
     plan: Vec<(i32, Offset)>,
-) -> Result<Vec<NewStart>, Failure> {
-    let mut starts = Vec::new();
-    let sizes_before = log_sizes(admin, topic).await;
-    for (partition, before) in plan {
-        let log_start = admin.delete_records(topic, partition, before).await?.get();
-        starts.push(NewStart { partition, log_start, freed_bytes: None });
-    }
-    let sizes_after = log_sizes(admin, topic).await;
-    for start in &mut starts {
-        let sizes = sizes_before.get(&start.partition).zip(sizes_after.get(&start.partition));
-        start.freed_bytes = sizes.map(|(before, after)| before.saturating_sub(*after));
-    }
-    Ok(starts)
+) -> BoxFuture<'a, Result<Vec<NewStart>, Failure>> {
+    Box::pin(async move {
+        let mut starts = Vec::new();
+        let sizes_before = log_sizes(admin, topic).await;
+        for (partition, before) in plan {
+            let log_start = admin.delete_records(topic, partition, before).await?.get();
+            starts.push(NewStart { partition, log_start, freed_bytes: None });
+        }
+        let sizes_after = log_sizes(admin, topic).await;
+        for start in &mut starts {
+            let sizes = sizes_before.get(&start.partition).zip(sizes_after.get(&start.partition));
+            start.freed_bytes = sizes.map(|(before, after)| before.saturating_sub(*after));
+        }
+        Ok(starts)
+    })
 }
 
 /// Says if a deletion has freed no space. `full_disks` must be from before the deletion.

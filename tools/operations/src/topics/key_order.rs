@@ -6,6 +6,7 @@
 
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use thalweg_client::{Admin, AdminError, DescribedGroup, ErrorCode};
 use tokio::time::timeout;
 
@@ -26,17 +27,22 @@ pub fn moved_keys_note(topic: &str) -> String {
 
 /// A warning for each ordered queue that has a backlog in one of these topics, among the queues
 /// whose settings the user may see. If the brokers do not tell, the only warning says so.
-pub async fn overtaking_warnings(admin: &Admin, topics: &[String]) -> Vec<String> {
-    let reason = match timeout(LOOKUP_MAX, find(admin, topics)).await {
-        Ok(Ok(warnings)) => return warnings,
-        Ok(Err(error)) if is_forbidden(&error) => return Vec::new(),
-        Ok(Err(error)) => Failure::from(error).into_text(),
-        Err(_) => format!("no answer within {}", values::span(LOOKUP_MAX)),
-    };
-    let reason = reason.lines().next().unwrap_or_default();
-    vec![format!(
-        "warning: it is not known whether an ordered queue has a backlog, which new jobs could overtake: {reason}"
-    )]
+pub fn overtaking_warnings<'a>(
+    admin: &'a Admin,
+    topics: &'a [String],
+) -> BoxFuture<'a, Vec<String>> {
+    Box::pin(async move {
+        let reason = match timeout(LOOKUP_MAX, find(admin, topics)).await {
+            Ok(Ok(warnings)) => return warnings,
+            Ok(Err(error)) if is_forbidden(&error) => return Vec::new(),
+            Ok(Err(error)) => Failure::from(error).into_text(),
+            Err(_) => format!("no answer within {}", values::span(LOOKUP_MAX)),
+        };
+        let reason = reason.lines().next().unwrap_or_default();
+        vec![format!(
+            "warning: it is not known whether an ordered queue has a backlog, which new jobs could overtake: {reason}"
+        )]
+    })
 }
 
 async fn find(admin: &Admin, topics: &[String]) -> Result<Vec<String>, AdminError> {

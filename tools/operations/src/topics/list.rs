@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use futures_util::future::BoxFuture;
 use schemars::JsonSchema;
 use serde::Serialize;
 use thalweg_client::access::{ResourceKind, WILDCARD};
@@ -64,21 +65,23 @@ impl TopicSummary {
 }
 
 /// The topics that the user may see, by name.
-pub async fn list(admin: &Admin) -> Result<Vec<ListedTopic>, Failure> {
-    let described = admin.describe_topics().await?;
-    let mirrors = described.iter().filter(|topic| mirror_source(topic).is_some());
-    let mirrors: BTreeSet<_> = mirrors.map(|topic| topic.id).collect();
-    let topics = admin.list_topics().await?.into_iter().map(|topic| ListedTopic {
-        mirror: mirrors.contains(&topic.id),
-        summary: TopicSummary::new(
-            topic.name,
-            topic.id,
-            topic.partitions,
-            topic.replication_factor,
-        ),
-        internal: topic.internal,
-    });
-    Ok(topics.collect())
+pub fn list(admin: &Admin) -> BoxFuture<'_, Result<Vec<ListedTopic>, Failure>> {
+    Box::pin(async move {
+        let described = admin.describe_topics().await?;
+        let mirrors = described.iter().filter(|topic| mirror_source(topic).is_some());
+        let mirrors: BTreeSet<_> = mirrors.map(|topic| topic.id).collect();
+        let topics = admin.list_topics().await?.into_iter().map(|topic| ListedTopic {
+            mirror: mirrors.contains(&topic.id),
+            summary: TopicSummary::new(
+                topic.name,
+                topic.id,
+                topic.partitions,
+                topic.replication_factor,
+            ),
+            internal: topic.internal,
+        });
+        Ok(topics.collect())
+    })
 }
 
 /// Whether the text is meant to stand for several topics. No topic has `*` in its name.

@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use thalweg_base::config::{Defaults, REMOTE_STORAGE_ENABLE, TopicConfig, TopicOverrides};
 use thalweg_client::{
     Admin, ConfigSource, DescribedPartition, DescribedTopic, Offset, OffsetQuery, TimestampMs,
@@ -45,30 +46,32 @@ enum Restriction {
 }
 
 /// One sentence for each way in which the change deletes records of one of these topics.
-pub async fn losses(
-    admin: &Admin,
-    topics: &[String],
-    change: &TopicChange,
-) -> Result<Vec<String>, Failure> {
-    let set = change.configs.iter().map(|(key, value)| (key.as_str(), value.as_str()));
-    let mut new = decisive(set, change.resets.iter().map(String::as_str));
-    if new.is_empty() {
-        return Ok(Vec::new());
-    }
-    if new.values().any(Option::is_none) {
-        let defaults = applied_defaults(admin).await.unwrap_or_default();
-        for (key, value) in new.iter_mut().filter(|(_, value)| value.is_none()) {
-            *value = defaults.get(&Defaults::name_of(key)).cloned();
+pub fn losses<'a>(
+    admin: &'a Admin,
+    topics: &'a [String],
+    change: &'a TopicChange,
+) -> BoxFuture<'a, Result<Vec<String>, Failure>> {
+    Box::pin(async move {
+        let set = change.configs.iter().map(|(key, value)| (key.as_str(), value.as_str()));
+        let mut new = decisive(set, change.resets.iter().map(String::as_str));
+        if new.is_empty() {
+            return Ok(Vec::new());
         }
-    }
-    let mut losses = Vec::new();
-    for name in topics {
-        let topic = admin.describe_topic(name).await?;
-        let mut new = new.clone();
-        new.retain(|key, _| !change.resets.contains(key) || sets_itself(&topic, key));
-        losses.extend(of_topic(admin, &topic, &new).await);
-    }
-    Ok(losses)
+        if new.values().any(Option::is_none) {
+            let defaults = applied_defaults(admin).await.unwrap_or_default();
+            for (key, value) in new.iter_mut().filter(|(_, value)| value.is_none()) {
+                *value = defaults.get(&Defaults::name_of(key)).cloned();
+            }
+        }
+        let mut losses = Vec::new();
+        for name in topics {
+            let topic = admin.describe_topic(name).await?;
+            let mut new = new.clone();
+            new.retain(|key, _| !change.resets.contains(key) || sets_itself(&topic, key));
+            losses.extend(of_topic(admin, &topic, &new).await);
+        }
+        Ok(losses)
+    })
 }
 
 /// Like [`losses`], for a change of the cluster's settings, among which are the defaults of all
