@@ -37,9 +37,8 @@ impl FullDisks {
             if !full.is_empty()
                 && let Ok(topic) = admin.describe_topic_metadata(topic).await
             {
-                let partitions = &topic.partitions;
                 full.brokers.retain(|broker| {
-                    partitions.iter().any(|one| one.replicas.contains(&broker.id))
+                    topic.partitions.iter().any(|one| one.replicas.contains(&broker.id))
                 });
             }
             full

@@ -114,10 +114,10 @@ pub struct Reported {
     pub report: Report,
 }
 
+type Reports = BTreeMap<(TopicId, PartitionIndex), Reported>;
+
 /// The last report about each partition.
-pub async fn reports(
-    admin: &Admin,
-) -> Result<BTreeMap<(TopicId, PartitionIndex), Reported>, Failure> {
+pub async fn reports(admin: &Admin) -> Result<Reports, Failure> {
     reports_at(admin, wall_clock()).await
 }
 
@@ -125,7 +125,7 @@ pub async fn reports(
 pub(super) fn reports_at(
     admin: &Admin,
     now: TimestampMs,
-) -> BoxFuture<'_, Result<BTreeMap<(TopicId, PartitionIndex), Reported>, Failure>> {
+) -> BoxFuture<'_, Result<Reports, Failure>> {
     Box::pin(async move {
         let group = match admin.describe_group(PROGRESS_GROUP).await {
             Err(error) if error.code() == Some(ErrorCode::UnknownGroup) => {
@@ -135,12 +135,12 @@ pub(super) fn reports_at(
         };
         let mut reports = BTreeMap::new();
         for topic in &group.offsets {
-            for it in &topic.partitions {
-                if let Ok(report) = serde_json::from_str(&it.metadata) {
-                    let age_ms = now.since(it.commit_time).max(0);
+            for committed in &topic.partitions {
+                if let Ok(report) = serde_json::from_str(&committed.metadata) {
+                    let age_ms = now.since(committed.commit_time).max(0);
                     reports.insert(
-                        (topic.topic, it.partition),
-                        Reported { end: it.committed, age_ms, report },
+                        (topic.topic, committed.partition),
+                        Reported { end: committed.committed, age_ms, report },
                     );
                 }
             }

@@ -137,15 +137,15 @@ fn current(monitor: &Monitor) -> BTreeMap<Metric, Option<i64>> {
         (Metric::Records, tenths(figures.records_per_second()).or(without_topics)),
         (Metric::Bytes, tenths(figures.bytes_per_second()).or(without_topics)),
     ]);
-    for it in &figures.topics {
-        values.insert(Metric::TopicRecords(it.topic.clone()), tenths(it.records_per_second));
-        values.insert(Metric::TopicBytes(it.topic.clone()), tenths(it.bytes_per_second));
+    for topic in &figures.topics {
+        values.insert(Metric::TopicRecords(topic.topic.clone()), tenths(topic.records_per_second));
+        values.insert(Metric::TopicBytes(topic.topic.clone()), tenths(topic.bytes_per_second));
     }
-    for it in figures.groups.iter().filter(|_| !monitor.has_old_groups) {
-        values.insert(Metric::GroupLag(it.group.clone()), it.lag_records);
-        values.insert(Metric::GroupLagMs(it.group.clone()), it.lag_ms);
-        values.insert(Metric::GroupWritten(it.group.clone()), tenths(it.written_per_second));
-        values.insert(Metric::GroupRead(it.group.clone()), tenths(it.read_per_second));
+    for group in figures.groups.iter().filter(|_| !monitor.has_old_groups) {
+        values.insert(Metric::GroupLag(group.group.clone()), group.lag_records);
+        values.insert(Metric::GroupLagMs(group.group.clone()), group.lag_ms);
+        values.insert(Metric::GroupWritten(group.group.clone()), tenths(group.written_per_second));
+        values.insert(Metric::GroupRead(group.group.clone()), tenths(group.read_per_second));
     }
     values
 }

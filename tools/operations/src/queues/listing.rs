@@ -152,7 +152,8 @@ pub fn list_jobs<'a>(
     Box::pin(async move {
         let limit = checked_limit(filter.limit)?;
         let sources = Sources::find(&client.admin(), group).await?;
-        // Without key order the leaders know no keys, so many jobs may have to be read for one match.
+        // Without key order the leaders know no keys, so many jobs may have to be read for one
+        // match.
         let candidates_max = if filter.key.is_some() { LISTED_MAX } else { limit };
         let (mut listing, candidates) = ask(client, &sources, filter, candidates_max).await?;
         listing.jobs = with_keys(client, candidates).await;

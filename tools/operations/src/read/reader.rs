@@ -49,8 +49,8 @@ impl Reader {
         Box::pin(async move {
             request.check(client).await?;
             let ranges = if follows_from_earliest(request) {
-                // The ends only name the gaps here. A leader without a controller withholds them, but
-                // still serves its records.
+                // The ends only name the gaps here. A leader without a controller withholds them,
+                // but still serves its records.
                 let ranges = timeout(ENDS_WAIT_MAX, request.ranges(client)).await;
                 ranges.ok().and_then(Result::ok).unwrap_or_default()
             } else {

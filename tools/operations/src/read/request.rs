@@ -131,8 +131,8 @@ impl ReadRequest {
             let mut ranges = client.ranges(topic, &partitions, from, until, self.isolation).await?;
             for range in &mut ranges {
                 let Some(&offset) = positions.get(&range.partition) else { continue };
-                // Open transactions do not lower the high watermark, and a new leader reports it only
-                // once it is known.
+                // Open transactions do not lower the high watermark, and a new leader reports it
+                // only once it is known.
                 if offset > range.log.end && matches!(self.start, Start::Resume(_)) {
                     return Err(Failure::new(
                         FailureKind::Refused(ErrorCode::OffsetOutOfRange),

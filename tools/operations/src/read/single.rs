@@ -60,7 +60,7 @@ pub fn record<'a>(
             Some(Ok(record)) => return Ok(record),
             // Retention has just deleted the record.
             Some(Err(ConsumeError::OffsetOutOfRange { .. })) => {
-                ranges = request.ranges(client).await?
+                ranges = request.ranges(client).await?;
             }
             Some(Err(error)) => return Err(error.into()),
             None => {}

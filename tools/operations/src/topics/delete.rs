@@ -98,9 +98,9 @@ impl DeletionPreview {
             before => Some(before.max(log.log_start)),
         };
         let mut ranges = Vec::new();
-        for it in &described.partitions {
-            let Some(new_start) = new_start(it) else { continue };
-            let DescribedPartition { partition, log_start, high_watermark, .. } = *it;
+        for log in &described.partitions {
+            let Some(new_start) = new_start(log) else { continue };
+            let DescribedPartition { partition, log_start, high_watermark, .. } = *log;
             let place = format!("partition {partition} of topic {topic}");
             if high_watermark < Offset::ZERO {
                 let text = format!("{place} has no leader that answers; nothing was deleted");

@@ -100,7 +100,6 @@ fn problems(snapshot: &Snapshot) -> Markup {
 }
 
 fn stats(snapshot: &Snapshot, topics: &[&Topic]) -> Markup {
-    let figures = &snapshot.figures;
     let rates =
         topics.iter().filter_map(|topic| topic.records_per_second.zip(topic.bytes_per_second));
     let (records, bytes) = rates.reduce(|a, b| (a.0 + b.0, a.1 + b.1)).unzip();
@@ -110,7 +109,7 @@ fn stats(snapshot: &Snapshot, topics: &[&Topic]) -> Markup {
         ("Stored", ui::sizes(topics)),
         ("Topics", grouped(topics.len())),
         ("Partitions", grouped(topics.iter().map(|it| it.partitions.len()).sum::<usize>())),
-        ("Groups", grouped(figures.groups.len())),
+        ("Groups", grouped(snapshot.figures.groups.len())),
     ])
 }
 

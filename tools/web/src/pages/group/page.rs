@@ -201,8 +201,8 @@ fn partition(it: &Followed, lag_max: i64, is_queue: bool) -> Markup {
 
 fn members(group: &Group, page: Option<usize>) -> Markup {
     let mut lags: BTreeMap<&str, i64> = BTreeMap::new();
-    for it in &group.partitions {
-        if let (Some(owner), Some(lag)) = (&it.owner, it.lag_records) {
+    for followed in &group.partitions {
+        if let (Some(owner), Some(lag)) = (&followed.owner, followed.lag_records) {
             *lags.entry(owner.as_str()).or_default() += lag;
         }
     }
