@@ -28,8 +28,6 @@ mod generator;
 mod good;
 #[path = "../../tools/tests/hostile/kinds.rs"]
 mod kinds;
-#[path = "../../tools/tests/hostile/raw.rs"]
-mod raw;
 #[path = "../../tools/tests/hostile/stalled.rs"]
 mod stalled;
 

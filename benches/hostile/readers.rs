@@ -1,8 +1,9 @@
 //! Measures how much clients that never read their responses slow down a producer.
 
+use thalweg_harness::raw::BlockingConnection;
+
 use crate::good::TARGET;
 use crate::measure::{fill, fixture, in_turn};
-use crate::raw::Raw;
 use crate::stalled::{fetch, stuff};
 
 const STALLED_READERS: usize = 1_000;
@@ -22,11 +23,11 @@ pub fn run() {
     let mut largest_kib = 0;
     let (without, with) = in_turn(&fixture, |_, measure| {
         let stalled = |_| {
-            let mut raw = Raw::open(&fixture.broker.address).unwrap();
+            let mut raw = BlockingConnection::greeted(&fixture.broker.address).unwrap();
             stuff(&mut raw, &asked, asked.len()).unwrap();
             raw
         };
-        let readers: Vec<Raw> = (0..STALLED_READERS).map(stalled).collect();
+        let readers: Vec<BlockingConnection> = (0..STALLED_READERS).map(stalled).collect();
         measure();
         largest_kib = largest_kib.max(fixture.broker.anonymous_kib().unwrap());
         drop(readers);

@@ -9,7 +9,7 @@ use std::path::PathBuf;
 use thalweg_broker::base::Millis;
 use thalweg_broker::config::BrokerConfig;
 use thalweg_client::{AlterCluster, BrokerId, Client, NewTopic, PartitionMove, Record};
-use thalweg_harness::kafka::Connection;
+use thalweg_harness::raw::Connection;
 use thalweg_harness::{until, until_async};
 use thalweg_protocol::batch::{BatchBuilder, Compression, NO_HEADERS};
 use thalweg_protocol::kafka::ErrorCode;
@@ -148,9 +148,9 @@ impl Scene {
 
 /// Sends a batch in Kafka's protocol until the broker accepts it, and returns its offset.
 async fn produce(cluster: &Cluster, broker: u16, request: &ProduceRequest) -> Offset {
-    let mut connection = Connection::open(&cluster.address(broker).to_string()).await.unwrap();
+    let mut connection = Connection::connect(&cluster.address(broker).to_string()).await;
     until_async("the broker leads", async || {
-        let response = connection.call(9, request).await.unwrap();
+        let response = connection.try_kafka(9, request).await.unwrap();
         let produced = &response.responses[0].partition_responses[0];
         let code = produced.error_code;
         (code == ErrorCode::NONE).then_some(produced.base_offset).ok_or(code)
@@ -162,8 +162,8 @@ async fn produce(cluster: &Cluster, broker: u16, request: &ProduceRequest) -> Of
 async fn target_knows_the_batches_of_idempotent_producers() {
     let scene = Scene::start(2, &[1]).await;
     scene.publish(0..5).await;
-    let mut connection = Connection::open(&scene.cluster.address(1).to_string()).await.unwrap();
-    let given = connection.call(4, &InitProducerIdRequest::default()).await.unwrap();
+    let mut connection = Connection::connect(&scene.cluster.address(1).to_string()).await;
+    let given = connection.try_kafka(4, &InitProducerIdRequest::default()).await.unwrap();
     let mut builder = BatchBuilder::new(Compression::None, 1024);
     builder.try_append(TimestampMs::new(1), None, Some(b"5"), NO_HEADERS).unwrap();
     let records = Some(builder.build(given.producer_id, given.producer_epoch, Sequence::new(0)));

@@ -5,14 +5,14 @@
 //! The test runs a real broker in this process, uses a raw connection on its own thread, and counts
 //! the allocations of all other threads.
 
-use bytes::Bytes;
 use thalweg_broker::base::ByteSize;
 use thalweg_counting::measure_others;
+use thalweg_harness::raw::BlockingConnection;
 use thalweg_protocol::TopicId;
-use thalweg_test::internal::one_broker::{Fixture, create};
+use thalweg_test::internal::one_broker::{Fixture, PATIENCE, create};
 
 use crate::TURN;
-use crate::requests::{Kafka, Native, Raw, Requests, batch};
+use crate::requests::{Kafka, Native, Requests, batch};
 
 /// The number of measured requests of each kind.
 const REQUESTS: usize = 200;
@@ -45,6 +45,12 @@ const BESIDES_MAX: usize = 6;
 /// Allowance for the bytes of background work and of buffers.
 const BYTES_BESIDES_MAX: usize = 128 * 1024;
 
+/// Sends a fetch request. Checks by its size that the response contains `records` records.
+fn assert_fetched(raw: &mut BlockingConnection, request: &[u8], records: usize) {
+    let bytes = raw.exchange(request).len();
+    assert!(bytes > records * 100, "{bytes} bytes for {records} records");
+}
+
 /// The average number of allocations of one request, for producing and for fetching.
 fn allocations(
     fixture: &Fixture,
@@ -52,14 +58,16 @@ fn allocations(
     records: usize,
     acks_all: bool,
 ) -> [usize; 2] {
-    let mut raw = Raw::open(fixture, requests);
+    let mut raw = BlockingConnection::connect(&fixture.address()).unwrap();
+    raw.wait_at_most(PATIENCE).unwrap();
+    raw.exchange(&requests.opening());
     let produce = requests.produce(batch(records), acks_all);
-    let produced = |raw: &mut Raw| requests.base_offset(Bytes::copy_from_slice(raw.ask(&produce)));
+    let produced = |raw: &mut BlockingConnection| requests.base_offset(raw.exchange(&produce));
     // The first requests create files, buffers and metrics, so do not measure them.
     let mut base = 0;
     for _ in 0..20 {
         base = produced(&mut raw);
-        raw.fetched(&requests.fetch(base), records);
+        assert_fetched(&mut raw, &requests.fetch(base), records);
     }
     let ((), to_produce) = measure_others(|| {
         for _ in 0..REQUESTS {
@@ -69,7 +77,7 @@ fn allocations(
     let fetch = requests.fetch(base);
     let ((), to_fetch) = measure_others(|| {
         for _ in 0..REQUESTS {
-            raw.fetched(&fetch, records);
+            assert_fetched(&mut raw, &fetch, records);
         }
     });
     // The request is received into new memory. Records are never copied from there.

@@ -1,27 +1,15 @@
-//! A raw connection that waits for each response. Requests are encoded once and sent repeatedly;
-//! responses are read into an existing buffer.
-
-use std::io::{Read, Write};
-use std::net::TcpStream;
+//! The measured requests of both protocols. They are encoded once, and sent repeatedly.
 
 use bytes::Bytes;
+use thalweg_harness::raw::{greeting, native_frame};
 use thalweg_protocol::batch::{BatchBuilder, Compression, NO_HEADERS};
-use thalweg_protocol::frame::{decode_body, decode_response_header, request_frame};
+use thalweg_protocol::frame::{decode_body, decode_response_header};
 use thalweg_protocol::kafka;
 use thalweg_protocol::native::{
-    Acks, FetchPartition, FetchRequest, FetchTopic, HandshakeRequest, PREFACE, ProducePartition,
-    ProduceRequest, ProduceResponse, ProduceTopic, Purpose, Request, RequestHeader, Tags,
+    Acks, FetchPartition, FetchRequest, FetchTopic, ProducePartition, ProduceRequest,
+    ProduceResponse, ProduceTopic, Request,
 };
 use thalweg_protocol::{Isolation, LeaderEpoch, Offset, PartitionIndex, TimestampMs, TopicId};
-use thalweg_test::internal::one_broker::{Fixture, PATIENCE};
-
-/// The maximum size of a response.
-const ANSWER_BYTES_MAX: usize = 4 << 20;
-
-pub struct Raw {
-    stream: TcpStream,
-    answer: Vec<u8>,
-}
 
 pub type Frame = Vec<u8>;
 
@@ -44,25 +32,12 @@ pub struct Native(pub TopicId);
 pub struct Kafka(pub &'static str);
 
 fn frame<R: Request>(body: &R) -> Frame {
-    let header = RequestHeader {
-        api: R::API.number(),
-        version: 0,
-        correlation: 7,
-        timeout_ms: 0,
-        tags: Tags::default(),
-    };
-    request_frame(&header, body).concat()
+    native_frame(0, body).concat()
 }
 
 impl Requests for Native {
     fn opening(&self) -> Frame {
-        let handshake = HandshakeRequest {
-            client_name: "raw".to_owned(),
-            client_version: "0".to_owned(),
-            purpose: Purpose::Data,
-            features: Vec::new(),
-        };
-        [PREFACE.to_vec(), frame(&handshake)].concat()
+        greeting()
     }
 
     fn produce(&self, records: Bytes, acks_all: bool) -> Frame {
@@ -170,31 +145,4 @@ pub fn batch(records: usize) -> Bytes {
             .unwrap();
     }
     builder.build_unsequenced()
-}
-
-impl Raw {
-    pub fn open(fixture: &Fixture, requests: &dyn Requests) -> Self {
-        let stream = TcpStream::connect(fixture.address()).unwrap();
-        stream.set_nodelay(true).unwrap();
-        stream.set_read_timeout(Some(PATIENCE)).unwrap();
-        let mut raw = Self { stream, answer: vec![0; ANSWER_BYTES_MAX] };
-        raw.ask(&requests.opening());
-        raw
-    }
-
-    /// Sends a request and returns its response.
-    pub fn ask(&mut self, request: &[u8]) -> &[u8] {
-        self.stream.write_all(request).unwrap();
-        let mut length = [0; 4];
-        self.stream.read_exact(&mut length).unwrap();
-        let length = usize::try_from(u32::from_be_bytes(length)).unwrap();
-        self.stream.read_exact(&mut self.answer[..length]).unwrap();
-        &self.answer[..length]
-    }
-
-    /// Sends a fetch request. Checks by its size that the response contains `records` records.
-    pub fn fetched(&mut self, request: &[u8], records: usize) {
-        let bytes = self.ask(request).len();
-        assert!(bytes > records * 100, "{bytes} bytes for {records} records");
-    }
 }

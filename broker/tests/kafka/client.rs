@@ -1,11 +1,10 @@
 //! A Kafka client that sends single requests, each in the version of the test's choice.
 
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
+use thalweg_harness::raw::Connection;
 use thalweg_protocol::codec::Chunks;
 use thalweg_protocol::kafka::{Request, decode_response, request_frame};
 use thalweg_test::internal::one_broker::{Fixture, create, within};
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpStream;
 
 /// The client id that all requests have.
 pub const CLIENT_ID: &str = "test-client";
@@ -25,10 +24,9 @@ pub async fn start_with_events() -> (Fixture, KafkaClient) {
     (fixture, client)
 }
 
-/// One connection.
+/// Numbers the requests of a connection, so that tests can check the order of responses.
 pub struct KafkaClient {
-    stream: TcpStream,
-    received: BytesMut,
+    connection: Connection,
     correlation_id: i32,
 }
 
@@ -38,8 +36,7 @@ impl KafkaClient {
     }
 
     pub async fn connect_to(address: &str) -> Self {
-        let stream = TcpStream::connect(address).await.unwrap();
-        Self { stream, received: BytesMut::new(), correlation_id: 0 }
+        Self { connection: Connection::connect(address).await, correlation_id: 0 }
     }
 
     /// Sends a request and receives its response.
@@ -65,7 +62,7 @@ impl KafkaClient {
 
     pub async fn send_bytes(&mut self, frame: &Chunks) {
         for chunk in frame {
-            self.stream.write_all(chunk).await.unwrap();
+            self.connection.write(chunk).await.unwrap();
         }
     }
 
@@ -77,23 +74,11 @@ impl KafkaClient {
 
     /// Waits until the broker closes the connection, without a response.
     pub async fn closed(&mut self) {
-        let response = within(self.frame()).await;
-        assert_eq!(response, None, "got a response instead of the end of the connection");
+        self.connection.closed().await;
     }
 
     /// The next frame without its length; `None` if the broker has closed the connection.
     pub async fn frame(&mut self) -> Option<Bytes> {
-        loop {
-            if let Some(length) = self.received.first_chunk::<4>() {
-                let length = usize::try_from(u32::from_be_bytes(*length)).unwrap();
-                if self.received.len() >= 4 + length {
-                    return Some(self.received.split_to(4 + length).freeze().slice(4..));
-                }
-            }
-            // Treat a reset like a close.
-            if self.stream.read_buf(&mut self.received).await.unwrap_or(0) == 0 {
-                return None;
-            }
-        }
+        self.connection.read_frame().await.ok()
     }
 }

@@ -1,6 +1,7 @@
 //! Small requests with large effects: many items, large responses, long waits.
 
 use thalweg_broker::base::ByteSize;
+use thalweg_harness::raw::Connection;
 use thalweg_harness::until_async;
 use thalweg_protocol::native::{
     Acks, DescribeGroupsRequest, DescribeGroupsResponse, DescribeTopicsRequest,
@@ -11,7 +12,7 @@ use thalweg_protocol::native::{
 use thalweg_protocol::{ErrorCode, Isolation, LeaderEpoch, Offset, PartitionIndex, TopicId};
 use thalweg_test::internal::one_broker::{Fixture, create, within};
 
-use crate::one_broker::bad_input::{Raw, good_batch, long_poll, produce, request};
+use crate::one_broker::bad_input::{good_batch, long_poll, produce, request};
 
 const MIB: f64 = 1_048_576.0;
 
@@ -49,7 +50,7 @@ async fn figure(fixture: &Fixture, name: &str) -> f64 {
 async fn oversized_list_keeps_the_connection_open() {
     let fixture = Fixture::start_with(|config| config.limits.request_elements_max = 1_000);
     let topic = topic(&fixture, "listed", 1).await;
-    let mut raw = Raw::open(&fixture).await;
+    let mut raw = Connection::greeted(&fixture.address()).await;
     // The topic counts as an element too.
     raw.send(&request(1, &list_offsets(topic, 1_000))).await;
     let (header, _) = raw.answer::<ListOffsetsResponse>().await.unwrap();
@@ -66,7 +67,7 @@ async fn oversized_list_keeps_the_connection_open() {
 async fn requests_with_many_elements_stay_in_order() {
     let fixture = Fixture::start();
     let topic = topic(&fixture, "many", 3).await;
-    let mut raw = Raw::open(&fixture).await;
+    let mut raw = Connection::greeted(&fixture.address()).await;
     let mut asked = list_offsets(topic, 3_001);
     for (place, item) in asked.topics[0].partitions.iter_mut().enumerate() {
         item.partition = PartitionIndex::new(i32::try_from(place % 4).unwrap());
@@ -108,8 +109,8 @@ async fn fetch_with_many_repeated_partitions() {
         topics: vec![FetchTopic { topic, partitions: vec![partition; 5_000] }],
         isolation: Isolation::ReadCommitted,
     };
-    let mut reader = Raw::open(&fixture).await;
-    let mut writer = Raw::open(&fixture).await;
+    let mut reader = Connection::greeted(&fixture.address()).await;
+    let mut writer = Connection::greeted(&fixture.address()).await;
     reader.send(&request(1, &fetch)).await;
     until_async("the fetch waits", async || {
         figure(&fixture, "thalweg_requests_waiting{door=\"native\",request=\"fetch\"").await >= 1.0
@@ -129,7 +130,7 @@ async fn fetch_with_many_repeated_partitions() {
 async fn oversized_response_is_refused_before_encoding() {
     let fixture = Fixture::start_with(|config| config.limits.answer_bytes_max = ByteSize::mib(1));
     topic(&fixture, "wide", 50).await;
-    let mut raw = Raw::open(&fixture).await;
+    let mut raw = Connection::greeted(&fixture.address()).await;
     raw.send(&request(1, &described("wide", 400))).await;
     let (header, _) = raw.answer::<DescribeTopicsResponse>().await.unwrap();
     let error = header.error.unwrap();
@@ -147,7 +148,7 @@ async fn oversized_response_is_refused_before_encoding() {
 #[tokio::test]
 async fn repeated_group_is_described_once() {
     let fixture = Fixture::start();
-    let mut raw = Raw::open(&fixture).await;
+    let mut raw = Connection::greeted(&fixture.address()).await;
     let groups = vec!["readers".to_owned(), "writers".to_owned(), "readers".to_owned()];
     raw.send(&request(1, &DescribeGroupsRequest { groups })).await;
     let (header, _) = raw.answer::<DescribeGroupsResponse>().await.unwrap();
@@ -169,11 +170,11 @@ async fn unread_responses_leave_memory_to_others() {
     topic(&fixture, "told", 100).await;
     let asked = request(1, &described("told", 50));
     let mut readers = Vec::new();
-    let mut other = Raw::open(&fixture).await;
+    let mut other = Connection::greeted(&fixture.address()).await;
     let refused = within(async {
         loop {
             // Each reader fills the buffers of its socket, and then holds one response in memory.
-            let mut reader = Raw::open(&fixture).await;
+            let mut reader = Connection::greeted(&fixture.address()).await;
             for _ in 0..60 {
                 reader.send(&asked).await;
             }
@@ -221,7 +222,7 @@ async fn waiting_requests_are_limited_globally() {
     let topic = topic(&fixture, "awaited", 1).await;
     let mut raws = Vec::new();
     for _ in 0..3 {
-        raws.push(Raw::open(&fixture).await);
+        raws.push(Connection::greeted(&fixture.address()).await);
     }
     for raw in &mut raws {
         for correlation in 0..900 {
@@ -234,7 +235,7 @@ async fn waiting_requests_are_limited_globally() {
     let max = figure(&fixture, "thalweg_request_memory_max_bytes").await;
     assert!(held >= max && held <= max + 3.0 * 1_024.0, "{held} of {max} bytes are in use");
     assert!(max == ALLOWED, "{max}");
-    let mut writer = Raw::open(&fixture).await;
+    let mut writer = Connection::greeted(&fixture.address()).await;
     writer.send(&request(1, &produce(topic, Acks::All, good_batch()))).await;
     let waiting = figure(&fixture, WAITING).await;
     assert!(waiting <= 2_051.0, "{waiting} wait");

@@ -1,107 +1,28 @@
 //! Invalid bytes on a raw socket: the client gets a typed error or a closed connection, and the
 //! broker continues to serve others.
 
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
+use thalweg_harness::raw::{Connection, handshake, native_header};
 use thalweg_protocol::batch::{BatchBuilder, Compression, NO_HEADERS};
 use thalweg_protocol::codec::Chunks;
-use thalweg_protocol::frame::{decode_body, decode_response_header, request_frame};
+use thalweg_protocol::frame::{decode_response_header, request_frame};
 use thalweg_protocol::native::{
-    Acks, Api, ApiError, FetchPartition, FetchRequest, FetchTopic, HandshakeRequest,
-    HandshakeResponse, InitProducerRequest, InitProducerResponse, PREFACE, ProducePartition,
-    ProduceRequest, ProduceResponse, ProduceTopic, Purpose, Request, RequestHeader, ResponseHeader,
-    Tags,
+    Acks, Api, ApiError, FetchPartition, FetchRequest, FetchTopic, HandshakeResponse,
+    InitProducerRequest, InitProducerResponse, PREFACE, ProducePartition, ProduceRequest,
+    ProduceResponse, ProduceTopic, Purpose, Request, RequestHeader,
 };
 use thalweg_protocol::{
     ErrorCode, Isolation, LeaderEpoch, Offset, PartitionIndex, ProducerEpoch, ProducerId, Sequence,
     TimestampMs, TopicId,
 };
 use thalweg_test::internal::one_broker::{Fixture, create, numbered, publish, within};
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpStream;
-
-/// A raw connection.
-pub struct Raw {
-    pub stream: TcpStream,
-    buffer: BytesMut,
-}
-
-impl Raw {
-    pub async fn connect(fixture: &Fixture) -> Self {
-        let stream = TcpStream::connect(fixture.address()).await.unwrap();
-        Self { stream, buffer: BytesMut::new() }
-    }
-
-    pub async fn open(fixture: &Fixture) -> Self {
-        let mut raw = Self::connect(fixture).await;
-        raw.stream.write_all(&PREFACE).await.unwrap();
-        raw.send(&request(1, &handshake())).await;
-        let (header, _) = raw.answer::<HandshakeResponse>().await.unwrap();
-        assert_eq!(header.error, None);
-        raw
-    }
-
-    pub async fn send(&mut self, chunks: &Chunks) {
-        self.try_send(chunks).await.unwrap();
-    }
-
-    /// Sends a request. Fails if the broker has already closed the connection.
-    pub async fn try_send(&mut self, chunks: &Chunks) -> std::io::Result<()> {
-        for chunk in chunks {
-            self.stream.write_all(chunk).await?;
-        }
-        Ok(())
-    }
-
-    /// The next response; `None` if the broker closed the connection.
-    pub async fn answer<T: thalweg_protocol::native::Wire>(
-        &mut self,
-    ) -> Option<(ResponseHeader, Option<T>)> {
-        let frame = within(self.frame()).await?;
-        let (header, body) = decode_response_header(frame).unwrap();
-        let body = header.error.is_none().then(|| decode_body(body.in_version(0)).unwrap());
-        Some((header, body))
-    }
-
-    async fn frame(&mut self) -> Option<Bytes> {
-        loop {
-            if let Some(length) = self.buffer.first_chunk::<4>() {
-                let length = usize::try_from(u32::from_be_bytes(*length)).unwrap();
-                if self.buffer.len() >= 4 + length {
-                    let frame = self.buffer.split_to(4 + length).freeze();
-                    return Some(frame.slice(4..));
-                }
-            }
-            // Treat a reset like a close.
-            if self.stream.read_buf(&mut self.buffer).await.unwrap_or(0) == 0 {
-                return None;
-            }
-        }
-    }
-
-    /// Waits until the broker closes the connection.
-    pub async fn closed(&mut self) {
-        assert!(
-            within(self.frame()).await.is_none(),
-            "got a response instead of the end of the connection"
-        );
-    }
-}
-
-pub fn handshake() -> HandshakeRequest {
-    HandshakeRequest {
-        client_name: "raw".to_owned(),
-        client_version: "0".to_owned(),
-        purpose: Purpose::Data,
-        features: Vec::new(),
-    }
-}
 
 pub fn request<R: Request>(correlation: u32, body: &R) -> Chunks {
     request_frame(&header(R::API.number(), 0, correlation), body)
 }
 
 fn header(api: u16, version: u16, correlation: u32) -> RequestHeader {
-    RequestHeader { api, version, correlation, timeout_ms: 30_000, tags: Tags::default() }
+    RequestHeader { timeout_ms: 30_000, ..native_header(api, version, correlation) }
 }
 
 /// A fetch that waits longer than any test.
@@ -135,7 +56,7 @@ pub fn long_poll_of(
         isolation: Isolation::ReadCommitted,
     };
     // Set no client deadline, because the broker's default exceeds the wait.
-    let header = RequestHeader { timeout_ms: 0, ..header(Api::Fetch.number(), 0, correlation) };
+    let header = native_header(Api::Fetch.number(), 0, correlation);
     request_frame(&header, &fetch)
 }
 
@@ -180,8 +101,8 @@ async fn garbage_closes_only_its_connection() {
         &[0; 64],
     ];
     for opening in openings {
-        let mut raw = Raw::connect(&fixture).await;
-        raw.stream.write_all(opening).await.unwrap();
+        let mut raw = Connection::connect(&fixture.address()).await;
+        raw.write(opening).await.unwrap();
         raw.closed().await;
     }
     still_serves(&fixture).await;
@@ -190,8 +111,8 @@ async fn garbage_closes_only_its_connection() {
 #[tokio::test]
 async fn requests_before_the_handshake_are_refused() {
     let fixture = Fixture::start();
-    let mut raw = Raw::connect(&fixture).await;
-    raw.stream.write_all(&PREFACE).await.unwrap();
+    let mut raw = Connection::connect(&fixture.address()).await;
+    raw.write(&PREFACE).await.unwrap();
     raw.send(&request(9, &thalweg_protocol::native::DescribeClusterRequest {})).await;
     let (header, _) = raw.answer::<HandshakeResponse>().await.unwrap();
     assert_eq!(header.correlation, 9);
@@ -202,8 +123,8 @@ async fn requests_before_the_handshake_are_refused() {
 #[tokio::test]
 async fn unknown_requests_get_typed_errors() {
     let fixture = Fixture::start();
-    let mut raw = Raw::open(&fixture).await;
-    let body = handshake();
+    let mut raw = Connection::greeted(&fixture.address()).await;
+    let body = handshake(Purpose::Data);
     let cases = [
         (header(999, 0, 2), ErrorCode::UnsupportedVersion),
         (header(Api::Produce.number(), 77, 3), ErrorCode::UnsupportedVersion),
@@ -224,8 +145,8 @@ async fn oversized_frame_is_refused_by_its_length() {
     let fixture = Fixture::start_with(|config| {
         config.limits.frame_bytes_max = thalweg_broker::base::ByteSize::kib(64);
     });
-    let mut raw = Raw::open(&fixture).await;
-    raw.stream.write_all(&(64_u32 * 1024 + 1).to_be_bytes()).await.unwrap();
+    let mut raw = Connection::greeted(&fixture.address()).await;
+    raw.write(&(64_u32 * 1024 + 1).to_be_bytes()).await.unwrap();
     raw.closed().await;
     still_serves(&fixture).await;
 }
@@ -237,7 +158,7 @@ async fn damaged_batches_are_refused_with_a_reason() {
     create(&client, "checked", 1, &[]).await;
     let topic = client.admin().describe_topic("checked").await.unwrap().id;
     let good = good_batch();
-    let mut raw = Raw::open(&fixture).await;
+    let mut raw = Connection::greeted(&fixture.address()).await;
     let flip = |at: usize| {
         let mut bytes = good.to_vec();
         bytes[at] ^= 0xff;
@@ -278,7 +199,7 @@ pub fn good_batch() -> Bytes {
 #[tokio::test]
 async fn failed_one_way_request_closes_the_connection() {
     let fixture = Fixture::start();
-    let mut raw = Raw::open(&fixture).await;
+    let mut raw = Connection::greeted(&fixture.address()).await;
     raw.send(&request(5, &produce(TopicId::random(), Acks::None, good_batch()))).await;
     raw.closed().await;
 }
@@ -289,12 +210,12 @@ async fn answers_may_overtake_a_long_poll() {
     let client = fixture.client();
     create(&client, "polled", 1, &[]).await;
     let topic = client.admin().describe_topic("polled").await.unwrap().id;
-    let mut raw = Raw::open(&fixture).await;
+    let mut raw = Connection::greeted(&fixture.address()).await;
     raw.send(&long_poll(1, topic)).await;
     raw.send(&request(2, &produce(topic, Acks::All, good_batch()))).await;
     let mut correlations = Vec::new();
     for _ in 0..2 {
-        let frame = within(raw.frame()).await.unwrap();
+        let frame = raw.receive().await.unwrap();
         correlations.push(decode_response_header(frame).unwrap().0.correlation);
     }
     correlations.sort_unstable();
@@ -310,7 +231,7 @@ async fn idempotence_needs_acks_all() {
     publish(&producer, "strict", 0, &numbered("v", 1)).await;
     let topic = client.admin().describe_topic("strict").await.unwrap().id;
     let batch = numbered_batch(77, 0);
-    let mut raw = Raw::open(&fixture).await;
+    let mut raw = Connection::greeted(&fixture.address()).await;
     raw.send(&request(3, &produce(topic, Acks::Leader, batch))).await;
     let (_, answer) = raw.answer::<ProduceResponse>().await.unwrap();
     let error = answer.unwrap().topics[0].partitions[0].error.clone().unwrap();
@@ -319,10 +240,10 @@ async fn idempotence_needs_acks_all() {
 }
 
 /// Creates a topic, opens a connection, and gets a producer id there.
-async fn topic_and_producer(fixture: &Fixture) -> (TopicId, Raw, i64) {
+async fn topic_and_producer(fixture: &Fixture) -> (TopicId, Connection, i64) {
     create(&fixture.client(), "events", 1, &[]).await;
     let topic = fixture.client().admin().describe_topic("events").await.unwrap().id;
-    let mut raw = Raw::open(fixture).await;
+    let mut raw = Connection::greeted(&fixture.address()).await;
     raw.send(&init_producer(2, -1, -1)).await;
     let (_, given) = raw.answer::<InitProducerResponse>().await.unwrap();
     (topic, raw, given.unwrap().producer.get())
@@ -388,7 +309,7 @@ async fn old_repetition_is_a_duplicate() {
 #[tokio::test]
 async fn processes_with_same_identity_get_different_ones() {
     let fixture = Fixture::start();
-    let mut raw = Raw::open(&fixture).await;
+    let mut raw = Connection::greeted(&fixture.address()).await;
     let mut seen = std::collections::BTreeSet::new();
     let mut producer = -1;
     let mut epoch = -1;

@@ -1,26 +1,26 @@
 //! Connections of brokers: requests that clients may not use, and separate connection limits.
 
 use bytes::Bytes;
+use thalweg_harness::raw::{Connection, handshake};
 use thalweg_protocol::ErrorCode;
 use thalweg_protocol::native::{
-    ClusterCallRequest, ClusterCallResponse, HandshakeRequest, HandshakeResponse, MetadataRequest,
-    MetadataResponse, PREFACE, ProbeRequest, ProbeResponse, Purpose,
+    ClusterCallRequest, ClusterCallResponse, HandshakeResponse, MetadataRequest, MetadataResponse,
+    PREFACE, ProbeRequest, ProbeResponse, Purpose,
 };
 use thalweg_test::internal::one_broker::Fixture;
-use tokio::io::AsyncWriteExt;
 
-use crate::one_broker::bad_input::{Raw, handshake, request};
+use crate::one_broker::bad_input::request;
 
 /// Sends the handshake of a broker, and returns the response.
-async fn greet(raw: &mut Raw) -> HandshakeResponse {
-    raw.stream.write_all(&PREFACE).await.unwrap();
-    let request = request(1, &HandshakeRequest { purpose: Purpose::Broker, ..handshake() });
+async fn greet(raw: &mut Connection) -> HandshakeResponse {
+    raw.write(&PREFACE).await.unwrap();
+    let request = request(1, &handshake(Purpose::Broker));
     raw.send(&request).await;
     raw.answer().await.unwrap().1.unwrap()
 }
 
 /// The random number of the broker's current start.
-async fn probe(raw: &mut Raw) -> u64 {
+async fn probe(raw: &mut Connection) -> u64 {
     raw.send(&request(2, &ProbeRequest {})).await;
     raw.answer::<ProbeResponse>().await.unwrap().1.unwrap().incarnation
 }
@@ -28,13 +28,13 @@ async fn probe(raw: &mut Raw) -> u64 {
 #[tokio::test]
 async fn probe_detects_a_restarted_broker() {
     let mut fixture = Fixture::start();
-    let mut raw = Raw::connect(&fixture).await;
+    let mut raw = Connection::connect(&fixture.address()).await;
     assert_eq!(greet(&mut raw).await.mechanisms, ["cluster-loopback"]);
     let incarnation = probe(&mut raw).await;
     assert_eq!(probe(&mut raw).await, incarnation);
     assert!(fixture.stop());
     fixture.restart_with(|_| {});
-    let mut raw = Raw::connect(&fixture).await;
+    let mut raw = Connection::connect(&fixture.address()).await;
     greet(&mut raw).await;
     assert_ne!(probe(&mut raw).await, incarnation);
 }
@@ -44,13 +44,13 @@ async fn broker_connections_have_their_own_limit() {
     let fixture = Fixture::start_with(|config| config.limits.connections_per_address_max = 1);
     let mut brokers = Vec::new();
     for _ in 0..3 {
-        let mut raw = Raw::connect(&fixture).await;
+        let mut raw = Connection::connect(&fixture.address()).await;
         greet(&mut raw).await;
         brokers.push(raw);
     }
-    let _client = Raw::open(&fixture).await;
-    Raw::connect(&fixture).await.closed().await;
-    let mut broker = Raw::connect(&fixture).await;
+    let _client = Connection::greeted(&fixture.address()).await;
+    Connection::connect(&fixture.address()).await.closed().await;
+    let mut broker = Connection::connect(&fixture.address()).await;
     greet(&mut broker).await;
     probe(&mut broker).await;
 }
@@ -58,7 +58,7 @@ async fn broker_connections_have_their_own_limit() {
 #[tokio::test]
 async fn clients_cannot_send_requests_of_brokers() {
     let fixture = Fixture::start();
-    let mut client = Raw::open(&fixture).await;
+    let mut client = Connection::greeted(&fixture.address()).await;
     client.send(&request(2, &ClusterCallRequest { body: Bytes::new() })).await;
     let (header, _) = client.answer::<ClusterCallResponse>().await.unwrap();
     assert_eq!(header.error.unwrap().code, ErrorCode::NotAuthorized);
@@ -70,7 +70,7 @@ async fn clients_cannot_send_requests_of_brokers() {
 #[tokio::test]
 async fn broker_must_authenticate_first() {
     let fixture = Fixture::start();
-    let mut raw = Raw::connect(&fixture).await;
+    let mut raw = Connection::connect(&fixture.address()).await;
     greet(&mut raw).await;
     raw.send(&request(2, &MetadataRequest { names: None, ids: Vec::new() })).await;
     let (header, _) = raw.answer::<MetadataResponse>().await.unwrap();
@@ -88,6 +88,6 @@ async fn start_needs_the_configured_secret() {
     assert!(refused.unwrap().to_string().contains("cluster_secret_file"));
     std::fs::write(&secret, "a secret of sixteen bytes and more\n").unwrap();
     fixture.restart_with(|config| config.cluster_secret_file = Some(secret));
-    let mut raw = Raw::connect(&fixture).await;
+    let mut raw = Connection::connect(&fixture.address()).await;
     assert_eq!(greet(&mut raw).await.mechanisms, ["cluster-secret"]);
 }

@@ -3,12 +3,13 @@
 
 use bytes::Bytes;
 use futures_util::stream::{FuturesUnordered, StreamExt};
+use thalweg_harness::raw::Connection;
 use thalweg_protocol::batch::{BatchBuilder, Compression};
 use thalweg_protocol::native::{Acks, ProduceResponse};
 use thalweg_protocol::{ErrorCode, ProducerEpoch, ProducerId, Sequence, TimestampMs, TopicId};
 use thalweg_test::internal::one_broker::{Fixture, create, within};
 
-use crate::one_broker::bad_input::{Raw, good_batch, produce, request};
+use crate::one_broker::bad_input::{good_batch, produce, request};
 
 /// A batch with one record of this size, mostly zeros, so that it compresses to about a hundredth.
 fn zeros(bytes: usize) -> Bytes {
@@ -30,7 +31,7 @@ async fn topic(fixture: &Fixture, name: &str) -> TopicId {
 async fn large_batch_keeps_its_order() {
     let fixture = Fixture::start();
     let topic = topic(&fixture, "large").await;
-    let mut raw = Raw::open(&fixture).await;
+    let mut raw = Connection::greeted(&fixture.address()).await;
     for round in 0..3 {
         raw.send(&request(1, &produce(topic, Acks::All, zeros(20 << 20)))).await;
         raw.send(&request(2, &produce(topic, Acks::All, good_batch()))).await;
@@ -49,7 +50,7 @@ async fn large_batch_keeps_its_order() {
 async fn large_batches_with_acks_none() {
     let fixture = Fixture::start();
     let topic = topic(&fixture, "silent").await;
-    let mut raw = Raw::open(&fixture).await;
+    let mut raw = Connection::greeted(&fixture.address()).await;
     raw.send(&request(1, &produce(topic, Acks::None, zeros(20 << 20)))).await;
     raw.send(&request(2, &produce(topic, Acks::All, good_batch()))).await;
     let (_, answer) = raw.answer::<ProduceResponse>().await.unwrap();
@@ -63,7 +64,7 @@ async fn large_batches_with_acks_none() {
 async fn decompression_bomb_is_refused() {
     let fixture = Fixture::start();
     let topic = topic(&fixture, "bombed").await;
-    let mut raw = Raw::open(&fixture).await;
+    let mut raw = Connection::greeted(&fixture.address()).await;
     raw.send(&request(1, &produce(topic, Acks::All, zeros(40 << 20)))).await;
     let (_, answer) = raw.answer::<ProduceResponse>().await.unwrap();
     let error = answer.unwrap().topics[0].partitions[0].error.clone().unwrap();
@@ -81,18 +82,18 @@ async fn too_many_large_batches_at_once_are_refused() {
     let bomb = zeros(30 << 20);
     let mut attackers = Vec::new();
     for _ in 0..320 {
-        attackers.push(Raw::open(&fixture).await);
+        attackers.push(Connection::greeted(&fixture.address()).await);
     }
     // Send them after opening all connections, so that the checking thread cannot keep up.
     for raw in &mut attackers {
         raw.send(&request(1, &produce(topic, Acks::All, bomb.clone()))).await;
     }
-    let mut small = Raw::open(&fixture).await;
+    let mut small = Connection::greeted(&fixture.address()).await;
     small.send(&request(2, &produce(topic, Acks::All, good_batch()))).await;
     let (_, answer) = small.answer::<ProduceResponse>().await.unwrap();
     assert_eq!(answer.unwrap().topics[0].partitions[0].error, None);
     // Any of them may be refused, because their order of arrival is undefined.
-    let answers = attackers.iter_mut().map(Raw::answer::<ProduceResponse>);
+    let answers = attackers.iter_mut().map(Connection::answer::<ProduceResponse>);
     let mut answers: FuturesUnordered<_> = answers.collect();
     let refused = async {
         loop {

@@ -1,29 +1,22 @@
 //! Limits on connections, deadlines, slow readers, and health checks.
 
 use thalweg_broker::base::Millis;
+use thalweg_harness::raw::{Connection, greeting};
 use thalweg_test::internal::one_broker::{Fixture, create, within};
-use tokio::io::AsyncWriteExt;
-
-use crate::one_broker::bad_input::Raw;
 
 #[tokio::test]
 async fn excess_connections_are_closed_immediately() {
     let fixture = Fixture::start_with(|config| config.limits.connections_per_address_max = 2);
-    let first = Raw::open(&fixture).await;
-    let _second = Raw::open(&fixture).await;
-    Raw::connect(&fixture).await.closed().await;
+    let first = Connection::greeted(&fixture.address()).await;
+    let _second = Connection::greeted(&fixture.address()).await;
+    Connection::connect(&fixture.address()).await.closed().await;
     drop(first);
     // The slot is free as soon as the broker has noticed the end of the first connection.
     within(async {
         loop {
-            let mut raw = Raw::connect(&fixture).await;
+            let mut raw = Connection::connect(&fixture.address()).await;
             // Until then the broker closes the new connection at any point.
-            let greeted = raw.stream.write_all(&thalweg_protocol::native::PREFACE).await;
-            let handshake = crate::one_broker::bad_input::request(
-                1,
-                &crate::one_broker::bad_input::handshake(),
-            );
-            if greeted.is_ok() && raw.try_send(&handshake).await.is_ok() {
+            if raw.write(&greeting()).await.is_ok() {
                 let answer = raw.answer::<thalweg_protocol::native::HandshakeResponse>().await;
                 if answer.is_some() {
                     return;
@@ -37,10 +30,10 @@ async fn excess_connections_are_closed_immediately() {
 #[tokio::test]
 async fn connection_without_a_handshake_is_closed() {
     let fixture = Fixture::start_with(|config| config.limits.handshake_ms_max = Millis::new(50));
-    let mut silent = Raw::connect(&fixture).await;
+    let mut silent = Connection::connect(&fixture.address()).await;
     silent.closed().await;
-    let mut slow = Raw::connect(&fixture).await;
-    slow.stream.write_all(b"THL").await.unwrap();
+    let mut slow = Connection::connect(&fixture.address()).await;
+    slow.write(b"THL").await.unwrap();
     slow.closed().await;
 }
 
@@ -48,7 +41,7 @@ async fn connection_without_a_handshake_is_closed() {
 async fn idle_connection_is_closed() {
     let fixture =
         Fixture::start_with(|config| config.limits.connection_idle_ms_max = Millis::new(50));
-    Raw::open(&fixture).await.closed().await;
+    Connection::greeted(&fixture.address()).await.closed().await;
 }
 
 #[tokio::test]
@@ -69,9 +62,9 @@ async fn stalled_frame_releases_its_memory() {
     });
     let client = fixture.client();
     create(&client, "shared", 1, &[]).await;
-    let mut staller = Raw::open(&fixture).await;
-    staller.stream.write_all(&(1_u32 << 20).to_be_bytes()).await.unwrap();
-    staller.stream.write_all(&[0; 10]).await.unwrap();
+    let mut staller = Connection::greeted(&fixture.address()).await;
+    staller.write(&(1_u32 << 20).to_be_bytes()).await.unwrap();
+    staller.write(&[0; 10]).await.unwrap();
     // A request above the size that needs no reservation requires memory that the stalled client
     // holds.
     let producer = client.producer().build().await.unwrap();

@@ -7,12 +7,12 @@ use std::process::{Command, Stdio};
 
 use thalweg_broker::base::ByteSize;
 use thalweg_client::Offset;
+use thalweg_harness::raw::{Connection, greeting};
 use thalweg_harness::until_async;
-use thalweg_protocol::native::PREFACE;
 use thalweg_test::internal::one_broker::{Fixture, create, numbered, publish, read};
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::io::AsyncReadExt;
 
-use crate::one_broker::bad_input::{Raw, handshake, long_poll, request};
+use crate::one_broker::bad_input::long_poll;
 
 /// The response of `/metrics`.
 pub struct Shown(String);
@@ -196,13 +196,10 @@ async fn promtool_accepts_the_metrics() {
 #[tokio::test]
 async fn bytes_and_connections_are_counted_exactly() {
     let fixture = Fixture::start();
-    let mut raw = Raw::connect(&fixture).await;
+    let mut raw = Connection::connect(&fixture.address()).await;
     Shown::once(&fixture, "thalweg_connections_in_handshake", 1.0).await;
-    let mut sent = PREFACE.to_vec();
-    for chunk in request(1, &handshake()) {
-        sent.extend_from_slice(&chunk);
-    }
-    raw.stream.write_all(&sent).await.unwrap();
+    let sent = greeting();
+    raw.write(&sent).await.unwrap();
     let mut length = [0; 4];
     raw.stream.read_exact(&mut length).await.unwrap();
     let mut answer = vec![0; usize::try_from(u32::from_be_bytes(length)).unwrap()];
@@ -217,8 +214,8 @@ async fn bytes_and_connections_are_counted_exactly() {
     ]);
 
     // A client that uses another protocol.
-    let mut stranger = Raw::connect(&fixture).await;
-    stranger.stream.write_all(&[0; 64]).await.unwrap();
+    let mut stranger = Connection::connect(&fixture.address()).await;
+    stranger.write(&[0; 64]).await.unwrap();
     stranger.closed().await;
     let shown = Shown::once(&fixture, "thalweg_connections", 1.0).await;
     shown.all(&[
@@ -244,7 +241,7 @@ async fn in_flight_requests_end_with_the_connection() {
     create(&client, "quiet", 1, &[]).await;
     let topic = client.admin().describe_topic("quiet").await.unwrap().id;
     drop(client);
-    let mut raw = Raw::open(&fixture).await;
+    let mut raw = Connection::greeted(&fixture.address()).await;
     raw.send(&long_poll(7, topic)).await;
     let waiting = "thalweg_requests_waiting{door=\"native\",request=\"fetch\"}";
     let shown = Shown::once(&fixture, waiting, 1.0).await;
@@ -275,8 +272,8 @@ async fn counters_of_alerts_begin_at_zero() {
 #[tokio::test]
 async fn refused_connections_are_counted_by_reason() {
     let fixture = Fixture::start_with(|config| config.limits.connections_per_address_max = 1);
-    let _first = Raw::open(&fixture).await;
-    Raw::connect(&fixture).await.closed().await;
+    let _first = Connection::greeted(&fixture.address()).await;
+    Connection::connect(&fixture.address()).await.closed().await;
     let shown = Shown::once(&fixture, "thalweg_connections", 1.0).await;
     shown.all(&[
         ("thalweg_connections_accepted_total", 2.0),

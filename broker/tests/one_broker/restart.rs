@@ -1,12 +1,13 @@
 //! Clean restarts, and those that look like a crash.
 
 use thalweg_client::{NewTopic, Record};
+use thalweg_harness::raw::Connection;
 use thalweg_harness::{get, until_async};
 use thalweg_test::internal::one_broker::{
     Fixture, create, numbered, publish, read, values, within,
 };
 
-use crate::one_broker::bad_input::{Raw, long_poll, request};
+use crate::one_broker::bad_input::{long_poll, request};
 
 #[tokio::test]
 async fn clean_restart_keeps_everything() {
@@ -132,7 +133,7 @@ async fn long_poll_does_not_delay_shutdown() {
     });
     create(&fixture.client(), "quiet", 1, &[]).await;
     let topic = fixture.client().admin().describe_topic("quiet").await.unwrap().id;
-    let mut raw = Raw::open(&fixture).await;
+    let mut raw = Connection::greeted(&fixture.address()).await;
     raw.send(&long_poll(1, topic)).await;
     // Requests start in order, so the poll is waiting when this one is answered.
     raw.send(&request(2, &thalweg_protocol::native::DescribeClusterRequest {})).await;
@@ -145,10 +146,10 @@ async fn long_poll_does_not_delay_shutdown() {
 }
 
 /// A client that does not read its responses, so that the broker holds one in memory.
-async fn stuck_client(fixture: &Fixture) -> Raw {
+async fn stuck_client(fixture: &Fixture) -> Connection {
     let names = Some(vec!["told".to_owned(); 50]);
     let asked = request(1, &thalweg_protocol::native::DescribeTopicsRequest { names });
-    let mut stuck = Raw::open(fixture).await;
+    let mut stuck = Connection::greeted(&fixture.address()).await;
     within(async {
         while fixture.get("/metrics").await.1.contains("\nthalweg_answer_memory_bytes 0\n") {
             stuck.send(&asked).await;

@@ -1,13 +1,14 @@
 //! A fetch that waits skips idle partitions, and still returns the records of all partitions that
 //! have changed.
 
+use thalweg_harness::raw::Connection;
 use thalweg_protocol::batch::BatchReader;
 use thalweg_protocol::native::{
     DescribeClusterRequest, DescribeClusterResponse, FetchResponse, FetchedPartition,
 };
 use thalweg_test::internal::one_broker::{Fixture, create, publish};
 
-use crate::one_broker::bad_input::{Raw, long_poll_of, request};
+use crate::one_broker::bad_input::{long_poll_of, request};
 
 #[tokio::test]
 async fn records_of_several_wake_ups_add_up() {
@@ -16,7 +17,7 @@ async fn records_of_several_wake_ups_add_up() {
     create(&client, "events", 4, &[]).await;
     let topic = client.admin().describe_topic("events").await.unwrap().id;
     let producer = client.producer().build().await.unwrap();
-    let mut raw = Raw::open(&fixture).await;
+    let mut raw = Connection::greeted(&fixture.address()).await;
     raw.send(&long_poll_of(1, topic, 4, 4_000)).await;
     // Requests start in order, so the fetch is waiting when this request is answered.
     raw.send(&request(2, &DescribeClusterRequest {})).await;

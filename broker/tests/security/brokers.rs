@@ -12,21 +12,19 @@ use thalweg_broker::base::Millis;
 use thalweg_broker::config::{AccessMode, Address, BrokerConfig, TlsMode};
 use thalweg_broker::{RecoverError, StoppedBroker};
 use thalweg_client::NewTopic;
+use thalweg_harness::raw::{Connection, handshake, kafka_frame, native_frame};
 use thalweg_harness::{Log, until, until_async, within};
 use thalweg_protocol::ErrorCode;
 use thalweg_protocol::kafka::sasl_authenticate::SaslAuthenticateRequest;
 use thalweg_protocol::kafka::sasl_handshake::SaslHandshakeRequest;
-use thalweg_protocol::native::{
-    AuthenticateRequest, HandshakeRequest, PREFACE, ProbeRequest, Purpose,
-};
+use thalweg_protocol::native::{AuthenticateRequest, PREFACE, ProbeRequest, Purpose};
 use thalweg_test::internal::cluster::{Cluster, in_sync, read_values, start, voters_until};
 use thalweg_test::internal::security::ADMIN_PASSWORD;
 use thalweg_tls::issuing::{Authority, always};
 use tokio::io::AsyncWriteExt;
 use tokio::net::{TcpSocket, TcpStream};
 
-use crate::security::caller::{Caller, kafka_frame, native_frame};
-use crate::security::sockets::{HOST, Keys, Raw};
+use crate::security::sockets::{HOST, Keys, connect_tls};
 
 const OLD: &str = "the old secret of the test";
 const NEW: &str = "the new secret of the test";
@@ -34,7 +32,7 @@ const NEW: &str = "the new secret of the test";
 /// Authenticates as a joining broker that expects the broker `expected`. An empty secret stands for
 /// none.
 async fn authenticate(
-    raw: &mut Raw,
+    raw: &mut Connection,
     secret: &str,
     expected: i32,
     binding: &[u8],
@@ -42,7 +40,7 @@ async fn authenticate(
     let mechanism = if secret.is_empty() { "cluster-loopback" } else { "cluster-secret" };
     let mut round = async |token: Bytes| {
         let request = AuthenticateRequest { mechanism: mechanism.to_owned(), token };
-        raw.call(&request).await.unwrap().map(|response| response.token).map_err(|error| error.code)
+        raw.native(&request).await.map(|response| response.token).map_err(|error| error.code)
     };
     let hello =
         [&[0; 16][..], &[0xff; 4], &[7; 8], &[0; 4], &expected.to_be_bytes(), &[9; 16]].concat();
@@ -57,7 +55,7 @@ async fn authenticate(
 }
 
 async fn call_in_plain(at: &Address, secret: &str, expected: i32) -> Result<(), ErrorCode> {
-    let mut raw = Raw::plain(at).await;
+    let mut raw = Connection::connect(&at.to_string()).await;
     raw.handshake(Purpose::Broker).await.unwrap().unwrap();
     authenticate(&mut raw, secret, expected, &[]).await
 }
@@ -125,7 +123,7 @@ async fn proof_for_another_broker_is_refused() {
 async fn search_for_another_broker_causes_no_warning() {
     let log = Log::of_process();
     let cluster = Cluster::start(1);
-    let mut raw = Raw::plain(&cluster.address(1)).await;
+    let mut raw = Connection::connect(&cluster.address(1).to_string()).await;
     raw.handshake(Purpose::Broker).await.unwrap().unwrap();
     let name = raw.name();
     authenticate(&mut raw, "", 2, &[]).await.unwrap_err();
@@ -140,7 +138,7 @@ async fn proof_over_tls_fits_one_connection_and_purpose() {
     let config = with_secrets(&keys, cluster.config(1), NEW, None);
     cluster.start_with(1, keys.secure(config, TlsMode::Required));
     let call = async |binding: fn([u8; 32]) -> Vec<u8>| {
-        let mut raw = Raw::tls(&cluster.address(1), &keys.ca, None).await.unwrap();
+        let mut raw = connect_tls(&cluster.address(1), &keys.ca, None).await.unwrap();
         raw.handshake(Purpose::Broker).await.unwrap().unwrap();
         let binding = binding(raw.stream.channel_binding().unwrap());
         authenticate(&mut raw, NEW, 1, &binding).await
@@ -159,14 +157,14 @@ async fn connections_of_one_host_do_not_evict_a_broker() {
     config.limits.handshakes_max = 4;
     cluster.start_with(1, config);
     let at = cluster.address(1);
-    let mut broker = Raw::plain(&at).await;
+    let mut broker = Connection::connect(&at.to_string()).await;
     let mut silent = Vec::new();
     for _ in 0..8 {
         silent.push(connect_as_stranger(&at).await);
     }
     assert_eq!(within(silent[0].peek(&mut [0])).await.unwrap(), 0, "the oldest is evicted");
     broker.handshake(Purpose::Broker).await.unwrap().unwrap();
-    broker.call(&ProbeRequest {}).await.unwrap().unwrap();
+    broker.native(&ProbeRequest {}).await.unwrap();
 }
 
 /// The first bytes of connections that never log in: silence, the start of TLS, a wrong password,
@@ -175,9 +173,7 @@ fn fruitless_openings() -> [Vec<u8>; 4] {
     let mechanism = kafka_frame(1, &SaslHandshakeRequest { mechanism: "PLAIN".to_owned() });
     let auth_bytes = "\0admin\0a wrong password".to_owned().into();
     let password = kafka_frame(1, &SaslAuthenticateRequest { auth_bytes });
-    let (client_name, client_version, features) = Default::default();
-    let claim =
-        HandshakeRequest { client_name, client_version, purpose: Purpose::Broker, features };
+    let claim = handshake(Purpose::Broker);
     [
         Vec::new(),
         vec![0x16, 3, 3, 1, 0],
@@ -221,7 +217,7 @@ async fn flood_from_one_host_keeps_out_no_user_and_no_broker() {
             drop(socket.write_all(&openings[round % openings.len()]).await);
             flood.push(socket);
         }
-        Caller::of_kafka(&at.to_string(), "admin", ADMIN_PASSWORD).await;
+        Connection::kafka_login(&at.to_string(), "admin", ADMIN_PASSWORD).await;
         assert!(cluster.image(1).brokers().all(|broker| !broker.fenced), "round {round}");
         if round == 23 {
             start_broker(&mut cluster, 3);
@@ -352,7 +348,7 @@ async fn brokers_follow_a_change_of_the_ca() {
     keys.write("ca.pem", &next.pem().certificate);
     keys.install(&next.issue_broker(&[HOST], always()).unwrap());
     let at = cluster.address(1);
-    until_async("the new CA", async || Raw::tls(&at, &next, None).await.map(drop)).await;
+    until_async("the new CA", async || connect_tls(&at, &next, None).await.map(drop)).await;
     cluster.start_with(2, with_tls(&keys, cluster.config(2), TlsMode::Required));
     replicate(&cluster).await;
 }

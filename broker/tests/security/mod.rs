@@ -5,7 +5,6 @@
 
 mod access;
 mod brokers;
-mod caller;
 mod login;
 mod quotas;
 mod renewals;

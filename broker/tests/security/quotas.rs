@@ -12,6 +12,7 @@ use bytes::Bytes;
 use thalweg_broker::base::{ByteSize, Millis};
 use thalweg_broker::config::{AccessMode, TlsMode};
 use thalweg_client::{Client, NewTopic, Record, StartAt};
+use thalweg_harness::raw::{Connection, kafka_frame, native_frame};
 use thalweg_harness::within;
 use thalweg_protocol::access::{
     Acl, Operation, Pattern, Quota, QuotaEntity, QuotaKey, QuotaName, QuotaValue, ResourceKind,
@@ -31,8 +32,6 @@ use thalweg_protocol::{
 use thalweg_storage::fs::sim::SimDisk;
 use thalweg_test::internal::security::{ADMIN_PASSWORD, Secured};
 use tokio::time::Instant;
-
-use crate::security::caller::{Caller, kafka_frame, native_frame};
 
 const TOPIC: &str = "events";
 const USER: &str = "ann";
@@ -55,8 +54,8 @@ struct Limited {
 }
 
 /// A connection that produces to the topic and fetches from it.
-struct Connection {
-    caller: Caller,
+struct Session {
+    caller: Connection,
     protocol: Protocol,
     topic: TopicId,
 }
@@ -89,7 +88,8 @@ impl Limited {
     }
 
     async fn alter(&self, change: AccessChange) {
-        let mut admin = Caller::of_native(&self.secured.address(), "admin", ADMIN_PASSWORD).await;
+        let mut admin =
+            Connection::native_login(&self.secured.address(), "admin", ADMIN_PASSWORD).await;
         admin
             .native(&AlterAccessRequest { changes: vec![change], validate_only: false })
             .await
@@ -103,21 +103,21 @@ impl Limited {
             .await;
     }
 
-    async fn connect(&self, protocol: Protocol) -> Connection {
+    async fn connect(&self, protocol: Protocol) -> Session {
         self.connect_as(protocol, USER, PASSWORD).await
     }
 
-    async fn connect_as(&self, protocol: Protocol, user: &str, password: &str) -> Connection {
+    async fn connect_as(&self, protocol: Protocol, user: &str, password: &str) -> Session {
         let address = self.secured.address();
         let caller = match protocol {
-            Protocol::Native => Caller::of_native(&address, user, password).await,
-            Protocol::Kafka => Caller::of_kafka(&address, user, password).await,
+            Protocol::Native => Connection::native_login(&address, user, password).await,
+            Protocol::Kafka => Connection::kafka_login(&address, user, password).await,
         };
-        Connection { caller, protocol, topic: self.topic }
+        Session { caller, protocol, topic: self.topic }
     }
 }
 
-impl Connection {
+impl Session {
     fn produce_frame(&self, value_bytes: usize) -> Chunks {
         let mut builder = BatchBuilder::new(Compression::None, 1 << 20);
         let value = vec![7; value_bytes];
@@ -339,7 +339,7 @@ async fn queued_appends_count_as_handling_time() {
     limited.limit(QuotaKey::RequestPercentage, 1.0).await;
     let was_delayed = delay_writes(&disk);
     let frame = connection.produce_frame(10);
-    connection.caller.send_together(&[&frame, &frame]).await;
+    connection.caller.send(&[frame.clone(), frame].concat()).await;
     // On a slow machine the second request waits for the end of a pause.
     assert_eq!(connection.produced().await.0, 1);
     disk.clear_hook();
@@ -367,7 +367,7 @@ async fn stored_quota_does_not_apply_in_open_mode() {
     limited.secured.stop();
     limited.secured.config.access.mode = Some(AccessMode::Open);
     limited.secured.start().unwrap();
-    let mut caller = Caller::connect(&limited.secured.address()).await;
+    let mut caller = Connection::connect(&limited.secured.address()).await;
     assert_eq!(caller.kafka(9, &MetadataRequest::default()).await.throttle_time_ms, 0);
 }
 

@@ -10,7 +10,7 @@ use thalweg_test::internal::security::Secured;
 use thalweg_tls::KeyFile;
 use thalweg_tls::issuing::{Authority, always};
 
-use crate::security::sockets::{HOST, Raw};
+use crate::security::sockets::{HOST, connect_tls};
 
 /// A CA that other CAs can certify.
 struct Ca {
@@ -64,7 +64,7 @@ fn address(secured: &Secured) -> Address {
 }
 
 async fn is_trusted(secured: &Secured, ca: &Ca) -> bool {
-    Raw::tls(&address(secured), &ca.authority, None).await.is_ok()
+    connect_tls(&address(secured), &ca.authority, None).await.is_ok()
 }
 
 /// Waits until the reload of `resource` is refused for `cause`.
@@ -172,13 +172,13 @@ async fn refused_certificate_delays_no_revocation() {
     secured.start().unwrap();
     let ca = &secured.authority;
     let bob = ca.issue_client("bob", always()).unwrap();
-    let mut raw = Raw::tls(&address(&secured), ca, Some(&bob)).await.unwrap();
+    let mut raw = connect_tls(&address(&secured), ca, Some(&bob)).await.unwrap();
     raw.handshake(Purpose::Control).await.unwrap().unwrap();
     secured.write("broker.pem", &Ca::new("foreign").leaf(HOST));
     refused(&secured, &secured.address(), "CN=foreign").await;
     secured
         .write("crl.pem", &ca.revoke(&[bob.identity().unwrap().certificate()], always()).unwrap());
-    raw.receive().await.unwrap_err();
+    raw.closed().await;
 }
 
 #[tokio::test]

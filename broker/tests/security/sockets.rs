@@ -1,21 +1,15 @@
-//! Key files in a temporary folder, and connections that show every byte and every error of TLS.
+//! Key files in a temporary folder, and connections that show every error of TLS.
 
 use std::io;
 use std::path::PathBuf;
+use std::sync::Arc;
 
-use bytes::Bytes;
 use tempfile::TempDir;
 use thalweg_broker::base::Millis;
 use thalweg_broker::config::{Address, BrokerConfig, TlsMode};
-use thalweg_harness::within;
-use thalweg_protocol::frame::{FrameReader, decode_body, decode_response_header, request_frame};
-use thalweg_protocol::native::{
-    ApiError, HandshakeRequest, HandshakeResponse, PREFACE, Purpose, Request, RequestHeader, Tags,
-};
+use thalweg_harness::raw::Connection;
 use thalweg_tls::issuing::{Authority, Pem, always};
-use thalweg_tls::{Cause, HandshakeError, Stream, client_config, server_name};
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpStream;
+use thalweg_tls::{Cause, ClientConfig, HandshakeError, client_config};
 
 pub const HOST: &str = "127.0.0.1";
 
@@ -60,77 +54,19 @@ impl Keys {
     }
 }
 
-/// One connection, before its first request.
-pub struct Raw {
-    pub stream: Stream,
-    frames: FrameReader,
+/// Trusts only `ca`.
+pub async fn connect_tls(
+    address: &Address,
+    ca: &Authority,
+    own: Option<&Pem>,
+) -> Result<Connection, Cause> {
+    Connection::tls(&format!("{HOST}:{}", address.port), tls_config(ca, own)).await.map_err(cause)
 }
 
-impl Raw {
-    pub async fn plain(address: &Address) -> Self {
-        Self::of(Stream::plain(TcpStream::connect((HOST, address.port)).await.unwrap()))
-    }
-
-    /// Trusts only `ca`.
-    pub async fn tls(address: &Address, ca: &Authority, own: Option<&Pem>) -> Result<Self, Cause> {
-        let socket = TcpStream::connect((HOST, address.port)).await.unwrap();
-        let config = client_config(&ca.trust(), own.map(|it| it.identity().unwrap()).as_ref());
-        let stream = within(Stream::connect(socket, config, server_name(HOST).unwrap())).await;
-        stream.map(Self::of).map_err(cause)
-    }
-
-    fn of(stream: Stream) -> Self {
-        Self { stream, frames: FrameReader::new(64 << 20) }
-    }
-
-    /// The address by which the broker's log names this connection.
-    pub fn name(&self) -> String {
-        self.stream.socket().local_addr().unwrap().to_string()
-    }
-
-    pub async fn send(&mut self, bytes: &[u8]) -> io::Result<()> {
-        self.stream.write_all(bytes).await?;
-        self.stream.flush().await
-    }
-
-    /// The next frame, without its length.
-    pub async fn receive(&mut self) -> io::Result<Bytes> {
-        loop {
-            if let Some(frame) = self.frames.next_frame().unwrap() {
-                return Ok(frame);
-            }
-            if within(self.stream.read_buf(self.frames.buffer())).await? == 0 {
-                return Err(io::ErrorKind::UnexpectedEof.into());
-            }
-        }
-    }
-
-    /// Sends a native request. The outer error is one of the connection.
-    pub async fn call<R: Request>(
-        &mut self,
-        request: &R,
-    ) -> Result<Result<R::Response, ApiError>, Cause> {
-        let api = R::API.number();
-        let version = R::API.range().version_max;
-        let header =
-            RequestHeader { api, version, correlation: 1, timeout_ms: 0, tags: Tags::default() };
-        self.send(&request_frame(&header, request).concat()).await.map_err(cause)?;
-        let (header, body) = decode_response_header(self.receive().await.map_err(cause)?).unwrap();
-        Ok(header.error.map_or_else(|| Ok(decode_body(body.in_version(version)).unwrap()), Err))
-    }
-
-    pub async fn handshake(
-        &mut self,
-        purpose: Purpose,
-    ) -> Result<Result<HandshakeResponse, ApiError>, Cause> {
-        self.send(&PREFACE).await.map_err(cause)?;
-        let client_name = "raw".to_owned();
-        let client_version = String::new();
-        self.call(&HandshakeRequest { client_name, client_version, purpose, features: Vec::new() })
-            .await
-    }
+pub fn tls_config(ca: &Authority, own: Option<&Pem>) -> Arc<ClientConfig> {
+    client_config(&ca.trust(), own.map(|pem| pem.identity().unwrap()).as_ref())
 }
 
-fn cause(error: io::Error) -> Cause {
+pub fn cause(error: io::Error) -> Cause {
     HandshakeError::from(error).cause()
 }

@@ -6,6 +6,8 @@ use std::time::{Duration, UNIX_EPOCH};
 use thalweg_broker::base::{Clock, SystemClock};
 use thalweg_broker::config::{Address, BrokerConfig, TlsMode};
 use thalweg_client::NewTopic;
+use thalweg_harness::http::Http;
+use thalweg_harness::raw::Connection;
 use thalweg_harness::{Log, until, until_async, within};
 use thalweg_protocol::kafka::api_versions::ApiVersionsRequest;
 use thalweg_protocol::kafka::fetch::{FetchPartition, FetchRequest, FetchTopic};
@@ -18,7 +20,7 @@ use thalweg_tls::issuing::{Authority, Pem, always};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 
-use crate::security::sockets::{HOST, Keys, Raw};
+use crate::security::sockets::{HOST, Keys, cause, connect_tls, tls_config};
 
 /// Starts one broker, and returns it with its address.
 fn broker(change: impl FnOnce(BrokerConfig) -> BrokerConfig) -> (Cluster, Address) {
@@ -29,14 +31,14 @@ fn broker(change: impl FnOnce(BrokerConfig) -> BrokerConfig) -> (Cluster, Addres
 }
 
 /// Opens a native connection with TLS, up to the response to its handshake.
-async fn open(at: &Address, ca: &Authority, own: Option<&Pem>) -> Result<Raw, Cause> {
-    let mut raw = Raw::tls(at, ca, own).await?;
-    raw.handshake(Purpose::Control).await?.unwrap();
+async fn open(at: &Address, ca: &Authority, own: Option<&Pem>) -> Result<Connection, Cause> {
+    let mut raw = connect_tls(at, ca, own).await?;
+    raw.handshake(Purpose::Control).await.map_err(cause)?.unwrap();
     Ok(raw)
 }
 
-async fn is_served(raw: &mut Raw) -> bool {
-    raw.call(&MetadataRequest { names: None, ids: Vec::new() })
+async fn is_served(raw: &mut Connection) -> bool {
+    raw.try_native(&MetadataRequest { names: None, ids: Vec::new() })
         .await
         .is_ok_and(|response| response.is_ok())
 }
@@ -72,7 +74,8 @@ async fn each_mode_admits_its_clients() {
         let (_broker, at) =
             broker(|it| if mode == TlsMode::Off { it } else { keys.secure(it, mode) });
         for purpose in [Purpose::Data, Purpose::Broker] {
-            let response = Raw::plain(&at).await.handshake(purpose).await.unwrap();
+            let response =
+                Connection::connect(&at.to_string()).await.handshake(purpose).await.unwrap();
             assert_eq!(response.err().map(|error| error.code), plain, "{mode}");
         }
         for (own, expected) in [None, Some(&own), Some(&foreign)].into_iter().zip(with_tls) {
@@ -86,12 +89,12 @@ async fn log_names_the_setting_that_helps() {
     let log = Log::of_process();
     let keys = Keys::new();
     let (_broker, at) = broker(|it| keys.secure(it, TlsMode::Mutual));
-    let mut kafka = Raw::plain(&at).await;
+    let mut kafka = Connection::connect(&at.to_string()).await;
     let request = request_frame(0, 1, Some("plain"), &ApiVersionsRequest::default());
-    kafka.send(&request.concat()).await.unwrap();
-    assert!(kafka.receive().await.is_err());
+    kafka.write(&request.concat()).await.unwrap();
+    kafka.closed().await;
     logged(&log, &[&kafka.name(), "security.protocol=SSL"]).await;
-    let mut anonymous = Raw::tls(&at, &keys.ca, None).await.unwrap();
+    let mut anonymous = connect_tls(&at, &keys.ca, None).await.unwrap();
     let name = anonymous.name();
     anonymous.handshake(Purpose::Data).await.unwrap_err();
     logged(&log, &[&name, "sent no certificate", "tls.mode"]).await;
@@ -105,8 +108,13 @@ async fn mode_of_a_listener_does_not_apply_to_brokers() {
         config.listeners[0].security.tls = Some(TlsMode::Optional);
         config
     });
-    Raw::plain(&at).await.handshake(Purpose::Data).await.unwrap().unwrap();
-    let refusal = Raw::plain(&at).await.handshake(Purpose::Replica).await.unwrap().unwrap_err();
+    Connection::connect(&at.to_string()).await.handshake(Purpose::Data).await.unwrap().unwrap();
+    let refusal = Connection::connect(&at.to_string())
+        .await
+        .handshake(Purpose::Replica)
+        .await
+        .unwrap()
+        .unwrap_err();
     assert_eq!(refusal.code, ErrorCode::TlsRequired);
 }
 
@@ -131,9 +139,12 @@ async fn fetches_have_the_same_bytes_with_and_without_tls() {
     let name = "c".repeat(200);
     let requests: Vec<_> =
         (0..FETCHES).flat_map(|id| request_frame(4, id, Some(&name), &fetch)).collect();
-    let mut connections = [Raw::plain(&at).await, Raw::tls(&at, &keys.ca, None).await.unwrap()];
+    let mut connections = [
+        Connection::connect(&at.to_string()).await,
+        connect_tls(&at, &keys.ca, None).await.unwrap(),
+    ];
     for connection in &mut connections {
-        connection.send(&requests.concat()).await.unwrap();
+        connection.write(&requests.concat()).await.unwrap();
     }
     let [plain, tls] = &mut connections;
     for _ in 0..FETCHES {
@@ -172,7 +183,7 @@ async fn requests_in_pieces_are_served_at_any_size() {
     let mut raw = open(&relay_in_pieces(&at).await, &keys.ca, None).await.unwrap();
     for count in (50..1_500).step_by(83) {
         let names = Some((0..count).map(|number| format!("{number:0200}")).collect());
-        let response = raw.call(&MetadataRequest { names, ids: Vec::new() }).await;
+        let response = raw.try_native(&MetadataRequest { names, ids: Vec::new() }).await;
         assert_eq!(response.unwrap().unwrap().topics.len(), count);
         assert!(is_served(&mut raw).await, "a small request after {count} names");
     }
@@ -192,8 +203,8 @@ async fn lost_pages_of_a_response_end_only_its_connection() {
         publish_value(&client, "events", &value).await;
     }
     let fetch = FetchRequest { topics: vec![from_start("events".into())], ..Default::default() };
-    let mut raw = Raw::tls(&at, &keys.ca, None).await.unwrap();
-    raw.send(&request_frame(4, 1, None, &fetch).concat()).await.unwrap();
+    let mut raw = connect_tls(&at, &keys.ca, None).await.unwrap();
+    raw.write(&request_frame(4, 1, None, &fetch).concat()).await.unwrap();
     let length = within(raw.stream.read_u32()).await.unwrap() as usize;
     assert!(length > 16 * value.len(), "{length}");
 
@@ -253,7 +264,7 @@ async fn revocation_closes_only_the_revoked_client() {
     let mut of_bob = open(&at, &keys.ca, Some(&bob)).await.unwrap();
     let revoked = keys.ca.revoke(&[bob.identity().unwrap().certificate()], always());
     keys.write("crl.pem", &revoked.unwrap());
-    of_bob.receive().await.unwrap_err();
+    of_bob.closed().await;
     assert_eq!(open(&at, &keys.ca, Some(&bob)).await.err(), Some(Cause::Rejected));
     assert!(is_served(&mut of_alice).await);
 }
@@ -272,7 +283,7 @@ async fn connection_ends_with_its_certificate() {
     })
     .await;
     let name = raw.name();
-    raw.receive().await.unwrap_err();
+    raw.closed().await;
     logged(&log, &[&name, "expired"]).await;
 }
 
@@ -294,29 +305,23 @@ async fn http_follows_the_mode_except_for_health_checks() {
     let keys = Keys::new();
     let own = keys.ca.issue_client("prometheus", always()).unwrap();
     for (mode, metrics) in [
-        (TlsMode::Optional, ["200", "200", "200"]),
-        (TlsMode::Required, ["403", "200", "200"]),
-        (TlsMode::Mutual, ["403", "403", "200"]),
+        (TlsMode::Optional, [200, 200, 200]),
+        (TlsMode::Required, [403, 200, 200]),
+        (TlsMode::Mutual, [403, 403, 200]),
     ] {
         let http_address = Some(Address::new(HOST, 0));
         let (cluster, _) = broker(|it| BrokerConfig { http_address, ..keys.secure(it, mode) });
         let at = cluster.http_address(1);
         // A client that stalls in its handshake delays nobody.
-        let mut stalled = Raw::plain(&at).await;
-        stalled.send(&[0x16, 3]).await.unwrap();
-        for (path, expected) in [("/metrics", metrics), ("/healthz", ["200"; 3])] {
-            let connections = [
-                Raw::plain(&at).await,
-                Raw::tls(&at, &keys.ca, None).await.unwrap(),
-                Raw::tls(&at, &keys.ca, Some(&own)).await.unwrap(),
-            ];
-            for (mut raw, status) in connections.into_iter().zip(expected) {
-                let request =
-                    format!("GET {path} HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n");
-                raw.send(request.as_bytes()).await.unwrap();
-                let mut response = String::new();
-                within(raw.stream.read_to_string(&mut response)).await.unwrap();
-                assert_eq!(response.split(' ').nth(1), Some(status), "{mode}, {path}");
+        let mut stalled = Connection::connect(&at.to_string()).await;
+        stalled.write(&[0x16, 3]).await.unwrap();
+        let plain = Http::at(&at.to_string());
+        let encrypted = |own| plain.tls(tls_config(&keys.ca, own));
+        let clients = [plain.clone(), encrypted(None), encrypted(Some(&own))];
+        for (path, expected) in [("/metrics", metrics), ("/healthz", [200; 3])] {
+            for (client, status) in clients.iter().zip(expected) {
+                let reply = client.get(path);
+                assert_eq!((reply.status, reply.is_complete), (status, true), "{mode}, {path}");
             }
         }
     }

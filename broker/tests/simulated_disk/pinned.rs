@@ -5,17 +5,14 @@ use std::path::PathBuf;
 
 use thalweg_broker::base::{ByteSize, Millis};
 use thalweg_client::Offset;
+use thalweg_harness::raw::{Connection, native_header};
 use thalweg_harness::until_blocking;
 use thalweg_protocol::codec::Chunks;
 use thalweg_protocol::frame::request_frame;
-use thalweg_protocol::native::{
-    FetchPartition, FetchRequest, FetchTopic, HandshakeRequest, PREFACE, Purpose, Request,
-    RequestHeader, Tags,
-};
+use thalweg_protocol::native::{Api, FetchPartition, FetchRequest, FetchTopic};
 use thalweg_protocol::{Isolation, LeaderEpoch, PartitionIndex, TopicId};
 use thalweg_storage::fs::FileSystem;
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpStream;
+use tokio::io::AsyncReadExt;
 
 use crate::simulated_disk::machine::{Machine, TOPIC};
 
@@ -27,17 +24,6 @@ const REQUESTS: u32 = 6;
 const PINNED: &str = "thalweg_pinned_deleted_bytes{directory=\"/data\"}";
 const CLOSED: &str = "thalweg_connections_closed_total{reason=\"pins_deleted\"}";
 
-fn request<R: Request>(correlation: u32, body: &R) -> Chunks {
-    let header = RequestHeader {
-        api: R::API.number(),
-        version: 0,
-        correlation,
-        timeout_ms: 0,
-        tags: Tags::default(),
-    };
-    request_frame(&header, body)
-}
-
 fn fetch(correlation: u32, topic: TopicId) -> Chunks {
     let partition = FetchPartition {
         partition: PartitionIndex::new(0),
@@ -48,8 +34,8 @@ fn fetch(correlation: u32, topic: TopicId) -> Chunks {
     };
     let bytes_max = partition.bytes_max;
     let topics = vec![FetchTopic { topic, partitions: vec![partition] }];
-    request(
-        correlation,
+    request_frame(
+        &native_header(Api::Fetch.number(), 0, correlation),
         &FetchRequest {
             wait_ms_max: 0,
             bytes_min: 1,
@@ -63,22 +49,14 @@ fn fetch(correlation: u32, topic: TopicId) -> Chunks {
 
 impl Machine {
     /// Requests the first segment several times without reading the responses.
-    fn request_without_reading(&self, topic: TopicId) -> TcpStream {
-        let address = self.broker().addresses()[0];
+    fn request_without_reading(&self, topic: TopicId) -> Connection {
+        let address = self.broker().addresses()[0].to_string();
         self.run(async {
-            let mut stream = TcpStream::connect(address).await.unwrap();
-            stream.write_all(&PREFACE).await.unwrap();
-            let handshake = HandshakeRequest {
-                client_name: "sleeper".to_owned(),
-                client_version: "0".to_owned(),
-                purpose: Purpose::Data,
-                features: Vec::new(),
-            };
-            let fetches = (2..2 + REQUESTS).map(|number| fetch(number, topic));
-            for chunk in std::iter::once(request(1, &handshake)).chain(fetches).flatten() {
-                stream.write_all(&chunk).await.unwrap();
+            let mut raw = Connection::greeted(&address).await;
+            for correlation in 2..2 + REQUESTS {
+                raw.send(&fetch(correlation, topic)).await;
             }
-            stream
+            raw
         })
     }
 
@@ -130,7 +108,7 @@ fn reader_of_deleted_segments_is_closed_for_space() {
     // The client reads the buffered bytes and then the end of the stream.
     machine.run(async {
         let mut sink = vec![0; 1 << 20];
-        while sleeper.read(&mut sink).await.is_ok_and(|read| read > 0) {}
+        while sleeper.stream.read(&mut sink).await.is_ok_and(|read| read > 0) {}
     });
     machine.publish(0, "room again");
 }

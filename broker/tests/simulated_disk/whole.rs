@@ -1,7 +1,7 @@
 //! Power failures and restarts of a whole broker, compared with its acknowledgements.
 
 use thalweg_foundation::defects::Defect;
-use thalweg_harness::kafka::Connection;
+use thalweg_harness::raw::Connection;
 use thalweg_harness::{assert_caught_in_child, until_async};
 use thalweg_protocol::ProducerId;
 use thalweg_protocol::kafka::init_producer_id::InitProducerIdRequest;
@@ -49,8 +49,8 @@ fn failed_sync_is_never_acknowledged_later_unless_defective() {
 fn new_producer_id(machine: &Machine) -> ProducerId {
     let address = machine.broker().addresses()[0].to_string();
     machine.run(until_async("a producer id is assigned", async || {
-        let mut connection = Connection::open(&address).await.unwrap();
-        let given = connection.call(4, &InitProducerIdRequest::default()).await.unwrap();
+        let mut connection = Connection::connect(&address).await;
+        let given = connection.try_kafka(4, &InitProducerIdRequest::default()).await.unwrap();
         (given.producer_id.get() >= 0).then_some(given.producer_id)
     }))
 }

@@ -4,7 +4,10 @@ use std::time::Duration;
 
 use thalweg_broker::config::{Address, Listener};
 use thalweg_client::{CommitError, ErrorCode, GroupEvent, Offset};
+use thalweg_harness::raw::{Connection, native_frame};
 use thalweg_harness::{until, until_async};
+use thalweg_protocol::MemberEpoch;
+use thalweg_protocol::native::{Api, GroupHeartbeatRequest, Purpose, Request};
 use thalweg_test::internal::one_broker::{create, numbered, publish, within};
 
 use super::members::{GROUP, Member, broker, quick, shared, subscribed, tally};
@@ -96,33 +99,8 @@ fn listener(address: &str) -> Listener {
 
 /// Sends a leave request on behalf of a member.
 async fn leave_for(address: &str, member: &str) {
-    use thalweg_protocol::MemberEpoch;
-    use thalweg_protocol::frame::request_frame;
-    use thalweg_protocol::native::{
-        Api, GroupHeartbeatRequest, HandshakeRequest, PREFACE, Purpose, Request, RequestHeader,
-        Tags,
-    };
-    use tokio::io::{AsyncReadExt, AsyncWriteExt};
-    fn frame<R: Request>(request: &R) -> Vec<u8> {
-        let api = R::API.number();
-        let header = RequestHeader {
-            api,
-            version: 0,
-            correlation: u32::from(api),
-            timeout_ms: 30_000,
-            tags: Tags::default(),
-        };
-        request_frame(&header, request).concat()
-    }
-    let mut stream = tokio::net::TcpStream::connect(address).await.unwrap();
-    stream.write_all(&PREFACE).await.unwrap();
-    let handshake = HandshakeRequest {
-        client_name: "somebody".into(),
-        client_version: String::new(),
-        purpose: Purpose::Control,
-        features: Vec::new(),
-    };
-    stream.write_all(&frame(&handshake)).await.unwrap();
+    let mut raw = Connection::connect(address).await;
+    raw.handshake(Purpose::Control).await.unwrap().unwrap();
     let leave = GroupHeartbeatRequest {
         group: GROUP.to_owned(),
         member: member.to_owned(),
@@ -135,12 +113,7 @@ async fn leave_for(address: &str, member: &str) {
         owned: None,
     };
     assert_eq!(GroupHeartbeatRequest::API, Api::GroupHeartbeat);
-    stream.write_all(&frame(&leave)).await.unwrap();
-    for _ in 0..2 {
-        let length = within(stream.read_u32()).await.unwrap();
-        let mut body = vec![0; usize::try_from(length).unwrap()];
-        within(stream.read_exact(&mut body)).await.unwrap();
-    }
+    raw.exchange(&native_frame(0, &leave)).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -3,15 +3,15 @@
 use std::os::unix::fs::FileExt;
 
 use thalweg_client::{FoundRecord, Record};
+use thalweg_harness::raw::Connection;
 use thalweg_harness::until_async;
 use thalweg_protocol::filter::RecordFilter;
 use thalweg_protocol::native::{FindRecordsRequest, FindRecordsResponse};
 use thalweg_protocol::{ErrorCode, Isolation, LeaderEpoch, Offset, PartitionIndex, TopicId};
 use thalweg_test::internal::one_broker::within;
-use tokio::io::AsyncWriteExt;
 
 use super::setup::{Setup, TOPIC, VALUE_BYTES, offsets};
-use crate::one_broker::bad_input::{Raw, request};
+use crate::one_broker::bad_input::request;
 
 async fn with_records(count: i64) -> Setup {
     let setup = Setup::start(|_| {}).await;
@@ -149,9 +149,9 @@ async fn bad_requests_get_an_error_that_names_the_cause() {
 #[tokio::test]
 async fn flood_of_searches_is_answered_or_refused() {
     let setup = with_records(20).await;
-    let mut raw = Raw::open(&setup.fixture).await;
+    let mut raw = Connection::greeted(&setup.fixture.address()).await;
     let frames = (2..202).map(|correlation| request(correlation, &setup.by_key("key-3")).concat());
-    raw.stream.write_all(&frames.collect::<Vec<_>>().concat()).await.unwrap();
+    raw.write(&frames.collect::<Vec<_>>().concat()).await.unwrap();
     let mut answered = 0;
     for _ in 0..200 {
         let (header, page) = raw.answer::<FindRecordsResponse>().await.unwrap();

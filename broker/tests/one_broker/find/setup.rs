@@ -5,12 +5,13 @@ use std::path::PathBuf;
 
 use thalweg_broker::config::BrokerConfig;
 use thalweg_client::{Compression, Record};
+use thalweg_harness::raw::Connection;
 use thalweg_protocol::filter::RecordFilter;
 use thalweg_protocol::native::{ApiError, FindRecordsRequest, FindRecordsResponse};
 use thalweg_protocol::{Isolation, LeaderEpoch, Offset, PartitionIndex, TopicId};
 use thalweg_test::internal::one_broker::{Fixture, create, within};
 
-use crate::one_broker::bad_input::{Raw, request};
+use crate::one_broker::bad_input::request;
 use crate::one_broker::metrics::Shown;
 
 pub const TOPIC: &str = "orders";
@@ -72,7 +73,7 @@ impl Setup {
     }
 
     pub async fn send(&self, find: &FindRecordsRequest) -> Result<FindRecordsResponse, ApiError> {
-        let mut raw = Raw::open(&self.fixture).await;
+        let mut raw = Connection::greeted(&self.fixture.address()).await;
         raw.send(&request(2, find)).await;
         let (header, response) = raw.answer().await.unwrap();
         response.ok_or_else(|| header.error.unwrap())

@@ -157,7 +157,7 @@ async fn one_fetch_serves_many_partitions_within_its_limit() {
     until_async("all partitions are read", async || {
         let topics = vec![topic("live", [(0, 0)]), topic(OLD, unread.iter().map(|it| (*it, 0)))];
         let request = fetch(topics, LIMIT.try_into().unwrap());
-        let responses = connection.call(11, &request).await.unwrap().responses;
+        let responses = connection.try_kafka(11, &request).await.unwrap().responses;
         assert_eq!(committed(&responses[0].partitions[0], 0).0, [0]);
         let served = responses[1].partitions.iter().filter(|it| committed(it, 0).0 == [0]);
         let served: Vec<_> = served.map(|it| (it.partition_index.get(), size(it))).collect();
@@ -185,11 +185,14 @@ async fn slow_consumers_share_a_bounded_cache() {
     let mut largest: f64 = 0.0;
     until_async("all consumers reach the end", async || {
         for (connection, next) in &mut consumers {
-            connection.send(11, &fetch(vec![topic(OLD, [(0, *next)])], 1 << 20)).await.unwrap();
+            connection
+                .send_kafka(11, &fetch(vec![topic(OLD, [(0, *next)])], 1 << 20))
+                .await
+                .unwrap();
         }
         largest = largest.max(site.metric("thalweg_store_cache_bytes").await);
         for (connection, next) in &mut consumers {
-            let response = connection.receive::<FetchRequest>(11);
+            let response = connection.receive_kafka::<FetchRequest>(11);
             let (offsets, end) =
                 committed(&response.await.unwrap().responses[0].partitions[0], *next);
             assert_eq!(offsets, (*next..end).collect::<Vec<_>>());
@@ -220,14 +223,14 @@ async fn live_traffic_continues_beside_a_store_that_hangs() {
         }
         publish(&producer, OLD, 0, &numbered("new", 1)).await;
         let both = fetch(vec![topic(OLD, [(0, 0), (0, 5)])], 1 << 20);
-        let response = site.connect().await.call(11, &both).await.unwrap();
+        let response = site.connect().await.try_kafka(11, &both).await.unwrap();
         let partitions = response.responses.iter().flat_map(|it| &it.partitions);
         assert_eq!(partitions.flat_map(|it| committed(it, 0).0).collect::<Vec<_>>(), [5]);
         assert_eq!(site.list(OLD, -2).await.0, 0);
         site.mock().set_fault(Fault::None);
     };
     // The end of the load wakes the long poll.
-    let (response, ()) = tokio::join!(within(waiting.call(11, &long_poll)), live);
+    let (response, ()) = tokio::join!(within(waiting.try_kafka(11, &long_poll)), live);
     assert_eq!(committed(&response.unwrap().responses[0].partitions[0], 0).0[0], 0);
 }
 

@@ -6,7 +6,7 @@ use tempfile::TempDir;
 use thalweg_broker::base::{ByteSize, Millis};
 use thalweg_broker::config::{BrokerConfig, Text};
 use thalweg_client::{AlterTopic, Client, Compression, Producer};
-use thalweg_harness::kafka::Connection;
+use thalweg_harness::raw::Connection;
 use thalweg_harness::s3::{BUCKET, CREDENTIALS, S3Mock};
 use thalweg_harness::{Metrics, until_async};
 use thalweg_protocol::batch::{AbortFilter, BatchReader};
@@ -111,13 +111,13 @@ impl Site {
     }
 
     pub async fn connect(&self) -> Connection {
-        Connection::open(&self.fixture.address()).await.unwrap()
+        Connection::connect(&self.fixture.address()).await
     }
 
     /// One fetch of committed records that asks for no wait.
     pub async fn fetch_once(&self, offset: i64) -> FetchedPartition {
         let request = fetch(vec![topic(OLD, [(0, offset)])], 1 << 20);
-        let response = within(self.connect().await.call(11, &request)).await;
+        let response = within(self.connect().await.try_kafka(11, &request)).await;
         response.unwrap().responses.remove(0).partitions.remove(0)
     }
 
@@ -139,7 +139,7 @@ impl Site {
         let partition = ListOffsetsPartition { timestamp, ..Default::default() };
         let topics = vec![ListOffsetsTopic { name: name.to_owned(), partitions: vec![partition] }];
         let request = ListOffsetsRequest { topics, ..Default::default() };
-        let response = within(self.connect().await.call(11, &request)).await;
+        let response = within(self.connect().await.try_kafka(11, &request)).await;
         let listed = response.unwrap().topics.remove(0).partitions.remove(0);
         let is_good = listed.error_code == ErrorCode::NONE;
         if is_good { Ok((listed.offset.get(), listed.timestamp)) } else { Err(listed.error_code) }

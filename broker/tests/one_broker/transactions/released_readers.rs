@@ -1,21 +1,20 @@
 //! Version 0 of the requests, whose clients know nothing of transactions.
 
+use thalweg_harness::raw::{Connection, native_frame};
 use thalweg_protocol::batch::BatchReader;
-use thalweg_protocol::frame::request_frame;
 use thalweg_protocol::native::{
     CommitOffsetsRequest, CommitOffsetsResponse, CommitPartition, CommitTopic, FetchOffsetsRequest,
-    FetchPartition, FetchRequest, FetchTopic, GroupPartitions, Request, RequestHeader, Tags,
-    TransactionalWriter,
+    FetchPartition, FetchRequest, FetchTopic, GroupPartitions, Request, TransactionalWriter,
 };
 use thalweg_protocol::{ErrorCode, Isolation, LeaderEpoch, MemberEpoch, Offset, PartitionIndex};
 use thalweg_test::internal::one_broker::within;
 
 use super::setup::{ID, commit, open, producer, settled, start};
-use crate::one_broker::bad_input::{Raw, request};
+use crate::one_broker::bad_input::request;
 
 const FIRST: PartitionIndex = PartitionIndex::new(0);
 
-async fn ask<R: Request>(raw: &mut Raw, body: &R) -> R::Response {
+async fn ask<R: Request>(raw: &mut Connection, body: &R) -> R::Response {
     raw.send(&request(2, body)).await;
     let (header, response) = raw.answer().await.unwrap();
     response.unwrap_or_else(|| panic!("{:?}", header.error))
@@ -47,7 +46,7 @@ async fn old_fetch_shows_only_committed_records() {
         rack: None,
         isolation: Isolation::default(),
     };
-    let response = ask(&mut Raw::open(&broker).await, &fetch).await;
+    let response = ask(&mut Connection::greeted(&broker.address()).await, &fetch).await;
     let mut values = Vec::new();
     let mut next = Offset::ZERO;
     for batch in BatchReader::new(response.topics[0].partitions[0].records.clone()) {
@@ -92,16 +91,8 @@ async fn pending_offsets_make_old_clients_ask_again() {
             epoch: described.epoch,
         }),
     };
-    let mut raw = Raw::open(&broker).await;
-    let api = CommitOffsetsRequest::API.number();
-    let header = RequestHeader {
-        api,
-        version: 1,
-        correlation: 2,
-        timeout_ms: 30_000,
-        tags: Tags::default(),
-    };
-    raw.send(&request_frame(&header, &pending)).await;
+    let mut raw = Connection::greeted(&broker.address()).await;
+    raw.send(&native_frame(1, &pending)).await;
     let (header, _) = raw.answer::<CommitOffsetsResponse>().await.unwrap();
     assert_eq!(header.error, None);
 

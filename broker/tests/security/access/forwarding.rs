@@ -3,6 +3,7 @@
 
 use thalweg_broker::config::AccessMode;
 use thalweg_client::Client;
+use thalweg_harness::raw::Connection;
 use thalweg_harness::{until, within};
 use thalweg_protocol::ErrorCode;
 use thalweg_protocol::access::{
@@ -13,7 +14,6 @@ use thalweg_protocol::native::{AlterAccessRequest, AlterAccessResponse, ApiError
 use thalweg_test::internal::cluster::Cluster;
 use thalweg_test::internal::security::ADMIN_PASSWORD;
 
-use crate::security::caller::Caller;
 use crate::security::sockets::Keys;
 
 const USER: &str = "operator";
@@ -39,7 +39,7 @@ async fn forward(
     changes: Vec<AccessChange>,
 ) -> Result<AlterAccessResponse, ApiError> {
     let address = cluster.address(2).to_string();
-    let mut admin = Caller::of_native(&address, "admin", ADMIN_PASSWORD).await;
+    let mut admin = Connection::native_login(&address, "admin", ADMIN_PASSWORD).await;
     admin.native(&AlterAccessRequest { changes, validate_only: false }).await
 }
 
@@ -62,7 +62,7 @@ async fn forwarded_changes_return_results_and_errors() {
     let cluster = start(&keys);
     assert_eq!(add_user(&cluster).await, Ok(()));
     assert_eq!(add_user(&cluster).await, Err(ErrorCode::UserExists));
-    Caller::of_kafka(&cluster.address(1).to_string(), USER, PASSWORD).await;
+    Connection::kafka_login(&cluster.address(1).to_string(), USER, PASSWORD).await;
     let removed = forward(&cluster, vec![RemoveAcls(AclFilter::of_user(USER))]).await.unwrap();
     assert_eq!(removed.removed_acls, [alters_quotas()]);
     assert!(cluster.image(2).access().acls().is_empty(), "the response follows the effect");

@@ -1,5 +1,6 @@
 //! The native requests about users, ACLs and quotas.
 
+use thalweg_harness::raw::Connection;
 use thalweg_protocol::ErrorCode;
 use thalweg_protocol::access::{
     Acl, AclFilter, Operation, Pattern, Quota, QuotaEntity, QuotaKey, QuotaName, QuotaValue,
@@ -13,7 +14,6 @@ use thalweg_protocol::native::{
 };
 
 use super::setup::Setup;
-use crate::security::caller::Caller;
 
 const NOTHING: DescribeAccessResponse =
     DescribeAccessResponse { users: Vec::new(), acls: Vec::new(), quotas: Vec::new() };
@@ -51,7 +51,7 @@ async fn user_is_added_and_removed_with_its_acls_and_quotas() {
 
     let change = SetPassword { user: "billing".to_owned(), password: "crayon".into() };
     setup.alter([change]).await.unwrap();
-    Caller::of_native(&setup.broker.address(), "billing", "crayon").await;
+    Connection::native_login(&setup.broker.address(), "billing", "crayon").await;
 
     setup.alter([RemoveUser { user: "billing".to_owned() }]).await.unwrap();
     assert_eq!(setup.stored().await, NOTHING);

@@ -2,7 +2,7 @@
 
 use thalweg_broker::config::{AccessMode, Address, Listener, TlsMode};
 use thalweg_client::Client;
-use thalweg_harness::kafka::Connection;
+use thalweg_harness::raw::Connection;
 use thalweg_protocol::kafka::ErrorCode;
 use thalweg_protocol::kafka::alter_user_scram_credentials::{
     AlterUserScramCredentialsRequest, CredentialDeletion,
@@ -44,13 +44,14 @@ async fn caller_without_login_is_refused_before_enforcement() {
         (AccessMode::Report, ErrorCode::CLUSTER_AUTHORIZATION_FAILED),
     ] {
         let broker = Secured::started(TlsMode::Off, mode);
-        let mut connection = Connection::open(&broker.address()).await.unwrap();
-        let quotas = connection.call(1, &DescribeClientQuotasRequest::default()).await.unwrap();
+        let mut connection = Connection::connect(&broker.address()).await;
+        let quotas =
+            connection.try_kafka(1, &DescribeClientQuotasRequest::default()).await.unwrap();
         assert_eq!((quotas.error_code, quotas.entries), (expected, None));
 
         let deletions = vec![CredentialDeletion { name: "billing".to_owned(), mechanism: 1 }];
         let request = AlterUserScramCredentialsRequest { deletions, upsertions: Vec::new() };
-        let results = connection.call(0, &request).await.unwrap().results;
+        let results = connection.try_kafka(0, &request).await.unwrap().results;
         assert_eq!((results[0].user.as_str(), results[0].error_code), ("billing", expected));
     }
 }

@@ -1,6 +1,7 @@
 //! A broker that enforces access, with a connection of the admin in each protocol.
 
 use thalweg_broker::config::{AccessMode, TlsMode};
+use thalweg_harness::raw::Connection;
 use thalweg_protocol::access::AclFilter;
 use thalweg_protocol::native::{
     AccessChange, AlterAccessRequest, AlterAccessResponse, ApiError, DescribeAccessRequest,
@@ -8,12 +9,10 @@ use thalweg_protocol::native::{
 };
 use thalweg_test::internal::security::{ADMIN_PASSWORD, Secured};
 
-use crate::security::caller::Caller;
-
 pub struct Setup {
     pub broker: Secured,
-    pub kafka: Caller,
-    pub native: Caller,
+    pub kafka: Connection,
+    pub native: Connection,
 }
 
 impl Setup {
@@ -22,8 +21,8 @@ impl Setup {
     }
 
     pub async fn of(broker: Secured) -> Self {
-        let kafka = Caller::of_kafka(&broker.address(), "admin", ADMIN_PASSWORD).await;
-        let native = Caller::of_native(&broker.address(), "admin", ADMIN_PASSWORD).await;
+        let kafka = Connection::kafka_login(&broker.address(), "admin", ADMIN_PASSWORD).await;
+        let native = Connection::native_login(&broker.address(), "admin", ADMIN_PASSWORD).await;
         Self { broker, kafka, native }
     }
 

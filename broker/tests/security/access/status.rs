@@ -1,18 +1,18 @@
 //! The security status of a broker.
 
 use thalweg_broker::config::{AccessMode, TlsMode};
+use thalweg_harness::raw::Connection;
 use thalweg_protocol::native::{AccessChange, DeleteTopicsRequest, SecurityStatusRequest};
 use thalweg_test::internal::security::Secured;
 
 use super::setup::Setup;
-use crate::security::caller::Caller;
 
 #[tokio::test]
 async fn status_shows_what_stricter_modes_would_refuse() {
     let mut setup = Setup::of(Secured::started(TlsMode::Optional, AccessMode::Report)).await;
     let add = AccessChange::AddUser { user: "billing".to_owned(), password: "pencil".into() };
     setup.alter([add]).await.unwrap();
-    let mut billing = Caller::of_native(&setup.broker.address(), "billing", "pencil").await;
+    let mut billing = Connection::native_login(&setup.broker.address(), "billing", "pencil").await;
     for _ in 0..2 {
         billing.native(&DeleteTopicsRequest { names: vec!["orders".to_owned()] }).await.unwrap();
     }

@@ -1,6 +1,7 @@
 //! Kafka's requests about SCRAM credentials.
 
 use bytes::Bytes;
+use thalweg_harness::raw::Connection;
 use thalweg_protocol::access::ScramHash::{self, Sha256, Sha512};
 use thalweg_protocol::kafka::ErrorCode;
 use thalweg_protocol::kafka::alter_user_scram_credentials::{
@@ -12,7 +13,6 @@ use thalweg_protocol::kafka::describe_user_scram_credentials::{
 use thalweg_sasl::salt_password;
 
 use super::setup::Setup;
-use crate::security::caller::Caller;
 
 /// A credential with which no password logs in.
 fn upsertion(user: &str, hash: ScramHash, iterations: i32) -> CredentialUpsertion {
@@ -60,7 +60,7 @@ async fn user_logs_in_with_the_password_that_a_client_salted() {
     let upsertion = CredentialUpsertion { salted_password, ..upsertion("billing", Sha256, 4096) };
     assert_eq!(alter(&mut setup, vec![], vec![upsertion]).await, [ErrorCode::NONE]);
 
-    let mut billing = Caller::of_kafka(&setup.broker.address(), "billing", "pencil").await;
+    let mut billing = Connection::kafka_login(&setup.broker.address(), "billing", "pencil").await;
     let response = billing.kafka(0, &DescribeUserScramCredentialsRequest::default()).await;
     assert_eq!(response.error_code, ErrorCode::CLUSTER_AUTHORIZATION_FAILED);
     assert!(response.error_message.unwrap().contains("billing"));

@@ -3,11 +3,12 @@
 use std::time::Duration;
 
 use thalweg_broker::config::{AccessMode, TlsMode};
+use thalweg_harness::raw::{handshake, native_frame};
 use thalweg_protocol::ErrorCode;
-use thalweg_protocol::frame::{decode_body, decode_response_header, request_frame};
+use thalweg_protocol::frame::{decode_body, decode_response_header};
 use thalweg_protocol::native::{
-    AuthenticateRequest, HandshakeRequest, HandshakeResponse, LoggedIn, PREFACE, Purpose, Request,
-    RequestHeader, SecurityStatusRequest, Tags,
+    AuthenticateRequest, HandshakeResponse, LoggedIn, PREFACE, Purpose, Request,
+    SecurityStatusRequest,
 };
 use thalweg_sasl::ClientLogin;
 use thalweg_test::internal::security::Secured;
@@ -17,10 +18,7 @@ use super::wire::{Login, Wire, admin_login, token, with_issuer};
 type Answer<T> = Result<(T, Option<LoggedIn>), ErrorCode>;
 
 async fn call<R: Request>(wire: &mut Wire, request: &R) -> Answer<R::Response> {
-    let api = R::API.number();
-    let tags = Tags::default();
-    let header = RequestHeader { api, version: 0, correlation: 7, timeout_ms: 0, tags };
-    wire.write(&request_frame(&header, request).concat()).await;
+    wire.write(&native_frame(0, request).concat()).await;
     let (header, body) = decode_response_header(wire.frame().await.unwrap()).unwrap();
     match header.error {
         Some(error) => Err(error.code),
@@ -30,12 +28,7 @@ async fn call<R: Request>(wire: &mut Wire, request: &R) -> Answer<R::Response> {
 
 async fn open(mut wire: Wire) -> (Wire, HandshakeResponse) {
     wire.write(&PREFACE).await;
-    let request = HandshakeRequest {
-        client_name: "test".into(),
-        client_version: String::new(),
-        purpose: Purpose::Control,
-        features: Vec::new(),
-    };
+    let request = handshake(Purpose::Control);
     let response = call(&mut wire, &request).await.unwrap().0;
     (wire, response)
 }

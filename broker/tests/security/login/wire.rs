@@ -1,5 +1,6 @@
-//! A client that sends single frames, and a broker that takes tokens.
+//! A client that logs in step by step, and a broker that takes tokens.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -7,21 +8,19 @@ use serde_json::json;
 use thalweg_broker::base::{Clock, Millis, SystemClock};
 use thalweg_broker::config::{AccessMode, Text, TlsMode};
 use thalweg_client::{Client, Tls};
+use thalweg_harness::raw::Connection;
 use thalweg_harness::{TokenSigner, within};
-use thalweg_protocol::frame::FrameReader;
 use thalweg_protocol::kafka::describe_acls::DescribeAclsRequest;
 use thalweg_protocol::kafka::metadata::MetadataRequest;
 use thalweg_protocol::kafka::sasl_authenticate::{
     SaslAuthenticateRequest, SaslAuthenticateResponse,
 };
 use thalweg_protocol::kafka::sasl_handshake::{SaslHandshakeRequest, SaslHandshakeResponse};
-use thalweg_protocol::kafka::{ErrorCode, Request, decode_response, request_frame};
+use thalweg_protocol::kafka::{ErrorCode, Request};
 use thalweg_sasl::ClientLogin;
 use thalweg_test::internal::security::{ADMIN_PASSWORD, Secured};
 use thalweg_tls::issuing::always;
-use thalweg_tls::{Stream, client_config, server_name};
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpStream;
+use thalweg_tls::{ClientConfig, client_config};
 
 pub const ISSUER: &str = "https://issuer.test";
 
@@ -57,50 +56,36 @@ pub fn token(signer: &TokenSigner, user: &str, lifetime: Duration) -> String {
     signer.sign(&json!({"iss": ISSUER, "aud": "thalweg", "sub": user, "exp": end}))
 }
 
-pub struct Wire {
-    stream: Stream,
-    frames: FrameReader,
-}
+/// A connection that the broker may close at any step. Writes ignore that, and the next read
+/// returns `None`.
+pub struct Wire(Connection);
 
 impl Wire {
-    fn new(stream: Stream) -> Self {
-        Self { stream, frames: FrameReader::new(1 << 20) }
-    }
-
     pub async fn plain(broker: &Secured) -> Self {
         let port = broker.broker().addresses()[0].port();
-        Self::new(Stream::plain(TcpStream::connect(("127.0.0.1", port)).await.unwrap()))
+        Self(Connection::connect(&format!("127.0.0.1:{port}")).await)
     }
 
     pub async fn tls(broker: &Secured, certificate_user: Option<&str>) -> Self {
-        Self::new(connect_tls(broker, &broker.address(), certificate_user).await)
+        let port = broker.broker().addresses()[0].port();
+        let config = tls_as(broker, certificate_user);
+        Self(Connection::tls(&format!("127.0.0.1:{port}"), config).await.unwrap())
     }
 
-    /// Ignores a closed connection, which the next read shows.
     pub async fn write(&mut self, bytes: &[u8]) {
-        let _ = self.stream.write_all(bytes).await;
-        let _ = self.stream.flush().await;
+        _ = self.0.write(bytes).await;
     }
 
-    /// `None` if the broker has closed the connection.
     pub async fn frame(&mut self) -> Option<Bytes> {
-        loop {
-            if let Some(frame) = self.frames.next_frame().unwrap() {
-                return Some(frame);
-            }
-            within(self.stream.read_buf(self.frames.buffer())).await.ok().filter(|n| *n > 0)?;
-        }
+        self.0.receive().await
     }
 
     pub async fn send<R: Request>(&mut self, version: i16, request: &R) {
-        let correlation = i32::from(R::API.number());
-        self.write(&request_frame(version, correlation, Some("test"), request).concat()).await;
+        _ = self.0.send_kafka(version, request).await;
     }
 
     pub async fn receive<R: Request>(&mut self, version: i16) -> Option<R::Response> {
-        let (correlation, response) = decode_response::<R>(version, self.frame().await?).unwrap();
-        assert_eq!(correlation, i32::from(R::API.number()), "a response to another request");
-        Some(response)
+        within(self.0.receive_kafka::<R>(version)).await.ok()
     }
 
     pub async fn call<R: Request>(&mut self, version: i16, request: &R) -> Option<R::Response> {
@@ -151,9 +136,8 @@ impl Wire {
     }
 }
 
-pub async fn connect_tls(broker: &Secured, address: &str, user: Option<&str>) -> Stream {
+/// Trusts the broker's CA, and shows a certificate of this user.
+pub fn tls_as(broker: &Secured, user: Option<&str>) -> Arc<ClientConfig> {
     let issue = |user| broker.authority.issue_client(user, always()).unwrap().identity().unwrap();
-    let config = client_config(&broker.authority.trust(), user.map(issue).as_ref());
-    let socket = TcpStream::connect(address).await.unwrap();
-    Stream::connect(socket, config, server_name("127.0.0.1").unwrap()).await.unwrap()
+    client_config(&broker.authority.trust(), user.map(issue).as_ref())
 }

@@ -3,6 +3,7 @@
 
 use thalweg_broker::cluster::OFFSETS_TOPIC;
 use thalweg_broker::config::AccessMode;
+use thalweg_harness::raw::{Connection, kafka_frame, native_frame, native_response};
 use thalweg_harness::until_async;
 use thalweg_protocol::access::Operation::{All, Create, Describe, DescribeConfigs, Read, Write};
 use thalweg_protocol::access::ResourceKind::{Group, Topic};
@@ -17,7 +18,6 @@ use thalweg_protocol::native::{self, ApiError};
 use thalweg_protocol::{ErrorCode, MemberEpoch, TopicId, kafka};
 
 use super::setup::{PASSWORD, Setup, USER, allow, batch, create, fetch, find, join, produce};
-use crate::security::caller::{Caller, kafka_frame, native_frame, native_response};
 
 const FORBIDDEN_TOPIC: kafka::ErrorCode = kafka::ErrorCode::TOPIC_AUTHORIZATION_FAILED;
 
@@ -102,7 +102,7 @@ async fn new_password_ends_a_waiting_fetch() {
     let mut setup = Setup::start(AccessMode::Enforce).await;
     let topic = setup.topic("orders").await;
     setup.set_acls([allow(Read, Topic, "orders")]).await;
-    let mut reader = Caller::of_native(&setup.broker.address(), USER, PASSWORD).await;
+    let mut reader = Connection::native_login(&setup.broker.address(), USER, PASSWORD).await;
     reader.send(&native_frame(0, &fetch(topic, 1, 60_000))).await;
     reader.native(&fetch(topic, 0, 0)).await.unwrap();
     let change =

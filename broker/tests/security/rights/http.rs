@@ -4,10 +4,8 @@
 //! `login/http.rs` covers callers without a login, and the reasons of `/readyz`.
 
 use thalweg_broker::config::AccessMode;
-use thalweg_harness::http::get_over;
-use thalweg_harness::within;
+use thalweg_harness::http::Http;
 use thalweg_protocol::access::{Acl, Operation, Pattern, ResourceKind};
-use tokio::net::TcpStream;
 
 use super::matrix::{KINDS, on_every};
 use super::setup::{Setup, USER};
@@ -26,8 +24,8 @@ const ROWS: [(&str, Option<Operation>); 4] = [
 async fn get(setup: &mut Setup, acls: Vec<Acl>, path: &str) -> (u16, String) {
     setup.set_acls(acls).await;
     let address = setup.broker.broker().http_address().unwrap().to_string();
-    let stream = TcpStream::connect(&address).await.unwrap();
-    within(get_over(stream, &address, path, Some(LOGIN))).await.unwrap()
+    let reply = Http::at(&address).header("Authorization", LOGIN).get(path);
+    (reply.status, reply.text())
 }
 
 /// Every right on everything, except those that imply this right on the cluster.

@@ -3,6 +3,7 @@
 
 use serde_json::{Value, json};
 use thalweg_broker::config::AccessMode;
+use thalweg_harness::raw::Connection;
 use thalweg_protocol::access::Operation::{All, AlterConfigs, Delete, Describe, Write};
 use thalweg_protocol::access::ResourceKind::{Cluster, Topic};
 use thalweg_protocol::access::{Acl, Operation, Pattern};
@@ -10,7 +11,6 @@ use thalweg_protocol::native::CallRegistryRequest;
 
 use super::row::{Row, native};
 use super::setup::{Setup, USER, allow};
-use crate::security::caller::Caller;
 
 /// The routes with a subject, which stands for `{}`.
 const OF_SUBJECT: [(Operation, &str); 16] = [
@@ -50,12 +50,12 @@ pub fn rows() -> Vec<Row> {
     OF_SUBJECT.map(row).into()
 }
 
-async fn call_with(caller: &mut Caller, line: &str, schema: &str) -> (u16, Value) {
+async fn call_with(caller: &mut Connection, line: &str, schema: &str) -> (u16, Value) {
     let response = caller.native(&request(line, schema)).await.unwrap();
     (response.status, serde_json::from_slice(&response.body).unwrap())
 }
 
-async fn status(caller: &mut Caller, line: &str) -> u16 {
+async fn status(caller: &mut Connection, line: &str) -> u16 {
     call_with(caller, line, "\"int\"").await.0
 }
 

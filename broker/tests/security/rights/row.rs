@@ -4,13 +4,12 @@ use std::fmt::Debug;
 use std::ops::RangeInclusive;
 
 use bytes::Bytes;
+use thalweg_harness::raw::{kafka_frame, native_frame, native_response};
 use thalweg_protocol::access::{Operation, ResourceKind};
 use thalweg_protocol::codec::Chunks;
 use thalweg_protocol::kafka::{self, ApiKey};
 use thalweg_protocol::native::{self, Api};
 use thalweg_protocol::{ProducerPair, TopicId};
-
-use crate::security::caller::{kafka_frame, native_frame, native_response};
 
 /// An operation on the topic, the group or the transactional id of the request, or on the cluster.
 pub type Right = (Operation, ResourceKind);

@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 use thalweg_broker::config::{AccessMode, TlsMode};
+use thalweg_harness::raw::Connection;
 use thalweg_harness::until_async;
 use thalweg_protocol::access::{Acl, AclFilter, Operation, Pattern, ResourceKind};
 use thalweg_protocol::batch::{BatchBuilder, Compression, NO_HEADERS};
@@ -15,8 +16,6 @@ use thalweg_protocol::{
 };
 use thalweg_test::internal::security::{ADMIN_PASSWORD, Secured};
 
-use crate::security::caller::Caller;
-
 pub const USER: &str = "billing";
 pub const PASSWORD: &str = "a password for tests";
 
@@ -28,25 +27,25 @@ pub const TRANSACTION_TIMEOUT_MS: u32 = 600_000;
 
 pub struct Setup {
     pub broker: Secured,
-    pub admin: Caller,
+    pub admin: Connection,
     /// The user's connections. They stay open, so each test also shows that new ACLs apply to open
     /// connections.
-    pub kafka: Caller,
-    pub native: Caller,
+    pub kafka: Connection,
+    pub native: Connection,
 }
 
 impl Setup {
     pub async fn start(mode: AccessMode) -> Self {
         let broker = Secured::started(TlsMode::Off, mode);
         let address = broker.address();
-        let mut admin = Caller::of_native(&address, "admin", ADMIN_PASSWORD).await;
+        let mut admin = Connection::native_login(&address, "admin", ADMIN_PASSWORD).await;
         let add = AccessChange::AddUser { user: USER.to_owned(), password: PASSWORD.into() };
         admin
             .native(&AlterAccessRequest { changes: vec![add], validate_only: false })
             .await
             .unwrap();
-        let kafka = Caller::of_kafka(&address, USER, PASSWORD).await;
-        let native = Caller::of_native(&address, USER, PASSWORD).await;
+        let kafka = Connection::kafka_login(&address, USER, PASSWORD).await;
+        let native = Connection::native_login(&address, USER, PASSWORD).await;
         Self { broker, admin, kafka, native }
     }
 

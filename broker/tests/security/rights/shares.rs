@@ -1,6 +1,7 @@
 //! One user cannot stop another with its producer id, or by taking all groups or transactional ids.
 
 use thalweg_broker::config::{AccessMode, TlsMode};
+use thalweg_harness::raw::Connection;
 use thalweg_harness::until_async;
 use thalweg_protocol::access::{Acl, Operation, Pattern, ResourceKind};
 use thalweg_protocol::batch::{BatchBuilder, Compression, NO_HEADERS};
@@ -9,7 +10,6 @@ use thalweg_protocol::{ErrorCode, ProducerEpoch, ProducerPair, Sequence, Timesta
 use thalweg_test::internal::security::{ADMIN_PASSWORD, Secured};
 
 use super::setup::{commit, create, init, join, produce};
-use crate::security::caller::Caller;
 
 const PASSWORD: &str = "pencil";
 
@@ -20,8 +20,8 @@ const MAX: u32 = 4;
 struct Neighbours {
     broker: Secured,
     topic: TopicId,
-    billing: Caller,
-    other: Caller,
+    billing: Connection,
+    other: Connection,
 }
 
 impl Neighbours {
@@ -31,7 +31,7 @@ impl Neighbours {
         broker.config.groups.groups_max = MAX;
         broker.config.transactions.ids_max = MAX;
         broker.start().unwrap();
-        let mut admin = Caller::of_native(&broker.address(), "admin", ADMIN_PASSWORD).await;
+        let mut admin = Connection::native_login(&broker.address(), "admin", ADMIN_PASSWORD).await;
         let mut changes = Vec::new();
         for user in ["billing", "other"] {
             changes
@@ -47,8 +47,8 @@ impl Neighbours {
     }
 
     async fn connect(broker: Secured, topic: TopicId) -> Self {
-        let mut billing = Caller::of_native(&broker.address(), "billing", PASSWORD).await;
-        let other = Caller::of_native(&broker.address(), "other", PASSWORD).await;
+        let mut billing = Connection::native_login(&broker.address(), "billing", PASSWORD).await;
+        let other = Connection::native_login(&broker.address(), "other", PASSWORD).await;
         let groups = vec!["any".to_owned()];
         billing
             .native(&native::FindCoordinatorRequest { groups, transactional: false })
@@ -70,14 +70,14 @@ impl Neighbours {
     }
 }
 
-async fn new_pair(caller: &mut Caller, id: Option<&str>) -> ProducerPair {
+async fn new_pair(caller: &mut Connection, id: Option<&str>) -> ProducerPair {
     let response = caller.native(&init(id.map(str::to_owned))).await.unwrap();
     ProducerPair { id: response.producer, epoch: response.epoch }
 }
 
 /// Sends one record, in a transaction if there is an id. Returns its offset.
 async fn write(
-    caller: &mut Caller,
+    caller: &mut Connection,
     topic: TopicId,
     id: Option<&str>,
     pair: ProducerPair,
@@ -146,7 +146,7 @@ async fn user_takes_over_a_transactional_id_with_its_producer_id() {
 }
 
 /// Uses groups and transactional ids with this prefix. Returns how many of each were accepted.
-async fn take_all(caller: &mut Caller, topic: TopicId, prefix: &str) -> (u32, u32) {
+async fn take_all(caller: &mut Connection, topic: TopicId, prefix: &str) -> (u32, u32) {
     let mut groups = 0;
     let mut ids = 0;
     for number in 0..2 * MAX {

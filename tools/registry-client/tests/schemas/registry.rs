@@ -1,6 +1,5 @@
 //! Requests to the registry: their number, logins, TLS and failures.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use serde_json::json;
@@ -8,8 +7,8 @@ use thalweg_harness::closed_ports;
 use thalweg_harness::schemas::Registry;
 use thalweg_schemas::{Decoder, RegistryOptions};
 use thalweg_tls::issuing::{Authority, always};
-use thalweg_tls::{ClientCertificates, Stream, server_config};
-use tokio::net::{TcpListener, TcpStream};
+use thalweg_tls::{ClientCertificates, server_config};
+use tokio::net::TcpListener;
 use tokio::time::Instant;
 
 use crate::support::{Setup, decode, options};
@@ -90,32 +89,15 @@ async fn closed_port_is_reported() {
     assert!(decode(&decoder, 1, b"").await.unwrap_err().contains("cannot connect"));
 }
 
-/// Serves the registry over HTTPS; returns the URL.
-async fn encrypt(registry: &Registry, authority: &Authority) -> String {
-    let identity = authority.issue_broker(&["127.0.0.1"], always()).unwrap().identity().unwrap();
-    let config = server_config(&identity, ClientCertificates::Ignored).unwrap();
-    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let url = format!("https://{}", listener.local_addr().unwrap());
-    let target = registry.address;
-    tokio::spawn(async move {
-        while let Ok((socket, _)) = listener.accept().await {
-            let Ok(mut stream) = Stream::accept(socket, Arc::clone(&config)).await else {
-                continue;
-            };
-            let mut plain = TcpStream::connect(target).await.unwrap();
-            _ = tokio::io::copy_bidirectional(&mut stream, &mut plain).await;
-        }
-    });
-    url
-}
-
 #[tokio::test]
 async fn https_with_a_password_or_a_token() {
     let folder = tempfile::tempdir().unwrap();
     let registry = Registry::start();
     let [right, wrong] = ["right", "wrong"].map(|name| Authority::new(name, always()).unwrap());
     registry.add_document("/api/schemas/ids/1", &json!({"schema": "\"int\""}));
-    let url = format!("{}/api/", encrypt(&registry, &right).await);
+    let identity = right.issue_broker(&["127.0.0.1"], always()).unwrap().identity().unwrap();
+    let https = registry.with_tls(server_config(&identity, ClientCertificates::Ignored).unwrap());
+    let url = format!("https://{}/api/", https.address);
     let attempt = async |authority: &Authority, login: &str| {
         let ca_file = folder.path().join("ca");
         let login_file = folder.path().join("login");

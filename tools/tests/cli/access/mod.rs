@@ -12,7 +12,9 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use tempfile::TempDir;
+use thalweg_harness::http::Http;
 use thalweg_harness::{Broker, Ran, run, thalweg};
+use thalweg_tls::client_config;
 use thalweg_tls::issuing::{Authority, always};
 
 pub const ADMIN_PASSWORD: &str = "the-admins-canary";
@@ -112,5 +114,10 @@ impl Secured {
     /// Adds a user with these roles.
     pub fn add(&self, user: &str, roles: &str) {
         self.run(&format!("user add {user} {roles} --settings-dir .")).good();
+    }
+
+    /// An HTTP client with TLS, and without a login.
+    pub fn https(&self) -> Http {
+        Http::of(&self.broker).tls(client_config(&self.authority.trust(), None))
     }
 }

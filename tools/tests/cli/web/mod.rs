@@ -4,7 +4,6 @@ mod cluster;
 mod command;
 mod exposure;
 mod groups;
-pub mod http;
 mod logins;
 mod provider;
 mod records;

@@ -7,11 +7,10 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use thalweg_base::config::BrokerConfig;
 use thalweg_harness::TokenSigner;
+use thalweg_harness::http::{Listener, Response, Server};
 use thalweg_metrics::Metrics;
 use thalweg_tls::issuing::{Authority, always};
-use thalweg_tls::{ClientCertificates, Stream, server_config};
-use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
-use tokio::net::TcpListener;
+use thalweg_tls::{ClientCertificates, server_config};
 use tokio::sync::watch;
 use tokio::time::sleep;
 
@@ -105,30 +104,19 @@ async fn withdrawn_key_ends_after_an_hour() {
 
 /// Serves HTTPS with a certificate for `host`. `respond` gets the server's URL and the path, and
 /// returns status and body.
-async fn serve(host: &str, respond: fn(&str, &str) -> (u16, String)) -> Download {
+fn serve(host: &str, respond: fn(&str, &str) -> (u16, String)) -> (Server, Download) {
     let authority = Authority::new("issuer", always()).unwrap();
     let identity = authority.issue_broker(&[host], always()).unwrap().identity().unwrap();
     let config = server_config(&identity, ClientCertificates::Ignored).unwrap();
-    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let url = format!("https://{}", listener.local_addr().unwrap());
+    let listener = Listener::bind().unwrap();
+    let url = format!("https://{}", listener.address);
     let issuer = url.clone();
-    tokio::spawn(async move {
-        while let Ok((socket, _)) = listener.accept().await {
-            let Ok(stream) = Stream::accept(socket, Arc::clone(&config)).await else { continue };
-            let mut stream = BufReader::new(stream);
-            let mut head = String::new();
-            while stream.read_line(&mut head).await.unwrap() > "\r\n".len() {}
-            let (status, body) = respond(&url, head.split(' ').nth(1).unwrap());
-            let length = body.len();
-            let response = format!(
-                "HTTP/1.1 {status} X\r\nlocation: /keys\r\ncontent-length: {length}\r\n\r\n{body}"
-            );
-            // The client may close the connection early.
-            let _ = stream.write_all(response.as_bytes()).await;
-            let _ = stream.flush().await;
-        }
+    let server = listener.serve(Some(config), move |request| {
+        let (status, body) = respond(&url, &request.target);
+        Response { headers: vec![("Location", "/keys".to_owned())], ..Response::text(status, body) }
     });
-    Download { issuer, keys_url: None, trust: watch::channel(Arc::new(authority.trust())).1 }
+    let trust = watch::channel(Arc::new(authority.trust())).1;
+    (server, Download { issuer, keys_url: None, trust })
 }
 
 fn discovery(issuer: &str, keys_url: &str) -> (u16, String) {
@@ -145,7 +133,7 @@ fn proper(url: &str, path: &str) -> (u16, String) {
 
 #[tokio::test]
 async fn keys_are_found_by_discovery_or_url() {
-    let mut download = serve("127.0.0.1", proper).await;
+    let (_server, mut download) = serve("127.0.0.1", proper);
     assert!(!download.keys().await.unwrap().is_empty());
     download.keys_url = Some(format!("{}/keys?v=1", download.issuer));
     download.issuer = "no URL".to_owned();
@@ -154,7 +142,7 @@ async fn keys_are_found_by_discovery_or_url() {
 
 #[tokio::test]
 async fn each_download_uses_the_current_cas() {
-    let download = serve("127.0.0.1", proper).await;
+    let (_server, download) = serve("127.0.0.1", proper);
     let right = Arc::clone(&download.trust.borrow());
     let (reloaded, trust) =
         watch::channel(Arc::new(Authority::new("old", always()).unwrap().trust()));
@@ -167,13 +155,13 @@ async fn each_download_uses_the_current_cas() {
 #[tokio::test]
 async fn bad_answers_of_an_issuer_name_their_cause() {
     let local = "127.0.0.1";
-    for (download, cause) in [
-        (serve("other.test", proper).await, "oidc.ca_file"),
-        (serve(local, |_, _| (302, String::new())).await, "status 302"),
-        (serve(local, |url, _| discovery("other", url)).await, "names the issuer \"other\""),
-        (serve(local, |url, _| discovery(url, &url.replace("https", "http"))).await, "with https"),
-        (serve(local, |url, _| discovery(url, url)).await, "JSON Web Key Set"),
-        (serve(local, |_, _| (200, " ".repeat(1024 * 1024 + 1))).await, "length limit"),
+    for ((_server, download), cause) in [
+        (serve("other.test", proper), "oidc.ca_file"),
+        (serve(local, |_, _| (302, String::new())), "status 302"),
+        (serve(local, |url, _| discovery("other", url)), "names the issuer \"other\""),
+        (serve(local, |url, _| discovery(url, &url.replace("https", "http"))), "with https"),
+        (serve(local, |url, _| discovery(url, url)), "JSON Web Key Set"),
+        (serve(local, |_, _| (200, " ".repeat(1024 * 1024 + 1))), "length limit"),
     ] {
         let error = download.keys().await.unwrap_err();
         assert!(error.contains(cause), "{error}");

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::sync::Arc;
 
-use super::message::{Request, Response};
+use crate::http::{Request, Response};
 
 /// The name of the only bucket.
 pub const BUCKET: &str = "tiered";
@@ -24,7 +24,7 @@ impl Bucket {
         let path = request.path.trim_start_matches('/').to_owned();
         let (bucket, key) = path.split_once('/').unwrap_or((&path, ""));
         match request.method.as_str() {
-            _ if bucket != BUCKET => Response::error(404, "NoSuchBucket"),
+            _ if bucket != BUCKET => error(404, "NoSuchBucket"),
             "GET" if key.is_empty() => self.list(&request),
             "GET" | "HEAD" => self.get(key, &request),
             "PUT" => self.put(key, request),
@@ -32,18 +32,18 @@ impl Bucket {
                 self.objects.remove(key);
                 Response::text(204, String::new())
             }
-            _ => Response::error(405, "MethodNotAllowed"),
+            _ => error(405, "MethodNotAllowed"),
         }
     }
 
     fn put(&mut self, key: &str, request: Request) -> Response {
         let current = self.objects.get(key).map(|(_, tag)| tag.as_str());
         match (current, request.header("if-match"), request.header("if-none-match")) {
-            (None, Some(_), _) => return Response::error(404, "NoSuchKey"),
+            (None, Some(_), _) => return error(404, "NoSuchKey"),
             (Some(tag), Some(expected), _) if tag != expected => {
-                return Response::error(412, "PreconditionFailed");
+                return error(412, "PreconditionFailed");
             }
-            (Some(_), _, Some("*")) => return Response::error(412, "PreconditionFailed"),
+            (Some(_), _, Some("*")) => return error(412, "PreconditionFailed"),
             _ => self.writes += 1,
         }
         let tag = format!("\"{}\"", self.writes);
@@ -53,7 +53,7 @@ impl Bucket {
 
     fn get(&self, key: &str, request: &Request) -> Response {
         let Some((bytes, tag)) = self.objects.get(key) else {
-            return Response::error(404, "NoSuchKey");
+            return error(404, "NoSuchKey");
         };
         let headers = vec![
             ("ETag", tag.clone()),
@@ -71,7 +71,7 @@ impl Bucket {
                     .push(("Content-Range", format!("bytes {first}-{last}/{}", bytes.len())));
                 Response { status: 206, range: first..last + 1, ..response }
             }
-            _ => Response::error(416, "InvalidRange"),
+            _ => error(416, "InvalidRange"),
         }
     }
 
@@ -95,7 +95,7 @@ impl Bucket {
                 token = format!("<NextContinuationToken>{}</NextContinuationToken>", escaped(key));
                 break;
             }
-            entries = entries + 1;
+            entries += 1;
             last_folder = folder;
             let _ = match folder.map(|folder| escaped(&format!("{prefix}{folder}/"))) {
                 Some(folder) => {
@@ -114,4 +114,8 @@ impl Bucket {
             format!("<ListBucketResult>{objects}{folders}{token}</ListBucketResult>"),
         )
     }
+}
+
+pub(super) fn error(status: u16, code: &str) -> Response {
+    Response::text(status, format!("<Error><Code>{code}</Code></Error>"))
 }

@@ -5,7 +5,6 @@
 //! returns the counts by method as JSON.
 
 mod bucket;
-mod message;
 mod server;
 
 pub use bucket::BUCKET;

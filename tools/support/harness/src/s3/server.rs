@@ -1,15 +1,14 @@
-//! The connections and the faults of the mock. Each connection has a thread, so the mock needs no
-//! runtime.
+//! The connections and the faults of the mock.
 
 use std::collections::BTreeMap;
 use std::io::{self, BufReader, Read};
-use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
+use std::net::TcpStream;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use super::bucket::{BUCKET, Bucket};
-use super::message::{Request, Response};
+use super::bucket::{BUCKET, Bucket, error};
+use crate::http::{Listener, Request, Response, Server};
 
 /// The content of a credentials file for the mock.
 pub const CREDENTIALS: &str = "AWS_ACCESS_KEY_ID=mock-id\nAWS_SECRET_ACCESS_KEY=mock-secret\n";
@@ -39,7 +38,7 @@ pub enum Fault {
 /// Stops when it is dropped.
 #[derive(Debug)]
 pub struct S3Mock {
-    address: SocketAddr,
+    server: Server,
     shared: Arc<Shared>,
 }
 
@@ -66,22 +65,14 @@ struct State {
 
 impl S3Mock {
     pub fn start() -> io::Result<Self> {
-        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
-        let mock = Self { address: listener.local_addr()?, shared: Arc::default() };
-        let shared = Arc::clone(&mock.shared);
-        thread::Builder::new().spawn(move || {
-            for socket in listener.incoming().flatten().take_while(|_| !shared.state().is_stopped) {
-                shared.state().connections += 1;
-                let shared = Arc::clone(&shared);
-                // The client notices a connection that fails or gets no thread.
-                drop(thread::Builder::new().spawn(move || shared.serve(&socket)));
-            }
-        })?;
-        Ok(mock)
+        let shared = Arc::new(Shared::default());
+        let served = Arc::clone(&shared);
+        let server = Listener::bind()?.serve_sockets(move |socket| served.serve(&socket));
+        Ok(Self { server, shared })
     }
 
     pub fn endpoint(&self) -> String {
-        format!("http://{}", self.address)
+        format!("http://{}", self.server.address)
     }
 
     pub fn set_fault(&self, fault: Fault) {
@@ -113,8 +104,6 @@ impl S3Mock {
 impl Drop for S3Mock {
     fn drop(&mut self) {
         self.shared.change(|state| state.is_stopped = true);
-        // Wakes the thread that accepts connections.
-        drop(TcpStream::connect(self.address));
     }
 }
 
@@ -129,7 +118,7 @@ impl Shared {
     }
 
     fn serve(&self, mut socket: &TcpStream) -> io::Result<()> {
-        socket.set_nodelay(true)?;
+        self.state().connections += 1;
         let mut reader = BufReader::new(Uplink { socket, shared: self });
         loop {
             let request = Request::read(&mut reader)?;
@@ -148,7 +137,7 @@ impl Shared {
         let mut state = self.state();
         let method = if request.query.contains_key("list-type") { "LIST" } else { &request.method };
         *state.requests.entry(method.to_owned()).or_default() += 1;
-        if request.begins_listing_of_partition() {
+        if begins_listing_of_partition(&request) {
             *state.requests.entry("LIST_PARTITION".to_owned()).or_default() += 1;
         }
         let delay = state.delay;
@@ -160,17 +149,17 @@ impl Shared {
             .is_some_and(|value| value.contains("Credential=mock-id/"));
         let has_checksum = request.header("x-amz-checksum-sha256").is_some();
         Some(match state.fault {
-            _ if !is_known => Response::error(403, "InvalidAccessKeyId"),
-            Fault::Throttle => Response::error(503, "SlowDown"),
-            Fault::Deny => Response::error(403, "AccessDenied"),
-            Fault::Full if request.method == "PUT" => Response::error(507, "InsufficientStorage"),
+            _ if !is_known => error(403, "InvalidAccessKeyId"),
+            Fault::Throttle => error(503, "SlowDown"),
+            Fault::Deny => error(403, "AccessDenied"),
+            Fault::Full if request.method == "PUT" => error(507, "InsufficientStorage"),
             Fault::Locked if request.method == "PUT" && !has_checksum => {
-                Response::error(400, "InvalidRequest")
+                error(400, "InvalidRequest")
             }
             Fault::Locked if request.method == "DELETE" && request.path.contains("/catalog/") => {
-                Response::error(403, "AccessDenied")
+                error(403, "AccessDenied")
             }
-            Fault::Strict if !is_as_demanded(&request) => Response::error(403, "AccessDenied"),
+            Fault::Strict if !is_as_demanded(&request) => error(403, "AccessDenied"),
             Fault::Strict => state
                 .bucket
                 .serve(Request { path: format!("/{BUCKET}{}", request.path), ..request }),
@@ -191,10 +180,16 @@ impl Shared {
             ("fault/deny", _) => set(Fault::Deny),
             ("fault/full", _) => set(Fault::Full),
             ("requests", _) => {}
-            _ => return Response::error(404, "NoSuchCommand"),
+            _ => return error(404, "NoSuchCommand"),
         }
         Response::text(200, serde_json::json!(self.state().requests).to_string())
     }
+}
+
+fn begins_listing_of_partition(request: &Request) -> bool {
+    let folder = request.query.get("prefix").and_then(|prefix| prefix.rsplit('/').nth(1));
+    folder.is_some_and(|name| name.parse::<u16>().is_ok())
+        && !request.query.contains_key("continuation-token")
 }
 
 fn is_as_demanded(request: &Request) -> bool {

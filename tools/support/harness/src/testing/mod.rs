@@ -17,11 +17,11 @@ mod gate;
 pub mod golden;
 #[cfg(feature = "defects")]
 pub mod histories;
-pub mod kafka;
 mod log;
 pub mod member;
 mod mutate;
 pub mod observe;
+pub mod raw;
 pub mod samples;
 pub mod schemas;
 pub mod shim;

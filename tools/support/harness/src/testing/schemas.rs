@@ -1,15 +1,16 @@
 //! A stand-in for a schema registry, and values in Confluent's framing.
 
 use std::collections::HashMap;
-use std::io::{self, BufRead, BufReader, Write};
-use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use serde_json::{Value, json};
+use thalweg_tls::ServerConfig;
+
+use crate::http::{Listener, Request, Response, Server};
 
 /// Serves prepared responses over HTTP on a free port, and status 404 for all other paths.
 pub struct Registry {
-    pub address: SocketAddr,
+    server: Server,
     state: Arc<Mutex<State>>,
 }
 
@@ -18,25 +19,21 @@ struct State {
     responses: HashMap<String, (u16, String)>,
     authorization: Option<String>,
     requests: usize,
-    is_stopped: bool,
 }
 
 impl Registry {
     pub fn start() -> Self {
-        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-        let registry = Self { address: listener.local_addr().unwrap(), state: Arc::default() };
-        let state = Arc::clone(&registry.state);
-        std::thread::spawn(move || {
-            for socket in listener.incoming().take_while(|_| !state.lock().unwrap().is_stopped) {
-                // The client may close the connection early.
-                _ = socket.and_then(|socket| serve(&socket, &state));
-            }
-        });
-        registry
+        let state = Arc::default();
+        Self { server: serve(&state, None), state }
+    }
+
+    /// Serves the same responses over HTTPS, on another port.
+    pub fn with_tls(&self, config: Arc<ServerConfig>) -> Server {
+        serve(&self.state, Some(config))
     }
 
     pub fn url(&self) -> String {
-        format!("http://{}", self.address)
+        format!("http://{}", self.server.address)
     }
 
     /// Adds a schema of the type `AVRO`, `PROTOBUF` or `JSON`.
@@ -55,7 +52,7 @@ impl Registry {
 
     /// Answers requests without this value of the header `Authorization` with status 401.
     pub fn require(&self, authorization: &str) {
-        self.state().authorization = Some(format!("authorization: {authorization}\r\n"));
+        self.state().authorization = Some(authorization.to_owned());
     }
 
     /// The number of requests so far.
@@ -68,28 +65,22 @@ impl Registry {
     }
 }
 
-impl Drop for Registry {
-    fn drop(&mut self) {
-        self.state().is_stopped = true;
-        // Wake the thread.
-        _ = TcpStream::connect(self.address);
+impl State {
+    fn respond(&mut self, request: &Request) -> Response {
+        self.requests += 1;
+        let required = self.authorization.as_deref();
+        if required.is_some() && request.header("authorization") != required {
+            return Response::text(401, String::new());
+        }
+        let (status, body) =
+            self.responses.get(&request.target).cloned().unwrap_or((404, String::new()));
+        Response::text(status, body)
     }
 }
 
-fn serve(mut socket: &TcpStream, state: &Mutex<State>) -> io::Result<()> {
-    let mut reader = BufReader::new(socket);
-    let mut head = String::new();
-    while reader.read_line(&mut head)? > "\r\n".len() {}
-    let mut state = state.lock().unwrap();
-    state.requests += 1;
-    let (status, body) = if state.authorization.as_ref().is_none_or(|line| head.contains(line)) {
-        let path = head.split(' ').nth(1).unwrap_or_default();
-        state.responses.get(path).cloned().unwrap_or((404, String::new()))
-    } else {
-        (401, String::new())
-    };
-    drop(state);
-    write!(socket, "HTTP/1.1 {status} X\r\ncontent-length: {}\r\n\r\n{body}", body.len())
+fn serve(state: &Arc<Mutex<State>>, tls: Option<Arc<ServerConfig>>) -> Server {
+    let state = Arc::clone(state);
+    Listener::bind().unwrap().serve(tls, move |request| state.lock().unwrap().respond(request))
 }
 
 /// The payload in Confluent's framing.

@@ -1,5 +1,11 @@
 //! A blocking HTTP client that sends any bytes, follows no redirect, and notices an aborted
 //! transfer.
+#![allow(
+    clippy::unwrap_used,
+    clippy::panic,
+    clippy::return_self_not_must_use,
+    reason = "tests fail by panicking, and assertions return their subject"
+)]
 
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
@@ -8,11 +14,10 @@ use std::sync::Arc;
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use serde_json::Value;
-use thalweg_harness::{Broker, DEADLINE};
 use thalweg_tls::rustls::{ClientConnection, StreamOwned};
-use thalweg_tls::{ClientConfig, client_config, server_name};
+use thalweg_tls::{ClientConfig, server_name};
 
-use crate::access::Secured;
+use crate::testing::{Broker, DEADLINE};
 
 type Headers = Vec<(String, String)>;
 
@@ -36,11 +41,6 @@ impl Http {
     pub fn at(address: &str) -> Self {
         let plain = Self { address: address.to_owned(), tls: None, headers: Vec::new() };
         plain.header("Host", address).header("Connection", "close")
-    }
-
-    /// With TLS, and without a login.
-    pub fn secured(secured: &Secured) -> Self {
-        Self::of(&secured.broker).tls(client_config(&secured.authority.trust(), None))
     }
 
     pub fn tls(&self, config: Arc<ClientConfig>) -> Self {

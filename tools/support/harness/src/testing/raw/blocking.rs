@@ -1,25 +1,25 @@
-//! A connection that sends raw bytes, with a timeout for every operation.
+//! The raw connection of tests without a runtime, with a timeout for every operation.
 
 use std::io::{self, Read, Write};
 use std::net::{Shutdown, TcpStream};
 use std::time::Duration;
 
 use bytes::Bytes;
-use thalweg_harness::DEADLINE;
-use thalweg_protocol::frame::{FrameReader, decode_response_header, request_frame};
-use thalweg_protocol::native::{
-    HandshakeRequest, PREFACE, Purpose, Request, RequestHeader, ResponseHeader, Tags,
-};
+use thalweg_protocol::frame::{FrameReader, decode_response_header};
+use thalweg_protocol::native::ResponseHeader;
+
+use super::frames::greeting;
+use crate::testing::wait::DEADLINE;
 
 /// Larger than any response.
 const ANSWER_BYTES_MAX: usize = 256 * 1024 * 1024;
 
-pub struct Raw {
+pub struct BlockingConnection {
     stream: TcpStream,
     frames: FrameReader,
 }
 
-impl Raw {
+impl BlockingConnection {
     pub fn connect(address: &str) -> io::Result<Self> {
         let stream = TcpStream::connect(address)?;
         stream.set_nodelay(true)?;
@@ -29,7 +29,7 @@ impl Raw {
     }
 
     /// Opens a connection and completes the handshake.
-    pub fn open(address: &str) -> io::Result<Self> {
+    pub fn greeted(address: &str) -> io::Result<Self> {
         let mut raw = Self::connect(address)?;
         raw.send(&greeting())?;
         match raw.answer()? {
@@ -45,6 +45,12 @@ impl Raw {
 
     pub fn send(&mut self, bytes: &[u8]) -> io::Result<()> {
         self.stream.write_all(bytes)
+    }
+
+    /// Sends a request, and returns the next frame. Panics if there is none.
+    pub fn exchange(&mut self, request: &[u8]) -> Bytes {
+        self.send(request).unwrap();
+        self.frame().unwrap().expect("the broker has closed the connection")
     }
 
     /// Sends as much as the socket accepts without blocking.
@@ -95,27 +101,4 @@ impl Raw {
         // Ignore the error if the connection is already closed.
         drop(self.stream.shutdown(Shutdown::Write));
     }
-}
-
-/// The first bytes of a client: preface and handshake.
-pub fn greeting() -> Vec<u8> {
-    let handshake = HandshakeRequest {
-        client_name: "hostile".to_owned(),
-        client_version: "0".to_owned(),
-        purpose: Purpose::Data,
-        features: Vec::new(),
-    };
-    [&PREFACE[..], &request(1, &handshake)].concat()
-}
-
-/// Encodes a request with a short timeout as a frame.
-pub fn request<R: Request>(correlation: u32, body: &R) -> Vec<u8> {
-    let header = RequestHeader {
-        api: R::API.number(),
-        version: 0,
-        correlation,
-        timeout_ms: 50,
-        tags: Tags::default(),
-    };
-    request_frame(&header, body).concat()
 }

@@ -1,4 +1,4 @@
-//! As much of HTTP/1.1 as a client of S3 needs.
+//! As much of HTTP/1.1 as the clients of stand-in servers need.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -6,19 +6,22 @@ use std::io::{self, BufRead, Read, Write};
 use std::ops::Range;
 use std::sync::Arc;
 
-pub(super) struct Request {
-    pub(super) method: String,
-    pub(super) path: String,
+pub struct Request {
+    pub method: String,
+    /// The path and the query, as they were sent.
+    pub target: String,
+    /// Without percent-encoding.
+    pub path: String,
     /// Whether its first line has a whole URL.
-    pub(super) is_for_proxy: bool,
-    pub(super) query: BTreeMap<String, String>,
+    pub is_for_proxy: bool,
+    pub query: BTreeMap<String, String>,
     /// The names are in lower case.
-    pub(super) headers: BTreeMap<String, String>,
-    pub(super) body: Vec<u8>,
+    pub headers: BTreeMap<String, String>,
+    pub body: Vec<u8>,
 }
 
 impl Request {
-    pub(super) fn read(stream: &mut impl BufRead) -> io::Result<Self> {
+    pub(crate) fn read(stream: &mut impl BufRead) -> io::Result<Self> {
         let mut lines = stream.by_ref().lines();
         let mut line = || lines.next().unwrap_or_else(|| Err(io::ErrorKind::UnexpectedEof.into()));
         let first = line()?;
@@ -44,6 +47,7 @@ impl Request {
         }
         Ok(Self {
             method: method.to_owned(),
+            target: target.to_owned(),
             path: decode(path),
             is_for_proxy,
             query,
@@ -52,13 +56,7 @@ impl Request {
         })
     }
 
-    pub(super) fn begins_listing_of_partition(&self) -> bool {
-        let folder = self.query.get("prefix").and_then(|prefix| prefix.rsplit('/').nth(1));
-        folder.is_some_and(|name| name.parse::<u16>().is_ok())
-            && !self.query.contains_key("continuation-token")
-    }
-
-    pub(super) fn header(&self, name: &str) -> Option<&str> {
+    pub fn header(&self, name: &str) -> Option<&str> {
         self.headers.get(name).map(String::as_str)
     }
 }
@@ -74,16 +72,16 @@ fn decode(text: &str) -> String {
     String::from_utf8_lossy(&bytes).into_owned()
 }
 
-pub(super) struct Response {
-    pub(super) status: u16,
-    pub(super) headers: Vec<(&'static str, String)>,
-    pub(super) bytes: Arc<Vec<u8>>,
+pub struct Response {
+    pub status: u16,
+    pub headers: Vec<(&'static str, String)>,
+    pub bytes: Arc<Vec<u8>>,
     /// The part of `bytes` that is the body.
-    pub(super) range: Range<usize>,
+    pub range: Range<usize>,
 }
 
 impl Response {
-    pub(super) fn text(status: u16, text: String) -> Self {
+    pub fn text(status: u16, text: String) -> Self {
         Self {
             status,
             headers: Vec::new(),
@@ -92,13 +90,9 @@ impl Response {
         }
     }
 
-    pub(super) fn error(status: u16, code: &str) -> Self {
-        Self::text(status, format!("<Error><Code>{code}</Code></Error>"))
-    }
-
-    pub(super) fn write(&self, stream: &mut impl Write, has_body: bool) -> io::Result<()> {
+    pub(crate) fn write(&self, stream: &mut impl Write, has_body: bool) -> io::Result<()> {
         let mut head =
-            format!("HTTP/1.1 {} S3\r\nContent-Length: {}\r\n", self.status, self.range.len());
+            format!("HTTP/1.1 {} X\r\nContent-Length: {}\r\n", self.status, self.range.len());
         for (name, value) in &self.headers {
             let _ = write!(head, "{name}: {value}\r\n");
         }
