@@ -61,8 +61,9 @@ fn wait_until_gone(wait_max: Option<&Timespec>) -> Result<(), Errno> {
     loop {
         match poll(&mut watched, wait_max) {
             Ok(_) => {
-                let is_gone =
-                    |it: &PollFd<'_>| it.revents().intersects(PollFlags::ERR | PollFlags::HUP);
+                let is_gone = |output: &PollFd<'_>| {
+                    output.revents().intersects(PollFlags::ERR | PollFlags::HUP)
+                };
                 return if watched.iter().any(is_gone) { Ok(()) } else { Err(Errno::INVAL) };
             }
             Err(Errno::INTR) => {}

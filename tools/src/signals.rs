@@ -88,8 +88,8 @@ impl EndSignals {
     pub(crate) async fn next(&mut self) -> &'static str {
         poll_fn(|context| {
             let mut signals = self.signals.iter_mut();
-            let come =
-                signals.find_map(|(name, it)| it.poll_recv(context).is_ready().then_some(*name));
+            let come = signals
+                .find_map(|(name, stream)| stream.poll_recv(context).is_ready().then_some(*name));
             come.map_or(Poll::Pending, Poll::Ready)
         })
         .await

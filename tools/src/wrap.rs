@@ -50,9 +50,10 @@ pub(crate) fn cell(text: &str, width_max: usize) -> Vec<String> {
     lines.iter().map(|line| line.trim_end().to_owned()).collect()
 }
 
-/// Wraps sentences at spaces and keeps their indentation. After a short label, such as `killed   process 7`, the following
-/// lines start below the text. Commands in backquotes are never broken, so that they can be copied;
-/// neither are the fields of a line with several, which are separated by three spaces.
+/// Wraps sentences at spaces and keeps their indentation. After a short label, such as
+/// `killed   process 7`, the following lines start below the text. Commands in backquotes are never
+/// broken, so that they can be copied; neither are the fields of a line with several, which are
+/// separated by three spaces.
 pub(crate) fn prose(text: &str, width_max: usize) -> String {
     let lines = text.split('\n').map(|line| {
         let content = line.trim_start_matches(' ');

@@ -151,10 +151,10 @@ impl ListArgs {
         }
         let mut table =
             Table::new(&["user", "permission", "operation", "resource", "name", "host"]);
-        for it in shown(&acls) {
-            let name = it.typed_name();
+        for acl in shown(&acls) {
+            let name = acl.typed_name();
             let cells: [&str; 6] =
-                [&it.user, it.permission, it.operation, it.resource, &name, &it.host];
+                [&acl.user, acl.permission, acl.operation, acl.resource, &name, &acl.host];
             table.row(cells.map(str::to_owned));
         }
         Ok(console.table(&table)?)

@@ -249,12 +249,14 @@ impl Medium for Bucket {
         let store = &self.requests.store;
         let is_over = |run| run <= self.own().run;
         let top = self.requests.all([store.list("")])?.into_iter().flat_map(|it| it.folders);
-        let mut folders: Vec<String> = top.filter(|it| run_of(it).is_some_and(is_over)).collect();
+        let mut folders: Vec<String> =
+            top.filter(|folder| run_of(folder).is_some_and(is_over)).collect();
         let mut unused = self.journal_keys(is_over)?;
         while !folders.is_empty() {
             let listings = self.requests.all(folders.iter().map(|it| store.list(it)))?;
             for (folder, listing) in std::mem::take(&mut folders).iter().zip(listings) {
-                let files = listing.objects.iter().map(|it| format!("{folder}/{}", it.name));
+                let files =
+                    listing.objects.iter().map(|object| format!("{folder}/{}", object.name));
                 unused.extend(files.filter(|name| !used.contains(name)));
                 folders.extend(listing.folders.iter().map(|name| format!("{folder}/{name}")));
             }
@@ -297,8 +299,8 @@ impl Requests {
             found => found.map_err(|error| self.failure(&error))?,
         };
         let stored = StoredManifest::decode(&String::from_utf8_lossy(&found.bytes));
-        let stored =
-            stored.map_err(|it| Failure::failed(format!("{}/{MANIFEST_FILE} {it}", self.url)))?;
+        let stored = stored
+            .map_err(|reason| Failure::failed(format!("{}/{MANIFEST_FILE} {reason}", self.url)))?;
         Ok(Some((stored, found.version)))
     }
 

@@ -90,7 +90,8 @@ impl Source<'_> {
     pub(super) fn estimate(&self) -> u64 {
         let kept = self.former.filter(|_| !self.topic.config().cleanup_policy.compacts());
         let segments = kept.into_iter().flat_map(|it| &it.segments);
-        let segments = segments.filter(|it| it.end_offset > self.described.log_start.get());
+        let segments =
+            segments.filter(|segment| segment.end_offset > self.described.log_start.get());
         segments.fold(self.bytes, |left, segment| left.saturating_sub(segment.bytes))
     }
 
@@ -205,7 +206,8 @@ impl Run<'_> {
     ) -> Result<Option<Partition>, Failure> {
         let small = first_to_merge(&kept).map(|first| kept.segments.split_off(first));
         let at = source.at();
-        let sized = kept.segments.iter().try_for_each(|it| check_size(self.folder, at, it));
+        let sized =
+            kept.segments.iter().try_for_each(|segment| check_size(self.folder, at, segment));
         let read = |segment| read_segment(self.folder, at, segment, |_| Ok(()));
         if !is_usable(sized.and_then(|()| small.iter().flatten().try_for_each(read)))? {
             let warning = "a file of the backup is missing or damaged; copying all again";
@@ -373,7 +375,8 @@ impl Run<'_> {
         copy: &Partition,
         fetch: Fetch,
     ) -> Result<Option<Bytes>, Failure> {
-        let fetched = self.runtime.block_on(fetch).map_err(|it| Failure::failed(it.to_string()))?;
+        let fetched =
+            self.runtime.block_on(fetch).map_err(|error| Failure::failed(error.to_string()))?;
         let from = Offset::new(copy.log_end);
         let next = match fetched? {
             StoredBatches::Read(batches) => return Ok(Some(cut_below(from, batches))),

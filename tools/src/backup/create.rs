@@ -93,7 +93,8 @@ impl CreateArgs {
         warn(unfinished_commits, &inventory, console);
 
         let sources = sources(&inventory, former, self.without_remote);
-        let log_starts = sources.iter().map(|it| (it.at(), it.described.log_start.get())).collect();
+        let log_starts =
+            sources.iter().map(|source| (source.at(), source.described.log_start.get())).collect();
         let journal = Journal::open(&folder, cluster, former, &log_starts)?;
         let number = journal.run;
         let progress = Progress::new(sources.iter().map(Source::estimate).sum(), console);
@@ -120,7 +121,10 @@ impl CreateArgs {
             started_at,
             topics: topics.collect(),
             groups: inventory.groups,
-            access: access.as_ref().map(|it| folder.write_access(number, it)).transpose()?,
+            access: access
+                .as_ref()
+                .map(|access| folder.write_access(number, access))
+                .transpose()?,
             settings: inventory.settings.unwrap_or_default(),
         };
         folder.commit(&manifest)?;
@@ -143,7 +147,7 @@ impl CreateArgs {
     ) -> Result<Vec<Partition>, Failure> {
         let copy = |inventory: &Inventory, of_schemas: bool| {
             let mut sources = sources(inventory, former, self.without_remote);
-            sources.retain(|it| (it.topic.name.as_str() == SCHEMAS_TOPIC) == of_schemas);
+            sources.retain(|source| (source.topic.name.as_str() == SCHEMAS_TOPIC) == of_schemas);
             run.progress.each(&sources, |source| run.copy(source))
         };
         let mut partitions = copy(inventory, false)?;
@@ -214,9 +218,13 @@ fn check_complete(
     hidden_groups: &[String],
     has_access: bool,
 ) -> Result<(), Failure> {
-    let copied: BTreeMap<_, _> =
-        inventory.topics.iter().map(|(topic, it)| (topic.id, it.partitions.len())).collect();
-    let has_shrunk = |it: &&Topic| copied.get(&it.id).is_some_and(|now| *now < it.partitions.len());
+    let copied: BTreeMap<_, _> = inventory
+        .topics
+        .iter()
+        .map(|(topic, described)| (topic.id, described.partitions.len()))
+        .collect();
+    let has_shrunk =
+        |topic: &&Topic| copied.get(&topic.id).is_some_and(|now| *now < topic.partitions.len());
     let missing = former.topics.iter().filter(|topic| !copied.contains_key(&topic.id));
     let missing: Vec<String> = missing.map(|topic| topic.name.to_string()).collect();
     let loss = if !missing.is_empty() {
@@ -241,7 +249,8 @@ fn check_complete(
 
 /// Refuses to leave out the older records of tiered topics if the backup has them.
 fn check_keeps_history(former: &Manifest) -> Result<(), Failure> {
-    let whole = former.topics.iter().filter(|it| it.is_tiered() && !it.is_without_remote());
+    let whole =
+        former.topics.iter().filter(|topic| topic.is_tiered() && !topic.is_without_remote());
     let whole: Vec<String> = whole.map(|topic| topic.name.to_string()).collect();
     if whole.is_empty() {
         return Ok(());

@@ -46,6 +46,6 @@ async fn committing(admin: &Admin) -> Result<BTreeSet<Commit>, Failure> {
         return Err(Failure::failed(format!("the backup could lack transactions: {reason}")));
     }
     let decided = listing.transactions.into_iter();
-    let decided = decided.filter(|it| it.state == TransactionState::Committing);
-    Ok(decided.map(|it| (it.transactional_id, it.start_time)).collect())
+    let decided = decided.filter(|transaction| transaction.state == TransactionState::Committing);
+    Ok(decided.map(|commit| (commit.transactional_id, commit.start_time)).collect())
 }

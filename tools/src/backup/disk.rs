@@ -105,7 +105,7 @@ impl Disk {
         self.named(is_run)?.iter().try_for_each(|run| remove_except(run, &used))?;
         let mut journals = self.named(is_journal)?;
         journals.retain(|it| Some(it.as_path()) != journal);
-        journals.iter().try_for_each(|it| fs::remove_file(it).map_err(cannot("remove", it)))
+        journals.iter().try_for_each(|path| fs::remove_file(path).map_err(cannot("remove", path)))
     }
 }
 

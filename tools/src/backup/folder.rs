@@ -78,8 +78,9 @@ impl Folder {
     pub(super) fn commit(&self, manifest: &Manifest) -> Result<(), Failure> {
         self.medium.commit(manifest)?;
         self.medium.remove_unused(&used_by(manifest)).map_err(|failure| {
-            failure
-                .map_text(|it| format!("the backup is complete, but needless files remain: {it}"))
+            failure.map_text(|reason| {
+                format!("the backup is complete, but needless files remain: {reason}")
+            })
         })
     }
 

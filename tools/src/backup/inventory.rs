@@ -49,7 +49,7 @@ impl Inventory {
         let described = describe_groups(admin).await?;
         let mut exports = export_queues(admin, &described).await?;
         let topics = describe_topics(admin, names).await?;
-        let topics = topics.into_iter().map(|it| Ok((topic(&it)?, it)));
+        let topics = topics.into_iter().map(|described| Ok((topic(&described)?, described)));
         let topics: Vec<_> = topics.collect::<Result<_, Failure>>()?;
         let copied: BTreeMap<_, _> =
             topics.iter().map(|(topic, _)| (topic.id, &topic.name)).collect();
@@ -58,10 +58,12 @@ impl Inventory {
         for GroupDetails { group, queue, .. } in described {
             let name = group.group.clone();
             let exported = exports.remove(&name).unwrap_or_default();
-            let is_missing = |it: &QueuePartition| {
-                let has_entries =
-                    exported.get(&(it.topic, it.partition)).is_some_and(|it| it.entries.is_some());
-                copied.contains_key(&it.topic) && it.end > start_of(&group, it) && !has_entries
+            let is_missing = |partition: &QueuePartition| {
+                let export = exported.get(&(partition.topic, partition.partition));
+                let has_entries = export.is_some_and(|it| it.entries.is_some());
+                copied.contains_key(&partition.topic)
+                    && partition.end > start_of(&group, partition)
+                    && !has_entries
             };
             if queue.iter().flatten().any(is_missing) {
                 inexact_queues.push(name.clone());
@@ -105,7 +107,7 @@ impl Inventory {
     pub(super) fn missing_dead_letter_topics(&self) -> Vec<String> {
         let queues = self.groups.iter().filter_map(|group| group.queue.as_ref());
         let mut missing: BTreeSet<&str> = queues
-            .filter_map(|it| it.settings.get(DEAD_LETTER_TOPIC))
+            .filter_map(|queue| queue.settings.get(DEAD_LETTER_TOPIC))
             .map(String::as_str)
             .collect();
         missing.remove("");
@@ -145,7 +147,8 @@ pub(super) async fn export_access(admin: &Admin) -> Result<Option<ExportedAccess
         let hint = "\n  hint: --without-users leaves users, ACLs and quotas out of the backup";
         Failure::failed(Failure::from(error).into_text() + if is_refusal { hint } else { "" })
     })?;
-    let decoded = exported.map(|it| ExportedAccess::decode(Bytes::copy_from_slice(it.expose())));
+    let decoded =
+        exported.map(|secret| ExportedAccess::decode(Bytes::copy_from_slice(secret.expose())));
     decoded.transpose().map_err(|error| Failure::failed(error.to_string()))
 }
 
@@ -159,9 +162,12 @@ async fn describe_settings(admin: &Admin) -> Result<Option<BTreeMap<String, Stri
         Err(error) if error.code() == Some(ErrorCode::UnsupportedVersion) => Vec::new(),
         settings => settings?,
     };
-    settings
-        .retain(|it| !it.is_default && !ClusterSettings::KAFKA_NAMES.contains(&it.key.as_str()));
-    Ok(Some(settings.into_iter().filter_map(|it| Some((it.key, it.value?))).collect()))
+    settings.retain(|setting| {
+        !setting.is_default && !ClusterSettings::KAFKA_NAMES.contains(&setting.key.as_str())
+    });
+    Ok(Some(
+        settings.into_iter().filter_map(|setting| Some((setting.key, setting.value?))).collect(),
+    ))
 }
 
 async fn describe_groups(admin: &Admin) -> Result<Vec<GroupDetails>, Failure> {
@@ -201,7 +207,8 @@ async fn export_queues(
             Err(error) if error.code() == Some(ErrorCode::UnknownGroup) => continue,
             exported => exported?,
         };
-        let by_partition = partitions.into_iter().map(|it| ((it.topic, it.partition), it));
+        let by_partition =
+            partitions.into_iter().map(|entries| ((entries.topic, entries.partition), entries));
         exports.insert(name.clone(), by_partition.collect());
     }
     Ok(exports)
@@ -257,15 +264,19 @@ async fn tiered_bytes(
     let mut sizes = BTreeMap::new();
     for (topic, _) in topics.iter().filter(|(topic, _)| topic.is_tiered()) {
         let tiers = admin.describe_tiers(topic.name.as_str()).await.unwrap_or_default();
-        sizes.extend(tiers.iter().filter_map(|it| {
-            Some(((topic.id, it.partition), it.remote_bytes?.saturating_add(it.backlog_bytes)))
+        sizes.extend(tiers.iter().filter_map(|tier| {
+            Some((
+                (topic.id, tier.partition),
+                tier.remote_bytes?.saturating_add(tier.backlog_bytes),
+            ))
         }));
     }
     sizes
 }
 
 fn topic(described: &DescribedTopic) -> Result<Topic, Failure> {
-    let name = TopicName::new(&described.name).map_err(|it| Failure::failed(it.to_string()))?;
+    let name =
+        TopicName::new(&described.name).map_err(|error| Failure::failed(error.to_string()))?;
     if described.configs.is_empty() {
         return Err(Failure::failed(format!(
             "this user may not read the settings of topic {name}, which needs the right describe-configs\n  \
@@ -274,18 +285,18 @@ fn topic(described: &DescribedTopic) -> Result<Topic, Failure> {
     }
     let entries = |is_wanted: fn(&DescribedConfig) -> bool| {
         let wanted = described.configs.iter().filter(|it| is_wanted(it));
-        wanted.map(|it| (it.key.clone(), it.value.clone())).collect()
+        wanted.map(|config| (config.key.clone(), config.value.clone())).collect()
     };
     Ok(Topic {
         name,
         id: described.id,
         replication_factor: u16::try_from(described.replication_factor()).unwrap_or(u16::MAX),
         is_automatic: described.factor.is_some_and(|it| it.is_automatic),
-        settings: entries(|it| it.source == ConfigSource::Topic),
-        defaults: entries(|it| match it.source {
+        settings: entries(|config| config.source == ConfigSource::Topic),
+        defaults: entries(|config| match config.source {
             ConfigSource::Topic => false,
             ConfigSource::Broker => true,
-            ConfigSource::Default => TopicSettings::keeps_default(&it.key),
+            ConfigSource::Default => TopicSettings::keeps_default(&config.key),
         }),
         partitions: Vec::new(),
     })

@@ -53,9 +53,10 @@ impl<'a> Journal<'a> {
         let lines = folder.medium().read_journal()?;
         let mut entries: Vec<Entry> =
             lines.iter().filter_map(|line| serde_json::from_slice(line).ok()).collect();
-        entries.retain(|it| {
-            let log_start = log_starts.get(&it.at());
-            it.cluster == cluster && log_start.is_some_and(|start| it.segment.end_offset > *start)
+        entries.retain(|entry| {
+            let log_start = log_starts.get(&entry.at());
+            entry.cluster == cluster
+                && log_start.is_some_and(|start| entry.segment.end_offset > *start)
         });
         trim(folder, former, &entries)?;
         let highest = entries.iter().map(|it| it.segment.run).fold(last_run(former), u32::max);
@@ -69,8 +70,9 @@ impl<'a> Journal<'a> {
 
     /// The newest file of an earlier run that has this offset.
     pub(super) fn find(&self, at: TopicPartition, offset: i64) -> Option<Entry> {
-        let has_offset =
-            |it: &&Entry| (it.segment.base_offset..it.segment.end_offset).contains(&offset);
+        let has_offset = |entry: &&Entry| {
+            (entry.segment.base_offset..entry.segment.end_offset).contains(&offset)
+        };
         self.earlier.get(&at)?.iter().rfind(has_offset).copied()
     }
 
@@ -95,7 +97,7 @@ impl<'a> Journal<'a> {
         entries.append(&mut self.added.locked());
         // If this fails, too, the next run removes the files.
         drop(trim(self.folder, self.former, &entries));
-        entries.iter().fold(0, |sum, it| sum.saturating_add(it.segment.bytes))
+        entries.iter().fold(0, |sum, entry| sum.saturating_add(entry.segment.bytes))
     }
 }
 

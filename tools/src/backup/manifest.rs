@@ -217,10 +217,9 @@ impl Manifest {
             return THIRD_FORMAT;
         }
         let is_newer = self.queues().next().is_some()
-            || self
-                .topics
-                .iter()
-                .any(|it| it.is_tiered() || it.is_of_registry() || it.began_as_mirror());
+            || self.topics.iter().any(|topic| {
+                topic.is_tiered() || topic.is_of_registry() || topic.began_as_mirror()
+            });
         if is_newer { SECOND_FORMAT } else { FIRST_FORMAT }
     }
 
@@ -309,7 +308,8 @@ pub(super) fn last_run(manifest: Option<&Manifest>) -> u32 {
 }
 
 fn encode(backup: Option<&Manifest>, claim: Option<Claim>) -> String {
-    let (format, crc32c) = backup.map_or((SECOND_FORMAT, 0), |it| (it.format(), it.checksum()));
+    let (format, crc32c) =
+        backup.map_or((SECOND_FORMAT, 0), |backup| (backup.format(), backup.checksum()));
     let envelope = Envelope { format, claim, crc32c, backup };
     serde_json::to_string_pretty(&envelope).expect("all keys are texts") + "\n"
 }

@@ -65,7 +65,7 @@ impl RestoreArgs {
             }
         }
         let topics: BTreeMap<_, _> =
-            manifest.topics.iter().map(|it| (it.id, restored(it))).collect();
+            manifest.topics.iter().map(|topic| (topic.id, restored(topic))).collect();
 
         let mut restoration = Restoration::begin(&self.data_dir, BrokerId::new(self.node_id))
             .map_err(|error| failure(&error))?;
@@ -159,7 +159,7 @@ fn restored(topic: &Topic) -> RestoredTopic {
         leader_epochs: topic
             .partitions
             .iter()
-            .map(|it| LeaderEpoch::new(it.leader_epoch))
+            .map(|partition| LeaderEpoch::new(partition.leader_epoch))
             .collect(),
     }
 }
@@ -190,17 +190,20 @@ fn saves(manifest: &Manifest, queue: &Group) -> Result<Vec<(TopicPartition, Save
 }
 
 fn committed_offsets(manifest: &Manifest) -> Vec<RestoredOffset> {
-    let ids: BTreeMap<_, _> = manifest.topics.iter().map(|it| (&it.name, it.id)).collect();
+    let ids: BTreeMap<_, _> = manifest.topics.iter().map(|topic| (&topic.name, topic.id)).collect();
     let mut offsets = Vec::new();
     for group in &manifest.groups {
         let name = Name::from(group.name.as_str());
-        offsets.extend(group.offsets.iter().filter_map(|it| {
-            let at = TopicPartition::new(*ids.get(&it.topic)?, PartitionIndex::new(it.partition));
+        offsets.extend(group.offsets.iter().filter_map(|stored| {
+            let at = TopicPartition::new(
+                *ids.get(&stored.topic)?,
+                PartitionIndex::new(stored.partition),
+            );
             let committed = CommittedOffset {
-                offset: Offset::new(it.offset),
-                leader_epoch: LeaderEpoch::new(it.leader_epoch),
-                metadata: it.metadata.clone(),
-                commit_time: TimestampMs::new(it.commit_time),
+                offset: Offset::new(stored.offset),
+                leader_epoch: LeaderEpoch::new(stored.leader_epoch),
+                metadata: stored.metadata.clone(),
+                commit_time: TimestampMs::new(stored.commit_time),
             };
             Some(RestoredOffset { group: Name::clone(&name), at, committed })
         }));

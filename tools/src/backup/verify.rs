@@ -30,7 +30,8 @@ impl VerifyArgs {
             let read =
                 read_segment(&folder, *at, segment, |batches| progress.advance(batches.len()));
             let damage = read.err().map(FileError::damage).transpose()?;
-            Ok(damage.map(|it| format!("{}:{}: {}", topic.name, at.partition, it.into_text())))
+            Ok(damage
+                .map(|failure| format!("{}:{}: {}", topic.name, at.partition, failure.into_text())))
         })?;
         let mut problems: Vec<String> = problems.into_iter().flatten().collect();
         let access = access.or_else(|error| {

@@ -33,7 +33,8 @@ pub(super) struct HttpPort {
 impl HttpPort {
     /// The port of a broker without security.
     pub(super) fn plain(address: &str) -> Result<Self, Failure> {
-        let address = address.parse().map_err(|it| Failure::usage(format!("--http: {it}")))?;
+        let address =
+            address.parse().map_err(|error| Failure::usage(format!("--http: {error}")))?;
         Ok(Self { address, tls: None, login: Ok(None) })
     }
 
@@ -124,7 +125,8 @@ fn tls_config(credentials: &Credentials) -> Result<Arc<ClientConfig>, FileError>
     let key_file = key_file.as_deref();
     let password_file = key_password_file.as_deref();
     let trust = ca_file.as_ref().map_or_else(Trust::system, |it| Trust::read(it, password_file))?;
-    let identity = cert_file.as_ref().map(|it| Identity::read(it, key_file, password_file));
+    let identity =
+        cert_file.as_ref().map(|cert_file| Identity::read(cert_file, key_file, password_file));
     Ok(client_config(&trust, identity.transpose()?.as_ref()))
 }
 

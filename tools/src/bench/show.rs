@@ -94,24 +94,24 @@ fn pauses(pauses: &Pauses) -> [(&'static str, String, String); 4] {
 }
 
 fn settings(report: &Report) -> String {
-    let it = &report.settings;
+    let settings = &report.settings;
     let mut text = format!(
         "{} B, {} partitions, {} producers, acks={}, {}, batches of {} B",
-        grouped(i64::try_from(it.record_size).unwrap_or(i64::MAX)),
-        it.partitions,
-        it.producers,
-        it.acks,
-        it.durability.unwrap_or("unknown durability"),
-        grouped(i64::try_from(it.batch_bytes).unwrap_or(i64::MAX)),
+        grouped(i64::try_from(settings.record_size).unwrap_or(i64::MAX)),
+        settings.partitions,
+        settings.producers,
+        settings.acks,
+        settings.durability.unwrap_or("unknown durability"),
+        grouped(i64::try_from(settings.batch_bytes).unwrap_or(i64::MAX)),
     );
-    if it.replicas > 1 {
-        text = format!("{text}, {} replicas", it.replicas);
+    if settings.replicas > 1 {
+        text = format!("{text}, {} replicas", settings.replicas);
     }
-    if it.compression != "none" {
+    if settings.compression != "none" {
         text += ", ";
-        text += it.compression;
+        text += settings.compression;
     }
-    if let Some(rate) = it.rate {
+    if let Some(rate) = settings.rate {
         text = format!("{text}, {} records/s requested", grouped(rate));
     }
     text

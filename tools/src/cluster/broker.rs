@@ -38,8 +38,8 @@ impl BrokerArgs {
             return Ok(console.line(&format!("\nthe settings are not shown: {error}"))?);
         }
         let mut table = Table::new(&["setting", "from", "~value"]);
-        for it in broker.settings.iter().filter(|it| self.all || !it.is_default()) {
-            table.row([it.key.clone(), it.source.clone(), it.readable_value()]);
+        for setting in broker.settings.iter().filter(|it| self.all || !it.is_default()) {
+            table.row([setting.key.clone(), setting.source.clone(), setting.readable_value()]);
         }
         console.line("")?;
         Ok(console.table(&table)?)
@@ -59,10 +59,16 @@ fn print_status(status: &BrokerStatus, console: &mut Console) -> Result<(), Fail
         return Ok(());
     }
     let mut table = Table::new(&["folder", "state", "#free", "#of", "#replicas"]);
-    for it in &status.directories {
-        let free = values::size(it.free_bytes);
-        let total = values::size(it.total_bytes);
-        table.row([it.path.clone(), it.state.clone(), free, total, values::grouped(it.replicas)]);
+    for directory in &status.directories {
+        let free = values::size(directory.free_bytes);
+        let total = values::size(directory.total_bytes);
+        table.row([
+            directory.path.clone(),
+            directory.state.clone(),
+            free,
+            total,
+            values::grouped(directory.replicas),
+        ]);
     }
     console.line("")?;
     Ok(console.table(&table)?)

@@ -99,10 +99,11 @@ fn broker_or_self(text: &str) -> Result<i32, String> {
 /// `stop` proves nothing, because a container has its own name in `/etc/hosts` until it ends.
 async fn is_alone(survey: &ClusterSurvey, stop: BrokerId) -> bool {
     let others: Vec<_> = survey.cluster.brokers.iter().filter(|it| it.id != stop).collect();
-    if others.is_empty() || others.iter().any(|it| !survey.silent.contains(&it.id)) {
+    if others.is_empty() || others.iter().any(|other| !survey.silent.contains(&other.id)) {
         return false;
     }
-    let lookups = others.iter().map(|it| timeout(LOOKUP_MAX, lookup_host((&*it.host, it.port))));
+    let lookups =
+        others.iter().map(|other| timeout(LOOKUP_MAX, lookup_host((&*other.host, other.port))));
     !join_all(lookups).await.iter().any(|lookup| matches!(lookup, Ok(Ok(_))))
 }
 

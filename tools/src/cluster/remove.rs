@@ -80,7 +80,7 @@ async fn elect_other(admin: &Admin, copy: &LastCopy) -> Result<Option<BrokerId>,
     let found = admin.describe_copies(&copy.topic, copy.partition.get()).await?;
     let others = found.iter().filter(|(broker, _)| copy.others.contains(broker));
     let ends: Vec<_> =
-        others.filter_map(|(broker, it)| Some((*broker, end(it.as_ref()?)?))).collect();
+        others.filter_map(|(broker, replica)| Some((*broker, end(replica.as_ref()?)?))).collect();
     let Some(chosen) = Chosen::among(&ends, None) else { return Ok(None) };
     let choice = LeaderChoice::Unclean(chosen.broker);
     let elected = admin.elect_leader(&copy.topic, copy.partition.get(), choice).await?;
@@ -99,7 +99,7 @@ fn refusal(broker: BrokerId, copies: &[LastCopy]) -> String {
 }
 
 fn names<'a>(copies: impl IntoIterator<Item = &'a LastCopy>) -> String {
-    values::partitions(copies.into_iter().map(|it| (it.topic.as_str(), it.partition.get())))
+    values::partitions(copies.into_iter().map(|copy| (copy.topic.as_str(), copy.partition.get())))
 }
 
 fn show(

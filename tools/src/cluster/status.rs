@@ -70,16 +70,17 @@ fn table(
     console.line("")?;
     let heads = ["#broker", "address", "state", "rack", "?release", "#leaders", "#replicas"];
     let mut brokers = Table::new(&heads);
-    for it in &cluster.brokers {
-        let draining = if inspection.is_draining(it.id) == Some(true) { ", draining" } else { "" };
+    for broker in &cluster.brokers {
+        let draining =
+            if inspection.is_draining(broker.id) == Some(true) { ", draining" } else { "" };
         brokers.row([
-            it.id.to_string(),
-            format!("{}:{}", it.host, it.port),
-            format!("{}{draining}", inspection.state(it)),
-            it.rack.clone().unwrap_or_else(|| "-".to_owned()),
-            it.version.clone(),
-            values::grouped(it.leaders),
-            values::grouped(it.replicas),
+            broker.id.to_string(),
+            format!("{}:{}", broker.host, broker.port),
+            format!("{}{draining}", inspection.state(broker)),
+            broker.rack.clone().unwrap_or_else(|| "-".to_owned()),
+            broker.version.clone(),
+            values::grouped(broker.leaders),
+            values::grouped(broker.replicas),
         ]);
     }
     console.table(&brokers)?;
@@ -98,21 +99,23 @@ fn notes(inspection: &Inspection) -> impl Iterator<Item = String> {
 fn directories(cluster: &ClusterDescription, console: &mut Console) -> Result<(), Failure> {
     let heads = ["#broker", "folder", "state", "#free", "#of", "#replicas", "~trouble"];
     let mut directories = Table::new(&heads);
-    for (id, it) in
-        cluster.brokers.iter().flat_map(|it| it.directories.iter().map(move |dir| (it.id, dir)))
+    for (id, directory) in cluster
+        .brokers
+        .iter()
+        .flat_map(|broker| broker.directories.iter().map(move |dir| (broker.id, dir)))
     {
-        let (state, reason) = if it.hangs {
+        let (state, reason) = if directory.hangs {
             ("hangs", "a write or a sync does not return")
         } else {
-            (it.state.as_str(), it.reason.as_str())
+            (directory.state.as_str(), directory.reason.as_str())
         };
         directories.row([
             id.to_string(),
-            it.path.clone(),
+            directory.path.clone(),
             state.to_owned(),
-            values::size(it.free_bytes),
-            values::size(it.total_bytes),
-            values::grouped(it.replicas),
+            values::size(directory.free_bytes),
+            values::size(directory.total_bytes),
+            values::grouped(directory.replicas),
             reason.to_owned(),
         ]);
     }
@@ -128,14 +131,14 @@ fn replicas_behind(inspection: &Inspection, console: &mut Console) -> Result<(),
     let brokers = &inspection.survey.cluster.brokers;
     let state = |id| brokers.iter().find(|it| it.id.get() == id).map(|it| inspection.state(it));
     let mut table = Table::new(&["#broker", "#replicas behind", "#records", "#needs"]);
-    for it in behind {
-        let needs = it.remaining_ms.map_or_else(
-            || why_no_progress(state(it.broker).as_ref(), it).to_owned(),
+    for lagging in behind {
+        let needs = lagging.remaining_ms.map_or_else(
+            || why_no_progress(state(lagging.broker).as_ref(), lagging).to_owned(),
             |ms| values::age(Duration::from_millis(ms)),
         );
-        let replicas = values::grouped(it.replicas);
-        let records = values::grouped(it.lag_records);
-        table.row([it.broker.to_string(), replicas, records, needs]);
+        let replicas = values::grouped(lagging.replicas);
+        let records = values::grouped(lagging.lag_records);
+        table.row([lagging.broker.to_string(), replicas, records, needs]);
     }
     console.line("")?;
     Ok(console.table(&table)?)

@@ -56,15 +56,16 @@ impl StrayArgs {
                 let what = format!("{} folders of partitions", strays.len());
                 confirm(console, &what, "word", "stray")?;
             }
-            let id = |(_, it): &(BrokerId, StrayReplica)| StrayId {
-                topic: it.topic,
-                partition: it.partition,
+            let id = |(_, stray): &(BrokerId, StrayReplica)| StrayId {
+                topic: stray.topic,
+                partition: stray.partition,
             };
             strays = admin.remove_stray_replicas(strays.iter().map(id).collect()).await?;
         }
         show(&strays, &answered, console)?;
         let topics = if strays.is_empty() { Vec::new() } else { admin.list_topics().await? };
-        let again = strays.iter().filter(|(_, it)| !it.removed && exists(&topics, it)).count();
+        let again =
+            strays.iter().filter(|(_, stray)| !stray.removed && exists(&topics, stray)).count();
         if again > 0 {
             console.note(&format!(
                 "{again} of these partitions exist again, without these records; docs/operating/restoring.md says how to publish them there"
@@ -107,29 +108,29 @@ fn show(
         return Ok(());
     }
     let mut table = Table::new(&["#broker", "topic", "#partition", "#size", "folder", "state"]);
-    for (broker, it) in strays {
-        let state = match (&it.error, it.removed) {
+    for (broker, stray) in strays {
+        let state = match (&stray.error, stray.removed) {
             (Some(error), _) => error.to_string(),
             (None, true) => "removed".to_owned(),
             (None, false) => "set aside".to_owned(),
         };
-        let name = it.name.clone();
-        let partition = it.partition.to_string();
-        let size = values::size(it.bytes);
-        table.row([broker.to_string(), name, partition, size, it.path.clone(), state]);
+        let name = stray.name.clone();
+        let partition = stray.partition.to_string();
+        let size = values::size(stray.bytes);
+        table.row([broker.to_string(), name, partition, size, stray.path.clone(), state]);
     }
     Ok(console.table(&table)?)
 }
 
-fn shown(broker: BrokerId, it: &StrayReplica) -> Shown<'_> {
+fn shown(broker: BrokerId, stray: &StrayReplica) -> Shown<'_> {
     Shown {
         broker: broker.get(),
-        topic: &it.name,
-        topic_id: it.topic.to_string(),
-        partition: it.partition.get(),
-        path: &it.path,
-        bytes: it.bytes,
-        removed: it.removed,
-        error: it.error.as_ref().map(ToString::to_string),
+        topic: &stray.name,
+        topic_id: stray.topic.to_string(),
+        partition: stray.partition.get(),
+        path: &stray.path,
+        bytes: stray.bytes,
+        removed: stray.removed,
+        error: stray.error.as_ref().map(ToString::to_string),
     }
 }

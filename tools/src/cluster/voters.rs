@@ -99,7 +99,8 @@ fn show(voters: &Voters, survey: &ClusterSurvey, console: &mut Console) -> Resul
     for voter in &voters.voters {
         let address = format!("{}:{}", voter.host, voter.port);
         let broker = survey.cluster.brokers.iter().find(|it| it.id == voter.broker);
-        let state = broker.map(|it| BrokerState::of(it, !survey.silent.contains(&it.id)));
+        let state =
+            broker.map(|broker| BrokerState::of(broker, !survey.silent.contains(&broker.id)));
         let state = state.map_or_else(|| voter.state.clone(), |state| state.to_string());
         table.row([voter.broker.to_string(), voter.role.clone(), address, state]);
     }

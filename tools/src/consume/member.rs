@@ -296,6 +296,6 @@ fn missing(wanted: Offset, next: Offset) -> String {
 }
 
 fn named(partitions: &[GroupPartition]) -> String {
-    let names = partitions.iter().map(|it| format!("{}:{}", it.topic, it.partition));
+    let names = partitions.iter().map(|owned| format!("{}:{}", owned.topic, owned.partition));
     names.collect::<Vec<_>>().join(", ")
 }

@@ -101,8 +101,10 @@ pub(crate) fn adopt_for_cluster(
 /// The name that the cluster has already, or else that of a cluster that is gone, so that contexts
 /// do not pile up.
 fn own_name(usual_name: &str, new: &Owner, contexts: &Contexts, owners: &Owners) -> String {
-    let owned =
-        contexts.contexts.iter().filter_map(|(name, it)| Some((name, owners.get(name, it)?)));
+    let owned = contexts
+        .contexts
+        .iter()
+        .filter_map(|(name, context)| Some((name, owners.get(name, context)?)));
     let usable = owned.filter(|(_, owner)| owner.cluster == new.cluster || owner.is_gone(new));
     usable.min_by_key(|(_, owner)| owner.cluster != new.cluster).map_or_else(
         || format!("{usual_name}-{}", new.cluster.get(..8).unwrap_or(&new.cluster)),

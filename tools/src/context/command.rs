@@ -132,11 +132,18 @@ fn list(contexts: &Contexts, console: &mut Console) -> Result<(), Failure> {
         );
         return Ok(());
     }
-    let columns = if shown.iter().any(|it| it.tls || it.user.is_some()) { 5 } else { 3 };
+    let columns =
+        if shown.iter().any(|context| context.tls || context.user.is_some()) { 5 } else { 3 };
     let mut table = Table::new(&["context", "broker", "in use", "TLS", "user"][..columns]);
     let yes = |is_so| if is_so { "yes" } else { "" };
-    for it in shown {
-        let cells = [it.context, it.address, yes(it.in_use), yes(it.tls), it.user.unwrap_or("")];
+    for context in shown {
+        let cells = [
+            context.context,
+            context.address,
+            yes(context.in_use),
+            yes(context.tls),
+            context.user.unwrap_or(""),
+        ];
         table.row(cells.into_iter().take(columns).map(str::to_owned));
     }
     Ok(console.table(&table)?)

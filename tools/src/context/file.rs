@@ -117,7 +117,7 @@ fn path(name: &str) -> Option<PathBuf> {
 
 /// The names of all contexts for completion; none if the file cannot be read.
 pub(crate) fn names() -> Vec<String> {
-    Contexts::load().map(|it| it.contexts.into_keys().collect()).unwrap_or_default()
+    Contexts::load().map(|file| file.contexts.into_keys().collect()).unwrap_or_default()
 }
 
 /// The connection to use. Options come before variables, addresses before names, and the context in

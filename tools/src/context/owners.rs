@@ -45,7 +45,10 @@ impl Owner {
             Err(error) => error.kind() == ErrorKind::NotFound,
         };
         !self.folders.is_empty()
-            && self.folders.iter().all(|it| successor.folders.contains(it) || has_no_data(it))
+            && self
+                .folders
+                .iter()
+                .all(|folder| successor.folders.contains(folder) || has_no_data(folder))
     }
 }
 

@@ -164,10 +164,17 @@ impl Members {
         let heads = ["#partition", "owner before", "owner after", "#committed", "#log end", "#lag"];
         let mut table = Table::new(&heads);
         let owners = summed.owners_before.iter().zip(&summed.owners_after);
-        for (it, (owner, next)) in partitions(after).zip(owners) {
-            let numbers = [it.committed.get(), it.high_watermark.get(), it.lag_records];
+        for (offset, (owner, next)) in partitions(after).zip(owners) {
+            let numbers = [offset.committed.get(), offset.high_watermark.get(), offset.lag_records];
             let [committed, end, lag] = numbers.map(|number| number.to_string());
-            table.row([it.partition.to_string(), owner.clone(), next.clone(), committed, end, lag]);
+            table.row([
+                offset.partition.to_string(),
+                owner.clone(),
+                next.clone(),
+                committed,
+                end,
+                lag,
+            ]);
         }
         console.table_indented(&table, 5)?;
         console.line("")?;
@@ -185,11 +192,12 @@ impl Members {
 
     fn summed(&self, victim: &Member, before: &DescribedGroup, after: &DescribedGroup) -> Summed {
         let all = self.members.iter().chain([victim]);
-        let processes: BTreeMap<&str, u32> = all.map(|it| (it.id.as_str(), it.pid)).collect();
+        let processes: BTreeMap<&str, u32> =
+            all.map(|member| (member.id.as_str(), member.pid)).collect();
         let named = |group: &DescribedGroup| {
-            let owner = |it: &DescribedOffset| {
-                let process = processes.get(it.owner.as_str());
-                process.map_or_else(|| it.owner.clone(), |pid| format!("process {pid}"))
+            let owner = |offset: &DescribedOffset| {
+                let process = processes.get(offset.owner.as_str());
+                process.map_or_else(|| offset.owner.clone(), |pid| format!("process {pid}"))
             };
             partitions(group).map(owner).collect()
         };
@@ -281,17 +289,18 @@ fn is_taken_over(
     counted: &BTreeMap<(i32, i64), u64>,
 ) -> bool {
     let owners = owners(group);
-    let is_read = partitions(group).all(|it| it.lag_records == 0 && has_all(counted, it));
+    let is_read =
+        partitions(group).all(|offset| offset.lag_records == 0 && has_all(counted, offset));
     // The description omits partitions that have neither an owner nor a committed offset.
     let is_whole = partitions(group).count() == partitions(before).count();
     is_whole && !owners.contains(gone) && !owners.contains("") && is_read
 }
 
 /// Whether every event of the partition was read.
-fn has_all(counted: &BTreeMap<(i32, i64), u64>, it: &DescribedOffset) -> bool {
-    let partition = it.partition.get();
-    let events = counted.range((partition, 0)..(partition, it.high_watermark.get())).count();
-    i64::try_from(events).is_ok_and(|events| events == it.high_watermark.get())
+fn has_all(counted: &BTreeMap<(i32, i64), u64>, offset: &DescribedOffset) -> bool {
+    let partition = offset.partition.get();
+    let events = counted.range((partition, 0)..(partition, offset.high_watermark.get())).count();
+    i64::try_from(events).is_ok_and(|events| events == offset.high_watermark.get())
 }
 
 #[cfg(test)]

@@ -49,7 +49,8 @@ impl FindArgs {
         let decodes_raw = self.registry.decodes_raw_output(console);
         let parts = self.format.as_ref().map(|it| it.parts(decodes_raw)).unwrap_or_default();
         let mut decoder = WarningDecoder::new(request.decoder.clone().only(parts), self.encoding);
-        let format = self.format.clone().map(|it| it.with(self.columns.as_ref(), self.encoding));
+        let format =
+            self.format.clone().map(|format| format.with(self.columns.as_ref(), self.encoding));
         let printer = format.transpose()?.map(|format| Printer::new(format, self.encoding));
         let printer = printer.as_ref();
         let mut finder = Finder::start(&client, &request).await?;

@@ -49,7 +49,9 @@ pub(super) fn details(
 /// terminal.
 fn escaped(bytes: &[u8]) -> String {
     let parts = bytes.utf8_chunks();
-    parts.flat_map(|it| [printable(it.valid()), it.invalid().escape_ascii().to_string()]).collect()
+    parts
+        .flat_map(|chunk| [printable(chunk.valid()), chunk.invalid().escape_ascii().to_string()])
+        .collect()
 }
 
 fn position(position: &GroupPosition) -> String {

@@ -141,22 +141,22 @@ fn partitions(group: &DescribedGroup, diagnosed: &Diagnosed, names: &Names) -> T
     let mut table = Table::new(&heads);
     let number = |number: i64| if number < 0 { "-".to_owned() } else { number.to_string() };
     let offsets = group.offsets.iter().flat_map(|topic| &topic.partitions);
-    for (it, followed) in offsets.zip(&diagnosed.partitions) {
+    for (offset, followed) in offsets.zip(&diagnosed.partitions) {
         let topic = if followed.topic.is_empty() { "(deleted)" } else { &followed.topic };
-        let mut notes = vec![followed.findings.note(), it.metadata.clone()];
+        let mut notes = vec![followed.findings.note(), offset.metadata.clone()];
         notes.retain(|note| !note.is_empty());
         table.row([
             topic.to_owned(),
-            it.partition.to_string(),
-            number(it.committed.get()),
-            number(it.high_watermark.get()),
-            number(it.lag_records),
-            behind(it.lag_ms),
-            names.name(&it.owner).to_owned(),
-            timestamp::print(it.commit_time),
+            offset.partition.to_string(),
+            number(offset.committed.get()),
+            number(offset.high_watermark.get()),
+            number(offset.lag_records),
+            behind(offset.lag_ms),
+            names.name(&offset.owner).to_owned(),
+            timestamp::print(offset.commit_time),
             notes.join("; "),
         ]);
-        table.shorten("committed at", &ago(it.commit_time));
+        table.shorten("committed at", &ago(offset.commit_time));
     }
     table
 }
@@ -173,17 +173,17 @@ fn members(group: &DescribedGroup, names: &Names) -> Table {
         "owns",
     ];
     let mut table = Table::new(&heads);
-    for it in &group.members {
-        let heartbeat = Duration::from_millis(it.heartbeat_age_ms);
+    for member in &group.members {
+        let heartbeat = Duration::from_millis(member.heartbeat_age_ms);
         table.row([
-            names.name(&it.member).to_owned(),
-            it.instance.clone().unwrap_or_else(|| "-".to_owned()),
-            it.client_name.clone(),
-            it.host.clone(),
-            it.epoch.to_string(),
+            names.name(&member.member).to_owned(),
+            member.instance.clone().unwrap_or_else(|| "-".to_owned()),
+            member.client_name.clone(),
+            member.host.clone(),
+            member.epoch.to_string(),
             format!("{} ago", values::age(heartbeat)),
-            subscribed(&it.subscription),
-            owns(it),
+            subscribed(&member.subscription),
+            owns(member),
         ]);
     }
     table

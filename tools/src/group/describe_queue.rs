@@ -48,13 +48,13 @@ fn print_settings(settings: &QueueSettings, console: &mut Console) -> Result<(),
 fn members(group: &DescribedGroup) -> Table {
     let names = Names::of(group);
     let mut table = Table::new(&["member", "client", "host", "#last heartbeat", "subscribed"]);
-    for it in &group.members {
+    for member in &group.members {
         table.row([
-            names.name(&it.member).to_owned(),
-            it.client_name.clone(),
-            it.host.clone(),
-            format!("{} ago", values::age(Duration::from_millis(it.heartbeat_age_ms))),
-            subscribed(&it.subscription),
+            names.name(&member.member).to_owned(),
+            member.client_name.clone(),
+            member.host.clone(),
+            format!("{} ago", values::age(Duration::from_millis(member.heartbeat_age_ms))),
+            subscribed(&member.subscription),
         ]);
     }
     table
@@ -77,16 +77,20 @@ fn partitions(partitions: &[Followed]) -> Table {
     ]);
     let unknown = || "-".to_owned();
     let offset = |offset: Option<i64>| offset.map_or_else(unknown, |it| it.to_string());
-    for it in partitions {
-        let topic = if it.topic.is_empty() { "(deleted)" } else { &it.topic };
-        let place = [topic.to_owned(), it.partition.to_string()];
-        let offsets = [it.committed, it.high_watermark].map(offset);
-        let counts = match it.queue {
+    for partition in partitions {
+        let topic = if partition.topic.is_empty() { "(deleted)" } else { &partition.topic };
+        let place = [topic.to_owned(), partition.partition.to_string()];
+        let offsets = [partition.committed, partition.high_watermark].map(offset);
+        let counts = match partition.queue {
             Some(records) => records.counts().map(|count| count.to_string()),
             None => QueueRecords::STATES.map(|_| unknown()),
         };
-        let due_ms = it.queue_findings.and_then(|findings| findings.oldest_due_ms);
-        let rest = [behind(it.lag_ms.unwrap_or(-1)), behind(due_ms.unwrap_or(-1)), it.note()];
+        let due_ms = partition.queue_findings.and_then(|findings| findings.oldest_due_ms);
+        let rest = [
+            behind(partition.lag_ms.unwrap_or(-1)),
+            behind(due_ms.unwrap_or(-1)),
+            partition.note(),
+        ];
         table.row(place.into_iter().chain(offsets).chain(counts).chain(rest));
     }
     table

@@ -85,19 +85,19 @@ fn table(groups: &[GroupSummary]) -> Table {
         heads.extend(["#oldest due", "~note"]);
     }
     let mut table = Table::new(&heads);
-    for it in groups {
+    for group in groups {
         let mut cells = vec![
-            it.group.clone(),
-            it.state.to_owned(),
-            it.kind.to_owned(),
-            it.members.to_string(),
-            it.lag_records.map_or_else(|| "-".to_owned(), |lag| lag.to_string()),
-            behind(it.lag_ms.unwrap_or(-1)),
-            it.status.map_or("-", Status::name).to_owned(),
+            group.group.clone(),
+            group.state.to_owned(),
+            group.kind.to_owned(),
+            group.members.to_string(),
+            group.lag_records.map_or_else(|| "-".to_owned(), |lag| lag.to_string()),
+            behind(group.lag_ms.unwrap_or(-1)),
+            group.status.map_or("-", Status::name).to_owned(),
         ];
         if has_queues {
-            let due_ms = it.queue_findings.and_then(|findings| findings.oldest_due_ms);
-            cells.extend([behind(due_ms.unwrap_or(-1)), it.note.clone()]);
+            let due_ms = group.queue_findings.and_then(|findings| findings.oldest_due_ms);
+            cells.extend([behind(due_ms.unwrap_or(-1)), group.note.clone()]);
         }
         table.row(cells);
     }

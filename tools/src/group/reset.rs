@@ -160,20 +160,20 @@ fn table(plan: &ResetPlan) -> Table {
     let heads =
         ["topic", "#partition", "#before", "#after", "#change", "#log start", "#log end", "~note"];
     let mut table = Table::new(&heads);
-    for it in &plan.partitions {
+    for partition in &plan.partitions {
         let change = |before: i64| {
-            let change = it.after - before;
+            let change = partition.after - before;
             format!("{}{}", if change > 0 { "+" } else { "" }, grouped(change))
         };
         table.row([
-            it.topic.clone(),
-            it.partition.to_string(),
-            it.before.map_or_else(|| "-".to_owned(), |before| before.to_string()),
-            it.after.to_string(),
-            it.before.map_or_else(|| "-".to_owned(), change),
-            it.log_start.to_string(),
-            it.log_end.to_string(),
-            it.note.clone().unwrap_or_default(),
+            partition.topic.clone(),
+            partition.partition.to_string(),
+            partition.before.map_or_else(|| "-".to_owned(), |before| before.to_string()),
+            partition.after.to_string(),
+            partition.before.map_or_else(|| "-".to_owned(), change),
+            partition.log_start.to_string(),
+            partition.log_end.to_string(),
+            partition.note.clone().unwrap_or_default(),
         ]);
     }
     table

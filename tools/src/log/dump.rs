@@ -121,27 +121,27 @@ impl<'a> Dump<'a> {
         let (items, spare): (Vec<Item>, usize) = match kind {
             FileKind::OffsetIndex => {
                 let (entries, spare) = indexes::offsets(&bytes);
-                let item = |it: &indexes::OffsetEntry| Item::OffsetEntry {
-                    last_offset: offset(it.relative),
-                    position: it.position,
+                let item = |entry: &indexes::OffsetEntry| Item::OffsetEntry {
+                    last_offset: offset(entry.relative),
+                    position: entry.position,
                 };
                 (entries.iter().map(item).collect(), spare)
             }
             FileKind::TimeIndex => {
                 let (entries, spare) = indexes::times(&bytes);
-                let item = |it: &indexes::TimeEntry| Item::TimeEntry {
-                    timestamp: it.timestamp,
-                    last_offset: offset(it.relative),
+                let item = |entry: &indexes::TimeEntry| Item::TimeEntry {
+                    timestamp: entry.timestamp,
+                    last_offset: offset(entry.relative),
                 };
                 (entries.iter().map(item).collect(), spare)
             }
             FileKind::TransactionIndex => {
                 let (entries, spare) = indexes::transactions(&bytes);
-                let item = |it: &indexes::TransactionEntry| Item::TransactionEntry {
-                    producer: it.producer,
-                    first_offset: it.first,
-                    last_offset: it.last,
-                    last_stable_offset: it.last_stable,
+                let item = |entry: &indexes::TransactionEntry| Item::TransactionEntry {
+                    producer: entry.producer,
+                    first_offset: entry.first,
+                    last_offset: entry.last,
+                    last_stable_offset: entry.last_stable,
                 };
                 (entries.iter().map(item).collect(), spare)
             }
@@ -214,12 +214,12 @@ impl<'a> Dump<'a> {
     }
 
     fn metadata(&mut self, content: &Content, bytes: u64) -> Result<(), Failure> {
-        for it in &content.entries {
-            let records = it.records.clone();
+        for entry in &content.entries {
+            let records = entry.records.clone();
             self.item(&Item::Metadata {
-                position: it.position,
-                index: it.index,
-                term: it.term,
+                position: entry.position,
+                index: entry.index,
+                term: entry.term,
                 records,
             })?;
         }

@@ -141,7 +141,7 @@ impl BatchItem {
             transactional: header.attributes.is_transactional(),
             control: header.attributes.is_control(),
             seal: header.is_seal(),
-            marker: control.map(|it| match it.marker {
+            marker: control.map(|control| match control.marker {
                 Marker::Abort => "abort",
                 Marker::Commit => "commit",
             }),

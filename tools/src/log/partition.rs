@@ -279,7 +279,8 @@ impl Check<'_> {
             Err(reason) => wrong.push(reason),
         }
         let place = here.listed.partition_point(|listed| listed.last_offset < header.base_offset);
-        let listed = here.listed.get(place).filter(|it| it.base_offset <= header.base_offset);
+        let listed =
+            here.listed.get(place).filter(|listed| listed.base_offset <= header.base_offset);
         if wrong.is_empty() && listed.is_some_and(|listed| *listed != ListedBatch::of(header)) {
             let what =
                 "the checksum list has another batch here: this batch is foreign or outdated";
@@ -399,11 +400,12 @@ impl Here<'_> {
     /// Drops index entries that point into a damaged range, which is reported already. Entries
     /// before the range were compared.
     fn excuse(&mut self, range: &BadRange, next: Option<Offset>) {
-        while self.index.next.is_some_and(|it| u64::from(it.position) < range.to) {
+        while self.index.next.is_some_and(|entry| u64::from(entry.position) < range.to) {
             self.index.advance();
         }
-        let is_within =
-            |it: TimeEntry| next.is_none_or(|next| self.base.plus(i64::from(it.relative)) < next);
+        let is_within = |entry: TimeEntry| {
+            next.is_none_or(|next| self.base.plus(i64::from(entry.relative)) < next)
+        };
         while self.times.next.is_some_and(is_within) {
             self.times.advance();
         }
@@ -416,7 +418,7 @@ impl Here<'_> {
         let offset = |relative: u32| self.base.plus(i64::from(relative));
         self.largest = self.largest.max(header.max_timestamp);
         while let Some(entry) =
-            self.index.next.filter(|it| u64::from(it.position) <= found.position)
+            self.index.next.filter(|entry| u64::from(entry.position) <= found.position)
         {
             let here = u64::from(entry.position) == found.position;
             let last = offset(entry.relative);
@@ -426,7 +428,7 @@ impl Here<'_> {
             self.index.advance();
         }
         while let Some(entry) =
-            self.times.next.filter(|it| offset(it.relative) <= header.last_offset())
+            self.times.next.filter(|entry| offset(entry.relative) <= header.last_offset())
         {
             // Kafka's entries contain the offset of the record within the batch.
             let here = if is_native {

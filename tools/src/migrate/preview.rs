@@ -13,22 +13,22 @@ pub(super) fn print(preview: &Preview, console: &mut Console) -> Result<(), Fail
     }
     let mut table =
         Table::new(&["topic", "#partitions", "#records", "#?size", "action", "~settings"]);
-    for it in &preview.topics {
+    for topic in &preview.topics {
         let settings: Vec<_> =
-            it.settings.iter().map(|(key, value)| format!("{key}={value}")).collect();
+            topic.settings.iter().map(|(key, value)| format!("{key}={value}")).collect();
         table.row([
-            it.topic.clone(),
-            values::grouped(it.partitions),
-            values::grouped(it.records),
-            it.bytes.map_or_else(|| "-".to_owned(), values::size),
-            it.action.to_owned(),
+            topic.topic.clone(),
+            values::grouped(topic.partitions),
+            values::grouped(topic.records),
+            topic.bytes.map_or_else(|| "-".to_owned(), values::size),
+            topic.action.to_owned(),
             settings.join(" "),
         ]);
     }
     console.table(&table)?;
-    for it in &preview.topics {
-        if let Some(reason) = &it.reason {
-            console.line(&format!("topic {} is left alone: {reason}", it.topic))?;
+    for topic in &preview.topics {
+        if let Some(reason) = &topic.reason {
+            console.line(&format!("topic {} is left alone: {reason}", topic.topic))?;
         }
     }
     console.line(&format!(

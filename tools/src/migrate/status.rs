@@ -51,21 +51,22 @@ pub(super) fn print_findings(findings: &[Finding], console: &mut Console) -> Res
 
 fn print_mirrors(status: &MigrationStatus, console: &mut Console) -> Result<(), Failure> {
     let mut table = Table::new(&["topic", "state", "#lag", "#delay", "#?remaining", "#?reported"]);
-    for it in &status.topics {
+    for topic in &status.topics {
         table.row([
-            it.topic.clone(),
-            it.state.name().to_owned(),
-            it.lag_records.map_or_else(|| "-".to_owned(), values::grouped),
-            time(it.lag_ms),
-            time(it.remaining_ms),
-            it.report_age_ms
+            topic.topic.clone(),
+            topic.state.name().to_owned(),
+            topic.lag_records.map_or_else(|| "-".to_owned(), values::grouped),
+            time(topic.lag_ms),
+            time(topic.remaining_ms),
+            topic
+                .report_age_ms
                 .map_or_else(|| "never".to_owned(), |ms| format!("{} ago", time(Some(ms)))),
         ]);
     }
     console.table(&table)?;
-    for it in &status.topics {
-        for remark in it.remarks() {
-            console.heading(&format!("{}: {remark}", it.topic))?;
+    for topic in &status.topics {
+        for remark in topic.remarks() {
+            console.heading(&format!("{}: {remark}", topic.topic))?;
         }
     }
     Ok(())

@@ -49,9 +49,9 @@ impl VerifyArgs {
         } else {
             print_findings(&verified.findings, console)?;
         }
-        verified
-            .difference
-            .map_or(Ok(()), |it| Err(Failure::failed(format!("the clusters differ: {it}"))))
+        verified.difference.map_or(Ok(()), |difference| {
+            Err(Failure::failed(format!("the clusters differ: {difference}")))
+        })
     }
 }
 

@@ -345,7 +345,7 @@ async fn until_readable(admin: &Admin, id: &str) {
     while admin
         .describe_transaction(id)
         .await
-        .is_ok_and(|it| it.state == TransactionState::Committing)
+        .is_ok_and(|transaction| transaction.state == TransactionState::Committing)
     {
         tokio::time::sleep(POLL_INTERVAL).await;
     }

@@ -60,11 +60,11 @@ impl StatusArgs {
 
 fn brokers(status: &StoreStatus) -> Table {
     let mut table = Table::new(&["#broker", "state", "store"]);
-    for it in &status.brokers {
+    for broker in &status.brokers {
         table.row([
-            it.broker.to_string(),
-            it.state.clone(),
-            it.url.as_deref().unwrap_or("-").to_owned(),
+            broker.broker.to_string(),
+            broker.state.clone(),
+            broker.url.as_deref().unwrap_or("-").to_owned(),
         ]);
     }
     table
@@ -79,14 +79,14 @@ fn topics(status: &StoreStatus) -> Table {
         "#backlog",
         "#waiting",
     ]);
-    for it in &status.topics {
+    for topic in &status.topics {
         table.row([
-            it.topic.clone(),
-            it.partitions.to_string(),
-            values::size(it.log_bytes),
-            it.remote_bytes.map_or_else(|| "-".to_owned(), values::size),
-            values::size(it.backlog_bytes),
-            age(it.backlog_ms),
+            topic.topic.clone(),
+            topic.partitions.to_string(),
+            values::size(topic.log_bytes),
+            topic.remote_bytes.map_or_else(|| "-".to_owned(), values::size),
+            values::size(topic.backlog_bytes),
+            age(topic.backlog_ms),
         ]);
     }
     table

@@ -105,7 +105,8 @@ impl SchemaFiles {
 
     /// As with `protoc`, an import cannot leave its folder.
     fn find(&self, import: &str) -> Option<PathBuf> {
-        let is_inside = Path::new(import).components().all(|it| matches!(it, Component::Normal(_)));
+        let is_inside =
+            Path::new(import).components().all(|part| matches!(part, Component::Normal(_)));
         let defaults = [self.file.parent().map(Path::to_owned).unwrap_or_default(), PathBuf::new()];
         let folders = if self.import_paths.is_empty() { &defaults[..] } else { &self.import_paths };
         folders.iter().map(|folder| folder.join(import)).find(|path| is_inside && path.is_file())

@@ -95,27 +95,27 @@ struct Denial<'a> {
 
 impl<'a> From<&'a SecurityStatus> for Modes<'a> {
     fn from(status: &'a SecurityStatus) -> Self {
-        let listeners = status.listeners.iter().map(|it| Listener {
-            name: &it.name,
-            address: &it.address,
-            tls_mode: &it.tls_mode,
-            logins: &it.logins,
-            certificate_expires_at: it.certificate_expires.map(TimestampMs::get),
+        let listeners = status.listeners.iter().map(|listener| Listener {
+            name: &listener.name,
+            address: &listener.address,
+            tls_mode: &listener.tls_mode,
+            logins: &listener.logins,
+            certificate_expires_at: listener.certificate_expires.map(TimestampMs::get),
         });
-        let clients = status.clients.iter().map(|it| LaxClient {
-            user: &it.user,
-            host: &it.host,
-            client: &it.client_name,
-            tls: it.tls,
-            connections: it.connections,
-            last_seen_at: it.last_seen.get(),
+        let clients = status.clients.iter().map(|client| LaxClient {
+            user: &client.user,
+            host: &client.host,
+            client: &client.client_name,
+            tls: client.tls,
+            connections: client.connections,
+            last_seen_at: client.last_seen.get(),
         });
-        let denials = status.denials.iter().map(|it| Denial {
-            user: &it.user,
-            operation: &it.operation,
-            resource: &it.resource,
-            count: it.count,
-            last_seen_at: it.last_seen.get(),
+        let denials = status.denials.iter().map(|denial| Denial {
+            user: &denial.user,
+            operation: &denial.operation,
+            resource: &denial.resource,
+            count: denial.count,
+            last_seen_at: denial.last_seen.get(),
         });
         Self {
             caller: &status.caller,
@@ -141,11 +141,11 @@ impl StatusArgs {
         }
         let advice = advice(&statuses, first_error.is_none(), wall_clock());
         if console.is_json() {
-            let brokers = brokers.iter().map(|it| BrokerReport {
-                broker: it.broker.get(),
-                address: &it.address,
-                error: it.status.as_ref().err().map(failure::reason),
-                status: it.status.as_ref().ok().map(Modes::from),
+            let brokers = brokers.iter().map(|answer| BrokerReport {
+                broker: answer.broker.get(),
+                address: &answer.address,
+                error: answer.status.as_ref().err().map(failure::reason),
+                status: answer.status.as_ref().ok().map(Modes::from),
             });
             return console.json(&Report { brokers: brokers.collect(), advice: &advice });
         }
@@ -167,8 +167,8 @@ impl StatusArgs {
 
 fn broker_table(brokers: &[BrokerSecurity]) -> Table {
     let mut table = Table::new(&["#broker", "address", "access", "TLS", "~cluster secret"]);
-    for it in brokers {
-        let cells = match &it.status {
+    for answer in brokers {
+        let cells = match &answer.status {
             Ok(status) => {
                 let secret = match (status.has_secret, status.has_previous_secret) {
                     (false, _) => "none",
@@ -181,7 +181,7 @@ fn broker_table(brokers: &[BrokerSecurity]) -> Table {
                 ["?".to_owned(), "?".to_owned(), format!("? ({})", failure::reason(error))]
             }
         };
-        table.row([it.broker.to_string(), it.address.clone()].into_iter().chain(cells));
+        table.row([answer.broker.to_string(), answer.address.clone()].into_iter().chain(cells));
     }
     table
 }
@@ -190,16 +190,16 @@ fn listener_table(statuses: &[&SecurityStatus]) -> Table {
     let mut table =
         Table::new(&["#broker", "?listener", "address", "TLS", "certificate until", "~logins"]);
     for status in statuses {
-        for it in &status.listeners {
-            let until = it.certificate_expires.map(timestamp::print).unwrap_or_default();
+        for listener in &status.listeners {
+            let until = listener.certificate_expires.map(timestamp::print).unwrap_or_default();
             let day = until.split(['T', ' ']).next().unwrap_or_default();
             let cells: [&str; 6] = [
                 &status.broker.to_string(),
-                &it.name,
-                &it.address,
-                &it.tls_mode,
+                &listener.name,
+                &listener.address,
+                &listener.tls_mode,
                 day,
-                &it.logins.join(", "),
+                &listener.logins.join(", "),
             ];
             table.row(cells.map(str::to_owned));
         }
@@ -211,15 +211,15 @@ fn client_table(statuses: &[&SecurityStatus]) -> Table {
     let mut table =
         Table::new(&["#broker", "host", "client", "user", "TLS", "#connections", "?last seen"]);
     for status in statuses {
-        for it in &status.clients {
+        for client in &status.clients {
             table.row([
                 status.broker.to_string(),
-                it.host.clone(),
-                it.client_name.clone(),
-                it.user.clone(),
-                if it.tls { "yes" } else { "no" }.to_owned(),
-                it.connections.to_string(),
-                timestamp::print(it.last_seen),
+                client.host.clone(),
+                client.client_name.clone(),
+                client.user.clone(),
+                if client.tls { "yes" } else { "no" }.to_owned(),
+                client.connections.to_string(),
+                timestamp::print(client.last_seen),
             ]);
         }
     }
@@ -230,14 +230,14 @@ fn denial_table(statuses: &[&SecurityStatus]) -> Table {
     let mut table =
         Table::new(&["#broker", "user", "operation", "resource", "#times", "?last seen"]);
     for status in statuses {
-        for it in &status.denials {
+        for denial in &status.denials {
             table.row([
                 status.broker.to_string(),
-                it.user.clone(),
-                it.operation.clone(),
-                it.resource.clone(),
-                it.count.to_string(),
-                timestamp::print(it.last_seen),
+                denial.user.clone(),
+                denial.operation.clone(),
+                denial.resource.clone(),
+                denial.count.to_string(),
+                timestamp::print(denial.last_seen),
             ]);
         }
     }
@@ -248,11 +248,12 @@ fn denial_table(statuses: &[&SecurityStatus]) -> Table {
 fn advice(statuses: &[&SecurityStatus], is_complete: bool, now: TimestampMs) -> Vec<String> {
     let any = |test: &dyn Fn(&SecurityStatus) -> bool| statuses.iter().any(|it| test(it));
     let allows_plain = |mode: &str| !matches!(mode, "required" | "mutual");
-    let is_lax = |it: &SecurityStatus| {
-        allows_plain(&it.tls_mode) || it.listeners.iter().any(|it| allows_plain(&it.tls_mode))
+    let is_lax = |status: &SecurityStatus| {
+        allows_plain(&status.tls_mode)
+            || status.listeners.iter().any(|it| allows_plain(&it.tls_mode))
     };
-    let ends_soon = |it: &SecurityStatus| {
-        let mut ends = it.listeners.iter().filter_map(|it| it.certificate_expires);
+    let ends_soon = |status: &SecurityStatus| {
+        let mut ends = status.listeners.iter().filter_map(|it| it.certificate_expires);
         ends.any(|end| end.get().saturating_sub(now.get()) < EXPIRY_WARNING_MS)
     };
     let is_open = any(&|it| it.access_mode == "open");
@@ -273,7 +274,7 @@ fn advice(statuses: &[&SecurityStatus], is_complete: bool, now: TimestampMs) -> 
              TLS and logins.",
         ),
         (
-            is_reporting && any(&|it| it.clients.iter().any(|it| it.connections > 0)),
+            is_reporting && any(&|status| status.clients.iter().any(|it| it.connections > 0)),
             "Give the connected clients above TLS and a user: `thalweg user add` prints their settings.",
         ),
         (

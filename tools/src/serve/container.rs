@@ -87,7 +87,8 @@ mod tests {
 
     fn announced(sources: &Sources) -> String {
         let config = BrokerConfig::load(sources).unwrap();
-        let bound = config.listeners.iter().map(|it| ([0, 0, 0, 0], it.address.port).into());
+        let bound =
+            config.listeners.iter().map(|listener| ([0, 0, 0, 0], listener.address.port).into());
         introduce(&config, &bound.collect::<Vec<SocketAddr>>())
     }
 

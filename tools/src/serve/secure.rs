@@ -30,8 +30,9 @@ pub(super) fn defaults(folder: &Folder) -> impl Iterator<Item = (&'static str, S
 
 /// Refuses settings with which the broker would not be as secure as the option promises.
 fn check(folder: &Folder, config: &BrokerConfig) -> Result<(), Failure> {
-    let is_weak =
-        |it: &Listener| config.listener_tls(it).is_none_or(|it| it.mode < TlsMode::Required);
+    let is_weak = |listener: &Listener| {
+        config.listener_tls(listener).is_none_or(|tls| tls.mode < TlsMode::Required)
+    };
     let contradictions = [
         ("access.mode", config.access.mode() != AccessMode::Enforce),
         ("tls.mode", config.tls.mode() < TlsMode::Required),
@@ -67,7 +68,8 @@ pub(super) fn prepare(folder: &Folder, config: &BrokerConfig) -> Result<(), Fail
     for file in [folder.secret(), folder.admin_password()] {
         private_file::create_if_missing(&file, format!("{}\n", generate_password()))?;
     }
-    let advertised = config.listeners.iter().map(|it| it.advertised_at(it.address.port).host);
+    let advertised =
+        config.listeners.iter().map(|listener| listener.advertised_at(listener.address.port).host);
     let mut hosts: Vec<String> = advertised.collect();
     if folder.certificate().exists() {
         let old = Identity::read(&folder.certificate(), None, None)?;
@@ -105,7 +107,10 @@ pub(super) fn introduce(
     let address_without = |protocol: Protocol| -> Vec<String> {
         let listeners =
             config.listeners.iter().zip(bound).filter(|(it, _)| it.protocol != protocol);
-        listeners.take(1).map(|(it, bound)| it.advertised_at(bound.port()).to_string()).collect()
+        listeners
+            .take(1)
+            .map(|(listener, bound)| listener.advertised_at(bound.port()).to_string())
+            .collect()
     };
     let introduce = || {
         let native = address_without(Protocol::Kafka);

@@ -58,7 +58,7 @@ pub(super) fn is_blank(text: &str) -> bool {
 impl Layout {
     /// The first layout that fits; `None` if none does.
     pub(super) fn of(columns: &[Column<'_>], width: Option<usize>) -> Option<Self> {
-        let all = |it: &Column<'_>| it.head.chars().count().max(it.widest);
+        let all = |column: &Column<'_>| column.head.chars().count().max(column.widest);
         let all = columns.iter().map(all).enumerate().collect();
         let mut layout = Self { gap: 3, columns: all, ..Self::default() };
         let Some(width) = width else { return Some(layout) };

@@ -149,7 +149,10 @@ impl Model {
             Key::Char(char) => self.filter.push(char),
             Key::Back => drop(self.filter.pop()),
             Key::Enter => self.is_typing = false,
-            Key::Escape => (self.filter, self.is_typing) = (String::new(), false),
+            Key::Escape => {
+                self.filter.clear();
+                self.is_typing = false;
+            }
             Key::Tab | Key::Up | Key::Down => {}
         }
         self.chosen = None;

@@ -58,7 +58,7 @@ pub(super) fn print(
 
 fn table(page: Page) -> Table {
     let heads: Vec<(&'static str, bool)> =
-        page.columns.iter().map(|it| (it.head, it.is_number())).collect();
+        page.columns.iter().map(|column| (column.head, column.is_number())).collect();
     let mut table = Table::aligned_as(&heads);
     for (_, cells) in page.rows {
         table.row(cells.into_iter().map(|cell| cell.text));

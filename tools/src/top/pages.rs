@@ -107,19 +107,19 @@ pub(super) fn brokers(figures: &Figures) -> Page {
         ("free", 8),
         ("native/kafka", 12),
     ]);
-    page.rows.extend(figures.brokers.iter().map(|it| {
-        let state = it.trouble.as_ref().filter(|_| !it.is_gone).unwrap_or(&it.state);
+    page.rows.extend(figures.brokers.iter().map(|broker| {
+        let state = broker.trouble.as_ref().filter(|_| !broker.is_gone).unwrap_or(&broker.state);
         let cells = vec![
-            number(it.id),
-            text(&it.address),
+            number(broker.id),
+            text(&broker.address),
             text(state),
-            maybe(it.records_per_second, rate(Rate::records)),
-            number(it.leaders),
-            number(it.replicas),
-            maybe((it.total_bytes > 0).then_some(it.free_bytes), size),
-            connections(it.native_connections, it.kafka_connections),
+            maybe(broker.records_per_second, rate(Rate::records)),
+            number(broker.leaders),
+            number(broker.replicas),
+            maybe((broker.total_bytes > 0).then_some(broker.free_bytes), size),
+            connections(broker.native_connections, broker.kafka_connections),
         ];
-        (it.id.to_string(), cells)
+        (broker.id.to_string(), cells)
     }));
     page
 }
@@ -134,15 +134,15 @@ pub(super) fn moves(figures: &Figures) -> Page {
         ("needs", 7),
         ("reason", 0),
     ]);
-    let row = |it: &DescribedMove| {
-        let name = format!("{}:{}", it.topic, it.partition);
+    let row = |moving: &DescribedMove| {
+        let name = format!("{}:{}", moving.topic, moving.partition);
         let cells = vec![
             text(&name),
-            text(&format!("{} → {}", values::brokers(&it.from), values::brokers(&it.to))),
-            maybe((it.total_bytes > 0).then_some(it.remaining_bytes), size),
-            maybe(Some(it.bytes_per_second).filter(|rate| *rate > 0), size),
-            maybe(it.remaining_ms.and_then(|ms| i64::try_from(ms).ok()), behind),
-            text(it.waits_for.as_ref().unwrap_or(&it.reason)),
+            text(&format!("{} → {}", values::brokers(&moving.from), values::brokers(&moving.to))),
+            maybe((moving.total_bytes > 0).then_some(moving.remaining_bytes), size),
+            maybe(Some(moving.bytes_per_second).filter(|rate| *rate > 0), size),
+            maybe(moving.remaining_ms.and_then(|ms| i64::try_from(ms).ok()), behind),
+            text(moving.waits_for.as_ref().unwrap_or(&moving.reason)),
         ];
         (name, cells)
     };
@@ -164,17 +164,17 @@ pub(super) fn topics(figures: &Figures, with_internal: bool) -> Page {
     columns.extend(has_store.then_some(("in store", 8)));
     let mut page = page(&columns);
     let shown = figures.topics.iter().filter(|it| with_internal || !it.internal);
-    page.rows.extend(shown.map(|it| {
+    page.rows.extend(shown.map(|topic| {
         let mut cells = vec![
-            text(&it.topic),
-            number(it.partitions.len()),
-            maybe(it.records_per_second, rate(Rate::records)),
-            maybe(it.bytes_per_second, rate(Rate::bytes)),
-            number(it.records),
-            size(it.bytes),
+            text(&topic.topic),
+            number(topic.partitions.len()),
+            maybe(topic.records_per_second, rate(Rate::records)),
+            maybe(topic.bytes_per_second, rate(Rate::bytes)),
+            number(topic.records),
+            size(topic.bytes),
         ];
-        cells.extend(has_store.then(|| maybe(it.remote_bytes.map(u64::cast_signed), size)));
-        (it.topic.clone(), cells)
+        cells.extend(has_store.then(|| maybe(topic.remote_bytes.map(u64::cast_signed), size)));
+        (topic.topic.clone(), cells)
     }));
     page
 }
@@ -192,20 +192,20 @@ pub(super) fn partitions(topic: &Topic) -> Page {
         ("bytes/s", 9),
         ("size", 8),
     ]);
-    page.rows.extend(topic.partitions.iter().map(|it| {
-        let in_sync = format!("{}/{}", it.in_sync, it.replicas);
+    page.rows.extend(topic.partitions.iter().map(|partition| {
+        let in_sync = format!("{}/{}", partition.in_sync, partition.replicas);
         let cells = vec![
-            number(it.partition),
-            number(it.leader),
-            number(it.leader_epoch),
+            number(partition.partition),
+            number(partition.leader),
+            number(partition.leader_epoch),
             text(&in_sync),
-            number(it.log_start),
-            number(it.high_watermark),
-            maybe(it.records_per_second, rate(Rate::records)),
-            maybe(it.bytes_per_second, rate(Rate::bytes)),
-            size(it.bytes),
+            number(partition.log_start),
+            number(partition.high_watermark),
+            maybe(partition.records_per_second, rate(Rate::records)),
+            maybe(partition.bytes_per_second, rate(Rate::bytes)),
+            size(partition.bytes),
         ];
-        (it.partition.to_string(), cells)
+        (partition.partition.to_string(), cells)
     }));
     page
 }
@@ -228,20 +228,20 @@ pub(super) fn groups(figures: &Figures) -> Page {
     let mut page = page(&columns);
     let mut groups: Vec<&Diagnosed> = figures.groups.iter().collect();
     groups.sort_by_key(|it| it.trouble());
-    page.rows.extend((0..).zip(groups).map(|(rank, it)| {
+    page.rows.extend((0..).zip(groups).map(|(rank, group)| {
         let mut cells = vec![
-            text(&it.group),
-            Cell { text: it.status.name().to_owned(), key: Key::Number(rank) },
-            number(it.members.len()),
-            maybe(it.lag_records, number),
-            maybe(it.lag_ms, behind),
-            maybe(it.lag_trend, rate(Rate::signed)),
-            number(it.commits_per_minute),
+            text(&group.group),
+            Cell { text: group.status.name().to_owned(), key: Key::Number(rank) },
+            number(group.members.len()),
+            maybe(group.lag_records, number),
+            maybe(group.lag_ms, behind),
+            maybe(group.lag_trend, rate(Rate::signed)),
+            number(group.commits_per_minute),
         ];
         if has_queues {
-            cells.extend([oldest_due(it.queue_findings), text(&it.note())]);
+            cells.extend([oldest_due(group.queue_findings), text(&group.note())]);
         }
-        (it.group.clone(), cells)
+        (group.group.clone(), cells)
     }));
     page
 }
@@ -257,17 +257,17 @@ pub(super) fn members(group: &Group) -> Page {
         ("owns", 5),
         ("target", 6),
     ]);
-    page.rows.extend(group.members.iter().map(|it| {
+    page.rows.extend(group.members.iter().map(|member| {
         let cells = vec![
-            text(&it.member),
-            text(&it.client),
-            text(&it.host),
-            number(it.epoch),
-            behind(i64::try_from(it.heartbeat_age_ms).unwrap_or(i64::MAX)),
-            number(it.partitions_owned),
-            number(it.partitions_target),
+            text(&member.member),
+            text(&member.client),
+            text(&member.host),
+            number(member.epoch),
+            behind(i64::try_from(member.heartbeat_age_ms).unwrap_or(i64::MAX)),
+            number(member.partitions_owned),
+            number(member.partitions_target),
         ];
-        (it.member.clone(), cells)
+        (member.member.clone(), cells)
     }));
     if group.queue.is_some() {
         // Workers own no partitions.
@@ -293,12 +293,16 @@ pub(super) fn queue(group: &Group) -> Page {
         QueueRecords::STATES.map(|state| (state, u16::try_from(state.len()).unwrap_or(0).max(7)));
     let rest = [("behind", 8), ("oldest due", 10), ("note", 0)];
     let mut page = page(&[&[("topic", 0), ("part", 5)][..], &states, &rest].concat());
-    page.rows.extend(group.partitions.iter().map(|it| {
-        let counts = it.queue.map_or([None; 5], |records| records.counts().map(Some));
-        let mut cells = vec![text(&it.topic), number(it.partition)];
+    page.rows.extend(group.partitions.iter().map(|partition| {
+        let counts = partition.queue.map_or([None; 5], |records| records.counts().map(Some));
+        let mut cells = vec![text(&partition.topic), number(partition.partition)];
         cells.extend(counts.map(|count| maybe(count, number)));
-        cells.extend([maybe(it.lag_ms, behind), oldest_due(it.queue_findings), text(&it.note())]);
-        (format!("{}/{}/{}", group.group, it.topic, it.partition), cells)
+        cells.extend([
+            maybe(partition.lag_ms, behind),
+            oldest_due(partition.queue_findings),
+            text(&partition.note()),
+        ]);
+        (format!("{}/{}/{}", group.group, partition.topic, partition.partition), cells)
     }));
     page
 }
@@ -316,18 +320,18 @@ pub(super) fn followed<'a>(groups: impl Iterator<Item = &'a Diagnosed>) -> Page 
         ("note", 0),
     ]);
     for group in groups {
-        page.rows.extend(group.partitions.iter().map(|it: &Followed| {
+        page.rows.extend(group.partitions.iter().map(|partition: &Followed| {
             let cells = vec![
                 text(&group.group),
-                text(&it.topic),
-                number(it.partition),
-                maybe(it.lag_records, number),
-                maybe(it.lag_ms, behind),
-                maybe(it.lag_trend, rate(Rate::signed)),
-                text(it.owner.as_deref().unwrap_or("-")),
-                text(&note(it)),
+                text(&partition.topic),
+                number(partition.partition),
+                maybe(partition.lag_records, number),
+                maybe(partition.lag_ms, behind),
+                maybe(partition.lag_trend, rate(Rate::signed)),
+                text(partition.owner.as_deref().unwrap_or("-")),
+                text(&note(partition)),
             ];
-            (format!("{}/{}/{}", group.group, it.topic, it.partition), cells)
+            (format!("{}/{}/{}", group.group, partition.topic, partition.partition), cells)
         }));
     }
     page

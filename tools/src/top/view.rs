@@ -66,15 +66,15 @@ pub(super) fn draw(model: &Model, now: Duration, frame: &mut Frame<'_>) {
 }
 
 fn headline(model: &Model) -> Line<'static> {
-    let it = &model.monitor.figures;
+    let figures = &model.monitor.figures;
     let rate = |rate: Option<Rate>, text: fn(Rate) -> String| rate.map_or("-".to_owned(), text);
     Line::from(format!(
         "thalweg top   {}  {}  {}   {} rec/s  {}/s",
-        counted(it.brokers.iter().filter(|broker| !broker.is_gone).count(), "broker"),
-        counted(it.topics.len(), "topic"),
-        counted(it.groups.len(), "group"),
-        rate(it.records_per_second(), Rate::records),
-        rate(it.bytes_per_second(), Rate::bytes),
+        counted(figures.brokers.iter().filter(|broker| !broker.is_gone).count(), "broker"),
+        counted(figures.topics.len(), "topic"),
+        counted(figures.groups.len(), "group"),
+        rate(figures.records_per_second(), Rate::records),
+        rate(figures.bytes_per_second(), Rate::bytes),
     ))
     .style(Modifier::BOLD)
 }
@@ -145,17 +145,18 @@ fn route_line(model: &Model) -> Line<'static> {
 
 fn table(model: &Model, page: &Page, chosen: Option<usize>, area: Rect, frame: &mut Frame<'_>) {
     let shown = fitting(page, area.width);
-    let widths = page.columns.iter().take(shown).enumerate().map(|(at, it)| match it.width {
-        0 if page.keeps_texts_whole() => Constraint::Min(width_min(page, at, *it)),
-        0 => Constraint::Fill(1),
-        width => Constraint::Length(width),
-    });
+    let widths =
+        page.columns.iter().take(shown).enumerate().map(|(at, column)| match column.width {
+            0 if page.keeps_texts_whole() => Constraint::Min(width_min(page, at, *column)),
+            0 => Constraint::Fill(1),
+            width => Constraint::Length(width),
+        });
     let areas = Layout::horizontal(widths.clone()).spacing(SPACING).split(area);
     let room = |column: usize| areas.get(column).map_or(0, |area| usize::from(area.width));
-    let heads = page.columns.iter().take(shown).enumerate().map(|(at, it)| {
+    let heads = page.columns.iter().take(shown).enumerate().map(|(at, column)| {
         let is_sorted = chosen.is_some() && at == model.sort.0;
         let style = if is_sorted { Modifier::REVERSED } else { Modifier::BOLD };
-        aligned(&it.head.to_uppercase(), it.is_number(), room(at)).style(style)
+        aligned(&column.head.to_uppercase(), column.is_number(), room(at)).style(style)
     });
     let rows = page.rows.iter().map(|(_, cells)| {
         Row::new(cells.iter().take(shown).enumerate().map(|(at, cell)| {

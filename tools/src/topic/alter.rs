@@ -159,7 +159,8 @@ fn new_factor(name: &str, factor: Factor, topic: Option<&DescribedTopic>) -> Str
     let Factor::Fixed(count) = factor else {
         return "its replication factor grows with the cluster; `thalweg cluster moves` shows the progress".to_owned();
     };
-    let is_moving = topic.is_some_and(|it| it.partitions.iter().any(|it| it.moving.is_some()));
+    let is_moving =
+        topic.is_some_and(|topic| topic.partitions.iter().any(|it| it.moving.is_some()));
     copies(name, count, is_moving, topic.map(insync_replicas_min))
 }
 

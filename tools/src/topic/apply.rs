@@ -64,8 +64,8 @@ impl ApplyArgs {
         let differences = compare(&admin, &wanted).await?;
         let changed: Vec<&Difference> = differences.iter().filter(|it| it.is_change()).collect();
         // Check all changes first: if one is impossible, none is made.
-        for it in &changed {
-            match it.change() {
+        for difference in &changed {
+            match difference.change() {
                 Change::Create(topic) => drop(admin.validate_topic(topic).await?),
                 Change::Alter(topic) => admin.validate_alter(topic).await?,
             }
@@ -75,22 +75,22 @@ impl ApplyArgs {
         }
         note_moved_keys(&admin, &changed, console).await;
         console.flush()?;
-        for it in changed.iter().filter(|it| !it.is_new) {
-            let names = std::slice::from_ref(&it.topic);
-            note_losses(&topics::losses(&admin, names, &it.new_settings()).await?, console);
+        for difference in changed.iter().filter(|it| !it.is_new) {
+            let names = std::slice::from_ref(&difference.topic);
+            note_losses(&topics::losses(&admin, names, &difference.new_settings()).await?, console);
         }
         let is_applied = !self.dry_run && !changed.is_empty();
         if is_applied {
             if !self.yes {
                 ask(console, "Make these changes?")?;
             }
-            for it in &changed {
-                let done = match it.change() {
+            for difference in &changed {
+                let done = match difference.change() {
                     Change::Create(topic) => admin.create_topic(topic).await.map(|_| "created"),
                     Change::Alter(topic) => admin.alter_topic(topic).await.map(|()| "altered"),
                 }?;
                 if !console.is_json() {
-                    console.line(&format!("{done} topic {}", it.topic))?;
+                    console.line(&format!("{done} topic {}", difference.topic))?;
                 }
             }
         } else if !changed.is_empty() {
@@ -140,10 +140,10 @@ async fn compare(admin: &Admin, wanted: &[WantedTopic]) -> Result<Vec<Difference
 
 fn show(differences: &[Difference], console: &mut Console) -> Result<(), Failure> {
     let mut table = Table::new(&["topic", "setting", "before", "after"]);
-    for it in differences {
-        for one in &it.settings {
+    for difference in differences {
+        for one in &difference.settings {
             let before = one.before.clone().unwrap_or_else(|| "-".to_owned());
-            table.row([it.topic.clone(), one.key.clone(), before, one.after.clone()]);
+            table.row([difference.topic.clone(), one.key.clone(), before, one.after.clone()]);
         }
     }
     let count = |is_counted: fn(&Difference) -> bool| {

@@ -40,7 +40,9 @@ impl DescribeArgs {
             // These decide when a write is acknowledged, so show their defaults, too.
             let is_replicated = topic.replication_factor() > 1;
             let is_vital = |key: &str| key == MINIMUM || (key == "durability" && is_replicated);
-            topic.configs.retain(|it| it.source != ConfigSource::Default || is_vital(&it.key));
+            topic
+                .configs
+                .retain(|config| config.source != ConfigSource::Default || is_vital(&config.key));
         }
         if console.is_json() {
             console.json(&TopicDescription::of(topic, &sources, &tiers))
@@ -76,19 +78,19 @@ fn describe_table(
     let mut table = Table::new(&heads);
     let placement = placement(&topic);
     let tier_table = is_tiered(&topic).then(|| tier_table(&topic, tiers));
-    for it in topic.partitions {
-        let trouble = trouble(&it, insync_replicas_min, lagging);
+    for partition in topic.partitions {
+        let trouble = trouble(&partition, insync_replicas_min, lagging);
         table.row([
-            it.partition.to_string(),
-            known(it.leader.get().into()),
-            it.leader_epoch.to_string(),
-            values::brokers(&it.replicas),
-            values::brokers(&it.isr),
-            values::brokers(&it.eligible),
-            known(it.log_start.get()),
-            known(it.high_watermark.get()),
-            known(it.log_end.get()),
-            u64::try_from(it.log_bytes).map_or_else(|_| "-".to_owned(), values::size),
+            partition.partition.to_string(),
+            known(partition.leader.get().into()),
+            partition.leader_epoch.to_string(),
+            values::brokers(&partition.replicas),
+            values::brokers(&partition.isr),
+            values::brokers(&partition.eligible),
+            known(partition.log_start.get()),
+            known(partition.high_watermark.get()),
+            known(partition.log_end.get()),
+            u64::try_from(partition.log_bytes).map_or_else(|_| "-".to_owned(), values::size),
             trouble,
         ]);
     }

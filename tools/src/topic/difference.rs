@@ -66,7 +66,7 @@ impl Difference {
             Setting { key: key.clone(), before, after: value.clone() }
         });
         let mut settings: Vec<Setting> = numbers.chain(configs).collect();
-        settings.retain(|it| it.before.as_ref() != Some(&it.after));
+        settings.retain(|setting| setting.before.as_ref() != Some(&setting.after));
         if found.is_none() && settings.is_empty() {
             let after = "the broker's default".to_owned();
             settings.push(Setting { key: PARTITIONS.to_owned(), before: None, after });
@@ -107,11 +107,11 @@ impl Difference {
             return Change::Create(topic);
         }
         let mut topic = AlterTopic::new(name);
-        for it in &self.settings {
-            topic = match it.key.as_str() {
+        for setting in &self.settings {
+            topic = match setting.key.as_str() {
                 PARTITIONS => topic.partitions(partitions.unwrap_or_default()),
                 REPLICAS => topic.replication_factor(replication_factor.unwrap_or_default()),
-                key => topic.set(key, &it.after),
+                key => topic.set(key, &setting.after),
             };
         }
         Change::Alter(topic)

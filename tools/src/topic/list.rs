@@ -25,16 +25,16 @@ impl ListArgs {
             console.note("there are no topics yet; `thalweg topic create NAME` creates one");
             return Ok(());
         }
-        let has_notes = topics.iter().any(|it| it.internal || it.mirror);
+        let has_notes = topics.iter().any(|topic| topic.internal || topic.mirror);
         let heads = ["topic", "#partitions", "#replicas", "?id"].into_iter();
         let heads: Vec<&str> = heads.chain(has_notes.then_some("~note")).collect();
         let mut table = Table::new(&heads);
-        for it in topics {
-            let TopicSummary { names, partitions, replication_factor: replicas } = it.summary;
+        for topic in topics {
+            let TopicSummary { names, partitions, replication_factor: replicas } = topic.summary;
             let cells = [names.topic, partitions.to_string(), replicas.to_string(), names.topic_id];
-            let note = if it.internal {
+            let note = if topic.internal {
                 "internal"
-            } else if it.mirror {
+            } else if topic.mirror {
                 "mirror"
             } else {
                 ""

@@ -67,11 +67,15 @@ fn print(shown: &ShownTransaction, console: &mut Console) -> io::Result<()> {
     }
     let mut table =
         Table::new(&["topic", "#partition", "#last stable", "#?high watermark", "#held back"]);
-    for it in &shown.partitions {
-        let Ends { last_stable_offset: stable, high_watermark: end } = it.ends.unwrap_or_default();
+    for partition in &shown.partitions {
+        let Ends { last_stable_offset: stable, high_watermark: end } =
+            partition.ends.unwrap_or_default();
         let held_back = end.zip(stable).map(|(end, stable)| (end - stable).max(0));
-        let numbers = [stable, end, held_back].map(|it| it.map_or("?".to_owned(), values::grouped));
-        table.row([it.topic.clone(), it.partition.to_string()].into_iter().chain(numbers));
+        let numbers =
+            [stable, end, held_back].map(|number| number.map_or("?".to_owned(), values::grouped));
+        table.row(
+            [partition.topic.clone(), partition.partition.to_string()].into_iter().chain(numbers),
+        );
     }
     console.line("")?;
     console.table(&table)

@@ -51,10 +51,17 @@ impl ListArgs {
 
 fn table(shown: &[ShownTransaction]) -> Table {
     let mut table = Table::new(&["id", "state", "#age", "#?timeout", "#?producer", "~partitions"]);
-    for it in shown {
-        let state = it.state.to_owned();
-        let producer = it.producer.to_string();
-        table.row([it.id(), state, it.age(), it.timeout(), producer, it.partition_names()]);
+    for transaction in shown {
+        let state = transaction.state.to_owned();
+        let producer = transaction.producer.to_string();
+        table.row([
+            transaction.id(),
+            state,
+            transaction.age(),
+            transaction.timeout(),
+            producer,
+            transaction.partition_names(),
+        ]);
     }
     table
 }

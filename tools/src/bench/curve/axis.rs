@@ -39,7 +39,7 @@ impl Axis {
 
     pub(super) fn ticks(&self) -> Vec<f64> {
         let within = |factors| -> Vec<f64> {
-            round_values(factors).filter(|it| (self.low..=self.high).contains(it)).collect()
+            round_values(factors).filter(|value| (self.low..=self.high).contains(value)).collect()
         };
         let fine = within(Self::FACTORS);
         if fine.len() <= TICKS_MAX { fine } else { within(&[1.0]) }

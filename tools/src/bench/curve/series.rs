@@ -98,7 +98,8 @@ impl Curve {
     /// The rates of the reports must rise.
     pub(in crate::bench) fn of(name: &str, reports: &[Report]) -> Self {
         let point = |report: &Report| {
-            let latency = report.latency_us.map(|it| Latency { p50: it.p50, p99: it.p99 });
+            let latency =
+                report.latency_us.map(|measured| Latency { p50: measured.p50, p99: measured.p99 });
             Some(Point::new(
                 report.settings.rate?,
                 report.records_per_second,

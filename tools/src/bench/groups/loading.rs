@@ -49,7 +49,8 @@ async fn load(offsets: u32, shards: u16, folder: &Path) -> Result<Vec<Figure>, F
     let admin = broker.client()?.admin();
     let committing = iter(0..groups).map(|group| {
         let admin = &admin;
-        let all = (0..PARTITIONS).map(|it| CommitOffset::new(TOPIC, it, Offset::ZERO));
+        let all =
+            (0..PARTITIONS).map(|partition| CommitOffset::new(TOPIC, partition, Offset::ZERO));
         async move { admin.commit_group_offsets(&group_name(group), all).await }
     });
     committing.buffer_unordered(CONCURRENT_COMMITS).try_collect::<Vec<()>>().await?;

@@ -44,7 +44,8 @@ pub(super) async fn stable(
         }
         let shares = consumers.iter().map(|it| it.assignment().len());
         let owned: usize = consumers.iter().map(|it| it.assignment().len()).sum();
-        Ok(owned == groups * partitions && shares.into_iter().all(|it| it >= least && it <= most))
+        Ok(owned == groups * partitions
+            && shares.into_iter().all(|share| share >= least && share <= most))
     })
     .await?;
     Ok(consumers)

@@ -190,7 +190,8 @@ fn serve(mut stream: TcpStream, mut segments: Segments, frame_bytes_max: usize) 
         // Make room for the next read by moving an incomplete frame to the front.
         if buffer.len() - to < READ_BYTES || from == to {
             buffer.copy_within(from..to, 0);
-            (from, to) = (0, to - from);
+            to -= from;
+            from = 0;
         }
         let read = stream.read(buffer.get_mut(to..).unwrap_or_default())?;
         if read == 0 {

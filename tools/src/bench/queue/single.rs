@@ -65,7 +65,7 @@ pub(super) async fn latency(site: &Site<'_>) -> Result<Vec<Figure>, Failure> {
     }
     worker.close().await?;
 
-    let median = |it: &Latencies| it.percentiles().map_or(0.0, |it| it.p50);
+    let median = |latencies: &Latencies| latencies.percentiles().map_or(0.0, |it| it.p50);
     let writes = summarize(&writes);
     let mut figures = Figure::latencies("control: a single synced write", &writes);
     for (what, samples, aim) in [

@@ -58,7 +58,9 @@ pub(super) async fn measure(site: &Site<'_>) -> Result<Vec<Figure>, Failure> {
         Figure::new(what, rate(accepted, time), "records/s"),
         Figure::new("accepted by these workers", float(accepted), "records"),
     ];
-    figures.extend(brokers.cpu_seconds.map(|it| Figure::new("CPU time of the brokers", it, "s")));
+    figures.extend(
+        brokers.cpu_seconds.map(|seconds| Figure::new("CPU time of the brokers", seconds, "s")),
+    );
     figures.extend(own.map(|(after, before)| {
         Figure::new("CPU time of the workers", after.saturating_sub(before).as_secs_f64(), "s")
     }));

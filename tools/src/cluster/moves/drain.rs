@@ -103,9 +103,14 @@ pub(super) fn remaining(
         let hindrance = Some(format!("broker {broker} is still a voter"));
         return Ok(drain.is_voter.then_some(Remaining { hindrance, ..Remaining::default() }));
     }
-    let leaving =
-        || moves.moves.iter().filter(|it| it.from.contains(&broker) && !it.to.contains(&broker));
-    let copied = leaving().map(|it| it.total_bytes.saturating_sub(it.remaining_bytes)).sum();
+    let leaving = || {
+        moves
+            .moves
+            .iter()
+            .filter(|moving| moving.from.contains(&broker) && !moving.to.contains(&broker))
+    };
+    let copied =
+        leaving().map(|moving| moving.total_bytes.saturating_sub(moving.remaining_bytes)).sum();
     let moving = Remaining::of(leaving());
     // The broker gives up such a replica only after the present move of its partition.
     let earlier = Remaining::of(moves.moves.iter().filter(|it| it.to.contains(&broker)));

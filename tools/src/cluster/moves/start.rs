@@ -184,7 +184,7 @@ impl MoveArgs {
             _ => placement.brokers.as_slice(),
         };
         let copies = to.iter().filter(|broker| !from.contains(broker)).count();
-        let log_bytes = described.and_then(|it| u64::try_from(it.log_bytes).ok());
+        let log_bytes = described.and_then(|partition| u64::try_from(partition.log_bytes).ok());
         Change {
             topic: placement.topic.clone(),
             partition: placement.partition,
@@ -196,7 +196,8 @@ impl MoveArgs {
 
     /// Asks on a terminal. A script and a dry run get a warning.
     fn confirm_fewer_replicas(&self, changes: &[Change], console: &Console) -> Result<(), Failure> {
-        let shrinking: Vec<_> = changes.iter().filter(|it| it.to.len() < it.from.len()).collect();
+        let shrinking: Vec<_> =
+            changes.iter().filter(|change| change.to.len() < change.from.len()).collect();
         if shrinking.is_empty() {
             return Ok(());
         }
@@ -242,11 +243,15 @@ impl MoveArgs {
         admin: &Admin,
         console: &mut Console,
     ) -> Result<(), Failure> {
-        let targets: BTreeMap<_, _> =
-            placements.iter().map(|it| ((it.topic.as_str(), it.partition), &it.brokers)).collect();
-        let is_own = |it: &&DescribedMove| {
-            let target = targets.get(&(it.topic.as_str(), it.partition.get()));
-            target.is_some_and(|to| if self.cancel { it.to == it.from } else { it.to == **to })
+        let targets: BTreeMap<_, _> = placements
+            .iter()
+            .map(|placement| ((placement.topic.as_str(), placement.partition), &placement.brokers))
+            .collect();
+        let is_own = |moving: &&DescribedMove| {
+            let target = targets.get(&(moving.topic.as_str(), moving.partition.get()));
+            target.is_some_and(|to| {
+                if self.cancel { moving.to == moving.from } else { moving.to == **to }
+            })
         };
         let watched = self.limit.watch(admin, console, |moves, _| {
             Ok(Some(Remaining::of(moves.moves.iter().filter(is_own))).filter(|it| it.replicas > 0))
@@ -273,9 +278,9 @@ fn endpoints(partition: &DescribedPartition) -> (&[BrokerId], &[BrokerId]) {
 
 /// Fails with the refusals among the results, followed by the `consequence`.
 fn check_results(results: &[MovedPartition], consequence: &str) -> Result<(), Failure> {
-    let mut refusals = results.iter().filter_map(|it| {
-        let error = it.error.as_ref()?;
-        let MovedPartition { topic, partition, .. } = it;
+    let mut refusals = results.iter().filter_map(|result| {
+        let error = result.error.as_ref()?;
+        let MovedPartition { topic, partition, .. } = result;
         let reason = error.message.strip_prefix(&format!("topic {topic}, partition {partition}: "));
         let reason = reason.unwrap_or(&error.message);
         Some(values::printable(&format!("{topic}:{partition}: {reason}")))
@@ -295,11 +300,13 @@ fn check_results(results: &[MovedPartition], consequence: &str) -> Result<(), Fa
 /// nothing to change. Any other broker could still describe the partitions as they were before the
 /// moves.
 fn check_arrival(repeated: &[MovedPartition]) -> Result<(), Failure> {
-    let mut astray = repeated.iter().filter(|it| it.changed || it.error.is_some()).peekable();
+    let mut astray =
+        repeated.iter().filter(|moved| moved.changed || moved.error.is_some()).peekable();
     if astray.peek().is_none() {
         return Ok(());
     }
-    let names = values::partitions(astray.map(|it| (it.topic.as_str(), it.partition.get())));
+    let names =
+        values::partitions(astray.map(|moved| (moved.topic.as_str(), moved.partition.get())));
     Err(Failure::failed(format!(
         "the move of {names} was cancelled, or got another target\n  hint: `thalweg topic describe TOPIC` shows where the \
          replicas are"
@@ -307,7 +314,7 @@ fn check_arrival(repeated: &[MovedPartition]) -> Result<(), Failure> {
 }
 
 fn names<'a>(changes: impl IntoIterator<Item = &'a Change>) -> String {
-    values::partitions(changes.into_iter().map(|it| (it.topic.as_str(), it.partition)))
+    values::partitions(changes.into_iter().map(|change| (change.topic.as_str(), change.partition)))
 }
 
 fn table(changes: &[Change]) -> Table {
@@ -331,9 +338,12 @@ async fn note_fixed_factors(
     changes: &[Change],
     console: &Console,
 ) {
-    for (name, former) in before.iter().filter(|it| changes.iter().any(|one| one.topic == *it.0)) {
+    let is_changed = |name: &str| changes.iter().any(|change| change.topic == name);
+    for (name, former) in before.iter().filter(|(name, _)| is_changed(name)) {
         let factor = admin.describe_topic_metadata(name).await.ok().and_then(|topic| topic.factor);
-        if let Some(factor) = factor.filter(|it| !it.is_automatic && Some(*it) != former.factor) {
+        if let Some(factor) =
+            factor.filter(|factor| !factor.is_automatic && Some(*factor) != former.factor)
+        {
             console.note(&format!(
                 "note: topic {name} has the fixed replication factor {} now; if its factor was automatic, \
                  `thalweg topic alter {name} --replication-factor auto` restores that",

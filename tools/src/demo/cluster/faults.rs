@@ -145,7 +145,8 @@ pub(in crate::demo) async fn all_vote(admin: &Admin) -> bool {
         loop {
             ticks.tick().await;
             let Ok(found) = admin.voters().await else { continue };
-            let votes = |it: &&DescribedVoter| it.role != "learner" && it.state == "online";
+            let votes =
+                |voter: &&DescribedVoter| voter.role != "learner" && voter.state == "online";
             if found.voters.iter().filter(votes).count() == BROKERS {
                 return;
             }

@@ -80,7 +80,7 @@ impl Flow {
         let mut longest = Duration::ZERO;
         for at in theirs.map(|one| one.at) {
             longest = longest.max(at.saturating_sub(last));
-            count = count + 1;
+            count += 1;
             last = at;
         }
         (count, longest.max(self.started.elapsed().saturating_sub(last)))
