@@ -9,7 +9,7 @@ use std::io::{self, Write};
 
 use thalweg_operations::values::printable;
 
-use self::layout::{Column, Kind, Layout};
+use self::layout::{Column, Kind, Layout, Slot};
 use crate::wrap;
 
 /// A table with a header. Columns are as wide as their widest cell if the terminal is wide enough.
@@ -105,8 +105,8 @@ impl Table {
             }
         }
         for row in &self.rows {
-            let cells = layout.columns.iter().map(|&(at, width)| {
-                let text = row.get(at).map_or("", |cell| cell.text(layout.is_narrow));
+            let cells = layout.columns.iter().map(|&Slot { index, width }| {
+                let text = row.get(index).map_or("", |cell| cell.text(layout.is_narrow));
                 wrap::cell(text, width)
             });
             for line in self.side_by_side(&layout, &cells.collect::<Vec<_>>()) {
@@ -148,8 +148,8 @@ impl Table {
 
     /// The names of the columns, on several lines if necessary.
     fn headline(&self, layout: &Layout) -> Vec<String> {
-        let heads = layout.columns.iter().map(|&(at, width)| {
-            let name = self.heads.get(at).map(|head| head.name.to_uppercase());
+        let heads = layout.columns.iter().map(|&Slot { index, width }| {
+            let name = self.heads.get(index).map(|head| head.name.to_uppercase());
             let name = name.unwrap_or_default();
             if layout.is_narrow { wrap::cell(&name, width) } else { vec![name] }
         });
@@ -170,10 +170,10 @@ impl Table {
         let gap = " ".repeat(layout.gap);
         let line = |number: usize| {
             let mut line = String::new();
-            for (cell, &(at, width)) in cells.iter().zip(&layout.columns) {
+            for (cell, &Slot { index, width }) in cells.iter().zip(&layout.columns) {
                 let text = cell.get(number).map_or("", String::as_str);
                 let blank = " ".repeat(width.saturating_sub(wrap::width(text)));
-                let is_number = self.heads.get(at).is_some_and(|head| head.kind == Kind::Number);
+                let is_number = self.heads.get(index).is_some_and(|head| head.kind == Kind::Number);
                 let (before, behind) = if is_number { (&*blank, "") } else { ("", &*blank) };
                 line.extend([before, text, behind, &gap]);
             }

@@ -16,7 +16,7 @@ use super::folder::Folder;
 use super::inventory::{Inventory, export_access};
 use super::journal::Journal;
 use super::location::Location;
-use super::manifest::{Manifest, Partition, Topic};
+use super::manifest::{Manifest, Partition, PartitionRef, Topic};
 use super::progress::Progress;
 use super::schemas::FORBIDDEN_WARNING;
 use super::summary::{Summary, first_names};
@@ -274,8 +274,9 @@ fn sources<'a>(
     without_remote: bool,
 ) -> Vec<Source<'a>> {
     let former = former.into_iter().flat_map(Manifest::partitions);
-    let former: BTreeMap<_, &Partition> =
-        former.map(|(_, at, it)| ((at.topic, at.partition), it)).collect();
+    let former: BTreeMap<_, &Partition> = former
+        .map(|PartitionRef { at, partition, .. }| ((at.topic, at.partition), partition))
+        .collect();
     let mut sources = Vec::new();
     for (topic, described) in &inventory.topics {
         let is_without_remote = without_remote && topic.is_tiered();

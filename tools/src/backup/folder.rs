@@ -110,6 +110,6 @@ fn access_name(run: u32) -> String {
 
 /// The names of the files that belong to a backup, without its manifest.
 pub(super) fn used_by(manifest: &Manifest) -> HashSet<String> {
-    let segments = manifest.segments().map(|(_, at, segment)| segment_name(at, segment));
+    let segments = manifest.segments().map(|listed| segment_name(listed.at, listed.segment));
     segments.chain(manifest.access.map(|_| access_name(manifest.run))).collect()
 }

@@ -207,6 +207,20 @@ impl StoredManifest {
     }
 }
 
+/// A partition, and its place in the manifest.
+pub(super) struct PartitionRef<'a> {
+    topic: &'a Topic,
+    pub(super) at: TopicPartition,
+    pub(super) partition: &'a Partition,
+}
+
+/// A segment, and its place in the manifest.
+pub(super) struct SegmentRef<'a> {
+    pub(super) topic: &'a Topic,
+    pub(super) at: TopicPartition,
+    pub(super) segment: &'a Segment,
+}
+
 impl Manifest {
     pub(super) fn encode(&self) -> String {
         encode(Some(self), None)
@@ -232,21 +246,26 @@ impl Manifest {
         self.groups.iter().filter_map(|group| Some((group, group.queue.as_ref()?)))
     }
 
-    pub(super) fn partitions(&self) -> impl Iterator<Item = (&Topic, TopicPartition, &Partition)> {
+    pub(super) fn partitions(&self) -> impl Iterator<Item = PartitionRef<'_>> {
         self.topics.iter().flat_map(|topic| {
             let at = |index| TopicPartition::new(topic.id, PartitionIndex::new(index));
-            (0..).zip(&topic.partitions).map(move |(index, it)| (topic, at(index), it))
+            (0..).zip(&topic.partitions).map(move |(index, partition)| PartitionRef {
+                topic,
+                at: at(index),
+                partition,
+            })
         })
     }
 
-    pub(super) fn segments(&self) -> impl Iterator<Item = (&Topic, TopicPartition, &Segment)> {
-        let partitions = self.partitions();
-        partitions.flat_map(|(topic, at, it)| it.segments.iter().map(move |it| (topic, at, it)))
+    pub(super) fn segments(&self) -> impl Iterator<Item = SegmentRef<'_>> {
+        self.partitions().flat_map(|PartitionRef { topic, at, partition }| {
+            partition.segments.iter().map(move |segment| SegmentRef { topic, at, segment })
+        })
     }
 
     /// The size of all segments.
     pub(super) fn bytes(&self) -> u64 {
-        self.segments().fold(0, |sum, (.., segment)| sum.saturating_add(segment.bytes))
+        self.segments().map(|it| it.segment.bytes).fold(0, u64::saturating_add)
     }
 }
 

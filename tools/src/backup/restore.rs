@@ -18,7 +18,7 @@ use thalweg_protocol::TopicPartition;
 use thalweg_storage::AppendError;
 
 use super::location::Location;
-use super::manifest::{Group, Manifest, Topic};
+use super::manifest::{Group, Manifest, PartitionRef, Topic};
 use super::progress::Progress;
 use super::segment::read_segment;
 use super::summary::Summary;
@@ -75,7 +75,7 @@ impl RestoreArgs {
         }
         let progress = Progress::new(manifest.bytes(), console);
         let partitions: Vec<_> = manifest.partitions().collect();
-        let logs = progress.each(&partitions, |(_, at, partition)| {
+        let logs = progress.each(&partitions, |PartitionRef { at, partition, .. }| {
             let log_start = Offset::new(partition.log_start);
             let mut log = restoration
                 .create_log(&topics[&at.topic], at.partition, log_start)

@@ -42,7 +42,7 @@ pub(crate) struct Summary {
 impl Summary {
     pub(super) fn of(manifest: &Manifest, access: Option<&ExportedAccess>) -> Self {
         let without_remote = manifest.topics.iter().filter(|it| it.is_without_remote());
-        let remote_offsets = manifest.partitions().map(|(.., it)| it.remote_offsets());
+        let remote_offsets = manifest.partitions().map(|it| it.partition.remote_offsets());
         Self {
             cluster: manifest.cluster.to_string(),
             started_at: manifest.started_at,

@@ -6,6 +6,7 @@ use thalweg_operations::failure::Failure;
 use thalweg_operations::values::count;
 
 use super::location::Location;
+use super::manifest::SegmentRef;
 use super::medium::FileError;
 use super::progress::Progress;
 use super::segment::read_segment;
@@ -26,7 +27,7 @@ impl VerifyArgs {
         let access = folder.read_access(&manifest);
         let progress = Progress::new(manifest.bytes(), console);
         let segments: Vec<_> = manifest.segments().collect();
-        let problems = progress.each(&segments, |(topic, at, segment)| {
+        let problems = progress.each(&segments, |SegmentRef { topic, at, segment }| {
             let read =
                 read_segment(&folder, *at, segment, |batches| progress.advance(batches.len()));
             let damage = read.err().map(FileError::damage).transpose()?;

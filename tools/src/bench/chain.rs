@@ -31,6 +31,14 @@ impl ChainEnd {
     }
 }
 
+/// The chain of one writer in one partition, as the writer has left it.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct WrittenChain {
+    pub(super) writer: u32,
+    pub(super) partition: i32,
+    pub(super) end: ChainEnd,
+}
+
 /// Writer and partition.
 type Key = (u32, i32);
 
@@ -115,12 +123,12 @@ impl Checker {
         Verdict { missing: self.verdict.missing + missing, ..self.verdict }
     }
 
-    /// The verdict, given the chain ends of the writers by writer and partition.
+    /// The verdict, given the chain ends of the writers.
     pub(super) fn verdict_against(
         mut self,
-        ends: impl IntoIterator<Item = (u32, i32, ChainEnd)>,
+        ends: impl IntoIterator<Item = WrittenChain>,
     ) -> Verdict {
-        for (writer, partition, end) in ends {
+        for WrittenChain { writer, partition, end } in ends {
             let chain = self.chains.entry((writer, partition)).or_default();
             if chain.end.records < end.records {
                 chain.skip(chain.end.records, end.records);
@@ -161,7 +169,8 @@ mod tests {
             checker.check(0, value);
         }
         let checked = values.len() as u64;
-        assert_eq!(checker.verdict_against([(1, 0, end)]), Verdict { checked, ..expected });
+        let written = WrittenChain { writer: 1, partition: 0, end };
+        assert_eq!(checker.verdict_against([written]), Verdict { checked, ..expected });
     }
 
     #[test]
@@ -205,7 +214,8 @@ mod tests {
             }
         }
         let ends = [(0, 0, ends[0]), (1, 0, ends[1]), (0, 1, ends[2]), (1, 1, ends[3])];
-        let verdict = checker.verdict_against(ends);
+        let written = ends.map(|(writer, partition, end)| WrittenChain { writer, partition, end });
+        let verdict = checker.verdict_against(written);
         assert_eq!(verdict, Verdict { checked: 200, ..Verdict::default() });
     }
 

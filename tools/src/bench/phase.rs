@@ -9,9 +9,9 @@ use thalweg_client::{Offset, OffsetQuery};
 use thalweg_operations::clock::Started;
 use thalweg_operations::failure::Failure;
 
-use super::chain::{ChainEnd, Verdict};
+use super::chain::{Verdict, WrittenChain};
 use super::latency::Latencies;
-use super::number::{float, wide};
+use super::number::{float, rate, wide};
 use super::outcome::Outcome;
 use super::payload::Payload;
 use super::pipeline::Pipeline;
@@ -35,14 +35,20 @@ pub(super) struct Phase {
     /// The result of the writers; in a run without writers, of the readers.
     pub(super) outcome: Outcome,
     pub(super) latency_of: &'static str,
-    /// Records and time of the readers, if there are writers as well.
-    pub(super) read: Option<(u64, Duration)>,
+    /// The rate of the readers, if there are writers as well.
+    pub(super) read_records_per_second: Option<f64>,
     /// From sending a record until a reader has it.
     pub(super) arrivals: Option<Latencies>,
     pub(super) broker: Usage,
     pub(super) client_cpu_seconds: Option<f64>,
-    /// With `--verify`: the verdict, and whether all records are intact.
-    pub(super) verdict: Option<(Verdict, bool)>,
+    pub(super) verification: Option<Verification>,
+}
+
+/// The result of `--verify`.
+#[derive(Clone, Copy)]
+pub(super) struct Verification {
+    pub(super) verdict: Verdict,
+    pub(super) is_intact: bool,
 }
 
 impl Phase {
@@ -93,7 +99,7 @@ impl Runner<'_> {
         let mut phase = before.phase(self, outcome).await?;
         phase.latency_of = "from sending a record to its acknowledgement";
         undelivered += phase.outcome.undelivered;
-        phase.verdict = self.verify(start, writers.ends(), undelivered).await?;
+        phase.verification = self.verify(start, writers.ends(), undelivered).await?;
         Ok(phase)
     }
 
@@ -123,7 +129,7 @@ impl Runner<'_> {
         };
         let mut phase = before.phase(self, outcome).await?;
         phase.latency_of = "waiting for the next batch";
-        phase.verdict = self.verify(Start::Beginning, ends, 0).await?;
+        phase.verification = self.verify(Start::Beginning, ends, 0).await?;
         Ok(phase)
     }
 
@@ -148,7 +154,7 @@ impl Runner<'_> {
     }
 
     /// Writes the records for the readers.
-    async fn preload(&self) -> Result<Vec<(u32, i32, ChainEnd)>, Failure> {
+    async fn preload(&self) -> Result<Vec<WrittenChain>, Failure> {
         let plan = Plan { rate: None, one_at_a_time: false, ..self.plan.clone() };
         let records = match plan.limit.records {
             u64::MAX => {
@@ -185,10 +191,10 @@ impl Runner<'_> {
         outcome.errors.add(read.errors);
         let mut phase = before.phase(self, outcome).await?;
         phase.latency_of = "from sending a record to its acknowledgement";
-        phase.read = Some((read.records, read.time));
+        phase.read_records_per_second = Some(rate(read.records, read.time));
         phase.arrivals = Some(read.arrivals);
         undelivered += phase.outcome.undelivered;
-        phase.verdict = self.verify(start, pipeline.writers.ends(), undelivered).await?;
+        phase.verification = self.verify(start, pipeline.writers.ends(), undelivered).await?;
         Ok(phase)
     }
 
@@ -204,9 +210,9 @@ impl Runner<'_> {
     async fn verify(
         &self,
         start: Start,
-        ends: Vec<(u32, i32, ChainEnd)>,
+        ends: Vec<WrittenChain>,
         undelivered: u64,
-    ) -> Result<Option<(Verdict, bool)>, Failure> {
+    ) -> Result<Option<Verification>, Failure> {
         if !self.plan.verify {
             return Ok(None);
         }
@@ -219,7 +225,7 @@ impl Runner<'_> {
             return Err(Failure::failed(format!("cannot verify the records: {error}")));
         }
         let verdict = read.checker.verdict_against(ends);
-        Ok(Some((verdict, verdict.is_intact(undelivered))))
+        Ok(Some(Verification { verdict, is_intact: verdict.is_intact(undelivered) }))
     }
 
     async fn snapshot(&self) -> Result<Snapshot, Failure> {
@@ -236,11 +242,11 @@ impl Snapshot {
         Ok(Phase {
             outcome,
             latency_of: "",
-            read: None,
+            read_records_per_second: None,
             arrivals: None,
             broker: now.broker.since(self.broker),
             client_cpu_seconds: spent,
-            verdict: None,
+            verification: None,
         })
     }
 }

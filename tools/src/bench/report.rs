@@ -93,7 +93,7 @@ impl Report {
             seconds: rounded(outcome.time.as_secs_f64(), 3),
             records_per_second: rounded(rate(outcome.records, outcome.time), 1),
             bytes_per_second: rounded(bytes_per_second, 0),
-            read_records_per_second: phase.read.map(|(read, time)| rounded(rate(read, time), 1)),
+            read_records_per_second: phase.read_records_per_second.map(|rate| rounded(rate, 1)),
             latency_us,
             latency_of,
             acknowledged_us: waited.filter(|_| plan.workload != Workload::Consume),
@@ -116,8 +116,8 @@ impl Report {
             void: Retired,
             fresh_void: Retired,
             pauses_void: Retired,
-            verified: phase.verdict.map(|(verdict, _)| verdict),
-            is_intact: phase.verdict.map(|(_, is_intact)| is_intact),
+            verified: phase.verification.map(|it| it.verdict),
+            is_intact: phase.verification.map(|it| it.is_intact),
         }
     }
 }

@@ -34,8 +34,8 @@ pub(super) fn show(console: &mut Console, report: &Report) -> io::Result<()> {
             row(name, decimals(micros(latency)), control, format!("µs, {}", report.latency_of));
         }
     }
-    for (name, value, of) in report.pauses_us.iter().flat_map(pauses) {
-        row(name, String::new(), Some(value), of);
+    for pause in report.pauses_us.iter().flat_map(pauses) {
+        row(pause.name, String::new(), Some(pause.value), pause.meaning);
     }
     if let ("end-to-end", Some(latency)) = (report.workload, &report.acknowledged_us) {
         row("ack p50", decimals(latency.p50), None, "µs".to_owned());
@@ -75,21 +75,27 @@ const PERCENTILES: [(&str, Percentile); 6] = [
     ("max", |latency| latency.max),
 ];
 
-/// Rows of the table: name, value, and what it is.
-fn pauses(pauses: &Pauses) -> [(&'static str, String, String); 4] {
+/// A row of the table about the pauses of the machine.
+struct PauseRow {
+    name: &'static str,
+    value: String,
+    meaning: String,
+}
+
+fn pauses(pauses: &Pauses) -> [PauseRow; 4] {
     let micros = |name, micros: fn(&Waits) -> f64| {
         let host = pauses.host.as_ref().map_or_else(unknown, |host| decimals(micros(host)));
-        let of = format!("µs that requests wait for a core; for the host alone: {host}");
-        (name, decimals(micros(&pauses.all)), of)
+        let meaning = format!("µs that requests wait for a core; for the host alone: {host}");
+        PauseRow { name, value: decimals(micros(&pauses.all)), meaning }
     };
     let percent = |waits: &Waits| format!("{:.2} %", waits.share * 100.0);
     let host = pauses.host.as_ref().map_or_else(unknown, percent);
-    let of = format!("of {} s after the run; for the host alone: {host}", pauses.seconds);
+    let meaning = format!("of {} s after the run; for the host alone: {host}", pauses.seconds);
     [
         micros("core p99", |waits| waits.p99),
         micros("core p99.9", |waits| waits.p999),
         micros("core max", |waits| waits.max),
-        ("cores still", percent(&pauses.all), of),
+        PauseRow { name: "cores still", value: percent(&pauses.all), meaning },
     ]
 }
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use thalweg_client::Record;
 
-use super::chain::ChainEnd;
+use super::chain::{ChainEnd, WrittenChain};
 use super::payload::{Cursor, Payload};
 use super::plan::Plan;
 
@@ -81,11 +81,11 @@ impl Source {
         })
     }
 
-    /// The ends of this writer's chains, by writer and partition.
-    pub(super) fn ends(&self) -> impl Iterator<Item = (u32, i32, ChainEnd)> {
+    /// The ends of this writer's chains.
+    pub(super) fn ends(&self) -> impl Iterator<Item = WrittenChain> {
         let writer = self.stamps.as_ref().map_or(0, |stamps| stamps.writer);
         let chains = self.stamps.iter().flat_map(|stamps| &stamps.chains);
-        (0..).zip(chains).map(move |(partition, end)| (writer, partition, *end))
+        (0..).zip(chains).map(move |(partition, end)| WrittenChain { writer, partition, end: *end })
     }
 }
 

@@ -10,7 +10,7 @@ use thalweg_operations::failure::Failure;
 use tokio::runtime::Handle;
 
 use super::arrivals::{ArrivalWaiter, Arrivals};
-use super::chain::ChainEnd;
+use super::chain::WrittenChain;
 use super::collect::{Samples, collect};
 use super::errors::Errors;
 use super::number::wide;
@@ -84,8 +84,8 @@ impl Writers {
         Arc::clone(&self.sent)
     }
 
-    /// The ends of all chains, by writer and partition.
-    pub(super) fn ends(&self) -> Vec<(u32, i32, ChainEnd)> {
+    /// The ends of all chains.
+    pub(super) fn ends(&self) -> Vec<WrittenChain> {
         self.writers.iter().flat_map(|writer| writer.source.ends()).collect()
     }
 

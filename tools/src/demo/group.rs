@@ -27,7 +27,9 @@ const MEMBERS: usize = 3;
 const WAIT_MAX: Duration = Duration::from_secs(20);
 
 /// How often each event was printed, by partition and offset.
-type Counted = Arc<Mutex<BTreeMap<(i32, i64), u64>>>;
+type Counts = BTreeMap<(i32, i64), u64>;
+
+type Counted = Arc<Mutex<Counts>>;
 
 /// A member in a separate process, which is killed when this is dropped.
 struct Member {
@@ -60,10 +62,10 @@ impl Members {
         let counted = Counted::default();
         let mut starting = Vec::new();
         for _ in 0..MEMBERS {
-            starting.push(Member::start(address, &counted)?);
+            starting.push(Joining::start(address, &counted)?);
         }
         let mut members = Vec::new();
-        for (child, pid, mut errors) in starting {
+        for Joining { child, pid, mut errors } in starting {
             let id = timeout(WAIT_MAX, joined(&mut errors)).await.ok().flatten();
             let id = id.ok_or_else(|| Failure::failed("a member did not join the group"))?;
             // Keep reading the output, so that the member never blocks on it.
@@ -117,7 +119,7 @@ impl Members {
         &self,
         client: &Client,
         what: &str,
-        is_so: impl Fn(&DescribedGroup, &BTreeMap<(i32, i64), u64>) -> bool,
+        is_so: impl Fn(&DescribedGroup, &Counts) -> bool,
     ) -> Result<DescribedGroup, Failure> {
         let mut ticks = interval(Duration::from_millis(20));
         let admin = client.admin();
@@ -221,11 +223,15 @@ impl Members {
     }
 }
 
-impl Member {
-    fn start(
-        address: &str,
-        counted: &Counted,
-    ) -> Result<(Child, u32, Lines<BufReader<ChildStderr>>), Failure> {
+/// The process of a member that has yet to print its id.
+struct Joining {
+    child: Child,
+    pid: u32,
+    errors: Lines<BufReader<ChildStderr>>,
+}
+
+impl Joining {
+    fn start(address: &str, counted: &Counted) -> Result<Self, Failure> {
         let failed = |error| Failure::failed(format!("cannot start a member: {error}"));
         let program = std::env::current_exe().map_err(failed)?;
         let mut child = Command::new(program)
@@ -253,7 +259,7 @@ impl Member {
             }
         });
         let pid = child.id().unwrap_or_default();
-        Ok((child, pid, BufReader::new(errors).lines()))
+        Ok(Self { child, pid, errors: BufReader::new(errors).lines() })
     }
 }
 
@@ -286,7 +292,7 @@ fn is_taken_over(
     before: &DescribedGroup,
     group: &DescribedGroup,
     gone: &str,
-    counted: &BTreeMap<(i32, i64), u64>,
+    counted: &Counts,
 ) -> bool {
     let owners = owners(group);
     let is_read =
@@ -297,7 +303,7 @@ fn is_taken_over(
 }
 
 /// Whether every event of the partition was read.
-fn has_all(counted: &BTreeMap<(i32, i64), u64>, offset: &DescribedOffset) -> bool {
+fn has_all(counted: &Counts, offset: &DescribedOffset) -> bool {
     let partition = offset.partition.get();
     let events = counted.range((partition, 0)..(partition, offset.high_watermark.get())).count();
     i64::try_from(events).is_ok_and(|events| events == offset.high_watermark.get())
@@ -318,7 +324,7 @@ mod tests {
     #[test]
     fn a_partition_that_is_not_described_is_not_taken_over() {
         let before = group(&[(0, "a", 0), (1, "b", 0)]);
-        let counted: BTreeMap<(i32, i64), u64> = [((1, 0), 1), ((1, 1), 1)].into();
+        let counted: Counts = [((1, 0), 1), ((1, 1), 1)].into();
         assert!(!is_taken_over(&before, &group(&[(1, "b", 2)]), "a", &counted));
         assert!(!is_taken_over(&before, &group(&[(0, "", 0), (1, "b", 2)]), "a", &counted));
         assert!(!is_taken_over(&before, &group(&[(0, "a", 0), (1, "b", 2)]), "a", &counted));

@@ -59,22 +59,22 @@ struct Check<'a> {
 }
 
 /// The state of the check in the current segment.
-struct Here<'a> {
+struct SegmentCheck<'a> {
     path: &'a Path,
     base: Offset,
     /// The next segment's base offset; `None` for the last segment.
     end: Option<Offset>,
     /// A damaged range whose last offset is not known yet.
     bad: Option<BadRange>,
-    index: Hints<OffsetEntry>,
-    times: Hints<TimeEntry>,
+    index: IndexCheck<OffsetEntry>,
+    times: IndexCheck<TimeEntry>,
     largest: TimestampMs,
     /// The valid entries of the checksum list.
     listed: Vec<ListedBatch>,
 }
 
 /// The entries of an index whose batches have not been reached yet.
-struct Hints<E> {
+struct IndexCheck<E> {
     path: PathBuf,
     entries: std::vec::IntoIter<E>,
     next: Option<E>,
@@ -84,7 +84,7 @@ struct Hints<E> {
     entry_bytes: usize,
 }
 
-impl<E> Hints<E> {
+impl<E> IndexCheck<E> {
     fn new(
         path: Option<&PathBuf>,
         entry_bytes: usize,
@@ -191,13 +191,13 @@ impl Check<'_> {
         let mut segment = Segment::open(path)?;
         let files = |kind| self.partition.file(base, kind);
         let is_native = self.partition.is_native;
-        let mut here = Here {
+        let mut current = SegmentCheck {
             path,
             base,
             end,
             bad: None,
-            index: Hints::new(files(FileKind::OffsetIndex), 8, indexes::offsets),
-            times: Hints::new(files(FileKind::TimeIndex), 12, |bytes| {
+            index: IndexCheck::new(files(FileKind::OffsetIndex), 8, indexes::offsets),
+            times: IndexCheck::new(files(FileKind::TimeIndex), 12, |bytes| {
                 match indexes::times(bytes) {
                     // Kafka creates this file long before it writes the first entry.
                     (entries, rest) if !is_native && is_unused(&entries) => (Vec::new(), rest),
@@ -209,8 +209,8 @@ impl Check<'_> {
         };
         self.sum.segments += 1;
         self.sum.bytes += segment.end();
-        self.expect_base(&here);
-        let mut told = 0;
+        self.expect_base(&current);
+        let mut reported = 0;
         while let Some(step) = segment.step()? {
             match step {
                 Step::Batch(found)
@@ -222,43 +222,45 @@ impl Check<'_> {
                     self.findings.notes.push(note);
                     break;
                 }
-                Step::Batch(found) => self.batch(&mut here, &found),
+                Step::Batch(found) => self.batch(&mut current, &found),
                 Step::Bad(range) => {
                     self.transactions.skip_damage();
-                    here.bad = Some(range);
+                    current.bad = Some(range);
                 }
             }
-            (self.progress)(segment.position() - told);
-            told = segment.position();
+            (self.progress)(segment.position() - reported);
+            reported = segment.position();
         }
-        (self.progress)(segment.end() - told);
-        self.end_of_segment(here);
+        (self.progress)(segment.end() - reported);
+        self.end_of_segment(current);
         self.compare_aborts(base);
         Ok(())
     }
 
     /// Checks that the segment begins where the previous one ended.
-    fn expect_base(&mut self, here: &Here<'_>) {
+    fn expect_base(&mut self, current: &SegmentCheck<'_>) {
         if let Some(expected) = self.expected
-            && (expected > here.base || (expected < here.base && self.partition.is_native))
+            && (expected > current.base || (expected < current.base && self.partition.is_native))
         {
-            let what =
-                format!("the segment begins at {}, the one before ends at {expected}", here.base);
-            let gap =
-                Finding::of_file(here.path, what).with_offsets(expected.get(), here.base.get());
+            let what = format!(
+                "the segment begins at {}, the one before ends at {expected}",
+                current.base
+            );
+            let gap = Finding::of_file(current.path, what)
+                .with_offsets(expected.get(), current.base.get());
             self.findings.damages.push(gap);
         }
-        self.expected = Some(here.base);
+        self.expected = Some(current.base);
     }
 
-    fn batch(&mut self, here: &mut Here<'_>, found: &Found) {
+    fn batch(&mut self, current: &mut SegmentCheck<'_>, found: &Found) {
         let header = &found.batch.header;
         let bytes = u64::try_from(header.total_bytes()).unwrap_or(u64::MAX);
         let mut wrong = Vec::new();
-        let expected = self.expected.unwrap_or(here.base);
-        match here.bad.take() {
+        let expected = self.expected.unwrap_or(current.base);
+        match current.bad.take() {
             // The missing offsets are those of the damaged range.
-            Some(range) => self.bad(here, &range, Some(header.base_offset)),
+            Some(range) => self.report_damage(current, &range, Some(header.base_offset)),
             None if header.base_offset > expected && self.partition.is_native => {
                 wrong.push(format!(
                     "offset {expected} was expected, {} is there",
@@ -278,22 +280,24 @@ impl Check<'_> {
             Ok(records) => self.sum.records += records,
             Err(reason) => wrong.push(reason),
         }
-        let place = here.listed.partition_point(|listed| listed.last_offset < header.base_offset);
+        let place =
+            current.listed.partition_point(|listed| listed.last_offset < header.base_offset);
         let listed =
-            here.listed.get(place).filter(|listed| listed.base_offset <= header.base_offset);
+            current.listed.get(place).filter(|listed| listed.base_offset <= header.base_offset);
         if wrong.is_empty() && listed.is_some_and(|listed| *listed != ListedBatch::of(header)) {
             let what =
                 "the checksum list has another batch here: this batch is foreign or outdated";
             wrong.push(what.to_owned());
         }
         for what in wrong {
-            let damage = Finding::of_bytes(here.path, found.position, found.position + bytes, what);
+            let damage =
+                Finding::of_bytes(current.path, found.position, found.position + bytes, what);
             let from = header.base_offset.get();
             let to = header.next_offset().get();
             self.findings.damages.push(damage.with_offsets(from, to));
         }
-        self.compare_epoch(here, header);
-        here.compare_hints(found, self.partition.is_native);
+        self.compare_epoch(current, header);
+        current.compare_indexes(found, self.partition.is_native);
         self.epoch = self.epoch.max(header.leader_epoch);
         self.expected = Some(header.next_offset());
         self.sum.batches += 1;
@@ -327,7 +331,7 @@ impl Check<'_> {
         }
     }
 
-    fn compare_epoch(&mut self, here: &Here<'_>, header: &BatchHeader) {
+    fn compare_epoch(&mut self, current: &SegmentCheck<'_>, header: &BatchHeader) {
         let Some(epochs) = &self.partition.epochs else { return };
         // Epochs that end below the log start are removed from the file.
         let from = header.base_offset.max(self.partition.log_start);
@@ -341,17 +345,22 @@ impl Check<'_> {
                 "leader-epoch-checkpoint knows nothing of epoch {} at offset {}; a broker rebuilds it",
                 header.leader_epoch, header.base_offset
             );
-            self.findings.notes.push(Finding::of_file(here.path, what));
+            self.findings.notes.push(Finding::of_file(current.path, what));
         }
     }
 
     /// Reports a damaged range, which ends before the batch with the offset `next`.
-    fn bad(&mut self, here: &mut Here<'_>, range: &BadRange, next: Option<Offset>) {
-        let expected = self.expected.unwrap_or(here.base);
-        let end = next.or(here.end);
-        here.excuse(range, next);
-        let finding = Finding::of_bytes(here.path, range.from, range.to, range.reason.clone());
-        let is_last_tail = range.is_tail && here.end.is_none();
+    fn report_damage(
+        &mut self,
+        current: &mut SegmentCheck<'_>,
+        range: &BadRange,
+        next: Option<Offset>,
+    ) {
+        let expected = self.expected.unwrap_or(current.base);
+        let end = next.or(current.end);
+        current.skip_entries_within(range, next);
+        let finding = Finding::of_bytes(current.path, range.from, range.to, range.reason.clone());
+        let is_last_tail = range.is_tail && current.end.is_none();
         let was_synced = self.partition.recovery_point.is_none_or(|point| expected < point);
         if is_last_tail && range.reason == "zeros" {
             self.findings
@@ -370,16 +379,16 @@ impl Check<'_> {
         }
     }
 
-    fn end_of_segment(&mut self, mut here: Here<'_>) {
-        if let Some(range) = here.bad.take() {
-            self.bad(&mut here, &range, None);
+    fn end_of_segment(&mut self, mut current: SegmentCheck<'_>) {
+        if let Some(range) = current.bad.take() {
+            self.report_damage(&mut current, &range, None);
             // The next segment starts at the expected offset, so the damage is limited to this one.
-            self.expected = here.end.or(self.expected);
+            self.expected = current.end.or(self.expected);
         }
-        let is_last = here.end.is_none();
+        let is_last = current.end.is_none();
         let is_native = self.partition.is_native;
-        let index = here.index.trouble(is_native).map(|what| (&here.index.path, what));
-        let times = here.times.trouble(is_native).map(|what| (&here.times.path, what));
+        let index = current.index.trouble(is_native).map(|what| (&current.index.path, what));
+        let times = current.times.trouble(is_native).map(|what| (&current.times.path, what));
         for (path, what) in index.into_iter().chain(times) {
             let finding = Finding::of_file(path, what);
             // In the last segment this can be the result of a crash, which the next start of the
@@ -396,10 +405,10 @@ fn is_unused(entries: &[TimeEntry]) -> bool {
     matches!(entries, [TimeEntry { timestamp: 0, relative: 0 }])
 }
 
-impl Here<'_> {
+impl SegmentCheck<'_> {
     /// Drops index entries that point into a damaged range, which is reported already. Entries
     /// before the range were compared.
-    fn excuse(&mut self, range: &BadRange, next: Option<Offset>) {
+    fn skip_entries_within(&mut self, range: &BadRange, next: Option<Offset>) {
         while self.index.next.is_some_and(|entry| u64::from(entry.position) < range.to) {
             self.index.advance();
         }
@@ -413,31 +422,31 @@ impl Here<'_> {
 
     /// Compares the index entries for this batch with it. Entries that point to an earlier position
     /// point to no batch.
-    fn compare_hints(&mut self, found: &Found, is_native: bool) {
+    fn compare_indexes(&mut self, found: &Found, is_native: bool) {
         let header = &found.batch.header;
         let offset = |relative: u32| self.base.plus(i64::from(relative));
         self.largest = self.largest.max(header.max_timestamp);
         while let Some(entry) =
             self.index.next.filter(|entry| u64::from(entry.position) <= found.position)
         {
-            let here = u64::from(entry.position) == found.position;
+            let is_here = u64::from(entry.position) == found.position;
             let last = offset(entry.relative);
-            let same =
+            let is_same =
                 if is_native { last == header.last_offset() } else { last >= header.base_offset };
-            self.index.wrong += u64::from(!(here && same));
+            self.index.wrong += u64::from(!(is_here && is_same));
             self.index.advance();
         }
         while let Some(entry) =
             self.times.next.filter(|entry| offset(entry.relative) <= header.last_offset())
         {
             // Kafka's entries contain the offset of the record within the batch.
-            let here = if is_native {
+            let is_here = if is_native {
                 offset(entry.relative) == header.last_offset()
             } else {
                 offset(entry.relative) >= header.base_offset
             };
-            let same = entry.timestamp == self.largest.get();
-            self.times.wrong += u64::from(!(here && same));
+            let is_same = entry.timestamp == self.largest.get();
+            self.times.wrong += u64::from(!(is_here && is_same));
             self.times.advance();
         }
     }

@@ -33,12 +33,19 @@ pub(super) struct Column<'a> {
     pub(super) is_blank: bool,
 }
 
+/// The room for one of the columns that stand side by side.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Slot {
+    /// The index among all columns of the table.
+    pub(super) index: usize,
+    pub(super) width: usize,
+}
+
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Layout {
     /// The number of spaces between two columns.
     pub(super) gap: usize,
-    /// The columns side by side: index and width.
-    pub(super) columns: Vec<(usize, usize)>,
+    pub(super) columns: Vec<Slot>,
     /// Columns of remarks that are printed below their rows.
     pub(super) below: Vec<usize>,
     /// Columns with content that are not shown.
@@ -58,28 +65,29 @@ pub(super) fn is_blank(text: &str) -> bool {
 impl Layout {
     /// The first layout that fits; `None` if none does.
     pub(super) fn of(columns: &[Column<'_>], width: Option<usize>) -> Option<Self> {
-        let all = |column: &Column<'_>| column.head.chars().count().max(column.widest);
-        let all = columns.iter().map(all).enumerate().collect();
+        let widths = columns.iter().map(|column| column.head.chars().count().max(column.widest));
+        let all = widths.enumerate().map(|(index, width)| Slot { index, width }).collect();
         let mut layout = Self { gap: 3, columns: all, ..Self::default() };
         let Some(width) = width else { return Some(layout) };
         if layout.width() <= width {
             return Some(layout);
         }
         let kept = columns.iter().enumerate().filter(|(_, it)| !it.is_blank);
-        layout.columns = kept.map(|(at, it)| (at, narrow(it))).collect();
+        layout.columns =
+            kept.map(|(index, column)| Slot { index, width: narrow(column) }).collect();
         layout.gap = 2;
         layout.is_narrow = true;
         if layout.width() <= width {
             return Some(layout);
         }
         let kind = |at: usize| columns.get(at).map(|it| it.kind);
-        let remarks = layout.columns.extract_if(.., |(at, _)| kind(*at) == Some(Kind::Remark));
-        layout.below = remarks.map(|(at, _)| at).collect();
+        let remarks = layout.columns.extract_if(.., |slot| kind(slot.index) == Some(Kind::Remark));
+        layout.below = remarks.map(|slot| slot.index).collect();
         while layout.width() > width {
             let is_optional =
-                |(at, _): &(usize, usize)| columns.get(*at).is_some_and(|it| it.is_optional);
+                |slot: &Slot| columns.get(slot.index).is_some_and(|it| it.is_optional);
             let Some(last) = layout.columns.iter().rposition(is_optional) else { break };
-            layout.left_out.insert(0, layout.columns.remove(last).0);
+            layout.left_out.insert(0, layout.columns.remove(last).index);
         }
         if layout.width() > width {
             layout.break_texts(width, |at| kind(at) == Some(Kind::Text))?;
@@ -89,18 +97,18 @@ impl Layout {
 
     fn width(&self) -> usize {
         let gaps = self.gap * self.columns.len().saturating_sub(1);
-        self.columns.iter().map(|(_, width)| width).sum::<usize>() + gaps
+        self.columns.iter().map(|slot| slot.width).sum::<usize>() + gaps
     }
 
     /// Narrows the widest texts; `None` if that is not enough.
     fn break_texts(&mut self, width: usize, is_text: impl Fn(usize) -> bool) -> Option<()> {
-        let texts = self.columns.iter().filter(|(at, _)| is_text(*at));
-        let texts: Vec<usize> = texts.map(|(_, width)| *width).collect();
+        let texts = self.columns.iter().filter(|slot| is_text(slot.index));
+        let texts: Vec<usize> = texts.map(|slot| slot.width).collect();
         let left = width.checked_sub(self.width() - texts.iter().sum::<usize>())?;
         let fits = |most: &usize| texts.iter().map(|width| width.min(most)).sum::<usize>() <= left;
         let most = (TEXT_WIDTH_MIN..=width).rev().find(fits)?;
-        for (_, width) in self.columns.iter_mut().filter(|(at, _)| is_text(*at)) {
-            *width = (*width).min(most);
+        for slot in self.columns.iter_mut().filter(|slot| is_text(slot.index)) {
+            slot.width = slot.width.min(most);
         }
         Some(())
     }

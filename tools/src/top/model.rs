@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use thalweg_operations::monitor::{Monitor, RoundResult};
 
-use super::pages::{self, Page};
+use super::pages::{self, Page, Row};
 
 /// The period over which rates are computed.
 const RATE_WINDOW: Duration = Duration::from_secs(5);
@@ -36,6 +36,13 @@ pub(super) enum Key {
     Down,
 }
 
+/// The order of the rows. Numbers descend and texts ascend, unless it is reversed.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Sort {
+    pub(super) column: usize,
+    is_reversed: bool,
+}
+
 #[derive(Debug)]
 pub(super) struct Model {
     pub(super) monitor: Monitor,
@@ -43,8 +50,7 @@ pub(super) struct Model {
     /// The filter: rows without this text are hidden.
     pub(super) filter: String,
     pub(super) is_typing: bool,
-    /// The column to sort by, and whether the order is reversed.
-    pub(super) sort: (usize, bool),
+    pub(super) sort: Sort,
     /// The identity of the selected row, so that the row stays selected when new figures change the
     /// order.
     chosen: Option<String>,
@@ -59,7 +65,7 @@ impl Model {
             route: Route::Topics,
             filter: String::new(),
             is_typing: false,
-            sort: (2, false),
+            sort: Sort { column: 2, is_reversed: false },
             chosen: None,
             has_quit: false,
             shows_internal: false,
@@ -89,12 +95,12 @@ impl Model {
                 topic.map_or_else(|| pages::followed(std::iter::empty()), pages::partitions)
             }
         };
-        page.rows.retain(|(name, _)| name.contains(&self.filter));
-        let (column, is_turned) = self.sort;
-        page.rows.sort_by(|(_, a), (_, b)| {
-            let order = a.get(column).map(|it| &it.key).cmp(&b.get(column).map(|it| &it.key));
+        page.rows.retain(|row| row.name.contains(&self.filter));
+        let Sort { column, is_reversed } = self.sort;
+        page.rows.sort_by(|a, b| {
+            let order = a.key(column).cmp(&b.key(column));
             let largest_first = page.columns.get(column).is_some_and(|it| it.is_number());
-            if largest_first == is_turned { order } else { order.reverse() }
+            if largest_first == is_reversed { order } else { order.reverse() }
         });
         page
     }
@@ -119,9 +125,9 @@ impl Model {
             Key::Char('5') => self.go(Route::Moves, 2),
             Key::Tab => self.press(Key::Char(self.next_page())),
             Key::Char('s') => {
-                self.sort.0 = (self.sort.0 + 1) % self.page().columns.len().max(1);
+                self.sort.column = (self.sort.column + 1) % self.page().columns.len().max(1);
             }
-            Key::Char('r') => self.sort.1 = !self.sort.1,
+            Key::Char('r') => self.sort.is_reversed = !self.sort.is_reversed,
             Key::Char('i') => self.shows_internal = !self.shows_internal,
             Key::Char('/') => self.is_typing = true,
             Key::Up | Key::Char('k') => self.choose(|at| at.saturating_sub(1)),
@@ -134,14 +140,13 @@ impl Model {
 
     /// The index of the selected row; the first one if none was selected.
     pub(super) fn selected(&self, page: &Page) -> usize {
-        let is_chosen = |(name, _): &(String, _)| Some(name) == self.chosen.as_ref();
-        page.rows.iter().position(is_chosen).unwrap_or(0)
+        page.rows.iter().position(|row| Some(&row.name) == self.chosen.as_ref()).unwrap_or(0)
     }
 
     fn choose(&mut self, step: impl Fn(usize) -> usize) {
         let page = self.page();
         let at = step(self.selected(&page)).min(page.rows.len().saturating_sub(1));
-        self.chosen = page.rows.into_iter().nth(at).map(|(name, _)| name);
+        self.chosen = page.rows.into_iter().nth(at).map(|row| row.name);
     }
 
     fn type_filter(&mut self, key: Key) {
@@ -158,9 +163,10 @@ impl Model {
         self.chosen = None;
     }
 
+    /// Opens a page, sorted by `column`.
     fn go(&mut self, route: Route, column: usize) {
         self.route = route;
-        self.sort = (column, false);
+        self.sort = Sort { column, is_reversed: false };
         self.chosen = None;
         self.filter.clear();
     }
@@ -178,7 +184,7 @@ impl Model {
     fn drill(&mut self) {
         let page = self.page();
         let selected = self.selected(&page);
-        let Some((name, cells)) = page.rows.into_iter().nth(selected) else { return };
+        let Some(Row { name, cells }) = page.rows.into_iter().nth(selected) else { return };
         match self.route {
             Route::Topics => self.go(Route::Topic(name), 6),
             Route::Groups => self.open_group(name),

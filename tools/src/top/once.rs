@@ -60,8 +60,8 @@ fn table(page: Page) -> Table {
     let heads: Vec<(&'static str, bool)> =
         page.columns.iter().map(|column| (column.head, column.is_number())).collect();
     let mut table = Table::aligned_as(&heads);
-    for (_, cells) in page.rows {
-        table.row(cells.into_iter().map(|cell| cell.text));
+    for row in page.rows {
+        table.row(row.cells.into_iter().map(|cell| cell.text));
     }
     table
 }

@@ -36,11 +36,24 @@ impl Column {
     }
 }
 
-/// One table. The first part of each row identifies it.
+#[derive(Debug)]
+pub(super) struct Row {
+    /// Identifies the row, for the selection and the filter.
+    pub(super) name: String,
+    pub(super) cells: Vec<Cell>,
+}
+
+impl Row {
+    pub(super) fn key(&self, column: usize) -> Option<&Key> {
+        self.cells.get(column).map(|cell| &cell.key)
+    }
+}
+
+/// One table.
 #[derive(Debug)]
 pub(super) struct Page {
     pub(super) columns: Vec<Column>,
-    pub(super) rows: Vec<(String, Vec<Cell>)>,
+    pub(super) rows: Vec<Row>,
 }
 
 impl Page {
@@ -119,7 +132,7 @@ pub(super) fn brokers(figures: &Figures) -> Page {
             maybe((broker.total_bytes > 0).then_some(broker.free_bytes), size),
             connections(broker.native_connections, broker.kafka_connections),
         ];
-        (broker.id.to_string(), cells)
+        Row { name: broker.id.to_string(), cells }
     }));
     page
 }
@@ -144,7 +157,7 @@ pub(super) fn moves(figures: &Figures) -> Page {
             maybe(moving.remaining_ms.and_then(|ms| i64::try_from(ms).ok()), behind),
             text(moving.waits_for.as_ref().unwrap_or(&moving.reason)),
         ];
-        (name, cells)
+        Row { name, cells }
     };
     page.rows.extend(figures.moves.iter().flat_map(|it| &it.moves).map(row));
     page
@@ -174,7 +187,7 @@ pub(super) fn topics(figures: &Figures, with_internal: bool) -> Page {
             size(topic.bytes),
         ];
         cells.extend(has_store.then(|| maybe(topic.remote_bytes.map(u64::cast_signed), size)));
-        (topic.topic.clone(), cells)
+        Row { name: topic.topic.clone(), cells }
     }));
     page
 }
@@ -205,7 +218,7 @@ pub(super) fn partitions(topic: &Topic) -> Page {
             maybe(partition.bytes_per_second, rate(Rate::bytes)),
             size(partition.bytes),
         ];
-        (partition.partition.to_string(), cells)
+        Row { name: partition.partition.to_string(), cells }
     }));
     page
 }
@@ -241,7 +254,7 @@ pub(super) fn groups(figures: &Figures) -> Page {
         if has_queues {
             cells.extend([oldest_due(group.queue_findings), text(&group.note())]);
         }
-        (group.group.clone(), cells)
+        Row { name: group.group.clone(), cells }
     }));
     page
 }
@@ -267,13 +280,13 @@ pub(super) fn members(group: &Group) -> Page {
             number(member.partitions_owned),
             number(member.partitions_target),
         ];
-        (member.member.clone(), cells)
+        Row { name: member.member.clone(), cells }
     }));
     if group.queue.is_some() {
         // Workers own no partitions.
         page.columns.truncate(5);
-        for (_, cells) in &mut page.rows {
-            cells.truncate(page.columns.len());
+        for row in &mut page.rows {
+            row.cells.truncate(page.columns.len());
         }
     }
     page
@@ -302,7 +315,7 @@ pub(super) fn queue(group: &Group) -> Page {
             oldest_due(partition.queue_findings),
             text(&partition.note()),
         ]);
-        (format!("{}/{}/{}", group.group, partition.topic, partition.partition), cells)
+        Row { name: format!("{}/{}/{}", group.group, partition.topic, partition.partition), cells }
     }));
     page
 }
@@ -331,7 +344,10 @@ pub(super) fn followed<'a>(groups: impl Iterator<Item = &'a Diagnosed>) -> Page 
                 text(partition.owner.as_deref().unwrap_or("-")),
                 text(&note(partition)),
             ];
-            (format!("{}/{}/{}", group.group, partition.topic, partition.partition), cells)
+            Row {
+                name: format!("{}/{}/{}", group.group, partition.topic, partition.partition),
+                cells,
+            }
         }));
     }
     page

@@ -154,7 +154,7 @@ fn model(topics: &[(&str, i64, i64)]) -> Model {
 }
 
 fn names(model: &Model) -> Vec<String> {
-    model.page().rows.into_iter().map(|(name, _)| name).collect()
+    model.page().rows.into_iter().map(|row| row.name).collect()
 }
 
 fn screen(model: &Model, now: u64, width: u16, height: u16) -> Vec<String> {

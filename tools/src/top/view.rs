@@ -154,12 +154,12 @@ fn table(model: &Model, page: &Page, chosen: Option<usize>, area: Rect, frame: &
     let areas = Layout::horizontal(widths.clone()).spacing(SPACING).split(area);
     let room = |column: usize| areas.get(column).map_or(0, |area| usize::from(area.width));
     let heads = page.columns.iter().take(shown).enumerate().map(|(at, column)| {
-        let is_sorted = chosen.is_some() && at == model.sort.0;
+        let is_sorted = chosen.is_some() && at == model.sort.column;
         let style = if is_sorted { Modifier::REVERSED } else { Modifier::BOLD };
         aligned(&column.head.to_uppercase(), column.is_number(), room(at)).style(style)
     });
-    let rows = page.rows.iter().map(|(_, cells)| {
-        Row::new(cells.iter().take(shown).enumerate().map(|(at, cell)| {
+    let rows = page.rows.iter().map(|row| {
+        Row::new(row.cells.iter().take(shown).enumerate().map(|(at, cell)| {
             let is_number = page.columns.get(at).is_some_and(|it| it.is_number());
             aligned(&cell.text, is_number, room(at))
         }))
@@ -195,7 +195,7 @@ fn width_min(page: &Page, at: usize, column: Column) -> u16 {
     if !page.keeps_texts_whole() {
         return NAME_WIDTH_MIN;
     }
-    let cells = page.rows.iter().filter_map(|(_, cells)| cells.get(at));
+    let cells = page.rows.iter().filter_map(|row| row.cells.get(at));
     let longest = cells.map(|cell| cell.text.chars().count()).fold(column.head.len(), usize::max);
     u16::try_from(longest).unwrap_or(u16::MAX).min(WHOLE_WIDTH_MAX)
 }

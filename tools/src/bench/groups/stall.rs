@@ -110,7 +110,7 @@ pub(super) async fn measure(args: &GroupsArgs, folder: &Path) -> Result<Vec<Figu
     for (has_changes, of) in
         [(false, "control: nobody comes or goes"), (true, "members come and go")]
     {
-        let (stalls, changes, records) = round(&broker, args, has_changes).await?;
+        let Round { stalls, changes, records } = round(&broker, args, has_changes).await?;
         let gaps = stalls.gaps.percentiles();
         let gap = |name, micros: Option<f64>| {
             Figure::new(format!("{name}, {of}"), micros.unwrap_or_default() / 1_000.0, "ms")
@@ -119,11 +119,11 @@ pub(super) async fn measure(args: &GroupsArgs, folder: &Path) -> Result<Vec<Figu
         figures.push(if has_changes { longest.at_most(AIM_MS) } else { longest });
         figures.push(gap("gap, 99.99 %", gaps.map(|gaps| gaps.p9999)));
         figures.push(gap("gap, half", gaps.map(|gaps| gaps.p50)));
-        let count = |what: &str, count: f64| Figure::new(format!("{what}, {of}"), count, "");
+        let count = |what: &str, count: u64| Figure::new(format!("{what}, {of}"), float(count), "");
         figures.push(count("records read", records));
         if has_changes {
             figures.push(count("joins and departures", changes));
-            figures.push(count("partitions taken from a reader", float(stalls.revoked)));
+            figures.push(count("partitions taken from a reader", stalls.revoked));
         }
     }
     writing.abort();
@@ -131,12 +131,19 @@ pub(super) async fn measure(args: &GroupsArgs, folder: &Path) -> Result<Vec<Figu
     Ok(figures)
 }
 
-/// Reads for `args.duration`; also returns the numbers of joins and leaves, and of records.
+struct Round {
+    stalls: Stalls,
+    /// The number of joins and leaves.
+    changes: u64,
+    records: u64,
+}
+
+/// Reads for `args.duration`.
 async fn round(
     broker: &GroupBroker,
     args: &GroupsArgs,
     has_changes: bool,
-) -> Result<(Stalls, f64, f64), Failure> {
+) -> Result<Round, Failure> {
     let records = Arc::new(AtomicU64::new(0));
     let mut readers = Vec::new();
     for _ in 0..MEMBERS_MIN {
@@ -164,7 +171,7 @@ async fn round(
     for reader in readers {
         stalls.add(&reader.leave().await?);
     }
-    Ok((stalls, float(wide(changes)), float(records.load(Ordering::Relaxed))))
+    Ok(Round { stalls, changes: wide(changes), records: records.load(Ordering::Relaxed) })
 }
 
 impl Stalls {
