@@ -143,28 +143,42 @@ impl BrokerConfig {
                 let about = about.map(|(_, about)| *about).unwrap_or_default();
                 push(&mut text, &format!("\n[{section}]\n# {about}\n"));
             }
-            let doc: Vec<&str> = key.doc.to_vec();
             let value_text = defaults.format_default(&key);
             let value_text = if value_text.is_empty() { "\"\"".to_owned() } else { value_text };
-            entry(&mut text, &doc, &key.allowed.words(), key.name, &value_text);
+            entry(&mut text, &key.doc.concat(), &key.allowed.words(), key.name, &value_text);
         }
         text.push_str(TOPIC_HEAD);
         for key in TOPIC_KEYS {
             let value = (key.default)();
             let plain = value.parse::<f64>().is_ok() || value == "true" || value == "false";
             let value_text = if plain { value } else { format!("{value:?}") };
-            entry(&mut text, key.doc, key.allowed, key.name, &value_text);
+            entry(&mut text, key.summary, key.allowed, key.name, &value_text);
         }
         text
     }
 }
 
-fn entry(text: &mut String, doc: &[&str], allowed: &str, name: &str, value_text: &str) {
+fn entry(text: &mut String, doc: &str, allowed: &str, name: &str, value_text: &str) {
     text.push('\n');
-    for line in doc {
-        push(text, &format!("# {}\n", line.trim()));
-    }
+    push_comment(text, doc);
     push(text, &format!("# Allowed: {allowed}.\n# {name} = {value_text}\n"));
+}
+
+/// Wraps the words anew, so that the file does not depend on the line breaks of doc comments.
+fn push_comment(text: &mut String, comment: &str) {
+    const COLUMNS_MAX: usize = 100;
+    text.push('#');
+    let mut column = 1;
+    for word in comment.split_whitespace() {
+        let width = 1 + word.chars().count();
+        if column + width > COLUMNS_MAX {
+            text.push_str("\n#");
+            column = 1;
+        }
+        text.extend([" ", word]);
+        column += width;
+    }
+    text.push('\n');
 }
 
 fn push(text: &mut String, part: &str) {

@@ -25,9 +25,7 @@ pub(super) const SEGMENT_BYTES_MIN: i64 = 14;
 pub(super) struct TopicKey {
     pub(super) name: &'static str,
     pub(super) kind: SettingType,
-    /// The lines of its description.
-    pub(super) doc: &'static [&'static str],
-    /// The same as one line.
+    /// Its description, as one line.
     pub(super) summary: &'static str,
     /// The allowed values, in words.
     pub(super) allowed: &'static str,
@@ -61,7 +59,6 @@ macro_rules! topic_settings {
             TopicKey {
                 name: $key,
                 kind: <$type as TopicValue>::TYPE,
-                doc: &[$($doc),+],
                 summary: concat!($($doc),+),
                 allowed: $allowed,
                 normal: |raw| {
