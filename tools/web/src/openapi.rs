@@ -14,7 +14,7 @@ pub(crate) fn document(routes: &[Route]) -> Value {
     for route in routes {
         paths[route.path][route.method.as_str().to_ascii_lowercase()] = schemas.operation(route);
     }
-    json!({
+    let mut document = json!({
         "openapi": "3.1.0",
         "info": {
             "title": "Thalweg",
@@ -31,7 +31,29 @@ pub(crate) fn document(routes: &[Route]) -> Value {
                 "token": { "type": "http", "scheme": "bearer" },
             },
         },
-    })
+    });
+    unwrap_descriptions(&mut document);
+    document
+}
+
+/// Descriptions come from doc comments, whose line breaks only suit the width of the code.
+fn unwrap_descriptions(value: &mut Value) {
+    if let Some(Value::String(text)) = value.get_mut("description") {
+        *text = text.split("\n\n").map(unwrap_paragraph).collect::<Vec<_>>().join("\n\n");
+    }
+    match value {
+        Value::Object(fields) => fields.values_mut().for_each(unwrap_descriptions),
+        Value::Array(items) => items.iter_mut().for_each(unwrap_descriptions),
+        _ => {}
+    }
+}
+
+/// Joins the lines of prose. Lists, tables and code keep their lines.
+fn unwrap_paragraph(paragraph: &str) -> String {
+    let lines: Vec<&str> = paragraph.lines().map(str::trim).collect();
+    let begins_a_line = |mark: &str| lines.iter().any(|line| line.starts_with(mark));
+    let is_block = ["- ", "1. ", "|", "```"].into_iter().any(begins_a_line);
+    if is_block { paragraph.to_owned() } else { lines.join(" ") }
 }
 
 /// A type has different required fields in the two directions, so only responses refer to named
@@ -133,5 +155,18 @@ fn remove_null(schema: &mut Map<String, Value>) {
     }
     if let Some(Value::Array(alternatives)) = schema.get_mut("anyOf") {
         alternatives.retain(|it| it["type"] != "null");
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn descriptions_lose_only_the_line_breaks_of_prose() {
+        let field = |text: &str| json!([{ "description": { "description": text } }]);
+        let mut document = field("One\ntwo.\n\n- a\n- b");
+        unwrap_descriptions(&mut document);
+        assert_eq!(document, field("One two.\n\n- a\n- b"));
     }
 }
