@@ -91,20 +91,20 @@ flips: ## every bit of every batch header and side file of a replica, flipped in
 	STEP=$(or $(STEP),1) $(TEST) --lib -- --include-ignored --nocapture flips::every_nth
 
 damage: ## each kind of file is lost or wrong, on one of three brokers and on a single broker: make damage CELLS='three metadata/' SEED=7
-	CELLS='$(or $(CELLS),all)' $(TEST) --test damage -- --include-ignored --nocapture
+	CELLS='$(or $(CELLS),all)' $(TEST) --test tools -- --include-ignored --nocapture damaged_files_heal
 
 # N chooses the number of faults instead of the time.
 chaos: ## every kind of fault on three brokers, and a checker for all that their clients see: make chaos MINUTES=5 SEED=7; ALL=1 secures them, and runs all features
-	ROOT=$$([ $$(id -u) = 0 ] || echo no) $(TEST) --test cluster -- --include-ignored --nocapture chaos::
+	ROOT=$$([ $$(id -u) = 0 ] || echo no) $(TEST) --test tools -- --include-ignored --nocapture chaos::
 
 failover: ## how long writes stop when a leader is killed, paused or cut off: make failover N=50
-	$(TEST) --test cluster -- --include-ignored --nocapture writes_stop_briefly
+	$(TEST) --test tools -- --include-ignored --nocapture writes_stop_briefly
 
 standby-kills: ## a standby of three brokers follows while brokers and copiers are killed, and takes over: make standby-kills N=10
-	N=$(or $(N),10) $(TEST) --test cluster -- --include-ignored --nocapture standby::
+	N=$(or $(N),10) $(TEST) --test tools -- --include-ignored --nocapture standby::
 
 registry-kills: ## rival schemas are registered at three brokers while their leader is killed: make registry-kills N=20
-	N=$(or $(N),20) $(TEST) --test cluster -- --include-ignored --nocapture registry::registrations
+	N=$(or $(N),20) $(TEST) --test tools -- --include-ignored --nocapture registry::registrations
 
 # With N below 20 the bounded lists of past changes are not full yet, so the test has to allow growth.
 memory: ## the heap of three brokers must stop growing while 4,000 topics are created and deleted
@@ -115,7 +115,7 @@ RELEASES ?= 0.3.0 $(if $(OLD_THALWEG),,0.2.0 0.1.0)
 upgrade-test: ## brokers of each earlier release and of this build in one cluster, under load: make upgrade-test RELEASES=0.1.0
 	for release in $(RELEASES); do \
 		old=$$(scripts/earlier-release.sh $$release) && \
-		OLD_THALWEG=$$old $(TEST) --test broker --test cluster -- --include-ignored --nocapture upgrade:: || exit; \
+		OLD_THALWEG=$$old $(TEST) --test broker --test tools -- --include-ignored --nocapture upgrade:: || exit; \
 	done
 
 # From a thousand histories on an optimised build, which takes longer, pays.
@@ -137,7 +137,8 @@ isr-model: ## every schedule of the rules on replication, N million states each:
 # Half of it for the decoders, half for the live port.
 SECONDS ?= 60
 fuzz: ## every decoder and the live port under hostile bytes: make fuzz SECONDS=60 SEED=7
-	FUZZ_SECONDS=$$(( $(SECONDS) / 2 )) $(TEST) --test fuzz --test hostile -- --include-ignored --nocapture
+	FUZZ_SECONDS=$$(( $(SECONDS) / 2 )) $(TEST) --test fuzz -- --include-ignored --nocapture
+	FUZZ_SECONDS=$$(( $(SECONDS) / 2 )) $(TEST) --test tools -- --include-ignored --nocapture hostile::
 	@scripts/fuzz-guided.sh $(SECONDS) --if-built
 
 fuzz-guided: ## decoders under libFuzzer, guided by coverage; needs a C++ compiler: make fuzz-guided SECONDS=600
@@ -145,7 +146,7 @@ fuzz-guided: ## decoders under libFuzzer, guided by coverage; needs a C++ compil
 
 metrics-check: ## a real Prometheus over a broker under load, every alert, every query of the dashboard
 	@scripts/debian-package.sh prometheus prometheus promtool
-	$(TEST) --test prometheus -- --include-ignored --nocapture
+	$(TEST) --test tools -- --include-ignored --nocapture prometheus::
 
 # With THALWEG=FILE, these four take a program that is built.
 browser-test: ## the console's tasks on three brokers, with and without login; needs Chromium and Python

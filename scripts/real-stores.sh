@@ -75,6 +75,6 @@ for store in ${STORES:-minio azurite}; do
         *) echo "STORES: expected minio or azurite, but got $store" >&2; exit 2 ;;
     esac
     echo "== $store"
-    "${CARGO:-cargo}" test --workspace --all-features --test cli -- --ignored remote::ways_back
+    "${CARGO:-cargo}" test --workspace --all-features --test tools -- --ignored remote::ways_back
     stop
 done

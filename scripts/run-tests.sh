@@ -48,18 +48,41 @@ list_programs() {
         done
 }
 
-# run_program <argument>... <line of list_programs>: leaves its output and its row in $results.
+list_tests() { "$1" --list | sed -n 's/: test$//p'; }
+
+# The suites of tools/tests/tools.rs would disturb each other in one process. Replaces the line of
+# that program with one for each suite, which has the suite as a third field.
+split_suites() {
+    local name path suite
+    while IFS=$'\t' read -r name path; do
+        if [ "$name" = tools:tools ]; then
+            list_tests "$path" | cut -d : -f 1 | sort -u | while read -r suite; do
+                printf 'tools:%s\t%s\t%s\n' "$suite" "$path" "$suite"
+            done
+        else
+            printf '%s\t%s\n' "$name" "$path"
+        fi
+    done
+}
+
+# run_program <argument>... <line of split_suites>: leaves its output and its row in $results.
 # shellcheck disable=SC2317,SC2329 # called by xargs
 run_program() {
-    local name path file verdict=ok TIMEFORMAT='%R %U %S'
-    IFS=$'\t' read -r name path <<<"${!#}"
+    local name path suite other skips=() file verdict=ok TIMEFORMAT='%R %U %S'
+    IFS=$'\t' read -r name path suite <<<"${!#}"
+    # A further filter would select more tests, not fewer. Whole names also work with `--exact`.
+    if [ -n "$suite" ]; then
+        while read -r other; do
+            skips+=(--skip "$other")
+        done < <(list_tests "$path" | grep -v "^$suite::")
+    fi
     file=$results/${name//\//-}
     {
         time if [ "$name" = all:docs ]; then
             # Only the examples have such names. With `--doc`, Cargo would compile more packages.
             cargo_test --quiet --no-fail-fast -- '(line'
         else
-            (cd "${name%:*}" && "$path" "${@:1:$#-1}")
+            (cd "${name%:*}" && "$path" "${skips[@]}" "${@:1:$#-1}")
         fi >"$file.output" 2>&1 </dev/null || verdict=FAILED
     } 2>"$file.time"
     echo "$(cat "$file.time") $verdict $name" >"$file.row"
@@ -69,7 +92,7 @@ run_program() {
     fi
 }
 
-# run_programs <niceness> <programs at a time> <argument>...: reads lines of list_programs.
+# run_programs <niceness> <programs at a time> <argument>...: reads lines of split_suites.
 run_programs() {
     tr '\n' '\0' | nice -n "$1" xargs -0 -n 1 -P "$2" bash -c 'run_program "$@"' - "${@:3}"
 }
@@ -90,7 +113,7 @@ print_summary() {
         END { printf "%d passed, %d failed, %d skipped\n", passed, failed, skipped }' "$results"/*.output
 }
 
-list_programs >"$results/programs"
+list_programs | split_suites >"$results/programs"
 if [ ! -s "$results/programs" ]; then
     echo "found no test program in Cargo's messages; adapt list_programs in $0" >&2
     exit 2
@@ -100,7 +123,7 @@ echo "Each program reports when it ends. Until then its output is in $results."
 
 SECONDS=0
 export results
-export -f cargo_test run_program
+export -f cargo_test list_tests run_program
 # A pipeline runs both groups at once. A background job would ignore Ctrl-C, and so would its tests.
 {
     { programs_where 'name ~ computing' | run_programs 15 1 "$@" >&3; } | {

@@ -11,9 +11,9 @@ use tempfile::TempDir;
 use thalweg_harness::process::Process;
 use thalweg_harness::{Broker, Ran, run, thalweg, until_blocking, wait};
 
-use crate::access::Secured;
-use crate::command_line::json_output::check_lines;
-use crate::command_line::{EARTHQUAKES, broker};
+use super::access::Secured;
+use super::command_line::json_output::check_lines;
+use super::command_line::{EARTHQUAKES, broker};
 
 /// Runs a line of words.
 fn line(broker: &Broker, words: &str) -> Ran {

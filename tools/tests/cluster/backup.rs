@@ -6,10 +6,10 @@ use std::path::Path;
 use thalweg_client::Client;
 use thalweg_harness::Broker;
 
-use crate::brokers::{BROKERS, Cluster, in_sync, voters};
-use crate::load::{Load, TOPICS, create_topics};
-use crate::restored::{Clusters, Floors, restore};
-use crate::stored;
+use super::brokers::{BROKERS, Cluster, in_sync, voters};
+use super::load::{Load, TOPICS, create_topics};
+use super::restored::{Clusters, Floors, restore};
+use super::stored;
 
 const STATUS: &[&str] = &["cluster", "status", "--output", "json", "--timeout", "1m"];
 

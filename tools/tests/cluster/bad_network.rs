@@ -6,11 +6,11 @@ use std::process::Command;
 use thalweg_client::{Admin, Client};
 use thalweg_harness::{Broker, built, process, program, run, runtime, until, until_async};
 
-use crate::brokers::{BROKERS, id, in_sync, lead, place, voters};
-use crate::load::{Load, create_topics};
-use crate::namespaces::{Link, Network, isolated};
-use crate::sick::{TOPIC, has_no_duties, is_ready, is_sick, others};
-use crate::stored::check;
+use super::brokers::{BROKERS, id, in_sync, lead, place, voters};
+use super::load::{Load, create_topics};
+use super::namespaces::{Link, Network, isolated};
+use super::sick::{TOPIC, has_no_duties, is_ready, is_sick, others};
+use super::stored::check;
 
 /// A broker and its machine. The process ends before the link does.
 struct Machine {
@@ -103,7 +103,7 @@ async fn is_replaced(folder: &Path, network: Network, distance: usize, hook: &st
 #[test]
 #[ignore = "needs root and nftables"]
 fn lossy_leader_is_replaced() {
-    isolated("bad_network::lossy_leader_is_replaced", |folder, network| {
+    isolated(|folder, network| {
         runtime().block_on(is_replaced(folder, network, 1, "input"));
     });
 }
@@ -111,7 +111,7 @@ fn lossy_leader_is_replaced() {
 #[test]
 #[ignore = "needs root and nftables"]
 fn lossy_controller_is_replaced() {
-    isolated("bad_network::lossy_controller_is_replaced", |folder, network| {
+    isolated(|folder, network| {
         runtime().block_on(is_replaced(folder, network, 0, "output"));
     });
 }
@@ -120,7 +120,7 @@ fn lossy_controller_is_replaced() {
 #[test]
 #[ignore = "needs root and nftables"]
 fn cut_ends_the_connection_of_a_follower() {
-    isolated("bad_network::cut_ends_the_connection_of_a_follower", |folder, network| {
+    isolated(|folder, network| {
         runtime().block_on(async {
             let setting = "log.level=info,thalweg_broker::replication::fetcher=debug";
             let (machines, client) = start(folder, network, setting).await;

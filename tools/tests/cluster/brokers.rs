@@ -14,7 +14,7 @@ use thalweg_harness::{
     Broker, ClosedPort, Ran, Turn, program, run, say, thalweg, until, until_async,
 };
 
-use crate::keys::Keys;
+use super::keys::Keys;
 
 pub const BROKERS: usize = 3;
 

@@ -10,7 +10,7 @@ use thalweg_harness::proxy::Peer;
 use thalweg_harness::{Ran, run, thalweg, until, until_async};
 use tokio::time::Instant;
 
-use crate::brokers::{BROKERS, Cluster, folder_of, id, in_sync, place, voters};
+use super::brokers::{BROKERS, Cluster, folder_of, id, in_sync, place, voters};
 
 /// Below the timeouts of connections and requests, which a command that waits for a broker would
 /// run into.

@@ -3,8 +3,8 @@
 
 use thalweg_harness::{Broker, until};
 
-use crate::brokers::{Cluster, id, in_sync, lead, place, voters};
-use crate::sick::others;
+use super::brokers::{Cluster, id, in_sync, lead, place, voters};
+use super::sick::others;
 
 const TOPIC: &str = "timed";
 const MONTH: i64 = 30 * 24 * 3_600;

@@ -10,9 +10,9 @@ use rustix::process::{Pid, Signal, kill_process};
 use thalweg_client::Admin;
 use thalweg_harness::{number, say, thalweg, until, wait};
 
-use crate::brokers::{Cluster, in_sync, place, voters};
-use crate::faults::{Fault, leader};
-use crate::feed::{Feed, Lines, RATE};
+use super::brokers::{Cluster, in_sync, place, voters};
+use super::faults::{Fault, leader};
+use super::feed::{Feed, Lines, RATE};
 
 const KILLS: u64 = 3;
 

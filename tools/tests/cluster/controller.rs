@@ -3,9 +3,9 @@
 use thalweg_client::Admin;
 use thalweg_harness::until_async;
 
-use crate::brokers::{Cluster, in_sync, place, voters};
-use crate::load::{Load, TOPICS, create_topics};
-use crate::stored::check;
+use super::brokers::{Cluster, in_sync, place, voters};
+use super::load::{Load, TOPICS, create_topics};
+use super::stored::check;
 
 /// Waits until another broker is the controller.
 async fn replaced(admin: &Admin, former: usize) {

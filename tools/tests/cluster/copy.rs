@@ -6,7 +6,7 @@ use std::process::Command;
 
 use thalweg_harness::{Broker, Ran, run, thalweg, until};
 
-use crate::brokers::{BROKERS, Cluster, in_sync, place, voters};
+use super::brokers::{BROKERS, Cluster, in_sync, place, voters};
 
 const READ: &[&str] = &["consume", "events", "--from", "beginning"];
 const READ_IN_GROUP: &[&str] = &["consume", "events", "--group", "readers", "--from", "beginning"];

@@ -11,7 +11,7 @@ use thalweg_harness::{Ran, until};
 use thalweg_protocol::batch::BatchHeader;
 use thalweg_storage::FolderName;
 
-use crate::brokers::{BROKERS, Cluster, folder_of, in_sync, lead, voters};
+use super::brokers::{BROKERS, Cluster, folder_of, in_sync, lead, voters};
 
 const TOPIC: &str = "events";
 

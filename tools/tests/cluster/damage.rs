@@ -4,7 +4,7 @@ use std::fs::{File, OpenOptions, read};
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 
-use crate::brokers::{BROKERS, Cluster, folder_of, in_sync, place, topic_until};
+use super::brokers::{BROKERS, Cluster, folder_of, in_sync, place, topic_until};
 
 const BATCHES: usize = 20;
 

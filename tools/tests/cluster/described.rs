@@ -3,7 +3,7 @@
 
 use thalweg_harness::until;
 
-use crate::brokers::{BROKERS, CONTROLLER, Cluster, folder_of, in_sync};
+use super::brokers::{BROKERS, CONTROLLER, Cluster, folder_of, in_sync};
 
 const LINES: usize = 100;
 

@@ -7,8 +7,8 @@ use thalweg_client::{NewTopic, Producer, Record};
 use thalweg_harness::{number, say};
 use tokio::time::Instant;
 
-use crate::brokers::{Cluster, in_sync, place, voters};
-use crate::faults::Fault;
+use super::brokers::{Cluster, in_sync, place, voters};
+use super::faults::Fault;
 
 const TOPIC: &str = "writes";
 const PARTITIONS: i32 = 6;

@@ -3,7 +3,7 @@
 use fastrand::Rng;
 use thalweg_client::Admin;
 
-use crate::brokers::{Cluster, in_sync, place, voters};
+use super::brokers::{Cluster, in_sync, place, voters};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fault {

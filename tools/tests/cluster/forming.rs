@@ -10,7 +10,7 @@ use thalweg_client::Client;
 use thalweg_harness::process::Process;
 use thalweg_harness::{ClosedPort, run, say, thalweg, until, wait};
 
-use crate::brokers::{in_sync, voters};
+use super::brokers::{in_sync, voters};
 
 /// Three addresses for new brokers.
 struct Group {

@@ -10,11 +10,11 @@ use std::process::{Command, Stdio};
 use thalweg_client::{Admin, Client};
 use thalweg_harness::{Broker, Turn, say, until, until_async};
 
-use crate::commands::Running;
-use crate::feed::{Feed, Lines};
-use crate::load::{Load, TOPICS, create_topics};
-use crate::readers::Readers;
-use crate::stored::check;
+use super::commands::Running;
+use super::feed::{Feed, Lines};
+use super::load::{Load, TOPICS, create_topics};
+use super::readers::Readers;
+use super::stored::check;
 
 const KAFKA_TOPIC: &str = "lines";
 const OFFSETS_TOPIC: &str = "__consumer_offsets";

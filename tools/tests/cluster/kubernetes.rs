@@ -16,9 +16,9 @@ use thalweg_harness::{run, runtime, say, thalweg, until, until_async, wait};
 
 use self::chart::{Release, items};
 use self::control::Kubernetes;
-use crate::load::{Load, create_topics};
-use crate::namespaces::isolated;
-use crate::stored::check;
+use super::load::{Load, create_topics};
+use super::namespaces::isolated;
+use super::stored::check;
 
 const TOPICS: [&str; 1] = ["synced"];
 const POD_DOMAIN: &str = "thalweg-brokers.streams.svc.cluster.local";
@@ -48,7 +48,8 @@ fn secure(kubernetes: &mut Kubernetes, folder: &Path) -> Client {
         security.args(["security", command, "ca", "--hosts", hosts]);
         run(security.current_dir(folder).env("XDG_CONFIG_HOME", folder), b"").good();
     }
-    let (ca, own) = (folder.join("ca/ca.pem"), folder.join(format!("ca/{bootstrap}/broker.pem")));
+    let ca = folder.join("ca/ca.pem");
+    let own = folder.join(format!("ca/{bootstrap}/broker.pem"));
     for (key, file) in [("ca.crt", &ca), ("tls.crt", &own), ("tls.key", &own)] {
         kubernetes.secrets.insert(("thalweg-tls".into(), key.into()), std::fs::read(file).unwrap());
     }
@@ -116,7 +117,7 @@ async fn scale_up_and_down(kubernetes: &mut Kubernetes) {
 #[test]
 #[ignore = "needs root and Helm"]
 fn secured_cluster_keeps_its_records() {
-    isolated("kubernetes::secured_cluster_keeps_its_records", |folder, network| {
+    isolated(|folder, network| {
         runtime().block_on(async {
             let mut kubernetes = Kubernetes::new(folder, network, &secured(3));
             kubernetes.zones = vec!["a", "b", "c", "a"];
@@ -186,7 +187,7 @@ async fn uninstall(kubernetes: &mut Kubernetes) {
 #[test]
 #[ignore = "needs root and Helm"]
 fn single_broker_grows_and_is_uninstalled() {
-    isolated("kubernetes::single_broker_grows_and_is_uninstalled", |folder, network| {
+    isolated(|folder, network| {
         runtime().block_on(async {
             let mut kubernetes = Kubernetes::new(folder, network, &plain(1));
             kubernetes.start_missing().await;
@@ -216,7 +217,7 @@ fn single_broker_grows_and_is_uninstalled() {
 #[test]
 #[ignore = "needs root and Helm"]
 fn rollback_needs_brokers_only_to_drain() {
-    isolated("kubernetes::rollback_needs_brokers_only_to_drain", |folder, network| {
+    isolated(|folder, network| {
         runtime().block_on(async {
             let mut with_logins = plain(2);
             with_logins["auth"] = json!({ "enabled": true });

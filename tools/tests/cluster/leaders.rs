@@ -3,11 +3,11 @@
 use fastrand::Rng;
 use thalweg_harness::{number, run, say, thalweg};
 
-use crate::brokers::{BROKERS, Cluster, lead};
-use crate::faults::{Fault, leader};
-use crate::load::{Load, TOPICS, create_topics};
-use crate::readers::Readers;
-use crate::stored::check;
+use super::brokers::{BROKERS, Cluster, lead};
+use super::faults::{Fault, leader};
+use super::load::{Load, TOPICS, create_topics};
+use super::readers::Readers;
+use super::stored::check;
 
 /// The number of faults without `N`.
 const FAULTS: u64 = 10;

@@ -4,7 +4,7 @@
 use thalweg_client::Admin;
 use thalweg_harness::{Broker, run, thalweg, until};
 
-use crate::brokers::{BROKERS, Cluster, id, lead, place, voters};
+use super::brokers::{BROKERS, Cluster, id, lead, place, voters};
 
 const RECORDS: &str = "one\ntwo\n";
 

@@ -15,10 +15,10 @@ const FOLDER_VARIABLE: &str = "KUBERNETES_TEST_FOLDER";
 /// all names are missing.
 const HOSTS_BYTES: usize = 4_096;
 
-/// Runs the test `name` once more in new namespaces for network, mounts and processes, and there
+/// Runs the current test once more in new namespaces for network, mounts and processes, and there
 /// calls `test`. Nothing of the machine's network is reachable or changed, and all links, mounts
 /// and processes end with the test.
-pub fn isolated(name: &str, test: impl FnOnce(&Path, Network)) {
+pub fn isolated(test: impl FnOnce(&Path, Network)) {
     if let Some(folder) = std::env::var_os(FOLDER_VARIABLE).filter(|_| std::process::id() == 1) {
         let folder = PathBuf::from(folder);
         return test(&folder, Network::create(&folder));
@@ -26,6 +26,8 @@ pub fn isolated(name: &str, test: impl FnOnce(&Path, Network)) {
     let _turn = Turn::take();
     let folder = tempfile::tempdir().unwrap().keep();
     say(&format!("after a failure, the logs stay in {}", folder.display()));
+    let thread = std::thread::current();
+    let name = thread.name().expect("the thread of a test has the test's name");
     let mut command = Command::new("unshare");
     command.args(["--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"]);
     command.arg(std::env::current_exe().unwrap()).args(["--ignored", "--exact", name]);

@@ -4,9 +4,9 @@
 use thalweg_harness::say;
 use thalweg_shutdown::Image;
 
-use crate::brokers::{BROKERS, Cluster, in_sync, voters};
-use crate::load::{COMPACTED, Load, TOPICS, create_topics};
-use crate::stored::check;
+use super::brokers::{BROKERS, Cluster, in_sync, voters};
+use super::load::{COMPACTED, Load, TOPICS, create_topics};
+use super::stored::check;
 
 impl Cluster {
     /// Cuts the power of these brokers at the same time, with a batch in flight, and starts them

@@ -11,7 +11,7 @@ use thalweg_harness::{number, say, until, until_async};
 use tokio::task::JoinSet;
 use tokio::time::{MissedTickBehavior, interval};
 
-use crate::brokers::{BROKERS, Cluster, in_sync, place, voters};
+use super::brokers::{BROKERS, Cluster, in_sync, place, voters};
 
 pub const TOPIC: &str = "_schemas";
 

@@ -2,7 +2,7 @@
 
 use thalweg_harness::until;
 
-use crate::brokers::{Cluster, in_sync};
+use super::brokers::{Cluster, in_sync};
 
 const REMOVED: usize = 2;
 

@@ -11,7 +11,7 @@ use thalweg_client::{
 use thalweg_harness::{DEADLINE, run, thalweg};
 use tokio::time::timeout;
 
-use crate::brokers::all_topics;
+use super::brokers::all_topics;
 
 /// The offsets of a partition before a run. The backup must have the records below them.
 #[derive(Clone, Copy, Debug)]

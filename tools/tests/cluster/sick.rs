@@ -2,8 +2,8 @@
 
 use bytes::Bytes;
 use thalweg_client::{Admin, AlterCluster, BrokerId, Client};
-use thalweg_harness::kafka::Connection;
 use thalweg_harness::proxy::Peer;
+use thalweg_harness::raw::Connection;
 use thalweg_harness::{Broker, DEADLINE, until};
 use thalweg_protocol::batch::{BatchBuilder, Compression, NO_HEADERS};
 use thalweg_protocol::kafka::fetch::{FetchPartition, FetchRequest, FetchTopic, FetchedPartition};
@@ -16,9 +16,9 @@ use thalweg_protocol::kafka::{ErrorCode, Request};
 use thalweg_protocol::{Offset, ProducerEpoch, ProducerId, Sequence, TimestampMs};
 use tokio::time::timeout;
 
-use crate::brokers::{BROKERS, Cluster, id, in_sync, lead, place, topic_until, voters};
-use crate::load::{Load, create_topics};
-use crate::stored::check;
+use super::brokers::{BROKERS, Cluster, id, in_sync, lead, place, topic_until, voters};
+use super::load::{Load, create_topics};
+use super::stored::check;
 
 pub const TOPIC: &str = "synced";
 
@@ -162,8 +162,8 @@ async fn clock_that_differs_is_named() {
 async fn ask<R: Request>(broker: &Broker, version: i16, request: &R) -> R::Response {
     let asked = async {
         loop {
-            let mut connection = Connection::open(&broker.address).await.unwrap();
-            if let Ok(response) = connection.call(version, request).await {
+            let mut connection = Connection::connect(&broker.address).await;
+            if let Ok(response) = connection.try_kafka(version, request).await {
                 return response;
             }
         }
@@ -212,12 +212,13 @@ async fn connected_leader(cluster: &mut Cluster) -> (Admin, usize, Connection) {
     let broker = cluster.broker(leader);
     let stored = async { while produce(broker).await != ErrorCode::NONE {} };
     timeout(DEADLINE, stored).await.expect("the leader takes a record");
-    (admin, leader, Connection::open(&broker.address).await.unwrap())
+    (admin, leader, Connection::connect(&broker.address).await)
 }
 
 /// Checks that a write is not kept waiting: the broker closes the connection, or refuses the write.
 async fn write_is_turned_away(connection: &mut Connection) {
-    let answer = timeout(DEADLINE, connection.call(9, &produce_request(ProducerId::NONE))).await;
+    let answer =
+        timeout(DEADLINE, connection.try_kafka(9, &produce_request(ProducerId::NONE))).await;
     if let Ok(response) = answer.expect("the client still waits") {
         let code = response.responses[0].partition_responses[0].error_code;
         assert_eq!(code, ErrorCode::NOT_LEADER_OR_FOLLOWER);
@@ -295,7 +296,7 @@ async fn leader_with_a_hanging_disk_closes_connections() {
     let address = cluster.broker(victim).address.clone();
     let all = MetadataRequest::default();
     let refused =
-        async { while Connection::open(&address).await.unwrap().call(8, &all).await.is_ok() {} };
+        async { while Connection::connect(&address).await.try_kafka(8, &all).await.is_ok() {} };
     timeout(DEADLINE, refused).await.expect("it still gives clients its outdated metadata");
 }
 

@@ -13,7 +13,7 @@ use thalweg_harness::{Broker, until_async, until_blocking};
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
-use crate::brokers::Cluster;
+use super::brokers::Cluster;
 
 /// Its values are its offsets.
 pub const COUNTED: &str = "counted";

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use thalweg_harness::{number, say, until_async};
 
-use crate::brokers::{Cluster, in_sync, place, voters};
-use crate::source::{COUNTED, GROUP, Source, check_takeover};
+use super::brokers::{Cluster, in_sync, place, voters};
+use super::source::{COUNTED, GROUP, Source, check_takeover};
 
 const PAUSE: Duration = Duration::from_millis(20);
 

@@ -11,7 +11,7 @@ use thalweg_test::history::{
     check_strictly,
 };
 
-use crate::load::{COMPACTED, key, value};
+use super::load::{COMPACTED, key, value};
 
 /// Reads the leaders' copies of the topics, and compares them with the history of the load. Returns
 /// the number of records.

@@ -10,8 +10,8 @@ use tempfile::TempDir;
 use thalweg_client::{BrokerId, Client};
 use thalweg_harness::{Broker, ClosedPort, built, closed_ports, http, process, program};
 
-use crate::cell::Size;
-use crate::files::Files;
+use super::cell::Size;
+use super::files::Files;
 
 /// The index of the broker that is damaged. It forms the cluster, so it has no `join`.
 pub const VICTIM: usize = 0;

@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
 
-use crate::cell::DATA_FOLDER;
-use crate::content::Part;
+use super::cell::DATA_FOLDER;
+use super::content::Part;
 
 /// A broker takes a kill for a power failure unless this file is still the same inode.
 pub const LOCK_FILE: &str = ".lock";

@@ -6,7 +6,7 @@ use thalweg_client::{
     AdminError, Client, ConsumeError, ErrorCode, Isolation, OffsetQuery, RecordFilter, StartAt,
 };
 
-use crate::content::{
+use super::content::{
     COMPACTED, Groups, LAST_ROUND, OFFSETS, PLAIN, PLAIN_RECORDS, Part, SCHEMAS, SETTING, key, time,
 };
 

@@ -7,14 +7,14 @@ use std::time::Duration;
 use thalweg_client::{AlterCluster, Client};
 use thalweg_harness::{DEADLINE, poll, say, until, until_async};
 
-use crate::brokers::{Brokers, VICTIM, id};
-use crate::cell::{Cell, Damage, Selection, Size, Stop};
-use crate::content::{self, COMPACTED, DELETED_KEY, Groups, LAST_ROUND, Part};
-use crate::damage::{Change, Victim};
-use crate::files::Files;
-use crate::readers::{Reading, setting};
-use crate::table::{Entry, Table};
-use crate::verdict::{Expected, Judge, Verdict, Verdicts, lead, patience};
+use super::brokers::{Brokers, VICTIM, id};
+use super::cell::{Cell, Damage, Selection, Size, Stop};
+use super::content::{self, COMPACTED, DELETED_KEY, Groups, LAST_ROUND, Part};
+use super::files::Files;
+use super::kinds::{Change, Victim};
+use super::readers::{Reading, setting};
+use super::table::{Entry, Table};
+use super::verdict::{Expected, Judge, Verdict, Verdicts, lead, patience};
 
 /// A single broker does not know what it wrote in the last second before a crash.
 const QUIET_TIME: Duration = Duration::from_secs(2);

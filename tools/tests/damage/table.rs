@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-use crate::cell::{Cell, Damage, Size, Stop, word};
-use crate::verdict::Verdict;
+use super::cell::{Cell, Damage, Size, Stop, word};
+use super::verdict::Verdict;
 
 const LEGEND: &str = "Missing, Shortened, Zeroed, Foreign, Older: \
     . the same, e a named error, F failed, x exempt, - the damage changes nothing";

@@ -7,10 +7,10 @@ use futures_util::future::join_all;
 use thalweg_client::{Admin, Client, DescribedPartition, ErrorCode, LeaderChoice};
 use thalweg_harness::{number, poll};
 
-use crate::brokers::{Brokers, VICTIM, id};
-use crate::cell::Size;
-use crate::content::{Groups, Part};
-use crate::readers::{ReadError, Reading, setting};
+use super::brokers::{Brokers, VICTIM, id};
+use super::cell::Size;
+use super::content::{Groups, Part};
+use super::readers::{ReadError, Reading, setting};
 
 /// An error must contain one of these words to count as naming the damage.
 const NAMING_WORDS: [&str; 4] = ["damaged", "missing", "offline", "lost"];

@@ -6,7 +6,7 @@
 use thalweg_harness::shim::Shim;
 use thalweg_harness::{Broker, runtime, say};
 
-use crate::traffic::{Ledger, client, create, holds, patient, publish, publish_many, read};
+use super::traffic::{Ledger, client, create, holds, patient, publish, publish_many, read};
 
 const TOPIC: &str = "timed";
 

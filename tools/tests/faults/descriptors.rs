@@ -6,7 +6,7 @@ use std::process::Command;
 
 use thalweg_harness::{Broker, runtime, say, thalweg};
 
-use crate::traffic::{Ledger, client, create, holds, publish_many, read};
+use super::traffic::{Ledger, client, create, holds, publish_many, read};
 
 const TOPIC: &str = "rolling";
 

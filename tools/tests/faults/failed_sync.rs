@@ -5,7 +5,7 @@
 use thalweg_harness::shim::Shim;
 use thalweg_harness::{Broker, runtime, say};
 
-use crate::traffic::{
+use super::traffic::{
     Ledger, client, create, holds, impatient, patient, publish, publish_many, read,
 };
 

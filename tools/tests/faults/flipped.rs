@@ -12,7 +12,7 @@ use thalweg_client::{Client, ConsumeError, OnCorrupt, StartAt};
 use thalweg_harness::{Broker, DEADLINE, Turn, number, run, runtime, say, thalweg};
 use tokio::time::timeout;
 
-use crate::traffic::{Ledger, client, create, holds, patient, publish, publish_many};
+use super::traffic::{Ledger, client, create, holds, patient, publish, publish_many};
 
 const TOPIC: &str = "flipped";
 

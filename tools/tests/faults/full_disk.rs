@@ -11,7 +11,7 @@ use thalweg_harness::process::{self, ANY_PORT};
 use thalweg_harness::{Broker, Turn, runtime, say, thalweg};
 use thalweg_shutdown::Image;
 
-use crate::traffic::{Ledger, client, create, holds, impatient, publish, publish_many, read};
+use super::traffic::{Ledger, client, create, holds, impatient, publish, publish_many, read};
 
 /// A topic that must lose nothing and is read all the time.
 const KEPT: &str = "kept";
@@ -128,7 +128,7 @@ fn full_disk_serves_reads_and_recovers() {
     drop(client);
     // The records must also survive a restart.
     let broker = serve(&image.mount_point().join("data"), &log);
-    let again = runtime.block_on(read(&crate::traffic::client(&broker), KEPT, false));
+    let again = runtime.block_on(read(&super::traffic::client(&broker), KEPT, false));
     holds(&again, &ledger);
     say(&format!(
         "FAULTS full disk: {said}; {} records kept and read throughout, writing resumed {} ms after the delete",

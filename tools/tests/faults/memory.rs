@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use thalweg_harness::{Broker, Turn, runtime, say};
 
-use crate::traffic::{Ledger, client, create, holds, publish_many, read};
+use super::traffic::{Ledger, client, create, holds, publish_many, read};
 
 const TOPIC: &str = "tight";
 

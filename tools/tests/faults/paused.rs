@@ -5,7 +5,7 @@ use std::time::Duration;
 use rustix::process::Signal;
 use thalweg_harness::{Broker, number, runtime, say};
 
-use crate::traffic::{Ledger, client, create, holds, publish, read};
+use super::traffic::{Ledger, client, create, holds, publish, read};
 
 const TOPIC: &str = "paused";
 

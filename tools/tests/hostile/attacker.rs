@@ -7,11 +7,11 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use fastrand::Rng;
+use thalweg_harness::raw::BlockingConnection;
 use thalweg_protocol::ErrorCode;
 
-use crate::generator::{Generator, SENTINEL, sentinel};
-use crate::kinds::Kind;
-use crate::raw::Raw;
+use super::generator::{Generator, SENTINEL, sentinel};
+use super::kinds::Kind;
 
 /// Limits for the objects that mutated requests may create, as an operator would set them.
 pub const SETTINGS: &[&str] =
@@ -136,7 +136,7 @@ fn before_handshake(
     tally: &mut Tally,
 ) -> io::Result<()> {
     let kind = schedule.only.unwrap_or_else(|| *rng.choice(&Kind::BEFORE_HANDSHAKE).unwrap());
-    let mut raw = Raw::connect(address)?;
+    let mut raw = BlockingConnection::connect(address)?;
     tally.connections += 1;
     // The broker may close the connection while the bytes are sent.
     drop(raw.send(&generator.make(kind, rng)));
@@ -164,7 +164,7 @@ fn after_handshake(
     rng: &mut Rng,
     tally: &mut Tally,
 ) -> io::Result<()> {
-    let mut raw = Raw::open(address)?;
+    let mut raw = BlockingConnection::greeted(address)?;
     tally.connections += 1;
     for _ in 0..BURSTS {
         if !schedule.continues() {
@@ -216,7 +216,7 @@ fn burst(rng: &mut Rng, schedule: &Schedule) -> Vec<Kind> {
 
 /// Reads responses until that of the sentinel or until the connection ends. Returns their number
 /// and whether the connection ended.
-fn answers(raw: &mut Raw, tally: &mut Tally) -> io::Result<(usize, bool)> {
+fn answers(raw: &mut BlockingConnection, tally: &mut Tally) -> io::Result<(usize, bool)> {
     let mut count = 0;
     while let Some(header) = raw.answer()? {
         match header.error {

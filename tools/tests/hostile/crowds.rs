@@ -6,12 +6,13 @@ use std::time::{Duration, Instant};
 
 use rustix::process::{Resource, getrlimit, setrlimit};
 use thalweg_harness::observe::Watch;
+use thalweg_harness::raw::{BlockingConnection, greeting};
 use thalweg_harness::{Broker, Metrics, number, runtime, say};
 use thalweg_protocol::frame::HANDSHAKE_BYTES_MAX;
 use thalweg_protocol::native::{AuthenticateRequest, DescribeTopicsRequest};
 
-use crate::good;
-use crate::raw::{Raw, greeting, request};
+use super::generator::{request, sentinel};
+use super::good;
 
 /// The default number of connections. `CONNECTIONS` sets another.
 const CONNECTIONS: u64 = 2_000;
@@ -68,10 +69,10 @@ fn cost_of_each(
     broker: &Broker,
     count: usize,
     figure: &str,
-    open: impl Fn() -> io::Result<Raw>,
-) -> (Vec<Raw>, u64) {
+    open: impl Fn() -> io::Result<BlockingConnection>,
+) -> (Vec<BlockingConnection>, u64) {
     // The first connections also allocate shared memory, such as thread stacks and tables.
-    let mut held: Vec<Raw> = (0..50).map(|_| open().unwrap()).collect();
+    let mut held: Vec<BlockingConnection> = (0..50).map(|_| open().unwrap()).collect();
     broker.metrics_until("the first connections are there", |now| counted(now, figure, 50));
     let before_kib = broker.anonymous_kib().unwrap();
     held.extend((50..count).map(|_| open().unwrap()));
@@ -95,7 +96,7 @@ fn connection_without_handshake_uses_little_memory() {
     largest.extend(length.to_be_bytes());
     largest.resize(6 + 4 + HANDSHAKE_BYTES_MAX - 1, 0);
     let (held, each_kib) = cost_of_each(&broker, count, "thalweg_connections_in_handshake", || {
-        let mut raw = Raw::connect(&broker.address)?;
+        let mut raw = BlockingConnection::connect(&broker.address)?;
         raw.send(&largest)?;
         Ok(raw)
     });
@@ -131,7 +132,7 @@ fn thousands_of_idle_connections_are_held() {
     // Send a request on each connection first, because a buffer takes no memory until it is written
     // to.
     let open = || {
-        let mut raw = Raw::open(&broker.address)?;
+        let mut raw = BlockingConnection::greeted(&broker.address)?;
         raw.send(&asked)?;
         assert!(raw.answer()?.is_some(), "the connection was closed");
         Ok(raw)
@@ -140,7 +141,7 @@ fn thousands_of_idle_connections_are_held() {
     say(&format!("CROWDS: {} idle connections, {each_kib} KiB each", held.len()));
     assert!(each_kib <= IDLE_KIB_MAX, "{each_kib} KiB each");
 
-    let mut refused = Raw::connect(&broker.address).unwrap();
+    let mut refused = BlockingConnection::connect(&broker.address).unwrap();
     refused.closed().unwrap();
     let metrics = broker.metrics();
     assert!(
@@ -150,7 +151,7 @@ fn thousands_of_idle_connections_are_held() {
 
     // All other connections still work, and a closed one makes room for a new one.
     for raw in held.iter_mut().step_by(100) {
-        raw.send(&crate::generator::sentinel()).unwrap();
+        raw.send(&sentinel()).unwrap();
         assert!(raw.answer().unwrap().is_some());
     }
     drop(held.pop());
@@ -164,7 +165,8 @@ fn refused_connections_are_logged_with_their_setting() {
         let temp = tempfile::tempdir().unwrap();
         let limit = format!("{setting}=2");
         let broker = Broker::start_set(&temp.path().join("data"), &[&limit, NO_CONSOLE], &[]);
-        let opened: Vec<_> = (0..12).filter_map(|_| Raw::open(&broker.address).ok()).collect();
+        let opened: Vec<_> =
+            (0..12).filter_map(|_| BlockingConnection::greeted(&broker.address).ok()).collect();
         assert!(opened.len() <= 2);
         let message = "a limit refuses connections";
         broker.log_until(message);
@@ -179,7 +181,7 @@ fn refused_requests_are_logged_with_their_setting() {
     let temp = tempfile::tempdir().unwrap();
     let settings = ["limits.request_elements_max=1000", NO_CONSOLE];
     let broker = Broker::start_set(&temp.path().join("data"), &settings, &[]);
-    let mut raw = Raw::open(&broker.address).unwrap();
+    let mut raw = BlockingConnection::greeted(&broker.address).unwrap();
     let names = Some(vec!["events".to_owned(); 1_001]);
     raw.send(&request(1, &DescribeTopicsRequest { names })).unwrap();
     assert!(raw.answer().unwrap().unwrap().error.is_some());
@@ -196,12 +198,12 @@ fn unfinished_handshakes_keep_no_client_out() {
     let broker = Broker::start_set(&temp.path().join("data"), &settings, &[]);
     let runtime = runtime();
     let mut slowest = Duration::ZERO;
-    let mut strangers: Vec<Raw> = Vec::new();
+    let mut strangers: Vec<BlockingConnection> = Vec::new();
     for _ in 0..20 {
         // Twice as many connections as may be in their handshake. Each sends the first byte of the
         // preface and nothing more.
         for _ in 0..200 {
-            let mut raw = Raw::connect(&broker.address).unwrap();
+            let mut raw = BlockingConnection::connect(&broker.address).unwrap();
             drop(raw.send(b"T"));
             strangers.push(raw);
         }
@@ -225,7 +227,7 @@ fn connection_with_half_a_frame_is_closed() {
     let temp = tempfile::tempdir().unwrap();
     let settings = ["limits.slow_reader_ms_max=300ms", NO_CONSOLE];
     let broker = Broker::start_set(&temp.path().join("data"), &settings, &[]);
-    let mut raw = Raw::open(&broker.address).unwrap();
+    let mut raw = BlockingConnection::greeted(&broker.address).unwrap();
     raw.send(&[0, 0, 1, 0, 7]).unwrap();
     raw.closed().unwrap();
     broker.metrics_until("it is counted", |now| {

@@ -1,17 +1,16 @@
 //! Clients that speak a protocol which their listener does not serve. The broker's log tells their
 //! user what is wrong.
 
+use thalweg_harness::raw::BlockingConnection;
 use thalweg_harness::{Broker, thalweg};
 use thalweg_protocol::kafka::metadata::MetadataRequest;
 use thalweg_protocol::kafka::request_frame;
 use thalweg_protocol::native::PREFACE;
 
-use crate::raw::Raw;
-
 /// Sends these first bytes, and waits until the broker has closed the connection and logged this
 /// reason.
 fn refused(broker: &Broker, address: &str, bytes: &[u8], reason: &str) {
-    let mut raw = Raw::connect(address).unwrap();
+    let mut raw = BlockingConnection::connect(address).unwrap();
     raw.send(bytes).unwrap();
     raw.closed().unwrap();
     broker.log_until(reason);

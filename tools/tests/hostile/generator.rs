@@ -2,18 +2,19 @@
 
 use bytes::Bytes;
 use fastrand::Rng;
+use thalweg_harness::raw::{greeting, native_header};
 use thalweg_harness::{golden, mutate};
 use thalweg_protocol::batch::{BatchBuilder, Compression, HEADER_BYTES, checksum};
+use thalweg_protocol::frame::request_frame;
 use thalweg_protocol::native::{
     Acks, Api, DescribeClusterRequest, HandshakeRequest, PREFACE, ProducePartition, ProduceRequest,
-    ProduceTopic, Purpose,
+    ProduceTopic, Purpose, Request, RequestHeader,
 };
 use thalweg_protocol::{
     LeaderEpoch, PartitionIndex, ProducerEpoch, ProducerId, Sequence, TimestampMs, TopicId,
 };
 
-use crate::kinds::Kind;
-use crate::raw::{greeting, request};
+use super::kinds::Kind;
 
 /// The request header: API, version, correlation, timeout, number of tags.
 const HEADER: usize = 2 + 2 + 4 + 4;
@@ -248,4 +249,10 @@ fn produce(topic: TopicId, records: Vec<u8>) -> Vec<u8> {
     };
     let topics = vec![ProduceTopic { topic, partitions: vec![partition] }];
     request(5, &ProduceRequest { acks: Acks::Leader, topics, transactional_id: None })
+}
+
+/// Encodes a request with a short timeout as a frame.
+pub fn request<R: Request>(correlation: u32, body: &R) -> Vec<u8> {
+    let header = RequestHeader { timeout_ms: 50, ..native_header(R::API.number(), 0, correlation) };
+    request_frame(&header, body).concat()
 }

@@ -10,7 +10,7 @@ use fastrand::Rng;
 use thalweg_harness::observe::Watch;
 use thalweg_harness::{Broker, DEADLINE, number, say};
 
-use crate::GROWTH_KIB_MAX;
+use super::GROWTH_KIB_MAX;
 
 /// The default, which `N` multiplies.
 const CONNECTIONS: u64 = 1_000;

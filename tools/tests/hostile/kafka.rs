@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 
 use fastrand::Rng;
 use thalweg_harness::observe::Watch;
+use thalweg_harness::raw::BlockingConnection;
 use thalweg_harness::{Broker, mutate, number, runtime, say};
 use thalweg_protocol::PartitionIndex;
 use thalweg_protocol::kafka::api_versions::ApiVersionsRequest;
@@ -14,10 +15,9 @@ use thalweg_protocol::kafka::fetch::{FetchPartition, FetchRequest, FetchTopic};
 use thalweg_protocol::kafka::produce::{ProducePartition, ProduceRequest, ProduceTopic};
 use thalweg_protocol::kafka::{Request, request_frame};
 
-use crate::GROWTH_KIB_MAX;
-use crate::attacker::SETTINGS;
-use crate::good::{self, Publisher, TARGET, TOPIC};
-use crate::raw::Raw;
+use super::GROWTH_KIB_MAX;
+use super::attacker::SETTINGS;
+use super::good::{self, Publisher, TARGET, TOPIC};
 
 /// One message of each API, direction and version, as Kafka's own classes encode it.
 const MESSAGES: &str = include_str!("../../../protocol/tests/golden/kafka/messages.txt");
@@ -101,13 +101,13 @@ fn alter(rng: &mut Rng, requests: &[Vec<u8>]) -> Vec<u8> {
 /// Sends altered requests, the next one on a new connection if the broker has closed the last.
 fn attack(address: &str, requests: &[Vec<u8>], counts: &Counts, goal: Goal, mut rng: Rng) {
     let sentinel = request_frame(0, SENTINEL, None, &ApiVersionsRequest::default()).concat();
-    let mut connection: Option<Raw> = None;
+    let mut connection: Option<BlockingConnection> = None;
     while counts.frames.load(Ordering::Relaxed) < goal.frames
         && goal.until.is_none_or(|until| Instant::now() < until)
     {
         let raw = connection.get_or_insert_with(|| {
             counts.connections.fetch_add(1, Ordering::Relaxed);
-            let raw = Raw::connect(address).unwrap();
+            let raw = BlockingConnection::connect(address).unwrap();
             raw.wait_at_most(ANSWER_MAX).unwrap();
             raw
         });
@@ -135,7 +135,7 @@ fn attack(address: &str, requests: &[Vec<u8>], counts: &Counts, goal: Goal, mut 
 
 /// Reads responses until that of the sentinel. Returns false if the broker closes the connection
 /// instead.
-fn is_answered(raw: &mut Raw) -> io::Result<bool> {
+fn is_answered(raw: &mut BlockingConnection) -> io::Result<bool> {
     while let Some(frame) = raw.frame()? {
         if frame.starts_with(&SENTINEL.to_be_bytes()) {
             return Ok(true);

@@ -4,13 +4,14 @@ use std::time::Duration;
 
 use thalweg_client::Record;
 use thalweg_harness::observe::Watch;
+use thalweg_harness::raw::BlockingConnection;
 use thalweg_harness::{Broker, runtime, say};
 use thalweg_protocol::native::{DescribeTopicsRequest, MetadataRequest};
 
-use crate::GROWTH_KIB_MAX;
-use crate::good::{self, Publisher, TARGET, TOPIC};
-use crate::raw::{Raw, request};
-use crate::stalled::{fetch, stuff};
+use super::GROWTH_KIB_MAX;
+use super::generator::{request, sentinel};
+use super::good::{self, Publisher, TARGET, TOPIC};
+use super::stalled::{fetch, stuff};
 
 const READERS: usize = 60;
 
@@ -47,15 +48,15 @@ fn unread_responses_use_little_memory() {
         request(4, &DescribeTopicsRequest { names: names("topic", TOPICS) }),
         request(5, &MetadataRequest { names: names("topic", TOPICS), ids: Vec::new() }),
         request(6, &DescribeTopicsRequest { names: names("none", 500) }),
-        crate::generator::sentinel(),
+        sentinel(),
     ];
     let publisher = Publisher::start(&runtime, client.clone());
     let before_kib = broker.anonymous_kib().unwrap();
     let watch = Watch::start(&broker);
     let mut stalled = 0;
-    let held: Vec<Raw> = (0..READERS)
+    let held: Vec<BlockingConnection> = (0..READERS)
         .map(|number| {
-            let mut raw = Raw::open(&broker.address).unwrap();
+            let mut raw = BlockingConnection::greeted(&broker.address).unwrap();
             let asked = asked[number % asked.len()].repeat(200);
             // The socket becomes full more than once, because the broker continues reading up to
             // its limit.

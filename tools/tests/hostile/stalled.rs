@@ -2,13 +2,14 @@
 
 use std::io;
 
+use thalweg_harness::raw::BlockingConnection;
 use thalweg_protocol::native::{FetchPartition, FetchRequest, FetchTopic};
 use thalweg_protocol::{Isolation, LeaderEpoch, Offset, PartitionIndex, TopicId};
 
-use crate::raw::{Raw, request};
+use super::generator::request;
 
 /// Sends the same request repeatedly without reading. Returns true once the socket is full.
-pub fn stuff(raw: &mut Raw, asked: &[u8], bytes_max: usize) -> io::Result<bool> {
+pub fn stuff(raw: &mut BlockingConnection, asked: &[u8], bytes_max: usize) -> io::Result<bool> {
     let mut sent = 0;
     let mut at = 0;
     while sent < bytes_max {

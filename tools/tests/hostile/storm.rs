@@ -6,11 +6,11 @@ use std::time::{Duration, Instant};
 use thalweg_harness::observe::Watch;
 use thalweg_harness::{Broker, number, runtime, say};
 
-use crate::GROWTH_KIB_MAX;
-use crate::attacker::{SETTINGS, Schedule, Tally, attack};
-use crate::generator::Generator;
-use crate::good::{self, Publisher, TARGET, TOPIC};
-use crate::kinds::Kind;
+use super::GROWTH_KIB_MAX;
+use super::attacker::{SETTINGS, Schedule, Tally, attack};
+use super::generator::Generator;
+use super::good::{self, Publisher, TARGET, TOPIC};
+use super::kinds::Kind;
 
 /// The default, which `N` multiplies.
 const FRAMES: u64 = 100_000;

@@ -2,8 +2,8 @@
 
 use std::fs;
 
-use crate::project;
-use crate::queries::of_alerts;
+use super::project;
+use super::queries::of_alerts;
 
 #[test]
 fn every_alert_is_in_the_table() {

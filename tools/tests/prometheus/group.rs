@@ -8,8 +8,8 @@ use thalweg_client::{
 };
 use thalweg_harness::{DEADLINE, until};
 
-use crate::say;
-use crate::server::Prometheus;
+use super::say;
+use super::server::Prometheus;
 
 const TOPIC: &str = "behind";
 /// The number of records in each of the two partitions.

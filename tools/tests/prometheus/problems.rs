@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use thalweg_broker::base::ProblemKind;
 
-use crate::queries::of_alerts;
+use super::queries::of_alerts;
 
 /// The kinds that no alert can show, by reason.
 const WITHOUT_ALERT: &[(&str, &[ProblemKind])] = &[

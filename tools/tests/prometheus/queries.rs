@@ -5,8 +5,8 @@ use std::fs;
 use serde_json::Value;
 use thalweg_broker::metrics::{ALL, Kind, Metric};
 
-use crate::project;
-use crate::promql::named;
+use super::project;
+use super::promql::named;
 
 /// Labels that Prometheus adds to every series.
 const ADDED: [&str; 2] = ["job", "instance"];

@@ -6,8 +6,8 @@ use std::process::Command;
 
 use thalweg_harness::run;
 
-use crate::queries::of_alerts;
-use crate::{program, project};
+use super::queries::of_alerts;
+use super::{program, project};
 
 /// Runs `promtool` in a folder; returns its exit code and output.
 fn promtool(folder: &Path, args: &[&str]) -> (i32, String) {
@@ -53,7 +53,8 @@ fn read(file: &str) -> String {
 #[test]
 #[ignore = "needs Prometheus"]
 fn every_alert_is_tested() {
-    let (alerts, tests) = (read("alerts.yml"), read("alerts.test.yml"));
+    let alerts = read("alerts.yml");
+    let tests = read("alerts.test.yml");
     let names: Vec<String> = of_alerts().into_iter().map(|(alert, _)| alert).collect();
     for test in tests.lines().filter_map(|line| line.strip_prefix("  - name: ")) {
         let is_run = names.iter().any(|alert| test.starts_with(&format!("{alert} ")));

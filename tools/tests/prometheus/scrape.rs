@@ -6,11 +6,11 @@ use std::process::Command;
 use thalweg_client::Client;
 use thalweg_harness::{Broker, run, until};
 
-use crate::group::Group;
-use crate::load::{Done, Load, create};
-use crate::queries::{of_alerts, of_dashboard};
-use crate::server::Prometheus;
-use crate::{program, say};
+use super::group::Group;
+use super::load::{Done, Load, create};
+use super::queries::{of_alerts, of_dashboard};
+use super::server::Prometheus;
+use super::{program, say};
 
 /// The number of scrapes under load, enough for rates over most of them.
 const SCRAPES_MIN: f64 = 20.0;

@@ -9,7 +9,7 @@ use tempfile::TempDir;
 use thalweg_harness::process::Process;
 use thalweg_harness::{ClosedPort, get_blocking, http, until, until_async};
 
-use crate::{program, project};
+use super::{program, project};
 
 /// The process ends when this is dropped.
 pub struct Prometheus {

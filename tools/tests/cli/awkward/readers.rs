@@ -12,7 +12,7 @@ use thalweg_client::{
     TimestampMs, Verdict,
 };
 use thalweg_harness::ask::describe;
-use thalweg_harness::kafka::Connection;
+use thalweg_harness::raw::Connection;
 use thalweg_harness::until_blocking;
 use thalweg_protocol::AbortedTransaction;
 use thalweg_protocol::batch::{AbortFilter, BatchReader};
@@ -21,7 +21,7 @@ use thalweg_protocol::kafka::fetch::{FetchPartition, FetchRequest, FetchTopic};
 
 use super::model::{CITY, Days, Topic, timestamp};
 use super::site::{HEADER, Site};
-use crate::web::tasks::html;
+use crate::cli::web::tasks::html;
 
 /// A key and a value.
 type Content = (Option<Vec<u8>>, Option<Vec<u8>>);
@@ -177,7 +177,7 @@ fn kafka_fetch(site: &Site, topic: &Topic, _: Days) -> Seen {
     let mut seen = Seen::default();
     let address = site.address_of(described.partitions[0].leader.get());
     site.runtime.block_on(async {
-        let mut connection = Connection::open(address).await.unwrap();
+        let mut connection = Connection::connect(address).await;
         loop {
             let partition = FetchPartition {
                 partition: PartitionIndex::new(0),
@@ -190,7 +190,7 @@ fn kafka_fetch(site: &Site, topic: &Topic, _: Days) -> Seen {
             let topics = vec![FetchTopic { topic, partitions, ..Default::default() }];
             let request = FetchRequest { isolation_level: 1, topics, ..Default::default() };
             let fetched = connection
-                .call(11, &request)
+                .try_kafka(11, &request)
                 .await
                 .unwrap()
                 .responses

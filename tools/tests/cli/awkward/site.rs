@@ -7,12 +7,12 @@ use std::time::Duration;
 
 use tempfile::TempDir;
 use thalweg_client::{AlterTopic, Client, Record, TimestampMs};
+use thalweg_harness::http::Http;
 use thalweg_harness::{Broker, Ran, run, thalweg, until_async, until_blocking};
 use tokio::runtime::Runtime;
 use uuid::Uuid;
 
 use super::model::{self, Entry, SCHEMAS, State, Topic};
-use crate::web::http::Http;
 
 /// The group that has committed offset 0 of each topic.
 pub const GROUP: &str = "audit";

@@ -7,7 +7,7 @@ use std::path::Path;
 use thalweg_harness::{run, thalweg};
 
 use super::files;
-use crate::access::Secured;
+use crate::cli::access::Secured;
 
 fn mode(path: &Path) -> u32 {
     path.metadata().unwrap().permissions().mode() & 0o777

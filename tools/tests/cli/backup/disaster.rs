@@ -10,7 +10,7 @@ use thalweg_harness::{golden, run, until_blocking};
 
 use super::store::Bucket;
 use super::tiered::{CREATE, QUICK, move_to_store, wait_for};
-use crate::access::Secured;
+use crate::cli::access::Secured;
 
 /// The records of `events`. The backups end after `three`, and only the store has `four`.
 const HISTORY: &str = "one\ntwo\nthree\nfour\n";

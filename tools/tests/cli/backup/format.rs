@@ -9,7 +9,7 @@ use thalweg_harness::ask::describe;
 use thalweg_harness::{Broker, run, thalweg};
 
 use super::{files, restore, values};
-use crate::groups::worker::{Worker, settings};
+use crate::cli::groups::worker::{Worker, settings};
 
 const GOLDEN: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/golden/backup");
 const WITH_QUEUES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/golden/backup-queues");
@@ -74,7 +74,8 @@ fn golden_backup_in_a_bucket_is_restored() {
         let verified = run(thalweg().args(["backup", "verify", backup]), b"").good().stdout;
         assert!(verified.contains("at 2 offsets in 1 tiered topic: events"), "{verified}");
     }
-    let (data, arguments) = (folder.path().join("data"), ["--without-tiering", "--data-dir"]);
+    let data = folder.path().join("data");
+    let arguments = ["--without-tiering", "--data-dir"];
     run(thalweg().args(["backup", "restore", &url]).args(arguments).arg(&data), b"").good();
     assert_eq!(values(&Broker::start(&data), "events"), "three\n");
 }

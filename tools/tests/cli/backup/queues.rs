@@ -4,7 +4,7 @@ use thalweg_client::Verdict;
 use thalweg_harness::ask::describe;
 
 use super::Site;
-use crate::groups::worker::{DEAD_LETTERS, ORDERED, Worker, settings};
+use crate::cli::groups::worker::{DEAD_LETTERS, ORDERED, Worker, settings};
 
 #[test]
 fn restored_queue_skips_no_record() {

@@ -8,7 +8,7 @@ use thalweg_harness::{Broker, runtime};
 use thalweg_protocol::batch::BatchReader;
 
 use super::{Site, describe, files, records, values};
-use crate::command_line::EARTHQUAKES;
+use crate::cli::command_line::EARTHQUAKES;
 
 fn setting(topic: &Value, key: &str) -> Value {
     let configs = topic["configs"].as_array().unwrap();

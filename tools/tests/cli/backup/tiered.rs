@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use thalweg_harness::{Broker, Ran, copy_folder, until_blocking};
 
 use super::{Site, describe, values};
-use crate::transactions::OpenProduce;
+use crate::cli::transactions::OpenProduce;
 
 pub const CREATE: &str = "topic create events --partitions 1 --config remote.storage.enable=true";
 

@@ -2,7 +2,7 @@
 
 use thalweg_harness::{run, thalweg};
 
-use crate::command_line::broker;
+use crate::cli::command_line::broker;
 
 #[test]
 fn queue_report_has_every_measurement() {

@@ -8,7 +8,7 @@ use serde_json::Value;
 use thalweg_harness::{Broker, golden, run, thalweg};
 
 use super::broker;
-use crate::access::Secured;
+use crate::cli::access::Secured;
 
 /// The type of each field, by a path such as `.partitions[].leader`.
 type Fields<'a> = BTreeMap<&'a str, &'a str>;

@@ -6,51 +6,31 @@ fn usage(args: &[&str], texts: &[&str]) {
     run(thalweg().args(args), b"").failed(2, texts);
 }
 
+/// The subcommands that a help text lists: under `Commands:`, or at the top under several headings.
+fn subcommands(help: &str, is_top: bool) -> Vec<&str> {
+    let list = if is_top {
+        help.split("\nOptions:\n").next()
+    } else {
+        help.split("\n\n").find(|section| section.starts_with("Commands:\n"))
+    };
+    let rows = list.unwrap_or_default().lines().filter_map(|line| line.strip_prefix("  "));
+    // A line that continues a description is indented further, so its first word is empty.
+    let names = rows.filter_map(|row| row.split(' ').next());
+    names.filter(|name| !["", "help"].contains(name)).collect()
+}
+
 #[test]
 fn help_and_version_are_no_errors() {
-    let commands: [&[&str]; 37] = [
-        &[],
-        &["serve"],
-        &["topic"],
-        &["topic", "create"],
-        &["topic", "alter"],
-        &["topic", "apply"],
-        &["topic", "compact"],
-        &["topic", "delete"],
-        &["topic", "delete-records"],
-        &["produce"],
-        &["consume"],
-        &["find"],
-        &["group"],
-        &["group", "list"],
-        &["group", "describe"],
-        &["group", "reset"],
-        &["group", "delete"],
-        &["group", "delete-offsets"],
-        &["transaction", "list"],
-        &["transaction", "describe"],
-        &["transaction", "abort"],
-        &["cluster", "status"],
-        &["remote", "status"],
-        &["remote", "verify"],
-        &["remote", "attach"],
-        &["user", "add"],
-        &["user", "can"],
-        &["acl", "add"],
-        &["acl", "list"],
-        &["quota", "set"],
-        &["security", "status"],
-        &["log", "dump"],
-        &["log", "verify"],
-        &["demo"],
-        &["context"],
-        &["context", "add"],
-        &["completions"],
-    ];
-    for command in commands {
-        let ran = run(thalweg().args(command).arg("--help"), b"").good();
-        assert!(ran.stdout.contains("Usage: thalweg"), "{ran:?}");
+    let mut pending = vec![String::new()];
+    let mut checked = 0;
+    while let Some(command) = pending.pop() {
+        let ran = run(thalweg().args(command.split_whitespace()).arg("--help"), b"").good();
+        assert!(ran.stdout.contains(&format!("Usage: thalweg{command}")), "{ran:?}");
+        let names = subcommands(&ran.stdout, command.is_empty());
+        pending.extend(names.iter().map(|name| format!("{command} {name}")));
+        checked += 1;
     }
+    assert!(checked > 100, "the help lists only {checked} commands");
     let version = run(thalweg().arg("--version"), b"").good().stdout;
     assert_eq!(version, concat!("thalweg ", env!("RELEASE"), "\n"));
 }

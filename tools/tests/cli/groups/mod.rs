@@ -12,7 +12,7 @@ use tempfile::TempDir;
 use thalweg_harness::Broker;
 use thalweg_harness::ask::describe;
 
-pub use crate::command_line::{EARTHQUAKES, broker};
+pub use super::command_line::{EARTHQUAKES, broker};
 
 pub const EVENTS: usize = 1_707;
 

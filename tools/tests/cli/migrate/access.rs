@@ -3,7 +3,7 @@
 use thalweg_harness::until_blocking;
 
 use super::Copier;
-use crate::access::{ADMIN_PASSWORD, Secured};
+use crate::cli::access::{ADMIN_PASSWORD, Secured};
 
 const FROM: &str = "--from-config source.properties --timeout 1m";
 

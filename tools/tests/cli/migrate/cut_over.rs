@@ -3,12 +3,12 @@
 use std::process::Stdio;
 
 use serde_json::{Value, json};
+use thalweg_harness::http::Http;
 use thalweg_harness::process::Process;
 use thalweg_harness::until_blocking;
 
 use super::{Pair, check_fields, committed, json, produce, records, reset, run, setting};
-use crate::web::http::Http;
-use crate::web::tasks::html;
+use crate::cli::web::tasks::html;
 
 /// A source with a deleted beginning, a compacted topic with a transaction, a group and a queue.
 fn filled() -> Pair {

@@ -22,7 +22,7 @@ use tempfile::TempDir;
 use thalweg_harness::process::Process;
 use thalweg_harness::{Broker, Ran, until_blocking};
 
-use crate::command_line::json_output::check_fields;
+use super::command_line::json_output::check_fields;
 
 const ONE_SHARD: &str = "groups.offsets_partitions=1";
 

@@ -3,7 +3,7 @@
 use thalweg_client::Verdict;
 
 use super::{Pair, run};
-use crate::groups::worker::{ORDERED, Worker};
+use crate::cli::groups::worker::{ORDERED, Worker};
 
 #[test]
 fn failover_repeats_no_job_behind_a_delayed_job() {

@@ -5,7 +5,7 @@ use thalweg_harness::member::Member;
 use thalweg_operations::clock::wall_clock;
 
 use super::{await_lag, broker, run, started};
-use crate::command_line::json_output::check_fields;
+use crate::cli::command_line::json_output::check_fields;
 
 #[test]
 fn queue_is_created_and_changed() {

@@ -5,11 +5,11 @@ use std::net::TcpStream;
 
 use rustix::process::Signal;
 use serde_json::{Value, json};
+use thalweg_harness::http::{Http, Reply};
 use thalweg_harness::{Broker, DEADLINE};
 
 use super::{await_lag, broker, letters, run, started};
-use crate::access::Secured;
-use crate::web::http::{Http, Reply};
+use crate::cli::access::Secured;
 
 fn post(http: &Http, route: &str) -> Reply {
     http.send("POST", &format!("/v1/queues/{route}"), b"")
@@ -130,11 +130,11 @@ fn worker_needs_to_read_the_group_and_the_topic() {
     secured.add("typo", "--read job --group mail");
     let as_user = |user: &str| {
         let password = std::fs::read_to_string(secured.path(&format!("{user}.password"))).unwrap();
-        Http::secured(&secured).basic(user, password.trim())
+        secured.https().basic(user, password.trim())
     };
     let worker = as_user("worker");
     let reader = as_user("reader");
-    post(&Http::secured(&secured), "mail/receive").failed(401, &[]);
+    post(&secured.https(), "mail/receive").failed(401, &[]);
     post(&reader, "mail/receive").failed(403, &["not_authorized"]);
     for route in ["mail/receive", "mail/receive?wait=1min"] {
         post(&as_user("typo"), route).failed(403, &["no right on any topic"]);

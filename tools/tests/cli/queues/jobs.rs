@@ -4,8 +4,8 @@ use serde_json::{Value, json};
 use thalweg_harness::{Broker, until_blocking};
 
 use super::{await_lag, broker, json_of, receive, run, started, take, work};
-use crate::access::Secured;
-use crate::command_line::json_output::check_fields;
+use crate::cli::access::Secured;
+use crate::cli::command_line::json_output::check_fields;
 
 /// A time of delivery in microseconds.
 const FAR: &str = "thalweg.deliver.at=1800000000000000";

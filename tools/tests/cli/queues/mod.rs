@@ -11,9 +11,8 @@ mod worker;
 
 use serde_json::{Value, json};
 use tempfile::TempDir;
+use thalweg_harness::http::Http;
 use thalweg_harness::{Broker, Ran, until_blocking};
-
-use crate::web::http::Http;
 
 fn broker() -> (TempDir, Broker) {
     let folder = tempfile::tempdir().unwrap();

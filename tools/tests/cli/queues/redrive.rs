@@ -11,7 +11,7 @@ use thalweg_operations::{FailureKind, MemoryBudget};
 use tokio::sync::Notify;
 
 use super::{acknowledge, await_lag, json_of, receive, run, started, take, work};
-use crate::command_line::json_output::check_fields;
+use crate::cli::command_line::json_output::check_fields;
 
 /// A queue in which the jobs with the values from 0 to below `count` are dead, and have their
 /// letters at the same offsets.

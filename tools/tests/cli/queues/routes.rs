@@ -2,11 +2,11 @@
 
 use serde_json::{Value, json};
 use thalweg_harness::Broker;
+use thalweg_harness::http::{Http, Reply};
 
 use super::jobs::stuck;
 use super::redrive::with_dead_jobs;
 use super::{receive, run, started, take, work};
-use crate::web::http::{Http, Reply};
 
 fn post(http: &Http, route: &str, body: &Value) -> Reply {
     http.json("POST", &format!("/v1/queues/mail/{route}"), body)

@@ -16,7 +16,7 @@ use thalweg_harness::schemas::{Registry, avro_bytes, framed};
 use thalweg_harness::{Broker, built, until_blocking};
 
 use super::{await_lag, broker, letters, run, started};
-use crate::access::Secured;
+use crate::cli::access::Secured;
 
 /// Prints its attempt, and then waits until SIGTERM or the end of its worker.
 const HANGING: &str = "trap 'echo terminated; exit 0' TERM; echo began $THALWEG_ATTEMPT; while kill -0 $PPID; do sleep 0.05; done";

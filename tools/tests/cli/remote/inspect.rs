@@ -3,10 +3,10 @@
 use std::fs;
 
 use serde_json::{Value, json};
+use thalweg_harness::http::Http;
 use thalweg_harness::until_blocking;
 
 use super::{CREATE, Site, await_status, check_fields, json, produce, run, store};
-use crate::web::http::Http;
 
 #[test]
 fn commands_http_and_console_show_the_tiers() {

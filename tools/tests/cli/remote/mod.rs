@@ -14,7 +14,7 @@ use serde_json::Value;
 use tempfile::TempDir;
 use thalweg_harness::{Broker, Ran, until_blocking};
 
-use crate::command_line::json_output::check_fields;
+use super::command_line::json_output::check_fields;
 
 const CREATE: &str = "topic create history --partitions 1 --config remote.storage.enable=true";
 

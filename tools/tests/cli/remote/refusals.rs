@@ -1,7 +1,7 @@
 //! The topics that cannot be tiered, whichever setting comes first.
 
 use super::{CREATE, Site, produce, run};
-use crate::backup::tiered::move_to_store;
+use crate::cli::backup::tiered::move_to_store;
 
 const REFUSAL: &[&str] = &["cannot be combined", "leave the topic untiered"];
 

@@ -11,10 +11,10 @@ use tempfile::TempDir;
 use thalweg_harness::{Broker, Ran, thalweg, until_blocking};
 
 use super::{await_status, await_warning, json, run};
-use crate::backup::store::Bucket;
-use crate::backup::tiered::{CREATE, QUICK, move_to_store, wait_for};
-use crate::transactions::OpenProduce;
-use crate::web::tasks::problems::damage;
+use crate::cli::backup::store::Bucket;
+use crate::cli::backup::tiered::{CREATE, QUICK, move_to_store, wait_for};
+use crate::cli::transactions::OpenProduce;
+use crate::cli::web::tasks::problems::damage;
 
 const TAKE_OVER: &str = "remote attach --take-over --yes";
 const NO_HOLD: &str = "tiering.take_over_hold_ms=0";

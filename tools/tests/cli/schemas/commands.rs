@@ -4,7 +4,7 @@ use serde_json::json;
 use thalweg_harness::schemas::{avro_long, framed};
 
 use super::{CUSTOMER_PROTO, ORDER_PROTO, Site, optional_note, order, required_total};
-use crate::command_line::json_output::check_lines;
+use crate::cli::command_line::json_output::check_lines;
 
 #[test]
 fn subject_evolves_within_its_level() {

@@ -3,9 +3,8 @@
 use serde_json::json;
 
 use super::{Site, optional_note, order, required_total};
-use crate::access::Secured;
-use crate::web::http::Http;
-use crate::web::tasks::html;
+use crate::cli::access::Secured;
+use crate::cli::web::tasks::html;
 
 #[test]
 fn form_checks_and_registers_a_version() {
@@ -119,7 +118,7 @@ fn writer_can_neither_set_a_level_nor_delete() {
     secured.run_as("ada", "schema add orders-value order.avsc").good();
     let before = secured.run("schema show orders-value").good().stdout;
     let password = std::fs::read_to_string(secured.path("ada.password")).unwrap();
-    let http = Http::secured(&secured).logged_in("ada", password.trim());
+    let http = secured.https().logged_in("ada", password.trim());
     for (path, field) in [
         ("/schema-settings", ("compatibility", "none")),
         ("/schemas/orders-value/settings", ("compatibility", "none")),

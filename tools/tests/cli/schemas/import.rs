@@ -5,7 +5,7 @@ use thalweg_harness::Ran;
 use thalweg_harness::schemas::Registry;
 
 use super::{Site, optional_note, order};
-use crate::command_line::json_output::check_fields;
+use crate::cli::command_line::json_output::check_fields;
 
 const CUSTOMER: &str = r#"{"type":"record","name":"Customer","fields":[]}"#;
 

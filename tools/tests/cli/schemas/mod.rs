@@ -13,9 +13,8 @@ use std::path::PathBuf;
 
 use serde_json::{Value, json};
 use tempfile::TempDir;
+use thalweg_harness::http::Http;
 use thalweg_harness::{Broker, Ran, run};
-
-use crate::web::http::Http;
 
 const CUSTOMER_PROTO: &str =
     "syntax = \"proto3\";\npackage shop;\nmessage Customer { string name = 1; }\n";

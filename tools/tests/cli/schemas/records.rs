@@ -7,9 +7,8 @@ use thalweg_harness::schemas::{avro_bytes, avro_long, framed};
 use uuid::Uuid;
 
 use super::{CUSTOMER_PROTO, ORDER_PROTO, Site, optional_note, order};
-use crate::access::Secured;
-use crate::screen::terminal::Terminal;
-use crate::web::http::Http;
+use crate::cli::access::Secured;
+use crate::cli::screen::terminal::Terminal;
 
 fn stored(site: &Site, topic: &str) -> String {
     site.run(&format!("consume {topic} --encoding base64 --format %k:%v:%h")).good().stdout
@@ -210,11 +209,7 @@ fn each_caller_decodes_with_its_own_rights() {
 
     let record = |user: &str| -> Value {
         let password = std::fs::read_to_string(secured.path(&format!("{user}.password"))).unwrap();
-        Http::secured(&secured)
-            .basic(user, password.trim())
-            .get("/v1/topics/letters/records")
-            .good()
-            .json()
+        secured.https().basic(user, password.trim()).get("/v1/topics/letters/records").good().json()
     };
     assert_eq!(record("ada")["value"], r#"{"id":7}"#);
     assert_eq!(record("bob")["value"].as_str().unwrap().as_bytes(), framed(1, &avro_long(7)));

@@ -4,7 +4,7 @@ use serde_json::json;
 use thalweg_harness::Broker;
 
 use super::terminal::Terminal;
-use crate::command_line::moves::{good, two_brokers, until_partitions};
+use crate::cli::command_line::moves::{good, two_brokers, until_partitions};
 
 fn start(broker: &Broker, line: &str) -> Terminal {
     let words: Vec<_> = line.split(' ').chain(["--timeout", "1m"]).collect();

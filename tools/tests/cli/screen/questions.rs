@@ -2,13 +2,13 @@
 //! data folder.
 
 use serde_json::json;
+use thalweg_harness::http::Http;
 use thalweg_harness::{Broker, run, thalweg};
 
 use super::terminal::Terminal;
-use crate::access::Secured;
-use crate::command_line::broker;
-use crate::command_line::moves::good;
-use crate::web::http::Http;
+use crate::cli::access::Secured;
+use crate::cli::command_line::broker;
+use crate::cli::command_line::moves::good;
 
 /// Starts a command, waits for its question and for the `texts`, and answers.
 fn answer(broker: &Broker, line: &str, texts: &[&str], keys: &str) -> i32 {

@@ -5,7 +5,7 @@ use serde_json::json;
 use thalweg_harness::{run, thalweg, until_blocking};
 
 use super::{OpenProduce, abort, commit, consumed, consumed_uncommitted, json, line, started};
-use crate::command_line::json_output::check_fields;
+use crate::cli::command_line::json_output::check_fields;
 
 #[test]
 fn records_appear_with_the_commit() {

@@ -10,7 +10,7 @@ use thalweg_protocol::Offset;
 use thalweg_storage::AbortedFile;
 
 use super::{OpenProduce, abort, commit, line, started};
-use crate::command_line::json_output::check_dump;
+use crate::cli::command_line::json_output::check_dump;
 
 type Change = fn(&mut AbortedFile);
 

@@ -14,7 +14,7 @@ use thalweg_harness::{Broker, Ran, until_blocking, wait};
 
 /// A broker with the topic `events`.
 fn started() -> (TempDir, Broker) {
-    let (folder, broker) = crate::command_line::broker();
+    let (folder, broker) = super::command_line::broker();
     line(&broker, "topic create events --partitions 1").good();
     (folder, broker)
 }

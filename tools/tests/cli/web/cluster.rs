@@ -2,12 +2,12 @@
 //! of its caller.
 
 use serde_json::{Value, json};
+use thalweg_harness::http::Http;
 
-use super::http::Http;
 use super::topics::printed;
-use crate::access::{ADMIN_PASSWORD, Secured};
-use crate::command_line::broker;
-use crate::transactions::OpenProduce;
+use crate::cli::access::{ADMIN_PASSWORD, Secured};
+use crate::cli::command_line::broker;
+use crate::cli::transactions::OpenProduce;
 
 #[test]
 fn cluster_moves_and_transactions_are_shown() {
@@ -41,7 +41,7 @@ fn caller_sees_and_changes_only_what_its_rights_allow() {
     secured.run("group reset hidden --topic secrets --to-earliest --execute").good();
     secured.add("ada", "--read orders");
     let password = std::fs::read_to_string(secured.path("ada.password")).unwrap();
-    let anyone = Http::secured(&secured);
+    let anyone = secured.https();
     let ada = anyone.basic("ada", password.trim());
     let admin = anyone.basic("admin", ADMIN_PASSWORD);
     let names = |path: &str, field: &str| -> Value {

@@ -1,11 +1,11 @@
 //! `thalweg console` lends its user's rights to those who have its token.
 
 use serde_json::{Value, json};
+use thalweg_harness::http::Http;
 use thalweg_harness::member::Member;
 
-use super::http::Http;
-use crate::access::Secured;
-use crate::command_line::json_output::check_fields;
+use crate::cli::access::Secured;
+use crate::cli::command_line::json_output::check_fields;
 
 pub(super) fn start(secured: &Secured, options: &str) -> (Member, Value) {
     let line = format!("console --listen 127.0.0.1:0 --output json {options}");

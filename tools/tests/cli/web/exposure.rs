@@ -4,10 +4,10 @@ use std::io::{Read, Write};
 use std::net::TcpStream;
 
 use serde_json::json;
+use thalweg_harness::http::Http;
 use thalweg_harness::{Broker, DEADLINE, until_blocking};
 
-use super::http::Http;
-use crate::access::{ADMIN_PASSWORD, Secured};
+use crate::cli::access::{ADMIN_PASSWORD, Secured};
 
 #[test]
 fn foreign_page_neither_reads_nor_changes() {
@@ -72,7 +72,7 @@ fn listed_origin_uses_the_api_but_not_the_cookie() {
     let password = std::fs::read_to_string(secured.path("reader.password")).unwrap();
     let from =
         |http: &Http, origin| http.header("Origin", origin).header("Sec-Fetch-Site", "cross-site");
-    let own = Http::secured(&secured);
+    let own = secured.https();
 
     let asking = from(&own, SHOP).header("Access-Control-Request-Method", "POST");
     let preflight = asking.send("OPTIONS", "/v1/topics", b"").good();

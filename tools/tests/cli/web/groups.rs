@@ -4,13 +4,13 @@
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use thalweg_harness::Broker;
+use thalweg_harness::http::{Http, Reply};
 use thalweg_harness::member::Member;
 use thalweg_harness::until_blocking;
 
-use super::http::{Http, Reply};
 use super::topics::printed;
-use crate::command_line::broker;
-use crate::groups::committed;
+use crate::cli::command_line::broker;
+use crate::cli::groups::committed;
 
 /// More partitions than a reset looks up at a time.
 const PARTITIONS: usize = 34;

@@ -1,12 +1,12 @@
 //! Callers get the rights of their own credentials, on every broker, and no others.
 
 use serde_json::json;
+use thalweg_harness::http::Http;
 use thalweg_harness::{Broker, ClosedPort, TokenSigner, until_blocking};
 use thalweg_tls::{Trust, client_config};
 
-use super::http::Http;
-use crate::access::{ADMIN_PASSWORD, Secured};
-use crate::command_line::security_files::Desk;
+use crate::cli::access::{ADMIN_PASSWORD, Secured};
+use crate::cli::command_line::security_files::Desk;
 
 const ORDERS: &str = "/v1/topics/orders/records";
 
@@ -20,7 +20,7 @@ fn caller_has_the_rights_of_the_login() {
     let secured = Secured::start();
     secured.run("topic create orders secrets").good();
     let password = add_user(&secured, "billing", "--write orders --read orders");
-    let https = Http::secured(&secured);
+    let https = secured.https();
     let admin = https.basic("admin", ADMIN_PASSWORD);
     let billing = https.basic("billing", &password);
 
@@ -53,7 +53,7 @@ fn caller_has_the_rights_of_the_login() {
 fn session_ends_with_logout_or_a_new_password() {
     let secured = Secured::start();
     let password = add_user(&secured, "ada", "--admin");
-    let https = Http::secured(&secured);
+    let https = secured.https();
     assert_eq!(https.get("/topics?q=a").header("location"), Some("/login?next=%2Ftopics%3Fq%3Da"));
     let refused = https.form("/login", &[("user", "ada"), ("password", "guessed")]);
     assert_eq!((refused.status, refused.header("set-cookie")), (401, None));
@@ -83,7 +83,7 @@ fn form_keeps_name_and_password_apart() {
     secured.run("topic create orders secrets").good();
     secured.run("user add team --read secrets --new-password-file long").good();
     secured.run("user add team:billing --read orders --new-password-file short").good();
-    let https = Http::secured(&secured);
+    let https = secured.https();
     // In the header of Basic, both logins would be the same text.
     let team = https.logged_in("team", "billing:a-long-password");
     let billing = https.logged_in("team:billing", "a-long-password");
@@ -95,8 +95,7 @@ fn form_keeps_name_and_password_apart() {
 fn logout_stops_only_the_streams_of_its_session() {
     let secured = Secured::start();
     secured.run("topic create orders").good();
-    let [leaving, staying] =
-        [(); 2].map(|()| Http::secured(&secured).logged_in("admin", ADMIN_PASSWORD));
+    let [leaving, staying] = [(); 2].map(|()| secured.https().logged_in("admin", ADMIN_PASSWORD));
     let paths = ["/topics/orders/tail", "/v1/topics/orders/records?follow=true"];
     let [stopped, running] =
         [&leaving, &staying].map(|https| paths.map(|path| https.open("GET", path, b"")));
@@ -151,7 +150,7 @@ fn token_logs_in_and_anonymous_callers_keep_their_rights() {
     secured.run("topic create orders").good();
     secured.run("acl add ada all --topic orders").good();
     secured.run("acl add ANONYMOUS read,describe --topic orders").good();
-    let https = Http::secured(&secured);
+    let https = secured.https();
     let bearer = |expiry: u32| {
         let claims =
             json!({"iss": "https://issuer.invalid", "aud": "thalweg", "sub": "ada", "exp": expiry});

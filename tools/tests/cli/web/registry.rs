@@ -2,12 +2,12 @@
 //! Confluent's form.
 
 use serde_json::{Value, json};
+use thalweg_harness::http::{Http, Reply};
 use thalweg_harness::{Broker, ClosedPort, TokenSigner};
 use thalweg_tls::client_config;
 
 use super::command::{self, with_token};
-use super::http::{Http, Reply};
-use crate::access::Secured;
+use crate::cli::access::Secured;
 
 const MEDIA_TYPE: &str = "application/vnd.schemaregistry.v1+json";
 const INT: &str = r#"{"schema":"\"int\""}"#;

@@ -5,8 +5,7 @@ use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
 use thalweg_harness::Broker;
-
-use super::http::Http;
+use thalweg_harness::http::Http;
 
 #[test]
 fn malformed_request_gets_its_cause() {
@@ -50,7 +49,7 @@ fn malformed_request_gets_its_cause() {
 
 #[test]
 fn errors_name_parameters_instead_of_options() {
-    let (_folder, broker) = crate::command_line::broker();
+    let (_folder, broker) = crate::cli::command_line::broker();
     broker.run(&["topic", "create", "orders"]).good();
     let http = Http::of(&broker);
     for (method, path, status, advice) in [

@@ -5,12 +5,12 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
 use tempfile::TempDir;
+use thalweg_harness::http::Http;
 use thalweg_harness::member::Member;
 use thalweg_harness::schemas::{Registry, avro_bytes, avro_long, framed};
 use thalweg_harness::{Broker, Ran};
 
-use super::http::Http;
-use crate::command_line::json_output::check_fields;
+use crate::cli::command_line::json_output::check_fields;
 
 const ORDER: &str = r#"{"type": "record", "name": "Order", "fields": [
     {"name": "id", "type": "long"}, {"name": "note", "type": "string"}]}"#;

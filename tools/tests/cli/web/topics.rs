@@ -2,9 +2,9 @@
 
 use serde_json::{Value, json};
 use thalweg_harness::Broker;
+use thalweg_harness::http::Http;
 
-use super::http::Http;
-use crate::command_line::broker;
+use crate::cli::command_line::broker;
 
 /// The output of a line of words.
 pub fn printed(broker: &Broker, words: &str) -> Value {

@@ -17,10 +17,10 @@ use super::users::Users;
 use super::visitors::{self, is_refusal};
 use super::workers::{JOBS, decode_all};
 use super::{COPIES, copiers, mirrors, readers, workers};
-use crate::brokers::{Cluster, command};
-use crate::restored::{Clusters, Floors, restore};
-use crate::source::{self, LEDGER};
-use crate::stored;
+use crate::cluster::brokers::{Cluster, command};
+use crate::cluster::restored::{Clusters, Floors, restore};
+use crate::cluster::source::{self, LEDGER};
+use crate::cluster::stored;
 
 /// The pause between two runs.
 const PAUSE: Duration = Duration::from_secs(5);

@@ -11,10 +11,10 @@ use super::features::Counts;
 use super::mirrors::Mirrors;
 use super::users::Users;
 use super::visitors::Visitors;
-use crate::brokers::{BROKERS, Cluster, lead};
-use crate::load::{COMPACTED, Load, create_topics};
-use crate::registry::{self, Rivals};
-use crate::stored;
+use crate::cluster::brokers::{BROKERS, Cluster, lead};
+use crate::cluster::load::{COMPACTED, Load, create_topics};
+use crate::cluster::registry::{self, Rivals};
+use crate::cluster::stored;
 
 /// Makes 50 records per second.
 const COMPACTED_PAUSE: Duration = Duration::from_millis(500);

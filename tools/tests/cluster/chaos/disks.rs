@@ -10,7 +10,7 @@ use rustix::io::Errno;
 use thalweg_harness::say;
 use thalweg_shutdown::Image;
 
-use crate::brokers::BROKERS;
+use crate::cluster::brokers::BROKERS;
 
 /// Enough for an hour. The file takes only as much space as is used.
 const BYTES: u64 = 1 << 30;

@@ -15,7 +15,7 @@ use super::guest::Guest;
 use super::readers::read_at;
 use super::writers::Writers;
 use super::{PARTITIONS, TOPICS};
-use crate::brokers::{BROKERS, Cluster, id, in_sync, place};
+use crate::cluster::brokers::{BROKERS, Cluster, id, in_sync, place};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Fault {

@@ -8,7 +8,7 @@ use thalweg_harness::process::ANY_PORT;
 use thalweg_harness::proxy::{Backend, Network};
 use thalweg_harness::{Broker, thalweg, until_async};
 
-use crate::brokers::{BROKERS, Cluster, all_topics, id};
+use crate::cluster::brokers::{BROKERS, Cluster, all_topics, id};
 
 const THROTTLE: &str = "replica_catch_up_bytes_per_second_max";
 

@@ -12,8 +12,8 @@ use tokio::task::JoinSet;
 use tokio::time::sleep;
 
 use super::store::SEGMENT_MS;
-use crate::brokers::{BROKERS, Cluster, lead};
-use crate::source::{COUNTED, Copier, LEDGER, Source, check_takeover, is_aborted};
+use crate::cluster::brokers::{BROKERS, Cluster, lead};
+use crate::cluster::source::{COUNTED, Copier, LEDGER, Source, check_takeover, is_aborted};
 
 pub const QUEUE: &str = "auditors";
 

@@ -67,10 +67,10 @@ use thalweg_harness::{number, say};
 use thalweg_test::history::{Journal, TopicPartition};
 use tokio::time::Instant;
 
-use crate::brokers::{BROKERS, Cluster, lead};
-use crate::keys::Keys;
-use crate::source::COUNTED;
-use crate::tiering::bucket::Bucket;
+use super::brokers::{BROKERS, Cluster, lead};
+use super::keys::Keys;
+use super::source::COUNTED;
+use super::tiering::bucket::Bucket;
 use combined::Combined;
 use copiers::Copiers;
 use disks::Disks;

@@ -13,7 +13,7 @@ use thalweg_schemas::{DecodeError, Decoder, Encoder, Registry, SchemaId};
 use thalweg_test::history::RecordId;
 use tokio::time::{Instant, sleep};
 
-use crate::registry::call;
+use crate::cluster::registry::call;
 
 /// The subject has the rights of the topic of the jobs.
 const VERSIONS: &str = "/subjects/jobs-value/versions";

@@ -18,8 +18,8 @@ use tokio::time::{sleep, timeout};
 
 use super::readers::add;
 use super::{COPIES, PARTITIONS};
-use crate::tiering::bucket::Bucket;
-use crate::tiering::topic::{ENABLE, verify};
+use crate::cluster::tiering::bucket::Bucket;
+use crate::cluster::tiering::topic::{ENABLE, verify};
 
 /// The cache is small, so that long runs evict blocks.
 pub const SETTINGS: [&str; 5] = [
@@ -189,8 +189,8 @@ async fn fail(bucket: Arc<Bucket>, counts: Arc<Mutex<Counts>>, mut random: Rng) 
             if hit > 0 {
                 let mut counts = counts.lock().unwrap();
                 let (times, requests) = counts.faults.entry(fault).or_default();
-                *times = *times + 1;
-                *requests = *requests + hit;
+                *times += 1;
+                *requests += hit;
             }
         }
     }

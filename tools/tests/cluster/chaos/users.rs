@@ -7,11 +7,11 @@ use thalweg_harness::until_async;
 use super::visitors::FORBIDDEN;
 use super::workers::{JOBS, LETTERS};
 use super::{ALL_TOPICS, copiers, mirrors, readers, workers};
-use crate::brokers::{BROKERS, Cluster};
-use crate::keys::Keys;
-use crate::load::COMPACTED;
-use crate::registry;
-use crate::source::{COUNTED, LEDGER};
+use crate::cluster::brokers::{BROKERS, Cluster};
+use crate::cluster::keys::Keys;
+use crate::cluster::load::COMPACTED;
+use crate::cluster::registry;
+use crate::cluster::source::{COUNTED, LEDGER};
 
 const APPLICATION: &str = "application";
 const VISITOR: &str = "visitor";

@@ -18,7 +18,7 @@ use tokio::time::{MissedTickBehavior, interval, timeout};
 use super::partitions;
 use super::progress::Progress;
 use super::visitors::is_refusal;
-use crate::load::CODECS;
+use crate::cluster::load::CODECS;
 
 const PRODUCERS: u32 = 4;
 

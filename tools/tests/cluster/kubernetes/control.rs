@@ -12,7 +12,7 @@ use thalweg_harness::{Ran, run, until_async, wait};
 
 use super::chart::{NAMESPACE, RELEASE, Release, selects, text};
 use super::pod::{Pod, Secrets};
-use crate::namespaces::Network;
+use crate::cluster::namespaces::Network;
 
 /// The annotation of a Service with the name that it gets outside of the cluster.
 const EXTERNAL_NAME: &str = "external-dns.kubernetes.io/hostname";

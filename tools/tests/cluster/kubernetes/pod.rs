@@ -12,7 +12,7 @@ use thalweg_harness::process::Process;
 use thalweg_harness::{PATIENCE, built, http};
 
 use super::chart::{items, text};
-use crate::namespaces::{Link, bind};
+use crate::cluster::namespaces::{Link, bind};
 
 /// The entry point and the variables of deploy/image/Dockerfile.
 pub const ENTRY_POINT: &str = "/usr/bin/thalweg";

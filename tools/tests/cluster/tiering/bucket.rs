@@ -6,7 +6,7 @@ use tempfile::TempDir;
 use thalweg_harness::Broker;
 use thalweg_harness::s3::{BUCKET, CREDENTIALS, S3Mock};
 
-use crate::brokers::Cluster;
+use crate::cluster::brokers::Cluster;
 
 /// With these settings, records leave the disks and needless objects leave the store within a
 /// second.

@@ -8,7 +8,7 @@ use thalweg_harness::{Broker, golden, run, until, until_async};
 
 use super::bucket::{Bucket, QUICK};
 use super::topic::{ENABLE, NAME, Topic, lines, verify};
-use crate::brokers::{BROKERS, in_sync, lead, place, voters};
+use crate::cluster::brokers::{BROKERS, in_sync, lead, place, voters};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "slow: runs real processes"]

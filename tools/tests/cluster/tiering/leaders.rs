@@ -6,7 +6,7 @@ use thalweg_harness::{Metrics, until};
 
 use super::bucket::Bucket;
 use super::topic::{NAME, Topic, verify};
-use crate::brokers::{BROKERS, id, in_sync, place, topic_until, voters};
+use crate::cluster::brokers::{BROKERS, id, in_sync, place, topic_until, voters};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "slow: runs real processes"]

@@ -5,7 +5,7 @@ use thalweg_harness::{run, thalweg, until_async};
 
 use super::bucket::Bucket;
 use super::topic::{NAME, Topic, verify};
-use crate::brokers::{id, in_sync, voters};
+use crate::cluster::brokers::{id, in_sync, voters};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "slow: runs real processes"]

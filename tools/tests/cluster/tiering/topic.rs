@@ -116,7 +116,7 @@ pub async fn verify(admin: &Admin, topic: &str, partition: i32) -> u32 {
         let verified = until_async("the leader verifies its objects", step).await;
         assert!(verified.damaged.is_empty(), "{verified:?}");
         next = verified.next;
-        objects = objects + verified.objects;
+        objects += verified.objects;
     }
     objects
 }

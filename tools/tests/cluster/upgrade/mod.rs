@@ -20,7 +20,7 @@ use std::sync::LazyLock;
 use thalweg_broker::cluster::{OPERATIONS_SINCE, QUORUM_SINCE};
 use thalweg_harness::{Broker, Ran, program, until};
 
-use crate::brokers::{BROKERS, Cluster, in_sync, voters};
+use super::brokers::{BROKERS, Cluster, in_sync, voters};
 
 /// The metadata version of this build.
 const NEW_VERSION: u16 = thalweg_broker::cluster::METADATA_VERSION;

@@ -11,7 +11,7 @@ use thalweg_client::{
 use thalweg_harness::{DEADLINE, program, run, thalweg, until_async};
 
 use super::{old_program, old_version, raise_version, restart};
-use crate::brokers::{BROKERS, Cluster, in_sync, voters};
+use crate::cluster::brokers::{BROKERS, Cluster, in_sync, voters};
 
 const TOPIC: &str = "jobs";
 const TOPICS: [&str; 2] = [TOPIC, "__consumer_offsets"];

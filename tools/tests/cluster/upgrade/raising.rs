@@ -4,7 +4,7 @@
 use thalweg_harness::{Broker, until};
 
 use super::{NEW_VERSION, STATUS, UPGRADE, version};
-use crate::brokers::{BROKERS, Cluster, voters};
+use crate::cluster::brokers::{BROKERS, Cluster, voters};
 
 const OLD_VERSION: u16 = 4;
 const OLD_CLUSTER: &str = "initial_metadata_version=4";

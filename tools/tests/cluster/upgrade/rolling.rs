@@ -15,12 +15,12 @@ use thalweg_test::history::Journal;
 use super::{
     NEW_VERSION, STATUS, TOO_OLD, UPGRADE, old_has_operations, old_program, old_version, version,
 };
-use crate::brokers::{BROKERS, Cluster, in_sync, lead, place, voters};
-use crate::chaos::copiers::Copiers;
-use crate::chaos::readers::{Readers, read_everything};
-use crate::chaos::verdict::Verdict;
-use crate::chaos::writers::Writers;
-use crate::chaos::{ALL_TOPICS, TOPICS, create_topics};
+use crate::cluster::brokers::{BROKERS, Cluster, in_sync, lead, place, voters};
+use crate::cluster::chaos::copiers::Copiers;
+use crate::cluster::chaos::readers::{Readers, read_everything};
+use crate::cluster::chaos::verdict::Verdict;
+use crate::cluster::chaos::writers::Writers;
+use crate::cluster::chaos::{ALL_TOPICS, TOPICS, create_topics};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Release {

@@ -9,11 +9,11 @@ use thalweg_client::{Admin, Client};
 use thalweg_harness::{Ran, run, thalweg, until};
 
 use super::{UPGRADE, old_program};
-use crate::brokers::{BROKERS, Cluster, in_sync, lead, voters};
-use crate::keys::Keys;
-use crate::load::{COMPACTED, Load, TOPICS, create_topics};
-use crate::readers::{GROUP, Readers};
-use crate::stored::check;
+use crate::cluster::brokers::{BROKERS, Cluster, in_sync, lead, voters};
+use crate::cluster::keys::Keys;
+use crate::cluster::load::{COMPACTED, Load, TOPICS, create_topics};
+use crate::cluster::readers::{GROUP, Readers};
+use crate::cluster::stored::check;
 
 /// The topics of the clients before and after their move to TLS and a login.
 const OPEN_TOPICS: [&str; 1] = [COMPACTED];

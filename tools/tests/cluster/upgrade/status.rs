@@ -3,7 +3,7 @@
 use thalweg_harness::until;
 
 use super::{old_has_operations, old_program};
-use crate::brokers::{Cluster, folder_of, in_sync, voters};
+use crate::cluster::brokers::{Cluster, folder_of, in_sync, voters};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "needs the earlier release"]

@@ -9,9 +9,9 @@ use thalweg_client::{Admin, AlterTopic, AttachRemote, Client, NewTopic, Offset, 
 use thalweg_harness::{Broker, process, program, run, thalweg};
 
 use super::{old_program, old_version, raise_version, restart};
-use crate::brokers::{BROKERS, Cluster, lead, voters};
-use crate::tiering::bucket::{Bucket, QUICK};
-use crate::tiering::topic::{ENABLE, NAME, Topic, lines};
+use crate::cluster::brokers::{BROKERS, Cluster, lead, voters};
+use crate::cluster::tiering::bucket::{Bucket, QUICK};
+use crate::cluster::tiering::topic::{ENABLE, NAME, Topic, lines};
 
 const TIERED: [(&str, &str); 2] = [(ENABLE, "true"), ("local.retention.bytes", "1")];
 

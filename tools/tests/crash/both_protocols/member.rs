@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use thalweg_harness::DEADLINE;
-use thalweg_harness::kafka::Connection;
+use thalweg_harness::raw::Connection;
 use thalweg_protocol::batch::BatchReader;
 use thalweg_protocol::kafka::ErrorCode;
 use thalweg_protocol::kafka::fetch::{FetchPartition, FetchRequest, FetchTopic};
@@ -25,7 +25,7 @@ use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
 use super::pause;
-use crate::broker_kill::load::TOPIC;
+use crate::crash::broker_kill::load::TOPIC;
 
 pub const GROUP: &str = "kafka";
 const PARTITIONS: [u8; 3] = [0, 1, 2];
@@ -104,7 +104,7 @@ impl Reading {
 
     /// Joins, and reads until the member is stopped.
     async fn take_part(&mut self) -> io::Result<()> {
-        let mut connection = Connection::open(&self.address).await?;
+        let mut connection = Connection::try_connect(&self.address).await?;
         loop {
             let joined = self.join(&mut connection).await?;
             let owned = self.sync(&mut connection, &joined).await?;
@@ -122,7 +122,7 @@ impl Reading {
                     member_id: self.member_id.clone(),
                     group_instance_id: None,
                 };
-                let beat = connection.call(3, &heartbeat).await?.error_code;
+                let beat = connection.try_kafka(3, &heartbeat).await?.error_code;
                 if beat == ErrorCode::REBALANCE_IN_PROGRESS {
                     break;
                 }
@@ -143,7 +143,7 @@ impl Reading {
             protocols: vec![protocol],
             ..Default::default()
         };
-        let joined = connection.call(5, &request).await?;
+        let joined = connection.try_kafka(5, &request).await?;
         if joined.error_code == ErrorCode::UNKNOWN_MEMBER_ID && !self.was_admitted {
             // The broker was killed before the member joined with its new id, which only memory
             // had.
@@ -175,7 +175,7 @@ impl Reading {
             assignments: members.enumerate().map(assignment).collect(),
             ..Default::default()
         };
-        let synced = connection.call(3, &request).await?;
+        let synced = connection.try_kafka(3, &request).await?;
         check(synced.error_code)?;
         Ok(synced.assignment)
     }
@@ -193,7 +193,7 @@ impl Reading {
         let topics = Some(vec![topic]);
         let request = OffsetFetchRequest { group_id, topics, ..Default::default() };
         let start = self.journal.now();
-        let response = connection.call(5, &request).await?;
+        let response = connection.try_kafka(5, &request).await?;
         check(response.error_code)?;
         let mut positions = BTreeMap::new();
         for found in response.topics.iter().flat_map(|topic| &topic.partitions) {
@@ -226,7 +226,7 @@ impl Reading {
         let min_bytes = 1;
         let topics = vec![topic];
         let request = FetchRequest { max_wait_ms, min_bytes, topics, ..Default::default() };
-        let response = connection.call(11, &request).await?;
+        let response = connection.try_kafka(11, &request).await?;
         for fetched in response.responses.iter().flat_map(|topic| &topic.partitions) {
             check(fetched.error_code)?;
             let partition = fetched.partition_index.get();
@@ -266,7 +266,7 @@ impl Reading {
             ..Default::default()
         };
         let start = self.journal.now();
-        let response = connection.call(7, &request).await?;
+        let response = connection.try_kafka(7, &request).await?;
         for committed in response.topics.iter().flat_map(|topic| &topic.partitions) {
             check(committed.error_code)?;
             let partition = committed.partition_index.get();
@@ -284,6 +284,6 @@ impl Reading {
             members: vec![member],
             ..Default::default()
         };
-        check(connection.call(3, &request).await?.error_code)
+        check(connection.try_kafka(3, &request).await?.error_code)
     }
 }

@@ -14,7 +14,7 @@ use thalweg_harness::{Broker, Turn, number, until};
 use thalweg_test::history::{Journal, assert_none, check_strictly, coverage};
 use tokio::task::JoinHandle;
 
-use crate::broker_kill::load::{LASTING, Load, TOPIC, client};
+use super::broker_kill::load::{LASTING, Load, TOPIC, client};
 use member::KafkaMember;
 use producer::KafkaProducer;
 

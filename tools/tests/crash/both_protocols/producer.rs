@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use bytes::Bytes;
 use thalweg_client::Delivered;
 use thalweg_harness::DEADLINE;
-use thalweg_harness::kafka::Connection;
+use thalweg_harness::raw::Connection;
 use thalweg_protocol::batch::{BatchBuilder, Compression, NO_HEADERS};
 use thalweg_protocol::kafka::ErrorCode;
 use thalweg_protocol::kafka::init_producer_id::{InitProducerIdRequest, InitProducerIdResponse};
@@ -20,7 +20,7 @@ use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
 use super::pause;
-use crate::broker_kill::load::{LASTING, PADDING_BYTES, TOPIC};
+use crate::crash::broker_kill::load::{LASTING, PADDING_BYTES, TOPIC};
 
 /// The number of this producer in the history.
 const PRODUCER: u32 = LASTING + 1;
@@ -88,14 +88,14 @@ impl Publishing {
     }
 
     async fn identify(&self) -> io::Result<InitProducerIdResponse> {
-        let mut connection = Connection::open(&self.address).await?;
-        connection.call(4, &InitProducerIdRequest::default()).await
+        let mut connection = Connection::try_connect(&self.address).await?;
+        connection.try_kafka(4, &InitProducerIdRequest::default()).await
     }
 
     /// Publishes on one connection until the producer is stopped. Fails if records have to be sent
     /// again.
     async fn publish(&mut self, given: &InitProducerIdResponse) -> io::Result<()> {
-        let mut connection = Connection::open(&self.address).await?;
+        let mut connection = Connection::try_connect(&self.address).await?;
         let mut in_flight = 0;
         loop {
             if self.unacknowledged.len() < IN_FLIGHT_MAX && !self.stop.load(Ordering::Acquire) {
@@ -105,12 +105,12 @@ impl Publishing {
                 self.next += 1;
             }
             if let Some(sending) = self.unacknowledged.get(in_flight) {
-                connection.send(9, &request(given, sending.record())).await?;
+                connection.send_kafka(9, &request(given, sending.record())).await?;
                 in_flight += 1;
                 continue;
             }
             let Some(id) = self.unacknowledged.front().map(Sending::record) else { return Ok(()) };
-            let response = connection.receive::<ProduceRequest>(9).await?;
+            let response = connection.receive_kafka::<ProduceRequest>(9).await?;
             let produced = &response.responses[0].partition_responses[0];
             if RETRIABLE.contains(&produced.error_code) {
                 return Err(io::Error::other("to be sent again"));

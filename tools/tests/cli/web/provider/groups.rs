@@ -3,7 +3,6 @@
 use serde_json::json;
 
 use super::stand_in::StandIn;
-use crate::web::http::Http;
 
 #[test]
 fn groups_grant_and_denials_win() {
@@ -12,7 +11,7 @@ fn groups_grant_and_denials_win() {
     let token = provider.token(&json!({"groups": ["analysts", "interns"]}));
     secured.write("token", &token);
     secured.run("produce orders").good();
-    let https = Http::secured(&secured).header("Authorization", &format!("Bearer {token}"));
+    let https = secured.https().header("Authorization", &format!("Bearer {token}"));
     for (change, may_read) in [
         ("user list", true),
         ("acl add Group:interns read --topic orders --deny", false),
@@ -56,8 +55,5 @@ fn only_members_get_the_rights_of_a_group() {
     // The brokers would see their own address instead of the caller's.
     secured.run("acl add Group:analysts read --topic salaries --host 127.0.0.1").good();
     let bearer = format!("Bearer {}", provider.token(&json!({})));
-    Http::secured(&secured)
-        .header("Authorization", &bearer)
-        .get("/v1/topics")
-        .failed(403, &["host"]);
+    secured.https().header("Authorization", &bearer).get("/v1/topics").failed(403, &["host"]);
 }

@@ -3,9 +3,9 @@
 use base64::Engine;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use serde_json::{Value, json};
+use thalweg_harness::http::{Http, Reply};
 
 use super::stand_in::StandIn;
-use crate::web::http::{Http, Reply};
 
 const ORDERS: &str = "/v1/topics/orders/records";
 
@@ -24,7 +24,7 @@ fn log_in(https: &Http, provider: &StandIn, next: &str, claims: Value) -> Reply 
 fn login_leads_back_to_the_page_on_this_site() {
     let provider = StandIn::start();
     let secured = provider.broker();
-    let https = Http::secured(&secured);
+    let https = secured.https();
     assert!(https.get("/login?next=/topics").text().contains("/login/provider?next=%2Ftopics"));
     let reply = log_in(&https, &provider, "/topics", json!({}));
     assert_eq!(reply.header("location"), Some("/topics"), "{}", reply.text());
@@ -49,7 +49,7 @@ fn login_leads_back_to_the_page_on_this_site() {
 fn callback_works_once_and_only_in_its_browser() {
     let provider = StandIn::start();
     let secured = provider.broker();
-    let https = Http::secured(&secured);
+    let https = secured.https();
     let [(first, callback), (second, other)] =
         [(); 2].map(|()| begin(&https, &provider, "/", json!({})));
     https.get(&callback).failed(400, &["no login under way"]);
@@ -69,7 +69,7 @@ fn callback_works_once_and_only_in_its_browser() {
 fn each_failure_has_a_page_with_its_cause() {
     let mut provider = StandIn::start();
     let secured = provider.broker();
-    let https = Http::secured(&secured);
+    let https = secured.https();
     for (claims, status, cause) in [
         (json!({"nonce": "other"}), 401, "nonce"),
         (json!({"aud": "other"}), 502, "oidc.console_client_id"),
@@ -94,7 +94,7 @@ fn each_failure_has_a_page_with_its_cause() {
 fn session_follows_the_provider() {
     let mut provider = StandIn::start();
     let secured = provider.broker();
-    let https = Http::secured(&secured);
+    let https = secured.https();
     // Each request renews a token that has no lifetime between `iat` and `exp`.
     let session = |provider: &StandIn| {
         https.with_cookie_of(&log_in(&https, provider, "/", json!({"iat": u32::MAX})))

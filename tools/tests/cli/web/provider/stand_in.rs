@@ -10,20 +10,18 @@ use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 use tempfile::TempDir;
 use thalweg_harness::TokenSigner;
+use thalweg_harness::http::{Listener, Request, Response, Server};
 use thalweg_tls::issuing::{Authority, always};
-use thalweg_tls::{ClientCertificates, Stream, server_config};
-use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
-use tokio::net::TcpListener;
-use tokio::runtime::{Builder, Runtime};
+use thalweg_tls::{ClientCertificates, server_config};
 
-use crate::access::Secured;
+use crate::cli::access::Secured;
 
 type Fields = HashMap<String, String>;
 
 pub struct StandIn {
     state: Arc<State>,
     folder: TempDir,
-    runtime: Option<Runtime>,
+    server: Option<Server>,
 }
 
 struct State {
@@ -46,24 +44,17 @@ impl StandIn {
         let identity =
             authority.issue_broker(&["127.0.0.1"], always()).unwrap().identity().unwrap();
         let tls = server_config(&identity, ClientCertificates::Ignored).unwrap();
-        let runtime = Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
-        let listener = runtime.block_on(TcpListener::bind("127.0.0.1:0")).unwrap();
-        let issuer = format!("https://{}", listener.local_addr().unwrap());
+        let listener = Listener::bind().unwrap();
+        let issuer = format!("https://{}", listener.address);
         let state =
             Arc::new(State { issuer, signer: TokenSigner::new("a"), grants: Mutex::default() });
         let served = Arc::clone(&state);
-        runtime.spawn(async move {
-            while let Ok((socket, _)) = listener.accept().await {
-                if let Ok(stream) = Stream::accept(socket, Arc::clone(&tls)).await {
-                    drop(served.serve(BufReader::new(stream)).await);
-                }
-            }
-        });
-        Self { state, folder, runtime: Some(runtime) }
+        let server = listener.serve(Some(tls), move |request| served.respond(request));
+        Self { state, folder, server: Some(server) }
     }
 
     pub fn stop(&mut self) {
-        self.runtime.take().unwrap();
+        self.server.take().unwrap();
     }
 
     /// A broker that trusts this provider, with the topics `orders` and `salaries`. `analysts` may
@@ -116,17 +107,15 @@ impl StandIn {
 }
 
 impl State {
-    async fn serve(&self, mut stream: BufReader<Stream>) -> std::io::Result<()> {
-        let mut head = String::new();
-        while stream.read_line(&mut head).await? > "\r\n".len() {}
-        let header = |name: &str| head.lines().find_map(|line| line.strip_prefix(name));
-        let mut form = vec![0; header("content-length: ").map_or(0, |it| it.parse().unwrap())];
-        stream.read_exact(&mut form).await?;
+    fn respond(&self, request: &Request) -> Response {
         let issuer = &self.issuer;
-        let body = match head.split(' ').nth(1).unwrap_or_default() {
+        let body = match request.target.as_str() {
             "/keys" => json!({"keys": [self.signer.public_key()]}),
-            "/token" => self
-                .tokens(header("authorization: Basic "), &fields(str::from_utf8(&form).unwrap())),
+            "/token" => {
+                let login = request.header("authorization").unwrap_or_default();
+                let form = fields(str::from_utf8(&request.body).unwrap());
+                self.tokens(login.strip_prefix("Basic "), &form)
+            }
             _ => json!({
                 "issuer": issuer,
                 "jwks_uri": format!("{issuer}/keys"),
@@ -135,11 +124,7 @@ impl State {
             }),
         };
         let status = if body["error"].is_null() { 200 } else { 400 };
-        let body = body.to_string();
-        let response =
-            format!("HTTP/1.1 {status} X\r\ncontent-length: {}\r\n\r\n{body}", body.len());
-        stream.write_all(response.as_bytes()).await?;
-        stream.flush().await
+        Response::text(status, body.to_string())
     }
 
     fn tokens(&self, client: Option<&str>, form: &Fields) -> Value {

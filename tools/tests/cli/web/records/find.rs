@@ -1,10 +1,10 @@
 //! Searches.
 
 use serde_json::Value;
+use thalweg_harness::http::Reply;
 
 use super::{AWKWARD, Api, LINES, sorted};
-use crate::command_line::EARTHQUAKES;
-use crate::web::http::Reply;
+use crate::cli::command_line::EARTHQUAKES;
 
 fn find(api: &Api, query: &str) -> Reply {
     api.http.send("POST", &format!("/v1/topics/events/find?{query}"), b"")

@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 
 use rustix::process::Signal;
 use serde_json::Value;
+use thalweg_harness::http::{Event, Http, Streaming};
 use thalweg_harness::{Broker, until_blocking};
 
 use super::{AWKWARD, Api, JSON, LINES, value};
-use crate::web::http::{Event, Http, Streaming};
 
 /// Opens a stream of events, and returns it with its first id.
 fn events(http: &Http, query: &str) -> (Streaming, String) {

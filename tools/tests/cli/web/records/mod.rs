@@ -8,9 +8,8 @@ mod read;
 
 use serde_json::Value;
 use tempfile::TempDir;
+use thalweg_harness::http::{Http, Reply};
 use thalweg_harness::{Broker, Ran};
-
-use super::http::{Http, Reply};
 
 const JSON: &str = "application/json";
 const LINES: &str = "application/x-ndjson";
@@ -29,7 +28,7 @@ struct Api {
 
 impl Api {
     fn start(partitions: u32) -> Self {
-        let (folder, broker) = crate::command_line::broker();
+        let (folder, broker) = crate::cli::command_line::broker();
         let api = Self { http: Http::of(&broker), broker, folder };
         api.run(&format!("topic create events --partitions {partitions}"));
         api

@@ -5,9 +5,8 @@ use std::collections::BTreeSet;
 use serde_json::{Value, json};
 
 use super::{AWKWARD, Api, BYTES, JSON, LINES, sorted, value};
-use crate::access::Secured;
-use crate::command_line::EARTHQUAKES;
-use crate::web::http::Http;
+use crate::cli::access::Secured;
+use crate::cli::command_line::EARTHQUAKES;
 
 fn utf16(text: &str) -> Vec<u8> {
     text.encode_utf16().flat_map(u16::to_le_bytes).collect()
@@ -355,10 +354,10 @@ fn records_need_the_rights_of_other_clients() {
         [("writer", "--write events"), ("reader", "--read events")].map(|(user, roles)| {
             secured.add(user, roles);
             let password = std::fs::read_to_string(secured.path(&format!("{user}.password")));
-            Http::secured(&secured).basic(user, password.unwrap().trim())
+            secured.https().basic(user, password.unwrap().trim())
         });
     let path = "/v1/topics/events/records";
-    Http::secured(&secured).post(path, JSON, "0").failed(401, &[]);
+    secured.https().post(path, JSON, "0").failed(401, &[]);
     reader.post(path, JSON, "1").failed(403, &["not_authorized"]);
     writer.post(&format!("{path}?key=k"), JSON, "2").good();
     assert_eq!(value(&reader.get(path).good().json()), "2");

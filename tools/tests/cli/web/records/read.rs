@@ -8,8 +8,8 @@ use thalweg_harness::until_blocking;
 use thalweg_operations::clock::Started;
 
 use super::{Api, BYTES, JSON, LINES, sorted};
-use crate::command_line::EARTHQUAKES;
-use crate::transactions::OpenProduce;
+use crate::cli::command_line::EARTHQUAKES;
+use crate::cli::transactions::OpenProduce;
 
 #[test]
 fn ranges_are_those_of_thalweg_consume() {

@@ -4,12 +4,12 @@ use serde_json::json;
 
 use super::html::{element, input, text};
 use super::{Http, run_shown, started};
-use crate::access::{ADMIN_PASSWORD, Secured};
+use crate::cli::access::{ADMIN_PASSWORD, Secured};
 
 fn as_admin() -> (Secured, Http) {
     let secured = Secured::start();
     secured.run("topic create events --partitions 1").good();
-    let admin = Http::secured(&secured).logged_in("admin", ADMIN_PASSWORD);
+    let admin = secured.https().logged_in("admin", ADMIN_PASSWORD);
     (secured, admin)
 }
 
@@ -94,7 +94,7 @@ fn shown_commands_log_in_as_the_viewer() {
 
     secured.add("ada", "--read events");
     let password = std::fs::read_to_string(secured.path("ada.password")).unwrap();
-    let ada = Http::secured(&secured).logged_in("ada", password.trim());
+    let ada = secured.https().logged_in("ada", password.trim());
     let record = ada.get("/topics/events/0/0").good().text();
     run_shown(&secured.broker, &record).failed(2, &["user \"ada\" needs a password"]);
 }

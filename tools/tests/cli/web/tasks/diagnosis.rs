@@ -3,8 +3,8 @@
 
 use serde_json::{Value, json};
 use tempfile::TempDir;
-use thalweg_harness::kafka::Connection;
 use thalweg_harness::member::Member;
+use thalweg_harness::raw::Connection;
 use thalweg_harness::{Broker, runtime, until_blocking};
 use thalweg_protocol::Offset;
 use thalweg_protocol::kafka::ErrorCode;
@@ -12,7 +12,7 @@ use thalweg_protocol::kafka::offset_commit::{CommitPartition, CommitTopic, Offse
 
 use super::html::{attributes, element, text};
 use super::{Http, line, publish_numbers};
-use crate::transactions::OpenProduce;
+use crate::cli::transactions::OpenProduce;
 
 /// A broker with the topic `events` of one partition, whose metrics follow the groups quickly.
 fn started() -> (TempDir, Broker, Http) {
@@ -37,8 +37,8 @@ fn commit_beyond_end(broker: &Broker, group: &str, offset: i64) {
     let topics = vec![CommitTopic { name, partitions, ..Default::default() }];
     let request = OffsetCommitRequest { group_id: group.to_owned(), topics, ..Default::default() };
     runtime().block_on(async {
-        let mut connection = Connection::open(&broker.address).await.unwrap();
-        let response = connection.call(8, &request).await.unwrap();
+        let mut connection = Connection::connect(&broker.address).await;
+        let response = connection.try_kafka(8, &request).await.unwrap();
         assert_eq!(response.topics[0].partitions[0].error_code, ErrorCode::NONE);
     });
 }

@@ -6,7 +6,7 @@ use thalweg_harness::until_blocking;
 use super::html::{attributes, element, text};
 use super::queues::{await_status, started};
 use super::{Http, line, run_shown};
-use crate::groups::worker::{DEAD_LETTERS, ORDERED};
+use crate::cli::groups::worker::{DEAD_LETTERS, ORDERED};
 
 const COPIES: (&str, &str) = ("errors.deadletterqueue.copy.record.enable", "true");
 

@@ -7,7 +7,7 @@ use thalweg_harness::Broker;
 
 use super::html::{attributes, element, text};
 use super::{Http, line, run_shown, started};
-use crate::command_line::json_output::check_lines;
+use crate::cli::command_line::json_output::check_lines;
 
 const START_MS: i64 = 1_700_000_000_000;
 

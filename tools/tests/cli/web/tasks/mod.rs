@@ -18,13 +18,12 @@ mod topics;
 use std::process::Command;
 
 use tempfile::TempDir;
+use thalweg_harness::http::Http;
 use thalweg_harness::{Broker, Ran, built, run};
-
-use super::http::Http;
 
 /// A broker with the topic `events` of one partition.
 fn started() -> (TempDir, Broker, Http) {
-    let (folder, broker) = crate::command_line::broker();
+    let (folder, broker) = crate::cli::command_line::broker();
     line(&broker, "topic create events --partitions 1").good();
     let http = Http::of(&broker);
     (folder, broker, http)

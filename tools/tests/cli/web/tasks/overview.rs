@@ -4,8 +4,8 @@ use thalweg_harness::until_blocking;
 
 use super::html::{attributes, element, text};
 use super::{Http, line, publish_numbers, run_shown, started};
-use crate::access::{ADMIN_PASSWORD, Secured};
-use crate::command_line::moves::{good, two_brokers};
+use crate::cli::access::{ADMIN_PASSWORD, Secured};
+use crate::cli::command_line::moves::{good, two_brokers};
 
 fn links(page: &str, table: &str) -> Vec<String> {
     let all = attributes(element(page, table), "href");
@@ -49,7 +49,7 @@ fn each_user_has_a_sample_of_permitted_things() {
     secured.run("topic create secret-topic --partitions 1").good();
     secured.run("group reset secret-group --topic events --to-latest --execute").good();
     secured.add("reader", "--read events");
-    let stranger = Http::secured(&secured);
+    let stranger = secured.https();
     assert_eq!(stranger.get("/groups").header("location"), Some("/login?next=%2Fgroups"));
     let refused = stranger.form("/login", &[("user", "reader"), ("password", "wrong")]);
     assert_eq!(refused.status, 401);

@@ -9,7 +9,7 @@ use thalweg_harness::{Broker, until_blocking};
 
 use super::html::text;
 use super::{Http, line, publish_numbers, started};
-use crate::access::Secured;
+use crate::cli::access::Secured;
 
 const MIRROR: &str = "topic create copy -c mirror.source=a/copy -c mirror.first.epoch=1";
 

@@ -1,25 +1,18 @@
 //! The commands and routes of groups, `top`, `find`, the console and the metrics agree on a queue.
 
-use std::io::{Read, Write};
-use std::net::TcpStream;
-
-use bytes::Bytes;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use thalweg_client::Verdict;
 use thalweg_harness::ask::describe;
 use thalweg_harness::process::{self, ANY_PORT};
-use thalweg_harness::{Broker, DEADLINE, thalweg, until_blocking};
-use thalweg_protocol::frame::{decode_body, decode_response_header, request_frame};
-use thalweg_protocol::native::{
-    DescribeGroupsRequest, GroupKind, HandshakeRequest, ListGroupsRequest, PREFACE, Purpose,
-    Request, RequestHeader, Tags,
-};
+use thalweg_harness::raw::{BlockingConnection, native_frame, native_response};
+use thalweg_harness::{Broker, thalweg, until_blocking};
+use thalweg_protocol::native::{DescribeGroupsRequest, GroupKind, ListGroupsRequest, Request};
 
 use super::html::{attributes, element, text};
 use super::{Http, line};
-use crate::groups::worker::{DEAD_LETTERS, ORDERED, Worker};
-use crate::transactions::OpenProduce;
+use crate::cli::groups::worker::{DEAD_LETTERS, ORDERED, Worker};
+use crate::cli::transactions::OpenProduce;
 
 const SETTINGS: [&str; 2] = ["groups.lag_interval_ms=20", "groups.offsets_partitions=1"];
 
@@ -274,20 +267,8 @@ fn queue_with_members_is_neither_reset_nor_deleted() {
 }
 
 /// Sends a request in its first version, as the client of release 0.2.0 does.
-fn call_as_released<R: Request>(stream: &mut TcpStream, request: &R) -> R::Response {
-    let api = R::API.number();
-    let tags = Tags::default();
-    let header = RequestHeader { api, version: 0, correlation: 1, timeout_ms: 30_000, tags };
-    for chunk in &request_frame(&header, request) {
-        stream.write_all(chunk).unwrap();
-    }
-    let mut length = [0; 4];
-    stream.read_exact(&mut length).unwrap();
-    let mut frame = vec![0; u32::from_be_bytes(length).try_into().unwrap()];
-    stream.read_exact(&mut frame).unwrap();
-    let (header, body) = decode_response_header(Bytes::from(frame)).unwrap();
-    assert_eq!(header.error, None);
-    decode_body(body.in_version(0)).unwrap()
+fn call_as_released<R: Request>(raw: &mut BlockingConnection, request: &R) -> R::Response {
+    native_response::<R>(0, raw.exchange(&native_frame(0, request).concat())).unwrap()
 }
 
 #[test]
@@ -295,22 +276,12 @@ fn released_client_sees_a_queue_as_a_consumer_group() {
     let (_folder, broker, worker) = started(&[]);
     worker.publish("events", &["a1", "b1"]);
     worker.join();
-    let mut stream = TcpStream::connect(&broker.address).unwrap();
-    stream.set_read_timeout(Some(DEADLINE)).unwrap();
-    stream.write_all(&PREFACE).unwrap();
-    let handshake = HandshakeRequest {
-        client_name: "released".to_owned(),
-        client_version: "0.2.0".to_owned(),
-        purpose: Purpose::Data,
-        features: Vec::new(),
-    };
-    call_as_released(&mut stream, &handshake);
-
-    let listed = call_as_released(&mut stream, &ListGroupsRequest { states: Vec::new() }).groups;
+    let mut raw = BlockingConnection::greeted(&broker.address).unwrap();
+    let listed = call_as_released(&mut raw, &ListGroupsRequest { states: Vec::new() }).groups;
     let listed: Vec<_> = listed.iter().map(|it| (it.group.as_str(), it.kind, it.members)).collect();
     assert_eq!(listed, [("mail", GroupKind::Consumer, 1)]);
     let request = DescribeGroupsRequest { groups: vec!["mail".to_owned()] };
-    let group = call_as_released(&mut stream, &request).groups.remove(0);
+    let group = call_as_released(&mut raw, &request).groups.remove(0);
     assert_eq!((group.error, group.kind, group.members.len()), (None, GroupKind::Consumer, 1));
     assert_eq!(group.offsets[0].partitions[0].lag_records, 2);
 }

@@ -4,7 +4,7 @@ use thalweg_harness::{Broker, until_blocking};
 
 use super::html::text;
 use super::{Http, line, publish_numbers};
-use crate::access::{ADMIN_PASSWORD, Secured};
+use crate::cli::access::{ADMIN_PASSWORD, Secured};
 
 #[test]
 fn pages_apply_the_rights_of_the_user() {
@@ -16,10 +16,10 @@ fn pages_apply_the_rights_of_the_user() {
     secured.add("reader", "--read events");
     let log_in = |user: &str| {
         let password = std::fs::read_to_string(secured.path(&format!("{user}.password"))).unwrap();
-        Http::secured(&secured).logged_in(user, password.trim())
+        secured.https().logged_in(user, password.trim())
     };
 
-    let admin = Http::secured(&secured).logged_in("admin", ADMIN_PASSWORD);
+    let admin = secured.https().logged_in("admin", ADMIN_PASSWORD);
     assert!(admin.get("/topics/events/0/0").good().text().contains("payroll"));
     assert!(text(&admin.get("/users").good().text(), "users").contains("reader"));
     assert_eq!(admin.get("/users?user=writer").header("location"), Some("/users/writer"));
@@ -66,7 +66,7 @@ fn queue_with_hidden_topics_says_so() {
     assert!(listed["lag_records"].is_null(), "{listed}");
 
     let password = std::fs::read_to_string(secured.path("mailer.password")).unwrap();
-    let mailer = Http::secured(&secured).logged_in("mailer", password.trim());
+    let mailer = secured.https().logged_in("mailer", password.trim());
     until_blocking(sentence, || mailer.get("/groups/mail").text().contains(sentence));
     let page = mailer.get("/groups/mail/jobs").text();
     assert!(page.contains("may not describe") && !page.contains("secret"), "{page}");

@@ -4,7 +4,7 @@ use thalweg_harness::until_blocking;
 
 use super::html::{input, text};
 use super::{line, publish_numbers, run_shown, started};
-use crate::transactions::OpenProduce;
+use crate::cli::transactions::OpenProduce;
 
 #[test]
 fn topic_is_created_changed_and_deleted() {

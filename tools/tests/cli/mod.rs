@@ -1,15 +1,6 @@
 //! Tests the built binary as its users run it: commands, the screen of `thalweg top`, consumer
 //! groups, benchmarks, the client's examples, and the tours in the manual. The doc of each module
 //! describes what it tests.
-#![allow(
-    clippy::unwrap_used,
-    clippy::expect_used,
-    clippy::panic,
-    clippy::indexing_slicing,
-    clippy::print_stderr,
-    unreachable_pub,
-    reason = "tests fail by panicking"
-)]
 
 mod access;
 mod awkward;

@@ -6,15 +6,6 @@
 //! kinds in the list of problems must match the alerts.
 //!
 //! `scripts/debian-package.sh` provides Prometheus.
-#![allow(
-    clippy::unwrap_used,
-    clippy::expect_used,
-    clippy::panic,
-    clippy::indexing_slicing,
-    clippy::print_stderr,
-    unreachable_pub,
-    reason = "tests fail by panicking"
-)]
 
 mod documents;
 mod group;

@@ -5,16 +5,7 @@
 //!
 //! Each test checks that its fault really happened, and otherwise fails as vacuous.
 //! `N` and `SEED` apply to the flipped bits.
-#![allow(
-    clippy::unwrap_used,
-    clippy::expect_used,
-    clippy::panic,
-    clippy::indexing_slicing,
-    clippy::disallowed_methods,
-    clippy::print_stderr,
-    unreachable_pub,
-    reason = "tests fail by panicking"
-)]
+#![allow(clippy::disallowed_methods, reason = "these tests wait for real time, and measure it")]
 
 mod clock;
 mod descriptors;

@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 use bytes::Bytes;
 use fastrand::Rng;
 
-use crate::cell::Damage;
-use crate::files::{Files, LOCK_FILE, without_numbers};
+use super::cell::Damage;
+use super::files::{Files, LOCK_FILE, without_numbers};
 
 const SECTOR_BYTES: usize = 4096;
 

@@ -7,16 +7,7 @@
 //! `foreign` speaks protocols that are not served. `crowds` opens thousands of silent, slow and
 //! idle connections and measures their memory. `readers` never reads its responses.
 //! `benches/hostile` measures the effect on a well-behaved client.
-#![allow(
-    clippy::unwrap_used,
-    clippy::expect_used,
-    clippy::panic,
-    clippy::indexing_slicing,
-    clippy::disallowed_methods,
-    clippy::print_stderr,
-    unreachable_pub,
-    reason = "tests fail by panicking"
-)]
+#![allow(clippy::disallowed_methods, reason = "these tests wait for real time, and measure it")]
 
 #[allow(dead_code, reason = "the benchmark uses the rest")]
 mod attacker;
@@ -28,7 +19,6 @@ mod good;
 mod http;
 mod kafka;
 mod kinds;
-mod raw;
 mod readers;
 mod stalled;
 mod storm;

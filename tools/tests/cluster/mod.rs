@@ -50,15 +50,6 @@
 //! `N` is the number of faults in `chaos`, `leaders`, `registry`, `standby` and `failover`, and
 //! `MINUTES` the length of `chaos`. `SEED` determines which brokers fail. `SECONDS` is the time for
 //! which `commands` writes 5,000 lines per second.
-#![allow(
-    clippy::unwrap_used,
-    clippy::expect_used,
-    clippy::panic,
-    clippy::indexing_slicing,
-    clippy::print_stderr,
-    unreachable_pub,
-    reason = "tests fail by panicking"
-)]
 
 mod backup;
 mod bad_network;

@@ -14,20 +14,12 @@
 //! `CELLS` selects cells by words of their names, or `all`; without it a sample runs. `SEED`
 //! chooses the sample, and the files and sectors. `THALWEG` names another binary. `PATIENCE` has
 //! the seconds for which a scene may wait. `CLUSTERS` is the number of sites with three brokers.
-#![allow(
-    clippy::unwrap_used,
-    clippy::expect_used,
-    clippy::panic,
-    clippy::indexing_slicing,
-    unreachable_pub,
-    reason = "tests fail by panicking"
-)]
 
 mod brokers;
 mod cell;
 mod content;
-mod damage;
 mod files;
+mod kinds;
 mod readers;
 mod site;
 mod table;
@@ -37,9 +29,9 @@ use std::sync::Mutex;
 
 use thalweg_harness::{number, runtime, say};
 
-use crate::cell::{Selection, Size};
-use crate::site::Site;
-use crate::table::Table;
+use self::cell::{Selection, Size};
+use self::site::Site;
+use self::table::Table;
 
 #[test]
 #[ignore = "slow: runs real processes"]
