@@ -130,7 +130,8 @@ impl Journal {
         let known: BTreeSet<_> = lock(&self.operations).iter().map(|it| it.partition).collect();
         let mut read: BTreeMap<_, _> = known.into_iter().map(|it| (it, Vec::new())).collect();
         let topics = self.topics.iter();
-        let builder = topics.fold(client.consumer(), |it, name| it.topic(name, StartAt::Earliest));
+        let builder =
+            topics.fold(client.consumer(), |builder, name| builder.topic(name, StartAt::Earliest));
         let consumer = builder.stop_at_end().build().await;
         let mut consumer = consumer.unwrap_or_else(|error| panic!("{reader}: {error}"));
         while let Some(record) = timeout(READ_WAIT_MAX, consumer.next())
@@ -230,7 +231,8 @@ impl OpenTransaction {
         let partition = self.journal.partition(&record.topic, record.partition);
         let offset = record.offset.get();
         // The offsets between two records of one reader belong to markers and aborted records.
-        let last = inputs.iter_mut().rfind(|it| (it.group, it.partition) == (group, partition));
+        let last =
+            inputs.iter_mut().rfind(|input| (input.group, input.partition) == (group, partition));
         match last.filter(|input| input.offsets.end <= offset) {
             Some(input) => input.offsets.end = offset + 1,
             None => inputs.push(Input { group, partition, offsets: offset..offset + 1 }),

@@ -119,7 +119,7 @@ impl fmt::Display for Action {
             Self::Send { record, outcome } => write!(f, "send {record}: {outcome:?}"),
             Self::Begin { reader, offset } => write!(f, "{reader} begins at {offset}"),
             Self::Poll { reader, records } => {
-                let offset = |it: Option<&(i64, RecordId)>| it.map_or(-1, |it| it.0);
+                let offset = |record: Option<&(i64, RecordId)>| record.map_or(-1, |it| it.0);
                 let first = offset(records.first());
                 let last = offset(records.last());
                 write!(f, "{reader} gets {} records from {first} to {last}", records.len())

@@ -74,7 +74,7 @@ pub(super) fn check(
             found.push(Evidence::Lost { record, offset, acknowledged, instead });
         }
     }
-    let acknowledged = sent.into_iter().filter(|(_, it)| matches!(it.outcome, Outcome::Ok(_)));
+    let acknowledged = sent.into_iter().filter(|(_, send)| matches!(send.outcome, Outcome::Ok(_)));
     acknowledged.map(|(record, it)| (record, it.end)).collect()
 }
 

@@ -60,8 +60,8 @@ fn vanished(operations: &[&Operation], log: &Log, found: &mut Vec<ViolationKind>
             }
             Action::ReachEnd { reader } => {
                 let rest = log.between(positions.get(reader).copied().unwrap_or(0), i64::MAX);
-                let read = rest.iter().filter(|it| operations[it.poll].end < operation.start);
-                found.extend(read.map(|it| ViolationKind::Vanished(it.offset, it.record)));
+                let read = rest.iter().filter(|entry| operations[entry.poll].end < operation.start);
+                found.extend(read.map(|entry| ViolationKind::Vanished(entry.offset, entry.record)));
             }
             Action::Send { .. } | Action::Commit { .. } | Action::FetchCommitted { .. } => {}
         }

@@ -225,7 +225,7 @@ pub async fn partition_until(
 ) -> DescribedPartition {
     until_async(&format!("{topic}: {what}"), async || {
         let described = client.admin().describe_topic(topic).await;
-        match described.map(|it| it.partitions.into_iter().next()) {
+        match described.map(|found| found.partitions.into_iter().next()) {
             Ok(Some(partition)) if holds(&partition) => Ok(partition),
             other => Err(other),
         }
@@ -235,7 +235,7 @@ pub async fn partition_until(
 
 /// Waits until this number of voters is online.
 pub async fn voters_until(client: &Client, count: usize) {
-    let votes = |it: &&DescribedVoter| it.state == "online" && it.role != "learner";
+    let votes = |voter: &&DescribedVoter| voter.state == "online" && voter.role != "learner";
     until_async(&format!("{count} voters"), async || match client.admin().voters().await {
         Ok(found) if found.voters.iter().filter(votes).count() == count => Ok(()),
         other => Err(other),
@@ -245,7 +245,8 @@ pub async fn voters_until(client: &Client, count: usize) {
 
 /// Waits until this number of replicas of the topic "events" is in sync, and one of them leads.
 pub async fn in_sync(client: &Client, count: usize) -> DescribedPartition {
-    let holds = |it: &DescribedPartition| it.isr.len() == count && it.leader.get() > 0;
+    let holds =
+        |partition: &DescribedPartition| partition.isr.len() == count && partition.leader.get() > 0;
     partition_until(client, "events", "in sync", holds).await
 }
 

@@ -77,7 +77,8 @@ fn fates<'a>(
 fn check_locks(records: &[&Fate<'_>], found: &mut Vec<QueueAnomaly>) {
     let attempts = records.iter().flat_map(|fate| &fate.attempts);
     // A response that arrives after the end of its lock shows nothing.
-    let mut locks: Vec<_> = attempts.filter(|it| it.received < it.held_until).collect();
+    let mut locks: Vec<_> =
+        attempts.filter(|attempt| attempt.received < attempt.held_until).collect();
     locks.sort_by_key(|attempt| attempt.received);
     let mut longest = (Duration::ZERO, 0);
     for attempt in locks {

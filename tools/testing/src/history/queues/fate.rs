@@ -43,7 +43,8 @@ impl Fate<'_> {
         if state == RecordState::Aborted && !self.attempts.is_empty() {
             found.push(QueueAnomaly::Aborted { at });
         }
-        let confirmed = self.attempts.iter().filter_map(|it| final_verdict(it, attempts_max)).min();
+        let confirmed =
+            self.attempts.iter().filter_map(|attempt| final_verdict(attempt, attempts_max)).min();
         let mut before = None;
         for attempt in &self.attempts {
             let Attempt { number, requested, received, verdict, .. } = **attempt;
