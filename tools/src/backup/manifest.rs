@@ -196,8 +196,8 @@ impl StoredManifest {
                 "is damaged, or was edited: its checksum does not match{REPLACE_HINT}"
             ));
         }
-        if let Some((topic, at, _)) =
-            backup.iter().flat_map(Manifest::partitions).find(|(.., it)| !it.is_gapless())
+        if let Some(PartitionRef { topic, at, .. }) =
+            backup.iter().flat_map(Manifest::partitions).find(|it| !it.partition.is_gapless())
         {
             let name = &topic.name;
             let index = at.partition;
