@@ -11,6 +11,7 @@ use tokio::runtime::Handle;
 use tokio::time::interval;
 
 use crate::context::{Context, Credentials, Prompt};
+use crate::runtime::spawn;
 use crate::stderr::note;
 use crate::{complete, context};
 
@@ -54,8 +55,8 @@ impl Connect {
     /// Like [`Self::client`], for a command that has changed the options of [`Self::builder`].
     pub(crate) fn build(builder: ClientBuilder) -> Result<Client, Failure> {
         let client = builder.build()?;
-        if let Ok(runtime) = Handle::try_current() {
-            runtime.spawn(tell_waits(client.clone()));
+        if Handle::try_current().is_ok() {
+            spawn(tell_waits(client.clone()));
         }
         Ok(client)
     }

@@ -143,7 +143,12 @@ impl Console {
 
     /// Writes a JSON document as one line.
     pub(crate) fn json(&mut self, value: &impl Serialize) -> Result<(), Failure> {
-        let document = serde_json::to_string(value).map_err(io::Error::from)?;
+        self.document(serde_json::to_string(value))
+    }
+
+    /// The part of [`Self::json`] that is compiled only once for all types.
+    fn document(&mut self, serialized: serde_json::Result<String>) -> Result<(), Failure> {
+        let document = serialized.map_err(io::Error::from)?;
         Ok(writeln!(self.out, "{}", escape::json(&document))?)
     }
 

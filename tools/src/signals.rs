@@ -5,9 +5,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::Poll;
 
+use futures_util::future::LocalBoxFuture;
 use thalweg_operations::failure::Failure;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
+use crate::runtime::Runtime;
 use crate::system::ignores_hangup;
 
 /// Whether the command handles signals itself; stays true until the process ends.
@@ -31,9 +33,8 @@ pub(crate) fn obey_as_first_process() -> Result<(), Failure> {
         return Ok(());
     }
     let failed = |error| Failure::failed(format!("cannot watch for signals: {error}"));
-    let runtime =
-        tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(failed)?;
-    let within = runtime.enter();
+    let runtime = Runtime::without_threads().map_err(failed)?;
+    let within = runtime.handle().enter();
     let mut signals = EndSignals::watch()?;
     drop(within);
     ARE_WATCHED.store(false, Ordering::Relaxed);
@@ -98,7 +99,7 @@ impl EndSignals {
 
 /// Drops `running` on an interrupt, so that it ends its processes and deletes its folders.
 pub(crate) async fn until_interrupted<T>(
-    running: impl Future<Output = Result<T, Failure>>,
+    running: LocalBoxFuture<'_, Result<T, Failure>>,
 ) -> Result<T, Failure> {
     let mut signals = EndSignals::watch()?;
     tokio::select! {

@@ -72,13 +72,12 @@ pub(crate) struct AclArgs {
 
 impl AclCommand {
     pub(crate) fn run(self, console: &mut Console) -> Result<(), Failure> {
-        runtime()?.block_on(async {
-            match self {
-                Self::List(args) => args.run(console).await,
-                Self::Add(args) => args.add(console).await,
-                Self::Remove(args) => args.remove(console).await,
-            }
-        })
+        let runtime = runtime()?;
+        match self {
+            Self::List(args) => runtime.block_on(args.run(console)),
+            Self::Add(args) => runtime.block_on(args.add(console)),
+            Self::Remove(args) => runtime.block_on(args.remove(console)),
+        }
     }
 }
 

@@ -81,13 +81,12 @@ pub(crate) struct RemoveArgs {
 
 impl QuotaCommand {
     pub(crate) fn run(self, console: &mut Console) -> Result<(), Failure> {
-        runtime()?.block_on(async {
-            match self {
-                Self::List(connect) => list(&connect, console).await,
-                Self::Set(args) => args.run(console).await,
-                Self::Remove(args) => args.run(console).await,
-            }
-        })
+        let runtime = runtime()?;
+        match self {
+            Self::List(connect) => runtime.block_on(list(&connect, console)),
+            Self::Set(args) => runtime.block_on(args.run(console)),
+            Self::Remove(args) => runtime.block_on(args.run(console)),
+        }
     }
 }
 

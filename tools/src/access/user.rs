@@ -97,19 +97,18 @@ pub(crate) struct RemoveArgs {
 
 impl UserCommand {
     pub(crate) fn run(self, console: &mut Console) -> Result<(), Failure> {
-        runtime()?.block_on(async {
-            match self {
-                Self::Add(args) => add(args, console).await,
-                Self::List(connect) => user_list::run(&connect, console).await,
-                Self::Grant(args) => grant(args, console).await,
-                Self::Revoke(args) => revoke(args, console).await,
-                Self::Can(args) => args.run(console).await,
-                Self::Password(args) => set_password(args, console).await,
-                Self::Block(subject) => block(subject, console).await,
-                Self::Unblock(subject) => unblock(subject, console).await,
-                Self::Remove(args) => remove(args, console).await,
-            }
-        })
+        let runtime = runtime()?;
+        match self {
+            Self::Add(args) => runtime.block_on(add(args, console)),
+            Self::List(connect) => runtime.block_on(user_list::run(&connect, console)),
+            Self::Grant(args) => runtime.block_on(grant(args, console)),
+            Self::Revoke(args) => runtime.block_on(revoke(args, console)),
+            Self::Can(args) => runtime.block_on(args.run(console)),
+            Self::Password(args) => runtime.block_on(set_password(args, console)),
+            Self::Block(subject) => runtime.block_on(block(subject, console)),
+            Self::Unblock(subject) => runtime.block_on(unblock(subject, console)),
+            Self::Remove(args) => runtime.block_on(remove(args, console)),
+        }
     }
 }
 

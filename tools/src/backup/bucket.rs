@@ -22,11 +22,10 @@ use thalweg_tiering::{
     Backend, Cause, Condition, Content, Part, Patience, Reply, Store, StoreClient, StoreError,
     Version,
 };
-use tokio::runtime::Runtime;
 
 use super::manifest::{Claim, Manifest, REPLACE_HINT, StoredManifest, last_run};
 use super::medium::{FileError, LOST_AND_FOUND, MANIFEST_FILE, Medium, NewFile, run_of};
-use crate::runtime::runtime;
+use crate::runtime::{Runtime, runtime};
 
 const JOURNAL_FOLDER: &str = "journal";
 

@@ -32,7 +32,6 @@ use thalweg_operations::clock::Started;
 use thalweg_operations::failure::Failure;
 use thalweg_protocol::TopicPartition;
 use thalweg_protocol::batch::{Attributes, BatchReader, cut_below, offsets_only};
-use tokio::runtime::Handle;
 use tokio::task::JoinHandle;
 
 use super::batches::advance;
@@ -43,6 +42,7 @@ use super::medium::FileError;
 use super::merge::{first_to_merge, merge};
 use super::progress::Progress;
 use super::segment::{SegmentWriter, check_size, read_segment};
+use crate::runtime::Runtime;
 
 /// The size of one fetch.
 const FETCH_BYTES: u32 = 2 << 20;
@@ -54,7 +54,7 @@ const ATTEMPTS_MAX: usize = 5;
 pub(super) struct Run<'a> {
     pub(super) number: u32,
     pub(super) admin: Admin,
-    pub(super) runtime: &'a Handle,
+    pub(super) runtime: &'a Runtime,
     pub(super) folder: &'a Folder,
     pub(super) journal: &'a Journal<'a>,
     pub(super) progress: &'a Progress,
@@ -208,7 +208,7 @@ impl Run<'_> {
         let at = source.at();
         let sized =
             kept.segments.iter().try_for_each(|segment| check_size(self.folder, at, segment));
-        let read = |segment| read_segment(self.folder, at, segment, |_| Ok(()));
+        let read = |segment| read_segment(self.folder, at, segment, &mut |_| Ok(()));
         if !is_usable(sized.and_then(|()| small.iter().flatten().try_for_each(read)))? {
             let warning = "a file of the backup is missing or damaged; copying all again";
             self.progress.note(&format!("warning: {source}: {warning}"));
@@ -229,7 +229,7 @@ impl Run<'_> {
             if !continues
                 || end < segment.end_offset
                 || self.has_diverged(source, last_epoch, segment.end_offset, end)?
-                || !is_usable(read_segment(self.folder, source.at(), &segment, |_| Ok(())))?
+                || !is_usable(read_segment(self.folder, source.at(), &segment, &mut |_| Ok(())))?
             {
                 break;
             }
@@ -365,6 +365,7 @@ impl Run<'_> {
         let topic = source.topic.name.clone();
         let from = source.position(copy.log_end, LeaderEpoch::new(copy.last_epoch));
         self.runtime
+            .handle()
             .spawn(async move { admin.read_batches(topic.as_str(), from, FETCH_BYTES).await })
     }
 

@@ -101,7 +101,7 @@ impl CreateArgs {
         let run = Run {
             number,
             admin,
-            runtime: runtime.handle(),
+            runtime: &runtime,
             folder: &folder,
             journal: &journal,
             progress: &progress,

@@ -45,7 +45,9 @@ pub(super) fn merge(
 ) -> Result<Segment, Failure> {
     let mut writer = SegmentWriter::create(folder, run, at, segments[0].base_offset)?;
     for segment in segments {
-        read_segment(folder, at, segment, |batches| writer.append(batches, segment.end_offset))?;
+        read_segment(folder, at, segment, &mut |batches| {
+            writer.append(batches, segment.end_offset)
+        })?;
     }
     writer.close()
 }

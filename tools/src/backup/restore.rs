@@ -81,7 +81,7 @@ impl RestoreArgs {
                 .create_log(&topics[&at.topic], at.partition, log_start)
                 .map_err(|error| failure(&error))?;
             for segment in &partition.segments {
-                read_segment(&folder, *at, segment, |batches| {
+                read_segment(&folder, *at, segment, &mut |batches| {
                     log.append(batches).map_err(|error| failure(&error))?;
                     progress.advance(batches.len())
                 })?;

@@ -92,7 +92,7 @@ pub(super) fn read_segment(
     folder: &Folder,
     at: TopicPartition,
     segment: &Segment,
-    mut visit: impl FnMut(&Bytes) -> Result<(), Failure>,
+    visit: &mut dyn FnMut(&Bytes) -> Result<(), Failure>,
 ) -> Result<(), FileError> {
     check_size(folder, at, segment)?;
     let name = segment_name(at, segment);

@@ -29,7 +29,7 @@ impl VerifyArgs {
         let segments: Vec<_> = manifest.segments().collect();
         let problems = progress.each(&segments, |SegmentRef { topic, at, segment }| {
             let read =
-                read_segment(&folder, *at, segment, |batches| progress.advance(batches.len()));
+                read_segment(&folder, *at, segment, &mut |batches| progress.advance(batches.len()));
             let damage = read.err().map(FileError::damage).transpose()?;
             Ok(damage
                 .map(|failure| format!("{}:{}: {}", topic.name, at.partition, failure.into_text())))

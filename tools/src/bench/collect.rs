@@ -10,6 +10,7 @@ use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
 
 use super::latency::Latencies;
+use crate::runtime::spawn;
 
 /// More than the number of measured records that fit in a producer's memory. When the queue is
 /// full, writers wait: dropping samples would hide the longest latencies.
@@ -46,5 +47,5 @@ pub(super) fn collect(started: Started) -> (Samples, JoinHandle<Latencies>) {
         }
         latencies
     };
-    (sender, tokio::spawn(collecting))
+    (sender, spawn(collecting))
 }

@@ -84,7 +84,7 @@ fn measure(
 ) -> Result<(), Failure> {
     let runtime = runtime()?;
     let mut progress = Progress::new(false);
-    let result = runtime.block_on(until_interrupted(async {
+    let result = runtime.block_on(until_interrupted(Box::pin(async {
         for plan in plans {
             progress = Progress::new(console.errors_are_terminal());
             let report = run(args, plan, &progress).await?;
@@ -102,7 +102,7 @@ fn measure(
             }
         }
         Ok(())
-    }));
+    })));
     progress.finish();
     // After an interrupt, a control may still run on a thread of the runtime: do not wait for it.
     runtime.shutdown_background();

@@ -25,7 +25,7 @@ pub(super) fn run_and_print(
 ) -> Result<(), Failure> {
     let progress = Progress::new(console.errors_are_terminal());
     let runtime = runtime()?;
-    let result = runtime.block_on(until_interrupted(measure(&progress)));
+    let result = runtime.block_on(until_interrupted(Box::pin(measure(&progress))));
     progress.finish();
     runtime.shutdown_background();
     let report = result?;

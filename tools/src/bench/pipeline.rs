@@ -14,6 +14,7 @@ use super::plan::{Limit, Plan, Workload};
 use super::read::{self, ReadOutcome, Start};
 use super::target::Target;
 use super::write::Writers;
+use crate::runtime::spawn;
 
 /// The same clients serve warm-up and measurement.
 pub(super) struct Pipeline {
@@ -52,8 +53,7 @@ impl Pipeline {
         for consumer in std::mem::take(&mut self.consumers) {
             let arrivals = Arc::clone(&self.arrivals);
             let stopped = stopped.clone();
-            readers
-                .push(tokio::spawn(read::follow(consumer, started, self.base, arrivals, stopped)));
+            readers.push(spawn(read::follow(consumer, started, self.base, arrivals, stopped)));
         }
         let mut outcome = self.writers.run(limit).await?;
         let expected = arrived_before + outcome.records;

@@ -10,6 +10,8 @@ use thalweg_operations::values;
 use tokio::task::JoinHandle;
 use tokio::time::{MissedTickBehavior, interval};
 
+use crate::runtime::spawn;
+
 const TICK: Duration = Duration::from_millis(250);
 
 pub(super) struct Progress {
@@ -40,7 +42,7 @@ impl Progress {
         let bar = self.bar.clone();
         let started = Started::now();
         let from = records.load(Ordering::Relaxed);
-        Counting(Some(tokio::spawn(async move {
+        Counting(Some(spawn(async move {
             let mut ticks = interval(TICK);
             ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
             loop {

@@ -17,6 +17,7 @@ use super::number::wide;
 use super::plan::{Limit, Plan};
 use super::stamp::Stamp;
 use super::target::Target;
+use crate::runtime::spawn;
 
 /// This many consecutive errors end a reader.
 const FAILURES_MAX: u32 = 16;
@@ -165,7 +166,7 @@ pub(super) async fn read_once(
     let mut readers = Vec::new();
     for index in 0..plan.consumers {
         let consumer = consumer(plan, target, index, &pass.start, true).await?;
-        readers.push(tokio::spawn(read(consumer, pass.clone(), limit, started)));
+        readers.push(spawn(read(consumer, pass.clone(), limit, started)));
     }
     let mut outcome = ReadOutcome::new();
     for reader in readers {

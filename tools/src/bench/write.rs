@@ -20,6 +20,7 @@ use super::plan::{Limit, Plan};
 use super::schedule::{Schedule, wait_until};
 use super::source::Source;
 use super::target::Target;
+use crate::runtime::spawn;
 use crate::system::disable_timer_slack;
 
 /// This many consecutive failures end a writer.
@@ -96,7 +97,7 @@ impl Writers {
         let mut tasks = Vec::new();
         for writer in std::mem::take(&mut self.writers) {
             let limit = limit.part(wide(writer.index), writers);
-            tasks.push(tokio::spawn(writer.run(limit, started)));
+            tasks.push(spawn(writer.run(limit, started)));
         }
         let mut outcome = Outcome::new();
         for task in tasks {

@@ -64,25 +64,24 @@ pub(crate) enum ClusterCommand {
 
 impl ClusterCommand {
     pub(crate) fn run(self, console: &mut Console) -> Result<(), Failure> {
-        runtime()?.block_on(async {
-            match self {
-                Self::Status(args) => args.run(console).await,
-                Self::Broker(args) => args.run(console).await,
-                Self::Check(args) => args.run(console).await,
-                Self::Set(args) => args.run(console).await,
-                Self::Move(args) => args.run(console).await,
-                Self::Moves(args) => args.run(console).await,
-                Self::Drain(args) => args.run(console).await,
-                Self::Elect(args) => args.run(console).await,
-                Self::Rebuild(args) => args.run(console).await,
-                Self::Remove(args) => args.run(console).await,
-                Self::Retire(args) => args.run(console).await,
-                Self::Voters(args) => args.run(console).await,
-                Self::Upgrade(args) => args.run(console).await,
-                Self::Recover(args) => args.run(console).await,
-                Self::Stray(args) => args.run(console).await,
-                Self::ResumeExpiry(args) => args.run(console).await,
-            }
-        })
+        let runtime = runtime()?;
+        match self {
+            Self::Status(args) => runtime.block_on(args.run(console)),
+            Self::Broker(args) => runtime.block_on(args.run(console)),
+            Self::Check(args) => runtime.block_on(args.run(console)),
+            Self::Set(args) => runtime.block_on(args.run(console)),
+            Self::Move(args) => runtime.block_on(args.run(console)),
+            Self::Moves(args) => runtime.block_on(args.run(console)),
+            Self::Drain(args) => runtime.block_on(args.run(console)),
+            Self::Elect(args) => runtime.block_on(args.run(console)),
+            Self::Rebuild(args) => runtime.block_on(args.run(console)),
+            Self::Remove(args) => runtime.block_on(args.run(console)),
+            Self::Retire(args) => runtime.block_on(args.run(console)),
+            Self::Voters(args) => runtime.block_on(args.run(console)),
+            Self::Upgrade(args) => runtime.block_on(args.run(console)),
+            Self::Recover(args) => runtime.block_on(args.run(console)),
+            Self::Stray(args) => runtime.block_on(args.run(console)),
+            Self::ResumeExpiry(args) => runtime.block_on(args.run(console)),
+        }
     }
 }

@@ -18,6 +18,7 @@ use tokio::time::{interval, timeout};
 use super::narrate::{detail, good};
 use super::publish::{Round, TOPIC, Tally, reached};
 use crate::console::Console;
+use crate::runtime::spawn;
 use crate::table::Table;
 
 const GROUP: &str = "demo";
@@ -69,7 +70,7 @@ impl Members {
             let id = timeout(WAIT_MAX, joined(&mut errors)).await.ok().flatten();
             let id = id.ok_or_else(|| Failure::failed("a member did not join the group"))?;
             // Keep reading the output, so that the member never blocks on it.
-            tokio::spawn(async move { while let Ok(Some(_)) = errors.next_line().await {} });
+            spawn(async move { while let Ok(Some(_)) = errors.next_line().await {} });
             members.push(Member { child, pid, id });
         }
         Ok(Self { members, counted })
@@ -89,7 +90,7 @@ impl Members {
         });
         let before = before.await?;
         let total = u64::try_from(round.events.len()).unwrap_or(u64::MAX);
-        let publishing = tokio::spawn(round.publish());
+        let publishing = spawn(round.publish());
         reached(tally, total / 3).await?;
         let victim = self.kill(&before).await?;
         let killed = Started::now();
@@ -249,7 +250,7 @@ impl Joining {
         let out = child.stdout.take().ok_or_else(pipe)?;
         let errors = child.stderr.take().ok_or_else(pipe)?;
         let counted = Arc::clone(counted);
-        tokio::spawn(async move {
+        spawn(async move {
             let mut lines = BufReader::new(out).lines();
             while let Ok(Some(line)) = lines.next_line().await {
                 if let Some(place) = place(&line) {

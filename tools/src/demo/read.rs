@@ -16,6 +16,7 @@ use tokio::time::timeout;
 
 use super::events::Event;
 use super::publish::{EventId, TOPIC, micros};
+use crate::runtime::spawn;
 
 /// How long to wait for events that are stored.
 const READ_MAX: Duration = Duration::from_secs(20);
@@ -105,7 +106,7 @@ impl Live {
         let seen = Arc::new(Mutex::new(Vec::new()));
         let (counter, count) = watch::channel(0);
         let target = Arc::clone(&seen);
-        let task = tokio::spawn(async move {
+        let task = spawn(async move {
             loop {
                 match consumer.next().await {
                     Some(Ok(record)) => {

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use clap::Args;
+use futures_util::future::LocalBoxFuture;
 use tempfile::TempDir;
 use thalweg_client::{Client, Delivered, NewTopic, Producer};
 use thalweg_operations::clock::Started;
@@ -14,18 +15,17 @@ use thalweg_operations::values::{self, grouped};
 use tokio::time::{interval, timeout};
 
 use super::check::complaints;
-use super::cluster;
 use super::events::{self, Event};
-use super::explore;
 use super::group::{Members, Summed};
 use super::narrate::{detail, good, step, title, verdict};
 use super::publish::{EventId, Round, TOPIC, Tally, reached};
 use super::read::{self, Live};
 use super::show::{self, Latencies};
 use super::summary::{Summary, conclude};
+use super::{cluster, explore};
 use crate::broker::Broker;
 use crate::console::Console;
-use crate::runtime::runtime;
+use crate::runtime::{runtime, spawn};
 use crate::signals::EndSignals;
 
 /// Lets the system choose a free port.
@@ -60,8 +60,8 @@ impl DemoArgs {
         let result = runtime.block_on(async {
             match self.brokers.as_str() {
                 _ if self.console => explore::tell(folder.path(), console).await,
-                "3" => until_interrupted(cluster::tell(folder.path(), console)).await,
-                _ => until_interrupted(tell(folder.path(), console)).await,
+                "3" => until_interrupted(Box::pin(cluster::tell(folder.path(), console))).await,
+                _ => until_interrupted(Box::pin(tell(folder.path(), console))).await,
             }
         });
         // Tasks that still run after a failure end before the folder is removed.
@@ -74,9 +74,7 @@ impl DemoArgs {
     }
 }
 
-async fn until_interrupted(
-    story: impl Future<Output = Result<(), Failure>>,
-) -> Result<(), Failure> {
+async fn until_interrupted(story: LocalBoxFuture<'_, Result<(), Failure>>) -> Result<(), Failure> {
     let mut signals = EndSignals::watch()?;
     tokio::select! {
         result = timeout(DEMO_MAX, story) => result.unwrap_or_else(|_| {
@@ -201,7 +199,7 @@ impl Stage<'_> {
         acknowledged: &mut Acknowledged,
     ) -> Result<(Broker, Killed), Failure> {
         let tally = Arc::new(Tally::default());
-        let publishing = tokio::spawn(self.round(2, &tally).publish());
+        let publishing = spawn(self.round(2, &tally).publish());
         let total = u64::try_from(self.events.len()).unwrap_or(u64::MAX);
         reached(&tally, total / 3).await?;
         let address = broker.address.clone();

@@ -29,14 +29,13 @@ pub(crate) enum GroupCommand {
 
 impl GroupCommand {
     pub(crate) fn run(self, console: &mut Console) -> Result<(), Failure> {
-        runtime()?.block_on(async {
-            match self {
-                Self::List(args) => args.run(Kinds::All, console).await,
-                Self::Describe(args) => args.run(Kinds::All, console).await,
-                Self::Reset(args) => args.run(console).await,
-                Self::Delete(args) => args.run(Kinds::All, console).await,
-                Self::DeleteOffsets(args) => args.run(console).await,
-            }
-        })
+        let runtime = runtime()?;
+        match self {
+            Self::List(args) => runtime.block_on(args.run(Kinds::All, console)),
+            Self::Describe(args) => runtime.block_on(args.run(Kinds::All, console)),
+            Self::Reset(args) => runtime.block_on(args.run(console)),
+            Self::Delete(args) => runtime.block_on(args.run(Kinds::All, console)),
+            Self::DeleteOffsets(args) => runtime.block_on(args.run(console)),
+        }
     }
 }

@@ -46,16 +46,15 @@ enum MigrateCommand {
 
 impl MigrateArgs {
     pub(crate) fn run(self, console: &mut Console) -> Result<(), Failure> {
-        runtime()?.block_on(async {
-            match self.command {
-                None => Box::pin(self.copy.run(console)).await,
-                Some(MigrateCommand::Status(args)) => Box::pin(args.run(console)).await,
-                Some(MigrateCommand::Verify(args)) => Box::pin(args.run(console)).await,
-                Some(MigrateCommand::Rescue(args)) => Box::pin(args.run(console)).await,
-                Some(MigrateCommand::Forget(args)) => Box::pin(args.run(console)).await,
-                Some(MigrateCommand::Back(args)) => Box::pin(args.run(console)).await,
-                Some(MigrateCommand::Promote(args)) => Box::pin(args.run(console)).await,
-            }
-        })
+        let runtime = runtime()?;
+        match self.command {
+            None => runtime.block_on(self.copy.run(console)),
+            Some(MigrateCommand::Status(args)) => runtime.block_on(args.run(console)),
+            Some(MigrateCommand::Verify(args)) => runtime.block_on(args.run(console)),
+            Some(MigrateCommand::Rescue(args)) => runtime.block_on(args.run(console)),
+            Some(MigrateCommand::Forget(args)) => runtime.block_on(args.run(console)),
+            Some(MigrateCommand::Back(args)) => runtime.block_on(args.run(console)),
+            Some(MigrateCommand::Promote(args)) => runtime.block_on(args.run(console)),
+        }
     }
 }

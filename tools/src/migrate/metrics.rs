@@ -12,6 +12,7 @@ use thalweg_migration::Copier;
 use thalweg_operations::failure::Failure;
 use tokio::net::TcpListener;
 
+use crate::runtime::spawn;
 use crate::stderr::note;
 
 /// The copier, once it has started.
@@ -35,6 +36,6 @@ pub(super) async fn serve(address: &Address, copier: Observed) -> Result<(), Fai
         )
     };
     let router = Router::new().route("/metrics", get(text)).route("/healthz", get("ok\n"));
-    tokio::spawn(axum::serve(listener, router).into_future());
+    spawn(axum::serve(listener, router).into_future());
     Ok(())
 }

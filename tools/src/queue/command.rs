@@ -87,25 +87,24 @@ fn queue_name(arg: Arg, help: &'static str) -> Arg {
 
 impl QueueCommand {
     pub(crate) fn run(self, console: &mut Console) -> Result<(), Failure> {
-        runtime()?.block_on(async {
-            match self {
-                Self::Create(args) => args.run(console).await,
-                Self::Alter(args) => args.run(console).await,
-                Self::List(args) => args.run(Kinds::Queues, console).await,
-                Self::Describe(args) => args.run(Kinds::Queues, console).await,
-                Self::Delete(args) => args.run(Kinds::Queues, console).await,
-                Self::Jobs(args) => args.run(console).await,
-                Self::Retry(args) => args.run(console).await,
-                Self::Skip(args) => args.run(console).await,
-                Self::Pause(target) => change::set_paused(&target, true, console).await,
-                Self::Resume(target) => change::set_paused(&target, false, console).await,
-                Self::Letters(args) => args.run(console).await,
-                Self::Redrive(args) => args.run(console).await,
-                Self::Unknown(words) => Err(Failure::usage(format!(
-                    "`thalweg queue` has no command {:?}; `thalweg queue --help` lists its commands\n  hint: {IS_GROUP}",
-                    words.first().map_or("", String::as_str)
-                ))),
-            }
-        })
+        let runtime = runtime()?;
+        match self {
+            Self::Create(args) => runtime.block_on(args.run(console)),
+            Self::Alter(args) => runtime.block_on(args.run(console)),
+            Self::List(args) => runtime.block_on(args.run(Kinds::Queues, console)),
+            Self::Describe(args) => runtime.block_on(args.run(Kinds::Queues, console)),
+            Self::Delete(args) => runtime.block_on(args.run(Kinds::Queues, console)),
+            Self::Jobs(args) => runtime.block_on(args.run(console)),
+            Self::Retry(args) => runtime.block_on(args.run(console)),
+            Self::Skip(args) => runtime.block_on(args.run(console)),
+            Self::Pause(target) => runtime.block_on(change::set_paused(&target, true, console)),
+            Self::Resume(target) => runtime.block_on(change::set_paused(&target, false, console)),
+            Self::Letters(args) => runtime.block_on(args.run(console)),
+            Self::Redrive(args) => runtime.block_on(args.run(console)),
+            Self::Unknown(words) => Err(Failure::usage(format!(
+                "`thalweg queue` has no command {:?}; `thalweg queue --help` lists its commands\n  hint: {IS_GROUP}",
+                words.first().map_or("", String::as_str)
+            ))),
+        }
     }
 }

@@ -27,13 +27,12 @@ pub(crate) enum RemoteCommand {
 
 impl RemoteCommand {
     pub(crate) fn run(self, console: &mut Console) -> Result<(), Failure> {
-        runtime()?.block_on(async {
-            match self {
-                Self::Status(args) => args.run(console).await,
-                Self::Verify(args) => args.run(console).await,
-                Self::Catalogs(args) => args.run(console).await,
-                Self::Attach(args) => args.run(console).await,
-            }
-        })
+        let runtime = runtime()?;
+        match self {
+            Self::Status(args) => runtime.block_on(args.run(console)),
+            Self::Verify(args) => runtime.block_on(args.run(console)),
+            Self::Catalogs(args) => runtime.block_on(args.run(console)),
+            Self::Attach(args) => runtime.block_on(args.run(console)),
+        }
     }
 }

@@ -33,16 +33,15 @@ pub(crate) enum SchemaCommand {
 
 impl SchemaCommand {
     pub(crate) fn run(self, console: &mut Console) -> Result<(), Failure> {
-        runtime()?.block_on(async {
-            match self {
-                Self::List(args) => args.run(console).await,
-                Self::Show(args) => args.run(console).await,
-                Self::Add(args) => args.add(console).await,
-                Self::Check(args) => args.check(console).await,
-                Self::Set(args) => args.run(console).await,
-                Self::Delete(args) => args.run(console).await,
-                Self::Import(args) => args.run(console).await,
-            }
-        })
+        let runtime = runtime()?;
+        match self {
+            Self::List(args) => runtime.block_on(args.run(console)),
+            Self::Show(args) => runtime.block_on(args.run(console)),
+            Self::Add(args) => runtime.block_on(args.add(console)),
+            Self::Check(args) => runtime.block_on(args.check(console)),
+            Self::Set(args) => runtime.block_on(args.run(console)),
+            Self::Delete(args) => runtime.block_on(args.run(console)),
+            Self::Import(args) => runtime.block_on(args.run(console)),
+        }
     }
 }

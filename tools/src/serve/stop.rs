@@ -11,6 +11,7 @@ use thalweg_broker::Retirement;
 use thalweg_operations::failure::Failure;
 use tokio::time::sleep;
 
+use crate::runtime::Runtime;
 use crate::signals::EndSignals;
 
 /// The time in which a broker must complete its start after a signal. It may be waiting for other
@@ -44,10 +45,9 @@ pub(super) struct Watch {
 impl Watch {
     pub(super) fn spawn(self) -> Result<(), Failure> {
         let failed = |error| Failure::failed(format!("cannot watch for signals: {error}"));
-        let runtime =
-            tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(failed)?;
+        let runtime = Runtime::without_threads().map_err(failed)?;
         let signals = {
-            let _within = runtime.enter();
+            let _within = runtime.handle().enter();
             EndSignals::watch()?
         };
         let watch = move || runtime.block_on(self.run(signals));

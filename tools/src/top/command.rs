@@ -14,7 +14,7 @@ use super::{once, terminal};
 use crate::connect::Connect;
 use crate::console::Console;
 use crate::logging;
-use crate::runtime::runtime;
+use crate::runtime::{runtime, spawn};
 
 /// Maximum time until the live view reports that a broker does not answer.
 const SILENCE: Duration = Duration::from_secs(3);
@@ -60,7 +60,7 @@ impl TopArgs {
             let started = Started::now();
             let (sender, results) = mpsc::channel(1);
             let times = (self.interval, deadline + Duration::from_secs(1));
-            let polling = tokio::spawn(poll::rounds(admin, started, times, sender));
+            let polling = spawn(poll::rounds(admin, started, times, sender));
             let shown = terminal::show(started, results).await;
             polling.abort();
             match polling.await {

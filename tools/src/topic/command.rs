@@ -38,17 +38,16 @@ pub(crate) enum TopicCommand {
 impl TopicCommand {
     /// Runs the subcommand.
     pub(crate) fn run(self, console: &mut Console) -> Result<(), Failure> {
-        runtime()?.block_on(async {
-            match self {
-                Self::Create(args) => args.run(console).await,
-                Self::List(args) => args.run(console).await,
-                Self::Describe(args) => args.run(console).await,
-                Self::Alter(args) => args.run(console).await,
-                Self::Apply(args) => args.run(console).await,
-                Self::Compact(args) => args.run(console).await,
-                Self::Delete(args) => args.run(console).await,
-                Self::DeleteRecords(args) => args.run(console).await,
-            }
-        })
+        let runtime = runtime()?;
+        match self {
+            Self::Create(args) => runtime.block_on(args.run(console)),
+            Self::List(args) => runtime.block_on(args.run(console)),
+            Self::Describe(args) => runtime.block_on(args.run(console)),
+            Self::Alter(args) => runtime.block_on(args.run(console)),
+            Self::Apply(args) => runtime.block_on(args.run(console)),
+            Self::Compact(args) => runtime.block_on(args.run(console)),
+            Self::Delete(args) => runtime.block_on(args.run(console)),
+            Self::DeleteRecords(args) => runtime.block_on(args.run(console)),
+        }
     }
 }

@@ -22,12 +22,11 @@ pub(crate) enum TransactionCommand {
 
 impl TransactionCommand {
     pub(crate) fn run(self, console: &mut Console) -> Result<(), Failure> {
-        runtime()?.block_on(async {
-            match self {
-                Self::List(args) => args.run(console).await,
-                Self::Describe(args) => args.run(console).await,
-                Self::Abort(args) => args.run(console).await,
-            }
-        })
+        let runtime = runtime()?;
+        match self {
+            Self::List(args) => runtime.block_on(args.run(console)),
+            Self::Describe(args) => runtime.block_on(args.run(console)),
+            Self::Abort(args) => runtime.block_on(args.run(console)),
+        }
     }
 }

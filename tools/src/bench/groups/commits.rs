@@ -16,6 +16,7 @@ use super::super::number::{float, share};
 use super::broker::GroupBroker;
 use super::member;
 use super::options::GroupsArgs;
+use crate::runtime::spawn;
 
 const TOPIC: &str = "committed";
 const PARTITIONS: i32 = 8;
@@ -74,7 +75,7 @@ async fn commit(
         }
         Ok::<_, Failure>((member, latencies))
     });
-    let tasks = committing.map(tokio::spawn).collect::<Vec<_>>();
+    let tasks = committing.map(spawn).collect::<Vec<_>>();
     let mut all = (Vec::new(), Latencies::new());
     for task in tasks {
         let ended = task.await;

@@ -14,6 +14,7 @@ use super::super::figure::Figure;
 use super::broker::{GroupBroker, wait_until};
 use super::member;
 use super::options::GroupsArgs;
+use crate::runtime::spawn;
 
 /// The sizes of the measured groups, each with its target in seconds.
 const SIZES: [(u16, f64); 3] = [(10, 1.0), (100, 1.0), (1_000, 5.0)];
@@ -78,9 +79,9 @@ async fn join(broker: &GroupBroker, members: usize) -> Result<f64, Failure> {
     let started = Started::now();
     let reading = try_join_all(builders.into_iter().map(|builder| async {
         let mut consumer = builder.build().await?;
-        Ok::<JoinHandle<()>, Failure>(tokio::spawn(async move {
-            while consumer.next().await.is_some() {}
-        }))
+        Ok::<JoinHandle<()>, Failure>(spawn(
+            async move { while consumer.next().await.is_some() {} },
+        ))
     }));
     let reading = reading.await?;
     wait_until("the group is stable", async || {

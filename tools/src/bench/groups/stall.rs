@@ -23,6 +23,7 @@ use super::super::number::{float, wide};
 use super::broker::GroupBroker;
 use super::member;
 use super::options::GroupsArgs;
+use crate::runtime::spawn;
 
 const TOPIC: &str = "steady";
 const GROUP: &str = "readers";
@@ -57,7 +58,7 @@ impl Reader {
         let builder = member::builder(broker, GROUP, TOPIC)?;
         let mut consumer = builder.auto_commit(Duration::from_secs(1)).build().await?;
         let (leave, mut left) = watch::channel(false);
-        let task = tokio::spawn(async move {
+        let task = spawn(async move {
             let started = Started::now();
             let mut stalls = Stalls { gaps: Latencies::new(), revoked: 0 };
             let mut last: HashMap<PartitionIndex, Duration> = HashMap::new();
@@ -105,7 +106,7 @@ pub(super) async fn measure(args: &GroupsArgs, folder: &Path) -> Result<Vec<Figu
     let broker = GroupBroker::start(folder, &[]).await?;
     broker.create_topic(TOPIC, args.partitions).await?;
     let producer = broker.client()?.producer().build().await?;
-    let writing = tokio::spawn(write(producer, args.partitions));
+    let writing = spawn(write(producer, args.partitions));
     let mut figures = Vec::new();
     for (has_changes, of) in
         [(false, "control: nobody comes or goes"), (true, "members come and go")]

@@ -32,8 +32,8 @@ const MIB: f64 = 1024.0 * 1024.0;
 const COMMIT_PAUSE: Duration = Duration::from_millis(10);
 
 pub(super) async fn keys(site: &Site<'_>) -> Result<Vec<Figure>, Failure> {
-    let unordered = Box::pin(site.with_queue(false, even_keys(site, false))).await?;
-    let ordered = Box::pin(site.with_queue(true, even_keys(site, true))).await?;
+    let unordered = site.with_queue(false, Box::pin(even_keys(site, false))).await?;
+    let ordered = site.with_queue(true, Box::pin(even_keys(site, true))).await?;
     let jobs = grouped(site.args.jobs);
     let keys = grouped(site.args.keys);
     Ok(vec![

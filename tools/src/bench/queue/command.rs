@@ -46,16 +46,16 @@ impl QueueArgs {
         for measurement in &self.only {
             figures.extend(match measurement {
                 Measurement::Latency => {
-                    Box::pin(site.with_queue(true, single::latency(&site))).await?
+                    site.with_queue(true, Box::pin(single::latency(&site))).await?
                 }
                 Measurement::Keys => backlog::keys(&site).await?,
                 Measurement::StuckKey => {
-                    Box::pin(site.with_queue(true, backlog::stuck_key(&site))).await?
+                    site.with_queue(true, Box::pin(backlog::stuck_key(&site))).await?
                 }
                 Measurement::Workers => {
-                    Box::pin(site.with_queue(false, workers::measure(&site))).await?
+                    site.with_queue(false, Box::pin(workers::measure(&site))).await?
                 }
-                Measurement::Zipf => Box::pin(site.with_queue(true, backlog::zipf(&site))).await?,
+                Measurement::Zipf => site.with_queue(true, Box::pin(backlog::zipf(&site))).await?,
             });
         }
         Ok(figures)

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use futures_util::future::LocalBoxFuture;
 use thalweg_client::{Client, ErrorCode, Job, NewQueue, NewTopic, Record, Worker};
 use thalweg_operations::failure::Failure;
 use thalweg_operations::values;
@@ -29,7 +30,7 @@ impl Site<'_> {
     pub(super) async fn with_queue<T>(
         &self,
         is_ordered: bool,
-        measurement: impl Future<Output = Result<T, Failure>>,
+        measurement: LocalBoxFuture<'_, Result<T, Failure>>,
     ) -> Result<T, Failure> {
         let admin = self.client.admin();
         let name = &self.args.topic;
@@ -40,7 +41,7 @@ impl Site<'_> {
         let queue = NewQueue::new(name).topic(name).setting("share.ordering", ordering);
         let measured = async {
             admin.create_queue(queue).await?;
-            Box::pin(measurement).await
+            measurement.await
         };
         let measured = measured.await;
         let deleted = [

@@ -15,6 +15,7 @@ use tokio::time::{MissedTickBehavior, interval, timeout};
 
 use crate::demo::events::Event;
 use crate::demo::publish::{EventId, send};
+use crate::runtime::spawn;
 
 /// The interval between two events: a thousand per second.
 const PACE: Duration = Duration::from_millis(1);
@@ -52,7 +53,7 @@ impl Flow {
     pub(super) fn start(events: Arc<[Event]>, producer: Producer, started: Started) -> Self {
         let seen = Arc::new(Mutex::new(Seen::default()));
         let (stop, stopped) = watch::channel(false);
-        let task = tokio::spawn(publish(events, producer, started, Arc::clone(&seen), stopped));
+        let task = spawn(publish(events, producer, started, Arc::clone(&seen), stopped));
         Self { seen, started, stop, task }
     }
 

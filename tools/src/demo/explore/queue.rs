@@ -7,6 +7,7 @@ use thalweg_operations::queues::{self, QueueOptions, QueueRequest};
 use tokio::time::sleep;
 
 use super::services::{REGION_HEADER, RETRY_DELAY, STRONG_TOPIC};
+use crate::runtime::spawn;
 
 const QUEUE: &str = "notifications";
 
@@ -17,10 +18,10 @@ pub(super) async fn start(bootstrap: &str) -> Result<(), Failure> {
     let request = QueueRequest { group: QUEUE.to_owned(), if_not_exists: false, options };
     queues::create(&client.admin(), &request).await?;
     let mut worker = client.worker(QUEUE).concurrency(16).build().await?;
-    tokio::spawn(async move {
+    spawn(async move {
         while let Some(job) = worker.next().await {
             match job {
-                Ok(job) => drop(tokio::spawn(notify(job))),
+                Ok(job) => drop(spawn(notify(job))),
                 Err(_) => sleep(RETRY_DELAY).await,
             }
         }

@@ -12,6 +12,7 @@ use tokio::time::sleep;
 use super::schema::SummarySchema;
 use crate::demo::events::Feature;
 use crate::demo::publish::TOPIC;
+use crate::runtime::spawn;
 
 /// The earthquakes of at least [`STRONG_MAGNITUDE`], in Avro.
 pub(super) const STRONG_TOPIC: &str = "strong-earthquakes";
@@ -135,7 +136,7 @@ pub(super) async fn start(
             };
             let member = client.consumer().group(service.group()).subscribe([TOPIC]);
             let consumer = member.start_at(start).auto_commit(COMMIT_INTERVAL).build().await?;
-            tokio::spawn(service.run(consumer, producer.clone(), Arc::clone(&schema)));
+            spawn(service.run(consumer, producer.clone(), Arc::clone(&schema)));
         }
     }
     Ok(())

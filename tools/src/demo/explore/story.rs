@@ -18,6 +18,7 @@ use crate::demo::cluster::all_vote;
 use crate::demo::events;
 use crate::demo::narrate::detail;
 use crate::demo::publish::TOPIC;
+use crate::runtime::spawn;
 use crate::signals::EndSignals;
 
 /// The demo may run on a disk that is nearly full, and has only a few groups.
@@ -78,7 +79,7 @@ async fn start(folder: &Path) -> Result<[Broker; 3], Failure> {
     }
     services::start(&bootstrap, &producer, schema).await?;
     queue::start(&bootstrap).await?;
-    tokio::spawn(replay::replay(producer, events));
+    spawn(replay::replay(producer, events));
     services::report_once(&client).await?;
     Ok(brokers)
 }
