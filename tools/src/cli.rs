@@ -1,6 +1,6 @@
 //! The commands, and the functions that run them.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use clap_complete::CompleteEnv;
@@ -17,10 +17,7 @@ use crate::context::ContextCommand;
 use crate::demo::DemoArgs;
 use crate::find::FindArgs;
 use crate::group::GroupCommand;
-use crate::help;
 use crate::log::LogCommand;
-use crate::logging;
-use crate::man;
 use crate::migrate::MigrateArgs;
 use crate::produce::ProduceArgs;
 use crate::queue::QueueCommand;
@@ -33,9 +30,9 @@ use crate::serve::ServeArgs;
 use crate::top::TopArgs;
 use crate::topic::TopicCommand;
 use crate::transaction::TransactionCommand;
-use crate::verbs;
 use crate::web_console::ConsoleArgs;
 use crate::work::WorkArgs;
+use crate::{help, logging};
 
 /// How each shell loads the script.
 const INSTALL: &str = "Have your shell load it each time it starts:\n\n  \
@@ -178,7 +175,7 @@ impl Cli {
     /// Parses the arguments of this process. Prints the help or a usage error and exits, if they
     /// ask for that.
     pub(crate) fn from_arguments() -> Self {
-        let mut command = verbs::with_synonyms(help::with_headings(Self::command()));
+        let mut command = with_synonyms(help::with_headings(Self::command()));
         let mut matches = command.get_matches_mut();
         Self::from_arg_matches_mut(&mut matches)
             .unwrap_or_else(|error| error.format(&mut command).exit())
@@ -216,7 +213,7 @@ impl Cli {
             Command::Demo(args) => args.run(console),
             Command::Context(command) => command.run(console),
             Command::Completions { shell } => complete::print_script(shell, console),
-            Command::Man { folder } => man::write_pages(Self::command(), &folder),
+            Command::Man { folder } => write_man_pages(Self::command(), &folder),
         }
     }
 }
@@ -224,6 +221,39 @@ impl Cli {
 /// Prints the candidates and exits, if a shell has started this process to complete a line.
 pub(crate) fn answer_shell() {
     CompleteEnv::with_factory(Cli::command).var(complete::VARIABLE).complete();
+}
+
+const SYNONYMS: [(&str, &str); 4] =
+    [("create", "add"), ("describe", "show"), ("alter", "set"), ("delete", "remove")];
+
+/// Lets commands accept each other's verbs, so that `topic add` and `user create` work, too. The
+/// lists of commands do not show these aliases.
+fn with_synonyms(top: clap::Command) -> clap::Command {
+    top.mut_subcommands(|noun| {
+        // `cluster remove` removes a broker, and `cluster delete` would promise something else.
+        if noun.get_name() == "cluster" { noun } else { noun.mut_subcommands(with_synonym) }
+    })
+}
+
+fn with_synonym(verb: clap::Command) -> clap::Command {
+    for (first, second) in SYNONYMS {
+        if verb.get_name() == first {
+            return verb.alias(second);
+        }
+        if verb.get_name() == second {
+            return verb.alias(first);
+        }
+    }
+    verb
+}
+
+/// Writes a page for the command and for each of its subcommands, such as `thalweg-topic-create.1`.
+fn write_man_pages(command: clap::Command, folder: &Path) -> Result<(), Failure> {
+    let written =
+        std::fs::create_dir_all(folder).and_then(|()| clap_mangen::generate_to(command, folder));
+    written.map_err(|error| {
+        Failure::failed(format!("cannot write man pages into {}: {error}", folder.display()))
+    })
 }
 
 #[cfg(test)]
@@ -234,6 +264,6 @@ mod tests {
 
     #[test]
     fn commands_and_options_do_not_contradict_each_other() {
-        verbs::with_synonyms(Cli::command()).debug_assert();
+        with_synonyms(Cli::command()).debug_assert();
     }
 }

@@ -13,7 +13,7 @@ use thalweg_operations::values::printable;
 use crate::reader::OutputReader;
 use crate::stderr::note;
 use crate::table::Table;
-use crate::{colour, escape, wrap};
+use crate::{escape, wrap};
 
 /// How results are printed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
@@ -56,7 +56,7 @@ impl Console {
         let out = io::stdout();
         Self {
             width: wrap::terminal_width(&out),
-            colour: colour::is_wanted(&out),
+            colour: wants_colour(&out),
             is_terminal: out.is_terminal(),
             errors_are_terminal: io::stderr().is_terminal(),
             out: BufWriter::with_capacity(BUFFER_BYTES, Box::new(out)),
@@ -172,4 +172,12 @@ impl Console {
         let reader = self.reader.get_or_insert_with(OutputReader::watch);
         reader.poll_gone(context).map(|()| io::ErrorKind::BrokenPipe.into())
     }
+}
+
+/// Whether a stream is a terminal with colours, and the user has not turned them off with
+/// `NO_COLOR`.
+pub(crate) fn wants_colour(stream: &impl IsTerminal) -> bool {
+    let is_off = std::env::var_os("NO_COLOR").is_some_and(|value| !value.is_empty());
+    let is_dumb = std::env::var_os("TERM").is_some_and(|name| name == "dumb");
+    stream.is_terminal() && !is_off && !is_dumb
 }

@@ -10,7 +10,8 @@ use tracing_subscriber::fmt::format::{DefaultFields, FormatFields, Writer};
 use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::SubscriberInitExt;
 
-use crate::{colour, escape};
+use crate::console::wants_colour;
+use crate::escape;
 
 /// The names in released log filters whose code lies elsewhere, each with the paths under which it
 /// logs there.
@@ -96,7 +97,7 @@ pub(crate) fn for_broker(config: &LogConfig) -> Result<(), ParseError> {
     let registry = tracing_subscriber::registry().with(wanted);
     match config.format {
         LogFormat::Human => {
-            let lines = lines.fmt_fields(EscapedFields).with_ansi(colour::is_wanted(&io::stderr()));
+            let lines = lines.fmt_fields(EscapedFields).with_ansi(wants_colour(&io::stderr()));
             registry.with(lines).init();
         }
         LogFormat::Json => {
@@ -120,7 +121,7 @@ pub(crate) fn for_clients(verbose: u8) {
     let lines = tracing_subscriber::fmt::layer()
         .with_writer(io::stderr)
         .fmt_fields(EscapedFields)
-        .with_ansi(colour::is_wanted(&io::stderr()))
+        .with_ansi(wants_colour(&io::stderr()))
         .without_time();
     let wanted = Targets::new().with_default(level).with_target("thalweg_client", library);
     tracing_subscriber::registry().with(wanted).with(lines).init();

@@ -8,9 +8,7 @@ pub(crate) mod change;
 pub(crate) mod password;
 mod quota;
 mod resources;
-mod roles;
 mod user;
-mod user_list;
 
 pub(crate) use acl::AclCommand;
 pub(crate) use quota::QuotaCommand;

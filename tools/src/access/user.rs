@@ -1,19 +1,21 @@
 //! `thalweg user`: adds and removes users, and changes their passwords and roles.
 
 use clap::{Args, Subcommand};
+use clap_complete::ArgValueCandidates;
 use thalweg_client::Admin;
 use thalweg_operations::access;
+use thalweg_operations::access::{Roles, topic_pattern};
 use thalweg_operations::failure::Failure;
 
 use super::can::CanArgs;
 use super::change::{noted, print_acls};
 use super::password::PasswordArgs;
-use super::roles::RoleOptions;
-use super::user_list;
+use crate::complete;
 use crate::confirm::confirm;
 use crate::connect::Connect;
 use crate::console::Console;
 use crate::runtime::runtime;
+use crate::table::Table;
 
 /// The subcommands of `thalweg user`.
 #[derive(Debug, Subcommand)]
@@ -95,12 +97,45 @@ pub(crate) struct RemoveArgs {
     subject: Subject,
 }
 
+const ROLES_HEADING: &str = "Roles";
+
+/// The roles on the command line.
+#[derive(Clone, Debug, Args)]
+struct RoleOptions {
+    /// Write to a topic, and create it; 'payments.*' stands for all with this prefix and '*' for
+    /// all, without the right to create
+    #[arg(long, value_name = "TOPIC", value_parser = topic_pattern, help_heading = ROLES_HEADING, add = ArgValueCandidates::new(complete::topics))]
+    write: Vec<String>,
+    /// Read a topic, in the groups NAME and NAME.* or those of --group
+    #[arg(long, value_name = "TOPIC", value_parser = topic_pattern, help_heading = ROLES_HEADING, add = ArgValueCandidates::new(complete::topics))]
+    read: Vec<String>,
+    /// Read in this consumer group, or in all with a prefix
+    #[arg(long, value_name = "GROUP", help_heading = ROLES_HEADING, add = ArgValueCandidates::new(complete::groups))]
+    group: Vec<String>,
+    /// Do everything with a topic: create, change, delete, write and read it
+    #[arg(long, value_name = "TOPIC", value_parser = topic_pattern, help_heading = ROLES_HEADING, add = ArgValueCandidates::new(complete::topics))]
+    manage: Vec<String>,
+    /// See all topics, groups, settings and metrics, but no records
+    #[arg(long, help_heading = ROLES_HEADING)]
+    monitor: bool,
+    /// Do everything, including changes to users and rights
+    #[arg(long, help_heading = ROLES_HEADING)]
+    admin: bool,
+}
+
+impl RoleOptions {
+    fn named(&self) -> Roles {
+        let Self { write, read, group, manage, monitor, admin } = self.clone();
+        Roles { write, read, group, manage, monitor, admin }
+    }
+}
+
 impl UserCommand {
     pub(crate) fn run(self, console: &mut Console) -> Result<(), Failure> {
         let runtime = runtime()?;
         match self {
             Self::Add(args) => runtime.block_on(add(args, console)),
-            Self::List(connect) => runtime.block_on(user_list::run(&connect, console)),
+            Self::List(connect) => runtime.block_on(list(&connect, console)),
             Self::Grant(args) => runtime.block_on(grant(args, console)),
             Self::Revoke(args) => runtime.block_on(revoke(args, console)),
             Self::Can(args) => runtime.block_on(args.run(console)),
@@ -186,4 +221,21 @@ async fn remove(args: RemoveArgs, console: &mut Console) -> Result<(), Failure> 
         console.line(&format!("removed user {name}"))?;
     }
     print_acls(console, name, "removed", &acls)
+}
+
+/// Prints all users that have a password or an ACL.
+async fn list(connect: &Connect, console: &mut Console) -> Result<(), Failure> {
+    let users = access::users(&connect.client()?.admin()).await?;
+    if console.is_json() {
+        return console.json(&users);
+    }
+    if users.is_empty() {
+        console.note("there are no users besides admin yet; `thalweg user add NAME` adds one");
+        return Ok(());
+    }
+    let mut table = Table::new(&["user", "login", "~roles"]);
+    for user in &users {
+        table.row([user.user.clone(), user.login(), user.roles.join("; ")]);
+    }
+    Ok(console.table(&table)?)
 }

@@ -1,14 +1,18 @@
-//! A measured number, and the table that shows several of them.
+//! Workloads whose result is a list of figures: their run, their report and its table.
 
 use std::io;
 
 use serde::Serialize;
+use thalweg_operations::failure::Failure;
 use thalweg_operations::values::grouped;
 
 use super::latency::Latencies;
 use super::machine::{Machine, machine_line};
 use super::number::rounded;
+use super::progress::Progress;
 use crate::console::{Console, Paint};
+use crate::runtime::runtime;
+use crate::signals::until_interrupted;
 use crate::table::Table;
 
 #[derive(Debug, Serialize)]
@@ -60,4 +64,30 @@ pub(super) fn show_figures<'a>(
     }
     console.table(&table)?;
     console.painted_line("", Paint::Dim, &machine_line(machine), "")
+}
+
+#[derive(Debug, Serialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+pub(crate) struct Report {
+    pub(super) workload: &'static str,
+    pub(super) figures: Vec<Figure>,
+    pub(super) machine: Machine,
+}
+
+/// Runs `measure` until it ends or is interrupted, and shows its progress meanwhile.
+pub(super) fn run_and_print(
+    console: &mut Console,
+    measure: impl AsyncFnOnce(&Progress) -> Result<Report, Failure>,
+) -> Result<(), Failure> {
+    let progress = Progress::new(console.errors_are_terminal());
+    let runtime = runtime()?;
+    let result = runtime.block_on(until_interrupted(Box::pin(measure(&progress))));
+    progress.finish();
+    runtime.shutdown_background();
+    let report = result?;
+    if console.is_json() {
+        console.json(&report)
+    } else {
+        Ok(show_figures(console, &report.figures, &report.machine)?)
+    }
 }

@@ -11,9 +11,9 @@ use tokio::sync::watch;
 
 use super::arrivals::Arrivals;
 use super::chain::Checker;
-use super::errors::Errors;
 use super::latency::Latencies;
 use super::number::wide;
+use super::outcome::Errors;
 use super::plan::{Limit, Plan};
 use super::stamp::Stamp;
 use super::target::Target;

@@ -12,8 +12,7 @@ use thalweg_operations::clock::Started;
 use thalweg_operations::failure::Failure;
 use thalweg_operations::values;
 
-use super::figure::Figure;
-use super::figures_report::{Report, run_and_print};
+use super::figure::{Figure, Report, run_and_print};
 use super::folder::folder;
 use super::latency::Latencies;
 use super::machine::Machine;

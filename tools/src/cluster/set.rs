@@ -13,7 +13,6 @@ use crate::confirm::{ask_about, can_ask};
 use crate::connect::Connect;
 use crate::console::Console;
 use crate::table::Table;
-use crate::topic::note_seconds;
 
 /// The names for completion. Only the controller decides which names and values are valid.
 const KEYS: [&str; 3] = ["balance", "heal_after_ms", "replica_catch_up_bytes_per_second_max"];
@@ -96,7 +95,10 @@ impl SetArgs {
         if let Some((key, _)) = self.settings.iter().find(|(key, _)| self.resets.contains(key)) {
             return Err(Failure::usage(format!("{key:?} is both set and reset; choose one")));
         }
-        note_seconds(self.settings.iter().map(|(key, value)| (key, value)), console);
+        let given = self.settings.iter().map(|(key, value)| (key, value));
+        for warning in topics::seconds_warnings(given) {
+            console.note(&warning);
+        }
         let change = self.resets.iter().fold(AlterCluster::new(), AlterCluster::reset);
         Ok(self.settings.iter().fold(change, |change, (key, value)| change.set(key, value)))
     }

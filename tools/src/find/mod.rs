@@ -2,8 +2,7 @@
 //!
 //! Every result ends with a summary that says whether it is complete, and how to continue it.
 
-mod options;
-mod run;
+mod command;
 mod text;
 
-pub(crate) use options::FindArgs;
+pub(crate) use command::FindArgs;

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use clap::Args;
 use thalweg_broker::config::Address;
-use thalweg_migration::{Choice, Copier, CopyOptions, Scope};
+use thalweg_migration::{Choice, Copier, CopyOptions, Preview, Scope};
 use thalweg_operations::clock::Started;
 use thalweg_operations::failure::Failure;
 use thalweg_operations::migration::{CopyState, MigrationStatus};
@@ -16,10 +16,11 @@ use tokio::time::sleep;
 use super::metrics::{self, Observed};
 use super::options::{ScopeArgs, SourceArgs, with_copiers};
 use super::progress::{REDRAW, StatusLine};
-use super::{preview, status};
+use super::status;
 use crate::connect::Connect;
 use crate::console::Console;
 use crate::signals::EndSignals;
+use crate::table::Table;
 
 /// The interval of the progress in a log or as JSON.
 const LOG_INTERVAL: Duration = Duration::from_mins(1);
@@ -81,7 +82,7 @@ impl CopyArgs {
                 .unwrap_or(CopyOptions::default().unsaved_bytes_min),
         };
         if self.dry_run {
-            return preview::print(
+            return print_preview(
                 &thalweg_migration::preview(&admin, &source, &options).await?,
                 console,
             );
@@ -204,4 +205,43 @@ fn finish(
             values::count(names.len() - 1, "other topic")
         ))),
     }
+}
+
+/// The output of `--dry-run`.
+fn print_preview(preview: &Preview, console: &mut Console) -> Result<(), Failure> {
+    if console.is_json() {
+        return console.json(preview);
+    }
+    let mut table =
+        Table::new(&["topic", "#partitions", "#records", "#?size", "action", "~settings"]);
+    for topic in &preview.topics {
+        let settings: Vec<_> =
+            topic.settings.iter().map(|(key, value)| format!("{key}={value}")).collect();
+        table.row([
+            topic.topic.clone(),
+            values::grouped(topic.partitions),
+            values::grouped(topic.records),
+            topic.bytes.map_or_else(|| "-".to_owned(), values::size),
+            topic.action.to_owned(),
+            settings.join(" "),
+        ]);
+    }
+    console.table(&table)?;
+    for topic in &preview.topics {
+        if let Some(reason) = &topic.reason {
+            console.line(&format!("topic {} is left alone: {reason}", topic.topic))?;
+        }
+    }
+    console.line(&format!(
+        "also: the offsets of {}, {} and {}",
+        values::count(preview.groups.len(), "group"),
+        values::count(preview.acls, "ACL"),
+        values::count(preview.quotas, "quota")
+    ))?;
+    console.flush()?;
+    for warning in &preview.warnings {
+        console.note(&format!("warning: {warning}"));
+    }
+    console.note("nothing was changed; without --dry-run, the copying begins");
+    Ok(())
 }

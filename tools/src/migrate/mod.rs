@@ -6,7 +6,6 @@ mod copy;
 pub(crate) mod forget;
 mod metrics;
 mod options;
-mod preview;
 mod progress;
 mod promote;
 mod rescue;

@@ -94,7 +94,7 @@ impl PromoteArgs {
                 wait: self.wait,
                 accepts_unproven: self.accept_unproven,
             };
-            Box::pin(promote(&admin, source, &mirrors, &options, &notes)).await?
+            promote(&admin, source, &mirrors, &options, &notes).await?
         } else if mirrors.is_empty() {
             Promoted { forced: true, ..Promoted::default() }
         } else {

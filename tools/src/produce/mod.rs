@@ -9,7 +9,6 @@ mod lines;
 mod options;
 mod piece;
 mod progress;
-mod refusal;
 mod rows;
 mod run;
 mod sink;

@@ -11,7 +11,6 @@ use thalweg_operations::{text, values};
 use super::lines::{EXACT_HINT, Input};
 use super::piece::{LinePosition, Piece};
 use super::progress::Progress;
-use super::refusal::{culprit, is_of};
 use super::sink::Sink;
 use super::summary::Counts;
 use crate::signals::EndSignals;
@@ -228,4 +227,19 @@ async fn oldest(waiting: &mut VecDeque<Sent>) -> (LinePosition, Result<Delivered
     let settled = (*position, receipt.await);
     waiting.pop_front();
     settled
+}
+
+/// The index in its batch of the record because of which the broker rejected the batch, if named.
+fn culprit(error: &SendError) -> Option<u32> {
+    let SendError::Refused { message, .. } = error else { return None };
+    let (_, rest) = message.split_once("record ")?;
+    rest.split_once(':')?.0.parse().ok()
+}
+
+/// Whether this receipt belongs to the record with index `place` in the batch that failed with
+/// `error`.
+fn is_of(receipt: &Receipt, place: u32, error: &SendError) -> bool {
+    let failed = receipt.try_get().and_then(Result::err);
+    receipt.index_in_batch() == place
+        && failed.is_some_and(|failed| failed.to_string() == error.to_string())
 }

@@ -163,7 +163,7 @@ pub(super) fn all() -> Vec<(&'static str, Vec<Output>)> {
         ("Measurements", vec![
             output::<crate::bench::report::Report>(&["bench produce", "bench consume", "bench end-to-end", "bench mixed"])
                 .note("A line for each rate."),
-            output::<crate::bench::figures_report::Report>(&["bench groups", "bench queue", "bench transactions"]),
+            output::<crate::bench::figure::Report>(&["bench groups", "bench queue", "bench transactions"]),
             output::<crate::bench::machine::command::Report>(&["bench machine"]),
             output::<crate::bench::curve::command::Comparison<'_>>(&["bench plot"])
                 .note("A line for each series."),

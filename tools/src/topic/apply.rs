@@ -7,12 +7,11 @@ use clap::{Args, ValueHint};
 use serde::Serialize;
 use thalweg_client::Admin;
 use thalweg_operations::failure::Failure;
-use thalweg_operations::topics::{self, moved_keys_note};
+use thalweg_operations::topics::{self, moved_keys_note, seconds_warnings};
 use thalweg_operations::values;
 
 use super::alter::note_losses;
 use super::difference::{Change, Difference};
-use super::seconds::note_seconds;
 use super::wanted::{self, WantedTopic};
 use crate::confirm::ask;
 use crate::connect::Connect;
@@ -58,7 +57,9 @@ impl ApplyArgs {
     pub(super) async fn run(self, console: &mut Console) -> Result<(), Failure> {
         let wanted = wanted::read(&self.file)?;
         for topic in &wanted {
-            note_seconds(&topic.configs, console);
+            for warning in seconds_warnings(&topic.configs) {
+                console.note(&warning);
+            }
         }
         let admin = self.connect.client()?.admin();
         let differences = compare(&admin, &wanted).await?;

@@ -12,8 +12,6 @@ mod delete;
 mod describe;
 mod difference;
 mod list;
-mod seconds;
 mod wanted;
 
 pub(crate) use command::TopicCommand;
-pub(crate) use seconds::note_seconds;

@@ -5,7 +5,6 @@
 
 mod decode;
 mod headers;
-mod input;
 mod join;
 mod obstacles;
 mod process;

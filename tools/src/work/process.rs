@@ -6,7 +6,7 @@
 
 use std::ffi::{OsStr, OsString};
 use std::fs::File;
-use std::io::{self, Write};
+use std::io::{self, Seek, Write};
 use std::os::unix::ffi::OsStrExt;
 use std::os::unix::process::ExitStatusExt;
 use std::path::Path;
@@ -33,7 +33,6 @@ use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
 use super::headers::{self, HeaderVariables};
-use super::input;
 use crate::reader::is_reader_gone;
 use crate::stderr::note;
 
@@ -152,7 +151,7 @@ impl JobCommand {
     async fn start(&self, job: &Job, decoded: &DecodedRecord) -> Result<Child, Ending> {
         let json = decoded.value_json().map(|json| Bytes::copy_from_slice(json.as_bytes()));
         let value = json.or_else(|| job.record().value.clone()).unwrap_or_default();
-        let input = input::file_with(value).await.map_err(|error| {
+        let input = input_file(value).await.map_err(|error| {
             Ending::NotStarted(format!(
                 "cannot write {} to a temporary file: {error}",
                 name_of(job)
@@ -295,4 +294,31 @@ fn judge(status: ExitStatus, tail: &[u8]) -> Ending {
         why.extend([": ", line]);
     }
     if status.code() == Some(REJECTING_CODE) { Ending::Rejected(why) } else { Ending::Failed(why) }
+}
+
+/// The standard input of a command: a complete file without a name.
+///
+/// A pipe would end early if the worker were killed, and the command would take a part of its job
+/// for the whole.
+async fn input_file(value: Bytes) -> io::Result<File> {
+    let write = move || {
+        let mut file = unnamed_file()?;
+        file.write_all(&value)?;
+        file.rewind()?;
+        Ok(file)
+    };
+    // A slow disk must not block the threads that renew the locks.
+    tokio::task::spawn_blocking(write).await?
+}
+
+/// In memory, so that the worker needs no writable folder. A sandbox may forbid that.
+#[cfg(target_os = "linux")]
+fn unnamed_file() -> io::Result<File> {
+    let in_memory = rustix::fs::memfd_create("thalweg-job", rustix::fs::MemfdFlags::CLOEXEC);
+    in_memory.map(File::from).or_else(|_| tempfile::tempfile())
+}
+
+#[cfg(not(target_os = "linux"))]
+fn unnamed_file() -> io::Result<File> {
+    tempfile::tempfile()
 }

@@ -2,7 +2,7 @@
 
 use thalweg_operations::failure::Failure;
 
-use super::super::figures_report::{Report, run_and_print};
+use super::super::figure::{Report, run_and_print};
 use super::super::folder::folder;
 use super::super::machine::Machine;
 use super::super::plan::Durability;

@@ -18,6 +18,7 @@ use thalweg_protocol::batch::{BatchBuilder, BatchHeader, NO_HEADERS, verify_chec
 use super::super::number::wide;
 use super::super::payload::{Cursor, Payload};
 use super::segments::Segments;
+use super::transfer::Transfer;
 
 /// Batches in flight on one connection.
 const IN_FLIGHT_MAX: usize = 8;
@@ -49,7 +50,7 @@ pub(super) struct BareLoop<'a> {
 
 impl BareLoop<'_> {
     /// Returns the acknowledged bytes of values, and the time.
-    pub(super) fn run(self) -> io::Result<(u64, Duration)> {
+    pub(super) fn run(self) -> io::Result<Transfer> {
         let listener = TcpListener::bind("127.0.0.1:0")?;
         let address = listener.local_addr()?;
         let bytes = (self.bytes / self.connections).max(1);
@@ -83,7 +84,7 @@ impl BareLoop<'_> {
             for server in servers {
                 joined(server.join())?;
             }
-            Ok((records * wide(self.record_bytes), time))
+            Ok(Transfer { bytes: records * wide(self.record_bytes), time })
         })
     }
 
@@ -237,7 +238,7 @@ mod tests {
             time_max,
             folder: folder.path(),
         };
-        let (bytes, _) = bare_loop.run().unwrap();
+        let bytes = bare_loop.run().unwrap().bytes;
         check_files(folder.path());
         bytes / wide(record_bytes)
     }

@@ -19,7 +19,7 @@ use super::bare_loop::BareLoop;
 use super::describe::Machine;
 use super::echo::Echo;
 use super::pauses::Pauses;
-use super::{copy, disk, stream};
+use super::transfer::{self, Transfer};
 use crate::console::Console;
 
 const KIB: usize = 1024;
@@ -106,20 +106,20 @@ impl MachineArgs {
 
     fn throughput(&self, folder: &Path, figures: &mut Vec<Figure>) -> io::Result<()> {
         let time = self.duration;
-        let mut add = |what: &str, (bytes, time): (u64, Duration)| {
+        let mut add = |what: &str, Transfer { bytes, time }: Transfer| {
             figures.push(Figure::new(what, rate(bytes, time) / 1e9, "GB/s"));
         };
-        add("copy memory, 64 KiB", copy::copy());
-        disk::touch_memory(folder, LOOP_BYTES)?;
-        let written = disk::page_cache(folder, "cache", LOOP_BYTES, time)?;
+        add("copy memory, 64 KiB", transfer::copy());
+        transfer::touch_memory(folder, LOOP_BYTES)?;
+        let written = transfer::page_cache(folder, "cache", LOOP_BYTES, time)?;
         add("write to the page cache, 64 KiB", written);
         remove_files(folder)?;
         for (what, group_bytes) in
             [("write and fdatasync, 64 KiB", 64 * KIB), ("write and fdatasync, 1 MiB", MIB)]
         {
-            add(what, disk::synced(folder, group_bytes, LOOP_BYTES, time)?);
+            add(what, transfer::synced(folder, group_bytes, LOOP_BYTES, time)?);
         }
-        add("loopback stream, 1 MiB", stream::stream(1, 2 * LOOP_BYTES, time)?);
+        add("loopback stream, 1 MiB", transfer::stream(1, 2 * LOOP_BYTES, time)?);
         Ok(())
     }
 
@@ -129,7 +129,7 @@ impl MachineArgs {
         record_bytes: usize,
         batch_bytes: usize,
     ) -> io::Result<Figure> {
-        disk::touch_memory(folder, LOOP_BYTES)?;
+        transfer::touch_memory(folder, LOOP_BYTES)?;
         let bare_loop = BareLoop {
             payload: &Payload::new(&Kind::Random, record_bytes)?,
             record_bytes,
@@ -141,7 +141,7 @@ impl MachineArgs {
             time_max: self.duration,
             folder,
         };
-        let (bytes, time) = bare_loop.run()?;
+        let Transfer { bytes, time } = bare_loop.run()?;
         let what = format!("bare produce loop, {record_bytes} B in {} KiB", batch_bytes / KIB);
         let records_per_second = rate(bytes, time) / length(record_bytes);
         Ok(Figure::new(what, records_per_second / 1e6, "M records/s"))

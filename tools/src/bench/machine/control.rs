@@ -1,9 +1,8 @@
 //! The control of a run: comparable work without a broker, measured when the run has ended.
 
-use std::fs;
-use std::io;
 use std::path::Path;
 use std::time::Duration;
+use std::{fs, io};
 
 use serde::Serialize;
 use thalweg_broker::base::own_cpu;
@@ -17,10 +16,9 @@ use super::super::plan::{Durability, Plan, Workload};
 use super::super::retired::Retired;
 use super::bare_loop::BareLoop;
 use super::describe::free_memory_bytes;
-use super::disk::{self, free_bytes};
 use super::echo::Echo;
 use super::pauses::Pauses;
-use super::stream::stream;
+use super::transfer::{self, Transfer, free_bytes, stream};
 use crate::system::sync_file_system;
 
 /// Each control ends after this time.
@@ -143,7 +141,7 @@ impl FinishedRun {
             }
             Kind::SyncedGroups(group_bytes) => self
                 .control("groups of the same size, each written and synced", || {
-                    disk::synced(&folder, group_bytes, self.bytes, TIME_MAX)
+                    transfer::synced(&folder, group_bytes, self.bytes, TIME_MAX)
                 }),
             Kind::Stream => self.control("the loopback stream", || {
                 let connections = wide(self.plan.consumers);
@@ -195,7 +193,7 @@ impl FinishedRun {
         let control = self.control(what, || {
             let started = Started::now();
             latencies = echo.run()?;
-            Ok((0, started.elapsed()))
+            Ok(Transfer { bytes: 0, time: started.elapsed() })
         })?;
         Ok(Control { latency_us: latencies.percentiles(), ..control })
     }
@@ -204,10 +202,10 @@ impl FinishedRun {
     fn control(
         &self,
         what: &'static str,
-        work: impl FnOnce() -> io::Result<(u64, Duration)>,
+        work: impl FnOnce() -> io::Result<Transfer>,
     ) -> io::Result<Control> {
         let cpu_before = own_cpu();
-        let (bytes, time) = work()?;
+        let Transfer { bytes, time } = work()?;
         let cpu = own_cpu().zip(cpu_before).map(|(now, before)| now.saturating_sub(before));
         let cpu_seconds = cpu.unwrap_or_default().as_secs_f64();
         Ok(Control {

@@ -7,17 +7,15 @@
 mod bare_loop;
 pub(crate) mod command;
 mod control;
-mod copy;
 mod describe;
-mod disk;
 mod echo;
 mod pauses;
 mod segments;
-mod stream;
+mod transfer;
 
 pub(super) use command::MachineArgs;
 pub(super) use control::{Control, Controls, FinishedRun};
 pub(super) use describe::{Machine, machine_line};
-pub(super) use disk::touch_memory;
 pub(super) use echo::synced_echo;
 pub(super) use pauses::{Pauses, Waits};
+pub(super) use transfer::touch_memory;

@@ -2,8 +2,7 @@
 
 use thalweg_operations::failure::Failure;
 
-use super::super::figure::Figure;
-use super::super::figures_report::{Report, run_and_print};
+use super::super::figure::{Figure, Report, run_and_print};
 use super::super::folder::folder;
 use super::super::machine::Machine;
 use super::super::plan::Durability;
