@@ -20,4 +20,5 @@ mod crash;
 mod damage;
 mod faults;
 mod hostile;
+mod load;
 mod prometheus;

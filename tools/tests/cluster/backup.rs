@@ -7,9 +7,9 @@ use thalweg_client::Client;
 use thalweg_harness::Broker;
 
 use super::brokers::{BROKERS, Cluster, in_sync, voters};
-use super::load::{Load, TOPICS, create_topics};
 use super::restored::{Clusters, Floors, restore};
 use super::stored;
+use super::workload::{TOPICS, create_topics, start_load};
 
 const STATUS: &[&str] = &["cluster", "status", "--output", "json", "--timeout", "1m"];
 
@@ -21,7 +21,7 @@ async fn backup_under_load_is_restored_beside_the_original() {
     let folder = original.folder().to_owned();
     voters(&client.admin()).await;
     create_topics(&client, &TOPICS).await;
-    let load = Load::start(&client, &TOPICS).await;
+    let load = start_load(&client, &TOPICS).await;
     let backup = folder.join("backup");
     let create = ["backup", "create", backup.to_str().unwrap(), "--timeout", "1m"];
     load.goes_on().await;
@@ -39,7 +39,7 @@ async fn backup_under_load_is_restored_beside_the_original() {
     let manifest = restore(&backup, &data, &[]);
     let copy = Broker::start(&data);
     load.goes_on().await;
-    let journal = load.finish().await;
+    let journal = load.finish().await.journal;
     let restored = Client::builder().bootstrap(&copy.address).build().unwrap();
     let clusters = Clusters { copy: &restored, original: &client };
     assert!(manifest.check_records(&floors, clusters, &[]).await > 0);

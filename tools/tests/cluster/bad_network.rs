@@ -7,10 +7,10 @@ use thalweg_client::{Admin, Client};
 use thalweg_harness::{Broker, built, process, program, run, runtime, until, until_async};
 
 use super::brokers::{BROKERS, id, in_sync, lead, place, voters};
-use super::load::{Load, create_topics};
 use super::namespaces::{Link, Network, isolated};
 use super::sick::{TOPIC, has_no_duties, is_ready, is_sick, others};
 use super::stored::check;
+use super::workload::{create_topics, start_load};
 
 /// A broker and its machine. The process ends before the link does.
 struct Machine {
@@ -79,7 +79,7 @@ async fn is_replaced(folder: &Path, network: Network, distance: usize, hook: &st
     let admin = client.admin();
     let victim = (controller(&admin).await + distance) % BROKERS;
     lead(&admin, &[TOPIC], victim).await;
-    let load = Load::start(&client, &[TOPIC]).await;
+    let load = start_load(&client, &[TOPIC]).await;
     load.goes_on().await;
     // The test's own connections are spared, so that it can look at the broker.
     let peers = others(victim).map(|other| machines[other].link.address().to_string()).join(", ");
@@ -97,7 +97,7 @@ async fn is_replaced(folder: &Path, network: Network, distance: usize, hook: &st
         let log = machines[other].broker.log();
         assert!(!log.contains("in quarantine, because its network"), "{log}");
     }
-    check(&client, &load.finish().await).await;
+    check(&client, &load.finish().await.journal).await;
 }
 
 #[test]
@@ -126,7 +126,7 @@ fn cut_ends_the_connection_of_a_follower() {
             let (machines, client) = start(folder, network, setting).await;
             let [leader, follower] = others(controller(&client.admin()).await);
             lead(&client.admin(), &[TOPIC], leader).await;
-            let load = Load::start(&client, &[TOPIC]).await;
+            let load = start_load(&client, &[TOPIC]).await;
             load.goes_on().await;
             let from_follower = format!("ip saddr {}", machines[follower].link.address());
             machines[leader].drop_packets("input", &from_follower);
@@ -139,7 +139,7 @@ fn cut_ends_the_connection_of_a_follower() {
             .await;
             machines[leader].heal();
             load.goes_on().await;
-            check(&client, &load.finish().await).await;
+            check(&client, &load.finish().await.journal).await;
         });
     });
 }

@@ -4,8 +4,8 @@ use thalweg_client::Admin;
 use thalweg_harness::until_async;
 
 use super::brokers::{Cluster, in_sync, place, voters};
-use super::load::{Load, TOPICS, create_topics};
 use super::stored::check;
+use super::workload::{TOPICS, create_topics, start_load};
 
 /// Waits until another broker is the controller.
 async fn replaced(admin: &Admin, former: usize) {
@@ -22,7 +22,7 @@ async fn writes_go_on(end: impl Fn(&mut Cluster, usize)) {
     let admin = client.admin();
     voters(&admin).await;
     create_topics(&client, &TOPICS).await;
-    let load = Load::start(&client, &TOPICS).await;
+    let load = start_load(&client, &TOPICS).await;
     for _ in 0..2 {
         for topic in TOPICS {
             in_sync(&admin, topic).await;
@@ -35,7 +35,7 @@ async fn writes_go_on(end: impl Fn(&mut Cluster, usize)) {
         cluster.start_one(controller);
         voters(&admin).await;
     }
-    check(&client, &load.finish().await).await;
+    check(&client, &load.finish().await.journal).await;
     cluster.stop();
 }
 

@@ -12,9 +12,9 @@ use thalweg_harness::{Broker, Turn, say, until, until_async};
 
 use super::commands::Running;
 use super::feed::{Feed, Lines};
-use super::load::{Load, TOPICS, create_topics};
 use super::readers::Readers;
 use super::stored::check;
+use super::workload::{TOPICS, create_topics, start_load};
 
 const KAFKA_TOPIC: &str = "lines";
 const OFFSETS_TOPIC: &str = "__consumer_offsets";
@@ -78,8 +78,8 @@ async fn cluster_grows_drains_and_heals_under_load() {
     let admin = client.admin();
     create_topics(&client, &TOPICS).await;
     first.run(&["topic", "create", KAFKA_TOPIC, "-p", "4"]).good();
-    let load = Load::start(&client, &TOPICS).await;
-    let readers = Readers::start(&client, &load.journal);
+    let load = start_load(&client, &TOPICS).await;
+    let readers = Readers::start(&client, load.journal());
     let produce = ["-P", "-K", ",", "-X", "enable.idempotence=true"];
     let mut producer = kcat(&first, &produce, &folder.join("producer.log"));
     let consume = ["-C", "-u", "-q", "-o", "beginning", "-f", "%k,%s\n"];
@@ -108,7 +108,7 @@ async fn cluster_grows_drains_and_heals_under_load() {
     until("kcat reads all lines", || lines.reach(fed)).await;
     drop(consumer);
     assert_eq!(lines.finish(), (fed, Vec::new()));
-    let sent = load.finish().await;
+    let sent = load.finish().await.journal;
     readers.finish().await;
     check(&client, &sent).await;
     drop(others);

@@ -16,9 +16,9 @@ use thalweg_harness::{run, runtime, say, thalweg, until, until_async, wait};
 
 use self::chart::{Release, items};
 use self::control::Kubernetes;
-use super::load::{Load, create_topics};
 use super::namespaces::isolated;
 use super::stored::check;
+use super::workload::{create_topics, start_load};
 
 const TOPICS: [&str; 1] = ["synced"];
 const POD_DOMAIN: &str = "thalweg-brokers.streams.svc.cluster.local";
@@ -124,7 +124,7 @@ fn secured_cluster_keeps_its_records() {
             let client = secure(&mut kubernetes, folder);
             kubernetes.start_missing().await;
             create_topics(&client, &TOPICS).await;
-            let load = Load::start(&client, &TOPICS).await;
+            let load = start_load(&client, &TOPICS).await;
             load.goes_on().await;
 
             say("a rolling update");
@@ -153,7 +153,7 @@ fn secured_cluster_keeps_its_records() {
             until_members(&kubernetes, json!([[0, "a"], [1, "b"], [2, "c"]])).await;
             load.goes_on().await;
             kubernetes.exec(0, "cluster check --wait").good();
-            check(&client, &load.finish().await).await;
+            check(&client, &load.finish().await.journal).await;
         });
     });
 }
@@ -194,7 +194,7 @@ fn single_broker_grows_and_is_uninstalled() {
             let client = Client::builder().bootstrap(format!("thalweg-0.{POD_DOMAIN}:9092"));
             let client = client.build().unwrap();
             create_topics(&client, &TOPICS).await;
-            let load = Load::start(&client, &TOPICS).await;
+            let load = start_load(&client, &TOPICS).await;
             load.goes_on().await;
 
             // The first pod is replaced, because it gets `--join`.
@@ -208,7 +208,7 @@ fn single_broker_grows_and_is_uninstalled() {
             })
             .await;
             load.goes_on().await;
-            check(&client, &load.finish().await).await;
+            check(&client, &load.finish().await.journal).await;
             uninstall(&mut kubernetes).await;
         });
     });

@@ -5,9 +5,9 @@ use thalweg_harness::{number, run, say, thalweg};
 
 use super::brokers::{BROKERS, Cluster, lead};
 use super::faults::{Fault, leader};
-use super::load::{Load, TOPICS, create_topics};
 use super::readers::Readers;
 use super::stored::check;
+use super::workload::{TOPICS, create_topics, start_load};
 
 /// The number of faults without `N`.
 const FAULTS: u64 = 10;
@@ -25,8 +25,8 @@ async fn failing_leaders_lose_nothing() {
     let client = cluster.client();
     let admin = client.admin();
     create_topics(&client, &TOPICS).await;
-    let load = Load::start(&client, &TOPICS).await;
-    let readers = Readers::start(&client, &load.journal);
+    let load = start_load(&client, &TOPICS).await;
+    let readers = Readers::start(&client, load.journal());
     load.goes_on().await;
     for (number, fault) in (1..=number("N").unwrap_or(FAULTS)).zip(Fault::ALL.into_iter().cycle()) {
         let victim = leader(&admin, &TOPICS, &mut random).await;
@@ -35,7 +35,7 @@ async fn failing_leaders_lose_nothing() {
         say(&format!("{number}: broker {} {fault:?} with a batch in flight", victim + 1));
         cluster.mend(fault, victim);
     }
-    let sent = load.finish().await;
+    let sent = load.finish().await.journal;
     readers.finish().await;
     for place in 0..BROKERS {
         // Consumers read from leaders, so this checks the copy of each broker.

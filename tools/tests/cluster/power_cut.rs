@@ -5,14 +5,14 @@ use thalweg_harness::say;
 use thalweg_shutdown::Image;
 
 use super::brokers::{BROKERS, Cluster, in_sync, voters};
-use super::load::{COMPACTED, Load, TOPICS, create_topics};
 use super::stored::check;
+use super::workload::{COMPACTED, TOPICS, create_topics, start_load};
 
 impl Cluster {
     /// Cuts the power of these brokers at the same time, with a batch in flight, and starts them
     /// again.
     async fn cut_power(&mut self, images: &mut [Image], places: &[usize]) {
-        // Acknowledgements that arrive during the power cut do not count: see `Progress::end` in
+        // Acknowledgements that arrive during the power cut do not count: see `load_until_cut` in
         // `tests/crash/power_cut`.
         self.hold_acknowledgements(places).await;
         for place in places {
@@ -35,7 +35,7 @@ async fn run(cuts: &[&[usize]], topics: &[&'static str]) {
     let mut cluster = Cluster::start_on(files.collect(), &[]);
     let client = cluster.client();
     create_topics(&client, topics).await;
-    let load = Load::start(&client, topics).await;
+    let load = start_load(&client, topics).await;
     for places in cuts {
         voters(&client.admin()).await;
         for topic in topics {
@@ -46,7 +46,7 @@ async fn run(cuts: &[&[usize]], topics: &[&'static str]) {
         say(&format!("power cut of {} of {BROKERS} brokers", places.len()));
         load.goes_on().await;
     }
-    check(&client, &load.finish().await).await;
+    check(&client, &load.finish().await.journal).await;
     cluster.stop();
 }
 

@@ -17,8 +17,8 @@ use thalweg_protocol::{Offset, ProducerEpoch, ProducerId, Sequence, TimestampMs}
 use tokio::time::timeout;
 
 use super::brokers::{BROKERS, Cluster, id, in_sync, lead, place, topic_until, voters};
-use super::load::{Load, create_topics};
 use super::stored::check;
+use super::workload::{create_topics, start_load};
 
 pub const TOPIC: &str = "synced";
 
@@ -68,7 +68,7 @@ async fn is_replaced(distance: usize, fault: impl Fn(&Cluster, usize), cause: &s
     let mut cluster = Cluster::start_with_shims(None, &[]);
     let (admin, victim) = leader_beside_controller(&cluster, distance).await;
     let client = cluster.client();
-    let load = Load::start(&client, &[TOPIC]).await;
+    let load = start_load(&client, &[TOPIC]).await;
     load.goes_on().await;
     fault(&cluster, victim);
     is_sick(cluster.broker(victim), cause, text).await;
@@ -85,7 +85,7 @@ async fn is_replaced(distance: usize, fault: impl Fn(&Cluster, usize), cause: &s
     cluster.shim(victim).release_syncs();
     in_sync(&admin, TOPIC).await;
     is_ready(cluster.broker(victim)).await;
-    check(&client, &load.finish().await).await;
+    check(&client, &load.finish().await.journal).await;
 }
 
 fn block_port(cluster: &Cluster, place: usize) {

@@ -11,7 +11,7 @@ use thalweg_test::history::{
     check_strictly,
 };
 
-use super::load::{COMPACTED, key, value};
+use super::workload::{COMPACTED, key, value};
 
 /// Reads the leaders' copies of the topics, and compares them with the history of the load. Returns
 /// the number of records.
@@ -64,7 +64,11 @@ fn required_after_compaction(history: &[Operation]) -> HashSet<RecordId> {
     let mut stored = HashSet::new();
     for operation in history.iter().filter(|it| it.partition.topic == COMPACTED) {
         match &operation.action {
-            Action::Send { record, .. } => _ = last.insert(key(*record), *record),
+            Action::Send { record, .. } => {
+                // The history has the order of the results, not that of the calls.
+                let newest = last.entry(key(*record)).or_insert(*record);
+                *newest = RecordId::max(*newest, *record);
+            }
             Action::Poll { records, .. } => stored.extend(records.iter().map(|it| key(it.1))),
             _ => {}
         }

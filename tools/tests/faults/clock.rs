@@ -6,7 +6,8 @@
 use thalweg_harness::shim::Shim;
 use thalweg_harness::{Broker, runtime, say};
 
-use super::traffic::{Ledger, client, create, holds, patient, publish, publish_many, read};
+use super::clients::{client, create, patient};
+use crate::load::topic::{SMALL, Topic};
 
 const TOPIC: &str = "timed";
 
@@ -34,22 +35,22 @@ fn clock_jumps_change_no_order_and_delete_nothing() {
     let variables: Vec<_> = variables.iter().map(|(name, value)| (*name, value.as_str())).collect();
     let settings = ["storage.retention_check_interval_ms=50ms"];
     let mut broker = Broker::start_set(&temp.path().join("data"), &settings, &variables);
-    let mut ledger = Ledger::new();
+    let mut topic = Topic::new(TOPIC);
     let client = client(&broker);
     runtime.block_on(create(&client, TOPIC, 1, LENIENT));
     runtime.block_on(create(&client, STRICT, 1, &[]));
     for offset in [0, HOUR, 0, -HOUR - 60, 0, HOUR, -HOUR - 60] {
         let readings = shim.clock_readings();
         shim.shift_clock(offset);
-        runtime.block_on(publish_many(&client, TOPIC, 0, 100, 1_000, &mut ledger));
+        runtime.block_on(topic.publish_many(&client, 0, 100, 1_000));
         assert!(shim.clock_readings() > readings, "vacuous: the broker did not read the clock");
         // Long enough for several retention checks.
         let before = broker.metrics().sum("thalweg_syncs_total", "");
-        runtime.block_on(publish_many(&client, TOPIC, 0, 100, 1_000, &mut ledger));
+        runtime.block_on(topic.publish_many(&client, 0, 100, 1_000));
         broker.metrics_until("further syncs", |now| now.sum("thalweg_syncs_total", "") > before);
         let strict = runtime.block_on(async {
             let producer = patient(&client).await;
-            publish(&producer, STRICT, 0, b"now", &mut Ledger::new()).await
+            Topic::new(STRICT).publish(&producer, 0, SMALL).await
         });
         match strict {
             Ok(()) => assert!(offset >= -HOUR, "a timestamp one hour ahead was accepted"),
@@ -60,16 +61,13 @@ fn clock_jumps_change_no_order_and_delete_nothing() {
             }
         }
     }
-    let found = runtime.block_on(read(&client, TOPIC, false));
-    assert_eq!(found, ledger, "the stored records differ from the acknowledged ones");
+    let stored = runtime.block_on(topic.check(&client));
     let metrics = broker.metrics();
     assert!(metrics.sum("thalweg_removed_segments_total", "") < 1.0, "segments were deleted early");
     assert_eq!(broker.get("/readyz").0, 200);
-    holds(&found, &ledger);
     assert_eq!(broker.stop(), 0);
     say(&format!(
-        "FAULTS clock: 6 jumps of an hour, {} records in order, none deleted early; the clock was asked {} times",
-        ledger.len(),
+        "FAULTS clock: 6 jumps of an hour, {stored} records in order, none deleted early; the clock was asked {} times",
         shim.clock_readings()
     ));
 }

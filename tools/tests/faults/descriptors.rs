@@ -6,7 +6,8 @@ use std::process::Command;
 
 use thalweg_harness::{Broker, runtime, say, thalweg};
 
-use super::traffic::{Ledger, client, create, holds, publish_many, read};
+use super::clients::{client, create};
+use crate::load::topic::Topic;
 
 const TOPIC: &str = "rolling";
 
@@ -31,7 +32,7 @@ fn connections_are_refused_without_descriptors() {
     broker.log_until("ulimit -n");
 
     let runtime = runtime();
-    let mut ledger = Ledger::new();
+    let mut topic = Topic::new(TOPIC);
     let client = client(&broker);
     runtime.block_on(create(
         &client,
@@ -46,9 +47,9 @@ fn connections_are_refused_without_descriptors() {
     });
     // Segments are created, rolled, synced and read while no further connection is accepted.
     for partition in 0..8 {
-        runtime.block_on(publish_many(&client, TOPIC, partition, 300, 1_000, &mut ledger));
+        runtime.block_on(topic.publish_many(&client, partition, 300, 1_000));
     }
-    holds(&runtime.block_on(read(&client, TOPIC, false)), &ledger);
+    let stored = runtime.block_on(topic.check(&client));
     let metrics = broker.metrics();
     let refused = metrics.sum("thalweg_connections_closed_total", "connections_max");
     assert!(metrics.sum("thalweg_log_directory_state", "offline") < 1.0, "{}", broker.log());
@@ -58,10 +59,9 @@ fn connections_are_refused_without_descriptors() {
         now.sum("thalweg_connections", "") < 20.0
     });
     // A new client can connect.
-    assert_eq!(usize::try_from(broker.records(TOPIC)).unwrap(), ledger.len());
+    assert_eq!(usize::try_from(broker.records(TOPIC)).unwrap(), stored);
     say(&format!(
-        "FAULTS descriptors: {DESCRIPTORS} allowed, {refused} connections refused, {} records over 8 rolling partitions",
-        ledger.len()
+        "FAULTS descriptors: {DESCRIPTORS} allowed, {refused} connections refused, {stored} records over 8 rolling partitions"
     ));
     assert_eq!(broker.stop(), 0);
 }

@@ -5,9 +5,8 @@
 use thalweg_harness::shim::Shim;
 use thalweg_harness::{Broker, runtime, say};
 
-use super::traffic::{
-    Ledger, client, create, holds, impatient, patient, publish, publish_many, read,
-};
+use super::clients::{client, create, impatient, patient};
+use crate::load::topic::{SMALL, Topic};
 
 const TOPIC: &str = "synced";
 
@@ -24,18 +23,17 @@ fn nothing_is_acknowledged_after_a_failed_sync() {
     let variables = shim.variables();
     let variables: Vec<_> = variables.iter().map(|(name, value)| (*name, value.as_str())).collect();
     let mut broker = Broker::start_set(&data, &[], &variables);
-    let mut ledger = Ledger::new();
+    let mut topic = Topic::new(TOPIC);
     let mut refused = 0;
     runtime.block_on(async {
         let client = client(&broker);
         create(&client, TOPIC, 1, &[]).await;
-        publish_many(&client, TOPIC, 0, 200, 300, &mut ledger).await;
+        topic.publish_many(&client, 0, 200, 300).await;
         shim.fail_syncs(true);
         let producer = impatient(&client).await;
         // On a slow machine, a producer may give up before its record reaches a sync.
         while shim.failed_syncs() == 0 || refused < 3 {
-            let mut after = Ledger::new();
-            let sent = publish(&producer, TOPIC, 0, b"after the failure", &mut after).await;
+            let sent = topic.publish(&producer, 0, SMALL).await;
             assert!(sent.is_err(), "record {refused} was acknowledged after a failed sync");
             refused += 1;
             assert!(refused < TRIES_MAX, "vacuous: no sync has failed");
@@ -47,9 +45,9 @@ fn nothing_is_acknowledged_after_a_failed_sync() {
     runtime.block_on(async {
         let client = client(&broker);
         let producer = impatient(&client).await;
-        let sent = publish(&producer, TOPIC, 0, b"too early", &mut Ledger::new()).await;
+        let sent = topic.publish(&producer, 0, SMALL).await;
         assert!(sent.is_err(), "the broker accepts writes after a failed sync without a restart");
-        holds(&read(&client, TOPIC, false).await, &ledger);
+        topic.check(&client).await;
     });
     let (status, reasons) = broker.get("/readyz");
     assert_eq!(status, 503);
@@ -62,16 +60,15 @@ fn nothing_is_acknowledged_after_a_failed_sync() {
     broker.stop();
     drop(broker);
     let broker = Broker::start_set(&data, &[], &[]);
-    runtime.block_on(async {
+    let stored = runtime.block_on(async {
         let client = client(&broker);
         let producer = patient(&client).await;
-        publish(&producer, TOPIC, 0, b"after the restart", &mut ledger).await.unwrap();
-        holds(&read(&client, TOPIC, false).await, &ledger);
+        topic.publish(&producer, 0, SMALL).await.unwrap();
+        topic.check(&client).await
     });
     let told = reasons.lines().nth(1).unwrap_or_default().trim().to_owned();
     say(&format!(
-        "FAULTS failed sync: {failed} failed, none of {} records acknowledged after it, {} read back; /readyz said {told:?}",
-        refused + 1,
-        ledger.len()
+        "FAULTS failed sync: {failed} failed, none of {} records acknowledged after it, {stored} read back; /readyz said {told:?}",
+        refused + 1
     ));
 }

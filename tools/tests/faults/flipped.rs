@@ -10,16 +10,19 @@ use std::path::{Path, PathBuf};
 use fastrand::Rng;
 use thalweg_client::{Client, ConsumeError, OnCorrupt, StartAt};
 use thalweg_harness::{Broker, DEADLINE, Turn, number, run, runtime, say, thalweg};
+use thalweg_test::history::{Anomaly, Evidence, Journal, check};
 use tokio::time::timeout;
 
-use super::traffic::{Ledger, client, create, holds, patient, publish, publish_many};
+use super::clients::{client, create, patient};
+use crate::load::identify_noise;
+use crate::load::topic::{SMALL, Topic};
 
 const TOPIC: &str = "flipped";
 
 /// Partitions, each with one flipped bit. `N` multiplies this.
 const PARTITIONS: u64 = 24;
 
-const RECORDS: usize = 150;
+const RECORDS: u32 = 150;
 
 /// The size of a batch header.
 const BATCH_HEAD: u64 = 61;
@@ -120,38 +123,42 @@ fn batch_at(bytes: &[u8], rng: &mut Rng) -> u64 {
     *rng.choice(&starts).unwrap()
 }
 
-/// Reads one partition. Returns the records and the first error.
-async fn read(
-    client: &Client,
-    partition: i32,
-    policy: OnCorrupt,
-) -> (Ledger, Option<ConsumeError>) {
+/// The result of reading one partition up to the first error.
+struct Reading {
+    records: usize,
+    /// The number of acknowledged records that were not read.
+    missing: usize,
+    /// All other findings of the checker.
+    wrong: Vec<Anomaly>,
+    error: Option<ConsumeError>,
+}
+
+async fn read(client: &Client, topic: &Topic, partition: i32, policy: OnCorrupt) -> Reading {
     let builder = client.consumer().assign([(TOPIC, partition, StartAt::Earliest)]).stop_at_end();
     let mut consumer = builder.on_corrupt(policy).build().await.unwrap();
-    let mut found = Ledger::new();
-    while let Some(record) =
-        timeout(DEADLINE, consumer.next()).await.expect("no record within the deadline")
-    {
-        match record {
-            Ok(record) => {
-                let at = (record.partition.get(), record.offset.get());
-                found.insert(at, record.value.unwrap().to_vec());
-            }
-            Err(error) => return (found, Some(error)),
+    let journal = Journal::start(&[TOPIC]).identify_with(identify_noise);
+    let reader = journal.reader(None);
+    let error = loop {
+        match timeout(DEADLINE, consumer.next()).await.expect("no record within the deadline") {
+            Some(Ok(record)) => journal.add_record(reader, &record),
+            Some(Err(error)) => break Some(error),
+            None => break None,
         }
-    }
-    (found, None)
+    };
+    let mut history = journal.finish();
+    let records = history.len();
+    topic.journal.judge(|sends| {
+        history.extend(sends.iter().filter(|send| send.partition.partition == partition).cloned());
+    });
+    let is_missing = |anomaly: &Anomaly| matches!(anomaly.evidence, Evidence::Lost { .. });
+    let (missing, wrong): (Vec<_>, Vec<_>) = check(&history).into_iter().partition(is_missing);
+    Reading { records, missing: missing.len(), wrong, error }
 }
 
-fn partition_of(ledger: &Ledger, partition: i32) -> Ledger {
-    let ours = ledger.iter().filter(|((of, _), _)| *of == partition);
-    ours.map(|(at, value)| (*at, value.clone())).collect()
-}
-
-/// Starts a broker with a filled topic. Also returns the acknowledged records.
-fn filled(data: &Path, partitions: i32) -> (Broker, Ledger) {
+/// Starts a broker with a filled topic.
+fn filled(data: &Path, partitions: i32) -> (Broker, Topic) {
     let broker = Broker::start_set(data, SETTINGS, &[]);
-    let mut ledger = Ledger::new();
+    let mut topic = Topic::new(TOPIC);
     runtime().block_on(async {
         let client = client(&broker);
         let configs = [
@@ -161,10 +168,10 @@ fn filled(data: &Path, partitions: i32) -> (Broker, Ledger) {
         ];
         create(&client, TOPIC, partitions, &configs).await;
         for partition in 0..partitions {
-            publish_many(&client, TOPIC, partition, RECORDS, 800, &mut ledger).await;
+            topic.publish_many(&client, partition, RECORDS, 800).await;
         }
     });
-    (broker, ledger)
+    (broker, topic)
 }
 
 /// Scrubs often, and fast enough not to be throttled.
@@ -178,7 +185,7 @@ fn flipped_bits_are_found_and_never_returned() {
     let temp = tempfile::tempdir().unwrap();
     let data = temp.path().join("data");
     let partitions = i32::try_from(PARTITIONS * number("N").unwrap_or(1)).unwrap();
-    let (mut broker, ledger) = filled(&data, partitions);
+    let (mut broker, mut topic) = filled(&data, partitions);
     assert_eq!(broker.stop(), 0);
     let mut rng = Rng::with_seed(number("SEED").unwrap_or(1));
     let mut flips = BTreeMap::new();
@@ -196,14 +203,11 @@ fn flipped_bits_are_found_and_never_returned() {
     runtime.block_on(async {
         let client = client(&broker);
         for (partition, (target, told)) in &flips {
-            let ours = partition_of(&ledger, *partition);
-            let (_, error) = read(&client, *partition, OnCorrupt::Fail).await;
-            let (found, second) = read(&client, *partition, OnCorrupt::Skip).await;
-            assert!(second.is_none(), "{told}: {second:?}");
-            for (at, value) in &found {
-                assert_eq!(ours.get(at), Some(value), "{told}: {at:?} was read wrong");
-            }
-            let is_whole = found == ours;
+            let error = read(&client, &topic, *partition, OnCorrupt::Fail).await.error;
+            let found = read(&client, &topic, *partition, OnCorrupt::Skip).await;
+            assert!(found.error.is_none(), "{told}: {:?}", found.error);
+            assert!(found.wrong.is_empty(), "{told}: read wrong: {:?}", found.wrong);
+            let is_whole = found.missing == 0;
             assert!(is_whole || error.is_some(), "{told}: records are missing without an error");
             if !target.is_in_log() {
                 assert!(is_whole, "{told}: an index changed the result");
@@ -211,17 +215,16 @@ fn flipped_bits_are_found_and_never_returned() {
             // Records before the damage must be readable, and the log must accept new ones.
             let file = told.rsplit('/').next().unwrap();
             if *target != FlipTarget::ClosedHead && target.is_in_log() {
-                assert!(!found.is_empty() && verified.stdout.contains(file), "{told} is missing");
+                assert!(found.records > 0 && verified.stdout.contains(file), "{told} is missing");
             }
             let row = tally.entry(*target).or_default();
             row[0] += 1;
             row[1] += usize::from(error.is_some());
-            row[2] += ours.len() - found.len();
+            row[2] += found.missing;
         }
         let producer = patient(&client).await;
-        let mut after = Ledger::new();
         for partition in flips.keys() {
-            publish(&producer, TOPIC, *partition, b"after", &mut after).await.unwrap();
+            topic.publish(&producer, *partition, SMALL).await.unwrap();
         }
     });
     let in_log = flips.iter().filter(|(_, (target, _))| target.is_in_log());
@@ -246,7 +249,7 @@ fn flipped_bits_are_found_and_never_returned() {
 fn scrub_finds_flipped_bits() {
     let temp = tempfile::tempdir().unwrap();
     let data = temp.path().join("data");
-    let (broker, ledger) = filled(&data, 6);
+    let (broker, topic) = filled(&data, 6);
     let mut rng = Rng::with_seed(number("SEED").unwrap_or(1));
     let mut told = Vec::new();
     for (partition, folder) in folders(&data) {
@@ -261,16 +264,16 @@ fn scrub_finds_flipped_bits() {
     runtime().block_on(async {
         let client = client(&broker);
         for partition in 0..6 {
-            let ours = partition_of(&ledger, partition);
-            let (found, error) = read(&client, partition, OnCorrupt::Fail).await;
+            let Reading { missing, wrong, error, .. } =
+                read(&client, &topic, partition, OnCorrupt::Fail).await;
+            assert!(wrong.is_empty(), "read wrong: {wrong:?}; {told:?}");
             if partition < 3 {
                 assert!(
                     matches!(&error, Some(ConsumeError::Corrupt { .. })),
                     "{partition}: {error:?}; {told:?}"
                 );
-                holds(&ours, &found);
             } else {
-                assert!(error.is_none() && found == ours, "{partition}: {error:?}");
+                assert!(error.is_none() && missing == 0, "{partition}: {error:?}");
             }
         }
     });

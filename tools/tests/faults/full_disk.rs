@@ -11,7 +11,8 @@ use thalweg_harness::process::{self, ANY_PORT};
 use thalweg_harness::{Broker, Turn, runtime, say, thalweg};
 use thalweg_shutdown::Image;
 
-use super::traffic::{Ledger, client, create, holds, impatient, publish, publish_many, read};
+use super::clients::{client, create, impatient};
+use crate::load::topic::{SMALL, Topic};
 
 /// A topic that must lose nothing and is read all the time.
 const KEPT: &str = "kept";
@@ -50,10 +51,10 @@ fn stuff(path: &Path) -> io::Error {
 /// record may time out before the broker has reported anything.
 async fn fill(client: &Client) {
     let producer = impatient(client).await;
-    let value = vec![5; 500_000];
+    let mut large = Topic::new(LARGE);
     let mut last = None;
     for _ in 0..2_000 {
-        if let Err(error) = publish(&producer, LARGE, 0, &value, &mut Ledger::new()).await {
+        if let Err(error) = large.publish(&producer, 0, 500_000).await {
             if format!("{error:?}").contains("storage full") {
                 return;
             }
@@ -65,11 +66,11 @@ async fn fill(client: &Client) {
 
 /// Publishes a record for which there is no space, and checks that the producer gives up and
 /// reports the reason.
-async fn refused(client: &Client) {
+async fn refused(client: &Client, topic: &mut Topic) {
     let mut told = Vec::new();
     for _ in 0..20 {
         let producer = impatient(client).await;
-        let sent = publish(&producer, KEPT, 0, b"no room", &mut Ledger::new()).await;
+        let sent = topic.publish(&producer, 0, SMALL).await;
         told.push(format!("{:?}", sent.unwrap_err()));
         if told.iter().any(|error| error.contains("storage full")) {
             return;
@@ -79,10 +80,10 @@ async fn refused(client: &Client) {
 }
 
 /// Waits until a record is acknowledged again, and returns how long that took.
-async fn resumes(client: &Client, ledger: &mut Ledger) -> Duration {
+async fn resumes(client: &Client, topic: &mut Topic) -> Duration {
     let began = Instant::now();
     let producer = client.producer().linger(Duration::ZERO).build().await.unwrap();
-    publish(&producer, KEPT, 0, b"room again", ledger).await.unwrap();
+    topic.publish(&producer, 0, SMALL).await.unwrap();
     began.elapsed()
 }
 
@@ -95,44 +96,41 @@ fn full_disk_serves_reads_and_recovers() {
     let log = image.beside("broker");
     let mut broker = serve(&image.mount_point().join("data"), &log);
     let runtime = runtime();
-    let mut ledger = Ledger::new();
+    let mut topic = Topic::new(KEPT);
     let client = client(&broker);
     runtime.block_on(async {
         create(&client, KEPT, 1, &[]).await;
         create(&client, LARGE, 1, &[("segment.bytes", "8388608")]).await;
-        publish_many(&client, KEPT, 0, 500, 1_000, &mut ledger).await;
+        topic.publish_many(&client, 0, 500, 1_000).await;
     });
 
     // First the broker's own records fill the disk up to the reserve that it keeps free.
     runtime.block_on(fill(&client));
     broker.metrics_until("it is not ready", |now| now.sum("thalweg_ready", "") < 0.5);
     assert_eq!(broker.get("/readyz").0, 503);
-    holds(&runtime.block_on(read(&client, KEPT, false)), &ledger);
+    runtime.block_on(topic.check(&client));
 
     // Then another file fills the rest, while the broker has to serve reads and deletes.
     let filler = image.mount_point().join("filler");
     let said = stuff(&filler);
     assert_eq!(said.kind(), io::ErrorKind::StorageFull, "vacuous: {said}");
-    runtime.block_on(refused(&client));
-    holds(&runtime.block_on(read(&client, KEPT, false)), &ledger);
+    runtime.block_on(refused(&client, &mut topic));
+    runtime.block_on(topic.check(&client));
     runtime.block_on(client.admin().delete_topic(LARGE)).unwrap();
-    let took = runtime.block_on(resumes(&client, &mut ledger));
+    let took = runtime.block_on(resumes(&client, &mut topic));
     assert!(took < RESUME_MAX, "writing resumed after {took:?} only");
     broker.metrics_until("it is ready again", |now| now.sum("thalweg_ready", "") > 0.5);
 
     std::fs::remove_file(filler).unwrap();
-    let found = runtime.block_on(read(&client, KEPT, false));
-    holds(&found, &ledger);
+    let stored = runtime.block_on(topic.check(&client));
     assert!(broker.is_up());
     assert_eq!(broker.stop(), 0, "{}", broker.log());
     drop(client);
     // The records must also survive a restart.
     let broker = serve(&image.mount_point().join("data"), &log);
-    let again = runtime.block_on(read(&super::traffic::client(&broker), KEPT, false));
-    holds(&again, &ledger);
+    runtime.block_on(topic.check(&super::clients::client(&broker)));
     say(&format!(
-        "FAULTS full disk: {said}; {} records kept and read throughout, writing resumed {} ms after the delete",
-        ledger.len(),
+        "FAULTS full disk: {said}; {stored} records kept and read throughout, writing resumed {} ms after the delete",
         took.as_millis()
     ));
 }

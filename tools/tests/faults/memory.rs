@@ -7,9 +7,12 @@ use std::path::{Path, PathBuf};
 
 use thalweg_harness::{Broker, Turn, runtime, say};
 
-use super::traffic::{Ledger, client, create, holds, publish_many, read};
+use super::clients::{client, create};
+use crate::load::topic::Topic;
 
 const TOPIC: &str = "tight";
+
+const VALUE_BYTES: usize = 3_900;
 
 /// Less than the test writes.
 const BYTES: u64 = 96 * 1024 * 1024;
@@ -62,20 +65,19 @@ fn broker_works_with_little_memory() {
     let mut broker = Broker::start(&data);
     group.admit(broker.pid()).unwrap();
     let runtime = runtime();
-    let mut ledger = Ledger::new();
+    let mut topic = Topic::new(TOPIC);
     let client = client(&broker);
     runtime.block_on(create(&client, TOPIC, 1, &[]));
     for _ in 0..4 {
-        runtime.block_on(publish_many(&client, TOPIC, 0, 9_000, 3_900, &mut ledger));
+        runtime.block_on(topic.publish_many(&client, 0, 9_000, VALUE_BYTES));
     }
-    let found = runtime.block_on(read(&client, TOPIC, false));
-    holds(&found, &ledger);
+    let stored = runtime.block_on(topic.check(&client));
     assert!(broker.is_up(), "it was killed");
     assert!(group.hits() > 0, "vacuous: the limit was never met");
     say(&format!(
         "FAULTS memory: {} MiB allowed, {} MiB written and read, the limit was met {} times",
         BYTES >> 20,
-        ledger.values().map(Vec::len).sum::<usize>() >> 20,
+        (stored * VALUE_BYTES) >> 20,
         group.hits()
     ));
     assert_eq!(broker.stop(), 0);

@@ -7,6 +7,7 @@
 //! `N` and `SEED` apply to the flipped bits.
 #![allow(clippy::disallowed_methods, reason = "these tests wait for real time, and measure it")]
 
+mod clients;
 mod clock;
 mod descriptors;
 mod failed_sync;
@@ -14,4 +15,3 @@ mod flipped;
 mod full_disk;
 mod memory;
 mod paused;
-mod traffic;

@@ -5,7 +5,8 @@ use std::time::Duration;
 use rustix::process::Signal;
 use thalweg_harness::{Broker, number, runtime, say};
 
-use super::traffic::{Ledger, client, create, holds, publish, read};
+use super::clients::{client, create};
+use crate::load::topic::Topic;
 
 const TOPIC: &str = "paused";
 
@@ -28,19 +29,8 @@ fn paused_broker_loses_nothing() {
     let client = client(&broker);
     runtime.block_on(create(&client, TOPIC, 1, &[]));
     let pauses = 3 * number("N").unwrap_or(1);
-    let (stop, stopped) = tokio::sync::watch::channel(false);
-    let publishing = runtime.spawn({
-        let client = client.clone();
-        async move {
-            let producer = client.producer().linger(Duration::ZERO).build().await.unwrap();
-            let mut ledger = Ledger::new();
-            while !*stopped.borrow() {
-                let value = format!("record {}", ledger.len());
-                publish(&producer, TOPIC, 0, value.as_bytes(), &mut ledger).await.unwrap();
-            }
-            ledger
-        }
-    });
+    let mut topic = Topic::new(TOPIC);
+    let load = runtime.block_on(topic.start_load(client.producer().linger(Duration::ZERO)));
     let mut seen = 0;
     for _ in 0..pauses {
         let before = broker.records(TOPIC);
@@ -54,13 +44,10 @@ fn paused_broker_loses_nothing() {
         broker.signal(Signal::CONT);
         assert!(broker.records(TOPIC) >= before);
     }
-    stop.send_replace(true);
-    let ledger = runtime.block_on(publishing).unwrap();
-    let found = runtime.block_on(read(&client, TOPIC, false));
-    assert_eq!(found, ledger, "the stored records differ from the acknowledged ones");
+    runtime.block_on(load.finish());
+    let stored = runtime.block_on(topic.check(&client));
     assert_eq!(seen, pauses, "vacuous: the process was not seen stopped");
-    assert!(ledger.len() > 10, "vacuous: {} records", ledger.len());
-    holds(&found, &ledger);
-    say(&format!("FAULTS paused: {pauses} times {PAUSE:?}, {} records, none lost", ledger.len()));
+    assert!(stored > 10, "vacuous: {stored} records");
+    say(&format!("FAULTS paused: {pauses} times {PAUSE:?}, {stored} records, none lost"));
     assert_eq!(broker.stop(), 0);
 }

@@ -1,18 +1,14 @@
-//! A well-behaved client that runs at the same time as the hostile ones. Checks its acknowledged
-//! records and measures its latencies.
+//! A well-behaved client that runs at the same time as the hostile ones. The benchmark measures
+//! its latencies.
 
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use hdrhistogram::Histogram;
-use thalweg_client::{Acks, Client, NewTopic, Record, StartAt};
-use thalweg_harness::{Broker, DEADLINE};
+use thalweg_client::{Acks, Client, NewTopic, Record};
+use thalweg_harness::Broker;
 use thalweg_protocol::TimestampMs;
 use thalweg_protocol::batch::{BatchBuilder, Compression, NO_HEADERS};
-use tokio::runtime::Runtime;
-use tokio::task::JoinHandle;
 
 /// The topic of the well-behaved client.
 pub const TOPIC: &str = "good";
@@ -54,53 +50,6 @@ impl Figures {
     pub fn p99_us(&self) -> u64 {
         self.latency_us.value_at_quantile(0.99)
     }
-}
-
-/// Publishes one record at a time until it is stopped.
-pub struct Publisher {
-    stop: Arc<AtomicBool>,
-    task: JoinHandle<u64>,
-}
-
-impl Publisher {
-    pub fn start(runtime: &Runtime, client: Client) -> Self {
-        let stop = Arc::new(AtomicBool::new(false));
-        let stopped = Arc::clone(&stop);
-        let task = runtime.spawn(async move {
-            let producer = client.producer().build().await.unwrap();
-            let mut count = 0;
-            while !stopped.load(Ordering::Relaxed) {
-                let value = format!("record {count}");
-                let sent = producer.send(Record::to(TOPIC).value(&value)).await.unwrap();
-                tokio::time::timeout(DEADLINE, sent).await.expect("no answer").unwrap();
-                count += 1;
-            }
-            count
-        });
-        Self { stop, task }
-    }
-
-    /// Stops, and returns the number of acknowledged records.
-    pub fn stop(self, runtime: &Runtime) -> u64 {
-        self.stop.store(true, Ordering::Relaxed);
-        runtime.block_on(self.task).unwrap()
-    }
-}
-
-/// Checks that the topic contains exactly the records 0 to `count`, in order.
-pub async fn check(client: &Client, count: u64) {
-    let builder = client.consumer().topic(TOPIC, StartAt::Earliest).stop_at_end();
-    let mut consumer = builder.build().await.unwrap();
-    let mut next = 0;
-    while let Some(record) = tokio::time::timeout(DEADLINE, consumer.next())
-        .await
-        .expect("no record within the deadline")
-    {
-        let record = record.unwrap();
-        assert_eq!(record.value.as_deref(), Some(format!("record {next}").as_bytes()));
-        next += 1;
-    }
-    assert_eq!(next, count, "the stored records differ from the acknowledged ones");
 }
 
 /// Publishes at a fixed rate and measures the latency of each record from the time it was due. Each

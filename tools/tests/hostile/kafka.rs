@@ -17,7 +17,8 @@ use thalweg_protocol::kafka::{Request, request_frame};
 
 use super::GROWTH_KIB_MAX;
 use super::attacker::SETTINGS;
-use super::good::{self, Publisher, TARGET, TOPIC};
+use super::good::{self, TARGET, TOPIC};
+use crate::load::topic::Topic;
 
 /// One message of each API, direction and version, as Kafka's own classes encode it.
 const MESSAGES: &str = include_str!("../../../protocol/tests/golden/kafka/messages.txt");
@@ -155,7 +156,8 @@ fn altered_kafka_requests_do_no_harm() {
         good::create(&client, TOPIC, &[]).await;
         good::create(&client, TARGET, &[("retention.bytes", "10000000")]).await;
     });
-    let publisher = Publisher::start(&runtime, client.clone());
+    let mut published = Topic::new(TOPIC);
+    let load = runtime.block_on(published.start_load(client.producer()));
     let requests = requests();
     let counts = Counts::default();
     let seed = number("SEED").unwrap_or(1);
@@ -179,8 +181,8 @@ fn altered_kafka_requests_do_no_harm() {
     say(&format!(
         "HOSTILE to Kafka's protocol: {counts:?} in {took:.1?}; anonymous memory {before_kib} KiB before, {largest_kib} KiB at most"
     ));
-    let acknowledged = publisher.stop(&runtime);
-    runtime.block_on(good::check(&client, acknowledged));
+    let acknowledged = runtime.block_on(load.finish()).counts.acknowledged;
+    runtime.block_on(published.check(&client));
     assert!(acknowledged > 0, "vacuous: the well-behaved client published nothing");
     let [frames, closed, late] =
         [&counts.frames, &counts.closed, &counts.late].map(|count| count.load(Ordering::Relaxed));

@@ -10,8 +10,9 @@ use thalweg_protocol::native::{DescribeTopicsRequest, MetadataRequest};
 
 use super::GROWTH_KIB_MAX;
 use super::generator::{request, sentinel};
-use super::good::{self, Publisher, TARGET, TOPIC};
+use super::good::{self, TARGET, TOPIC};
 use super::stalled::{fetch, stuff};
+use crate::load::topic::Topic;
 
 const READERS: usize = 60;
 
@@ -50,7 +51,8 @@ fn unread_responses_use_little_memory() {
         request(6, &DescribeTopicsRequest { names: names("none", 500) }),
         sentinel(),
     ];
-    let publisher = Publisher::start(&runtime, client.clone());
+    let mut published = Topic::new(TOPIC);
+    let load = runtime.block_on(published.start_load(client.producer()));
     let before_kib = broker.anonymous_kib().unwrap();
     let watch = Watch::start(&broker);
     let mut stalled = 0;
@@ -71,8 +73,8 @@ fn unread_responses_use_little_memory() {
         now.sum("thalweg_connections_closed_total", "slow_reader")
             >= f64::from(u32::try_from(READERS).unwrap())
     });
-    let acknowledged = publisher.stop(&runtime);
-    runtime.block_on(good::check(&client, acknowledged));
+    let acknowledged = runtime.block_on(load.finish()).counts.acknowledged;
+    runtime.block_on(published.check(&client));
     let largest_kib = watch.largest_kib();
     say(&format!(
         "READERS: {} connections that asked without end and never read were closed ({:?}); a good client got {acknowledged} \

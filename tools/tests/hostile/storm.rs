@@ -9,8 +9,9 @@ use thalweg_harness::{Broker, number, runtime, say};
 use super::GROWTH_KIB_MAX;
 use super::attacker::{SETTINGS, Schedule, Tally, attack};
 use super::generator::Generator;
-use super::good::{self, Publisher, TARGET, TOPIC};
+use super::good::{self, TARGET, TOPIC};
 use super::kinds::Kind;
+use crate::load::topic::Topic;
 
 /// The default, which `N` multiplies.
 const FRAMES: u64 = 100_000;
@@ -29,7 +30,8 @@ fn hostile_frames_do_no_harm() {
         good::create(&client, TARGET, &[("retention.bytes", "10000000")]).await;
         client.admin().describe_topic(TARGET).await.unwrap().id
     });
-    let publisher = Publisher::start(&runtime, client.clone());
+    let mut published = Topic::new(TOPIC);
+    let load = runtime.block_on(published.start_load(client.producer()));
     let generator = Generator::new(topic);
     let seed = number("SEED").unwrap_or(1);
 
@@ -44,8 +46,8 @@ fn hostile_frames_do_no_harm() {
     let seconds = began.elapsed().as_secs_f64();
     let largest_kib = watch.largest_kib();
 
-    let acknowledged = publisher.stop(&runtime);
-    runtime.block_on(good::check(&client, acknowledged));
+    let acknowledged = runtime.block_on(load.finish()).counts.acknowledged;
+    runtime.block_on(published.check(&client));
     assert!(broker.is_up(), "{}", broker.log());
     reasons_are_counted(&broker, &tally);
     report(&tally, seed, seconds, acknowledged, before_kib, largest_kib);

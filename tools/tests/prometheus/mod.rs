@@ -9,7 +9,6 @@
 
 mod documents;
 mod group;
-mod load;
 mod problems;
 mod promql;
 mod queries;

@@ -3,17 +3,20 @@
 
 use std::process::Command;
 
-use thalweg_client::Client;
+use thalweg_client::{Client, NewTopic};
 use thalweg_harness::{Broker, run, until};
+use thalweg_test::history::{Journal, assert_none, check_strictly};
 
 use super::group::Group;
-use super::load::{Done, Load, create};
 use super::queries::{of_alerts, of_dashboard};
 use super::server::Prometheus;
 use super::{program, say};
+use crate::load::{Content, Finished, Load, Pace, Writer, identify_noise, noise, partitions};
 
 /// The number of scrapes under load, enough for rates over most of them.
 const SCRAPES_MIN: f64 = 20.0;
+
+const VALUE_BYTES: usize = 200;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "needs Prometheus"]
@@ -24,24 +27,25 @@ async fn prometheus_agrees_with_clients() {
     let target = broker.http.trim_start_matches("http://").to_owned();
     let prometheus = Prometheus::start(&target).await;
     // A separate client, whose connections close before the others.
-    create(&connect(&broker), "load").await;
+    connect(&broker).admin().create_topic(NewTopic::new("load").partitions(3)).await.unwrap();
     let client = connect(&broker);
     // `increase` needs a first sample from before the load.
     prometheus.wait_for("thalweg_produced_records_total{topic=\"load\"}", 0.0).await;
 
     let group = Group::start(&client, 12).await;
-    let load = Load::start(&client, "load").await;
+    let load = start_load(&client).await;
     let scraped = "count_over_time(thalweg_produced_records_total{topic=\"load\"}[1h])";
     until("Prometheus scrapes", || prometheus.value(scraped) >= Some(SCRAPES_MIN)).await;
     rates_are_seen(&prometheus).await;
     group.is_behind(&prometheus, 12).await;
     every_query_of_the_dashboard_is_answered(&prometheus).await;
     promtool_accepts(&broker.get("/metrics").1);
-    let done = load.finish().await;
+    let Finished { journal, counts } = load.finish().await;
     group.leave(&prometheus).await;
-    assert!(done.records > 1_000, "vacuous: {done:?}");
+    assert!(counts.acknowledged > 1_000, "vacuous: {counts}");
+    assert_none(&journal.judge(check_strictly));
 
-    let records = done.records as f64;
+    let records = counts.acknowledged as f64;
     let of_load = |metric: &str| format!("thalweg_{metric}{{topic=\"load\"}}");
     for metric in ["produced_records_total", "fetched_records_total"] {
         prometheus.wait_for(&of_load(metric), records).await;
@@ -50,7 +54,7 @@ async fn prometheus_agrees_with_clients() {
         .wait_for("sum(thalweg_partition_high_watermark_offset{topic=\"load\"})", records)
         .await;
     prometheus.wait_for("sum(thalweg_requests_waiting{request=\"produce\"})", 0.0).await;
-    increases_match(&prometheus, &done).await;
+    increases_match(&prometheus, records).await;
     no_alert_fires(&prometheus);
 
     client.admin().delete_topic("load").await.unwrap();
@@ -60,11 +64,25 @@ async fn prometheus_agrees_with_clients() {
     broker.kill();
     prometheus.wait_for("up{job=\"thalweg\"}", 0.0).await;
     prometheus.wait_for("count(ALERTS{alertname=\"ThalwegBrokerDown\"})", 1.0).await;
-    say(&format!("PROMETHEUS: {} records in and out, as it says", done.records));
+    say(&format!("PROMETHEUS: {} records in and out, as it says", counts.acknowledged));
 }
 
 fn connect(broker: &Broker) -> Client {
     Client::builder().bootstrap(&broker.address).build().unwrap()
+}
+
+/// Starts a producer, and a consumer that reads each record once.
+async fn start_load(client: &Client) -> Load {
+    let journal = Journal::start(&["load"]).identify_with(identify_noise);
+    let writer = Writer {
+        uses_partitioner: true,
+        content: Box::new(|id| Content::of_value(noise(id, VALUE_BYTES))),
+        pace: Pace::Window(50),
+        ..Writer::new(0, client.producer(), partitions("load", 0..3))
+    };
+    let mut load = Load::start(&journal, vec![writer]).await;
+    load.follow(client, "load");
+    load
 }
 
 /// Rates are above zero during the load.
@@ -118,7 +136,7 @@ fn promtool_accepts(text: &str) {
 
 /// Totals must be exact. The results of `increase` may differ by what Prometheus extrapolates: at
 /// most 1.1 scrape intervals before the first and after the last sample.
-async fn increases_match(prometheus: &Prometheus, done: &Done) {
+async fn increases_match(prometheus: &Prometheus, records: f64) {
     let value = async |query: &str| some(prometheus, query).await;
     let batches = value("thalweg_produced_batches_total{topic=\"load\"}").await;
     let bytes_in = value("thalweg_produced_bytes_total{topic=\"load\"}").await;
@@ -127,8 +145,7 @@ async fn increases_match(prometheus: &Prometheus, done: &Done) {
     prometheus.wait_for("thalweg_acknowledged_batches_total{topic=\"load\"}", batches).await;
     prometheus.wait_for("sum(thalweg_partition_log_bytes{topic=\"load\"})", bytes_in).await;
     // A batch header has 61 bytes, and each record adds 7 to 12 bytes to its value of 200 bytes.
-    let values = done.value_bytes as f64;
-    let records = done.records as f64;
+    let values = records * VALUE_BYTES as f64;
     let least = values + 7.0 * records + 61.0 * batches;
     let most = values + 12.0 * records + 61.0 * batches;
     assert!((least..=most).contains(&bytes_in), "{bytes_in} bytes, not {least} to {most}");

@@ -12,9 +12,10 @@ use super::mirrors::Mirrors;
 use super::users::Users;
 use super::visitors::Visitors;
 use crate::cluster::brokers::{BROKERS, Cluster, lead};
-use crate::cluster::load::{COMPACTED, Load, create_topics};
 use crate::cluster::registry::{self, Rivals};
 use crate::cluster::stored;
+use crate::cluster::workload::{COMPACTED, create_topics, start_load_with_pause};
+use crate::load::Load;
 
 /// Makes 50 records per second.
 const COMPACTED_PAUSE: Duration = Duration::from_millis(500);
@@ -42,7 +43,7 @@ impl Combined {
         let addresses = cluster.addresses();
         let anonymous = users.keys.client(&addresses).build().unwrap();
         Self {
-            compacted: Load::start_with_pause(application, &[COMPACTED], COMPACTED_PAUSE).await,
+            compacted: start_load_with_pause(application, &[COMPACTED], COMPACTED_PAUSE).await,
             rivals: Rivals::start(|place| users.application(&cluster.address(place)), RIVALS_PACE),
             mirrors: Mirrors::start(cluster, application, journal).await,
             backups: Backups::start(cluster, journal),
@@ -73,7 +74,7 @@ impl Combined {
         let backup = self.backups.finish().await;
         let schemas = self.rivals.finish().await;
         let sent = self.compacted.acknowledged();
-        let compacted = self.compacted.finish().await;
+        let compacted = self.compacted.finish().await.journal;
         self.mirrors.finish(cluster).await;
         let mut stored = Vec::new();
         for place in 0..BROKERS {

@@ -13,9 +13,10 @@ use super::bits::{Among, Flip};
 use super::disks::{Disks, Frozen};
 use super::guest::Guest;
 use super::readers::read_at;
-use super::writers::Writers;
+use super::writers::go_on_in_time;
 use super::{PARTITIONS, TOPICS};
 use crate::cluster::brokers::{BROKERS, Cluster, id, in_sync, place};
+use crate::load::Load;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Fault {
@@ -133,7 +134,7 @@ struct Injected {
 pub struct Chaos<'a> {
     cluster: &'a mut Cluster,
     disks: Option<&'a Disks>,
-    writers: &'a Writers,
+    writers: &'a Load,
     journal: &'a Journal,
     client: Client,
     admin: Admin,
@@ -145,7 +146,7 @@ impl<'a> Chaos<'a> {
     pub fn new(
         cluster: &'a mut Cluster,
         disks: Option<&'a Disks>,
-        writers: &'a Writers,
+        writers: &'a Load,
         journal: &'a Journal,
     ) -> Self {
         let client = cluster.client();
@@ -182,7 +183,7 @@ impl<'a> Chaos<'a> {
             Fault::SlowDisk if is_measured => SLOW_DISK_LENGTH,
             _ => Duration::from_millis(random.u64(LENGTH_MS)),
         };
-        self.writers.measure_from_now();
+        self.writers.progress.forget_gaps();
         let injected = self.inject(fault, victim, random).await;
         // Clients that still reach the broker can go on, or their acknowledgements arrive after the
         // fault.
@@ -191,20 +192,18 @@ impl<'a> Chaos<'a> {
         }
         sleep(length).await;
         if is_measured {
-            self.writers.go_on_in_time(&format!("{situation}, while it lasts")).await;
+            go_on_in_time(self.writers, &format!("{situation}, while it lasts")).await;
         }
         let flip = self.repair(fault, victim, injected).await;
         self.cluster.release_acknowledgements();
         let lasted = self.journal.now().saturating_sub(began_at);
         if !is_measured {
-            self.writers.measure_from_now();
+            self.writers.progress.forget_gaps();
         }
-        let mut gap = self.writers.go_on_in_time(&format!("{situation}, after the repair")).await;
+        let mut gap = go_on_in_time(self.writers, &format!("{situation}, after the repair")).await;
         if let Some(flip) = flip {
             self.until_repaired(&flip, victim).await;
-            gap = self
-                .writers
-                .go_on_in_time(&format!("{situation}, while the bit is repaired"))
+            gap = go_on_in_time(self.writers, &format!("{situation}, while the bit is repaired"))
                 .await;
         }
         let since = if is_measured { "" } else { " after that" };

@@ -47,7 +47,6 @@ mod features;
 mod guest;
 mod member;
 mod mirrors;
-mod progress;
 pub mod readers;
 mod schemas;
 mod store;
@@ -71,6 +70,7 @@ use super::brokers::{BROKERS, Cluster, lead};
 use super::keys::Keys;
 use super::source::COUNTED;
 use super::tiering::bucket::Bucket;
+use crate::load::Load;
 use combined::Combined;
 use copiers::Copiers;
 use disks::Disks;
@@ -82,7 +82,6 @@ use tally::Tally;
 use users::Users;
 use verdict::Verdict;
 use workers::{JOBS, Workers};
-use writers::Writers;
 
 /// A topic that is acknowledged when it is synced on disk, and one that is acknowledged when it is
 /// in memory.
@@ -170,7 +169,7 @@ fn start_cluster(disks: Option<&Disks>, bucket: &Bucket, keys: Option<Keys>) -> 
 struct Clients {
     /// The application's user in a secured cluster.
     client: Client,
-    writers: Writers,
+    writers: Load,
     readers: Readers,
     copiers: Copiers,
     workers: Workers,
@@ -194,7 +193,7 @@ impl Clients {
         create_topics(&client).await;
         // Generators of their own, so that a seed keeps its faults.
         let random = || Rng::with_seed(seed);
-        let writers = Writers::start_with([&client, &visible], pause, journal).await;
+        let writers = writers::start([&client, &visible], pause, journal).await;
         let readers = Readers::start(&client, journal, random()).await;
         let copiers = Copiers::start(&client, journal).await;
         let workers = Workers::start(&client, random()).await;
@@ -206,7 +205,7 @@ impl Clients {
         };
         let tiered = (TOPICS[usize::from(seed.is_multiple_of(2))], others);
         let store = Store::start(bucket, (&admin, journal), tiered, random()).await;
-        writers.go_on().await;
+        writers.catches_up().await;
         Self { client, writers, readers, copiers, workers, combined, store }
     }
 
@@ -246,7 +245,7 @@ async fn clients_see_no_anomaly() {
     clients.combined.iter().for_each(Combined::stop_backups);
     say(&clients.store.end_faults().await);
     chaos.until_healthy(None).await;
-    say(&clients.writers.finish().await.to_string());
+    say(&clients.writers.finish().await.counts.to_string());
     clients.readers.finish(&clients.client).await;
     clients.copiers.finish(&clients.client).await;
     clients.workers.finish(&clients.client).await;

@@ -9,9 +9,9 @@ use super::workers::{JOBS, LETTERS};
 use super::{ALL_TOPICS, copiers, mirrors, readers, workers};
 use crate::cluster::brokers::{BROKERS, Cluster};
 use crate::cluster::keys::Keys;
-use crate::cluster::load::COMPACTED;
 use crate::cluster::registry;
 use crate::cluster::source::{COUNTED, LEDGER};
+use crate::cluster::workload::COMPACTED;
 
 const APPLICATION: &str = "application";
 const VISITOR: &str = "visitor";

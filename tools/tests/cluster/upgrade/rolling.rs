@@ -19,8 +19,9 @@ use crate::cluster::brokers::{BROKERS, Cluster, in_sync, lead, place, voters};
 use crate::cluster::chaos::copiers::Copiers;
 use crate::cluster::chaos::readers::{Readers, read_everything};
 use crate::cluster::chaos::verdict::Verdict;
-use crate::cluster::chaos::writers::Writers;
+use crate::cluster::chaos::writers;
 use crate::cluster::chaos::{ALL_TOPICS, TOPICS, create_topics};
+use crate::load::Load;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Release {
@@ -31,7 +32,7 @@ enum Release {
 struct Rollout<'a> {
     cluster: &'a mut Cluster,
     admin: Admin,
-    writers: &'a Writers,
+    writers: &'a Load,
     old: PathBuf,
     /// The release of each broker.
     releases: [Release; BROKERS],
@@ -68,7 +69,7 @@ impl Rollout<'_> {
         for topic in TOPICS.into_iter().chain(["__consumer_offsets"]) {
             in_sync(&self.admin, topic).await;
         }
-        self.writers.go_on().await;
+        self.writers.catches_up().await;
     }
 
     /// Kills all brokers, so that the releases elect leaders together. Then kills the broker whose
@@ -83,11 +84,11 @@ impl Rollout<'_> {
             |place: &usize| releases.iter().filter(|it| **it == releases[*place]).count() == 1;
         let single = (0..BROKERS).find(is_single).unwrap();
         self.cluster.kill(single);
-        self.writers.go_on().await;
+        self.writers.catches_up().await;
         self.start(single, releases[single]).await;
         for place in [single, (single + 1) % BROKERS] {
             lead(&self.admin, &TOPICS, place).await;
-            self.writers.go_on().await;
+            self.writers.catches_up().await;
             self.change_topics(place);
         }
         // A controller of the earlier release may answer that it knows no higher version.
@@ -176,7 +177,7 @@ impl Rollout<'_> {
         for brokers in ["2,3", "3,1,2"] {
             let args = ["cluster", "move", TOPICS[0], "--to", brokers, "--yes", "--wait"];
             self.cluster.run(&[&args[..], &["--timeout", "1m"]].concat()).good();
-            self.writers.go_on().await;
+            self.writers.catches_up().await;
         }
         self.settle().await;
     }
@@ -208,7 +209,7 @@ async fn upgrade_and_downgrade_under_load() {
     create_topics(&client).await;
     let journal = Journal::start(&ALL_TOPICS);
     let verdict = Verdict::new(&journal, cluster.folder().join("history.txt"));
-    let writers = Writers::start(&client, &journal).await;
+    let writers = writers::start([&client, &client], writers::PAUSE, &journal).await;
     let readers =
         Readers::start(&client, &journal, Rng::with_seed(number("SEED").unwrap_or(1))).await;
     let mut rollout = Rollout {
@@ -240,7 +241,7 @@ async fn upgrade_and_downgrade_under_load() {
     };
     rollout.move_replicas().await;
 
-    say(&writers.finish().await.to_string());
+    say(&writers.finish().await.counts.to_string());
     readers.finish(&client).await;
     copiers.finish(&client).await;
     for place in 0..BROKERS {

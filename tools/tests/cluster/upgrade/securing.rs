@@ -11,9 +11,10 @@ use thalweg_harness::{Ran, run, thalweg, until};
 use super::{UPGRADE, old_program};
 use crate::cluster::brokers::{BROKERS, Cluster, in_sync, lead, voters};
 use crate::cluster::keys::Keys;
-use crate::cluster::load::{COMPACTED, Load, TOPICS, create_topics};
 use crate::cluster::readers::{GROUP, Readers};
 use crate::cluster::stored::check;
+use crate::cluster::workload::{COMPACTED, TOPICS, create_topics, start_load};
+use crate::load::Load;
 
 /// The topics of the clients before and after their move to TLS and a login.
 const OPEN_TOPICS: [&str; 1] = [COMPACTED];
@@ -107,7 +108,7 @@ async fn cluster_is_secured_under_load() {
     let anonymous = cluster.client();
     voters(&anonymous.admin()).await;
     create_topics(&anonymous, &TOPICS).await;
-    let open_load = Load::start(&anonymous, &OPEN_TOPICS).await;
+    let open_load = start_load(&anonymous, &OPEN_TOPICS).await;
 
     let mut migration = Migration::begin(cluster);
     migration.roll(&anonymous.admin(), &open_load).await;
@@ -121,9 +122,9 @@ async fn cluster_is_secured_under_load() {
         if clients.iter().any(lists_anonymous) { Ok(()) } else { Err(clients) }
     })
     .await;
-    let load = Load::start(&application, &SECURED_TOPICS).await;
-    let readers = Readers::start(&application, &load.journal);
-    let sent_openly = open_load.finish().await;
+    let load = start_load(&application, &SECURED_TOPICS).await;
+    let readers = Readers::start(&application, load.journal());
+    let sent_openly = open_load.finish().await.journal;
 
     migration.enforce();
     migration.roll(&migration.admin().admin(), &load).await;
@@ -139,7 +140,7 @@ async fn cluster_is_secured_under_load() {
     let admin = migration.admin();
     migration.roll(&admin.admin(), &load).await;
 
-    let sent = load.finish().await;
+    let sent = load.finish().await.journal;
     readers.finish().await;
     for place in 0..BROKERS {
         // Consumers read from leaders, so this checks the copy of each broker.

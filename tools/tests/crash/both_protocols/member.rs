@@ -25,7 +25,7 @@ use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
 use super::pause;
-use crate::crash::broker_kill::load::TOPIC;
+use crate::crash::broker_kill::workload::TOPIC;
 
 pub const GROUP: &str = "kafka";
 const PARTITIONS: [u8; 3] = [0, 1, 2];

@@ -14,7 +14,7 @@ use thalweg_harness::{Broker, Turn, number, until};
 use thalweg_test::history::{Journal, assert_none, check_strictly, coverage};
 use tokio::task::JoinHandle;
 
-use super::broker_kill::load::{LASTING, Load, TOPIC, client};
+use super::broker_kill::workload::{LASTING, TOPIC, client, start_load};
 use member::KafkaMember;
 use producer::KafkaProducer;
 
@@ -51,7 +51,7 @@ async fn kills_harm_no_client_of_either_protocol() {
     let address = broker.address.clone();
 
     let journal = Journal::start(&[TOPIC]);
-    let native = Load::start(&address, &journal, LASTING).await;
+    let native = start_load(&address, &journal, LASTING).await;
     let kafka = KafkaProducer::start(&address, &journal);
     let mut native_members = Vec::new();
     let mut kafka_members = Vec::new();
@@ -60,13 +60,12 @@ async fn kills_harm_no_client_of_either_protocol() {
         // Joins while the broker is killed.
         kafka_members.push(KafkaMember::start(&address, &journal));
         let wanted = native.acknowledged() + random.u64(50..400);
-        let is_publishing = native.wait_for(wanted).await;
+        native.reaches(wanted).await;
         journal.check_troubles();
-        assert!(is_publishing, "the native producer failed");
         broker.kill();
         broker = broker.restart();
     }
-    let counts = [native.finish().await, kafka.finish().await];
+    let counts = [native.finish().await.counts.acknowledged, kafka.finish().await];
     journal.check_troubles();
     assert!(counts.iter().all(|count| *count > 50), "vacuous: {counts:?} acknowledged");
     let stored = journal.read_to_end(&client(&address)).await;

@@ -20,7 +20,7 @@ use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
 use super::pause;
-use crate::crash::broker_kill::load::{LASTING, PADDING_BYTES, TOPIC};
+use crate::crash::broker_kill::workload::{LASTING, PADDING_BYTES, TOPIC};
 
 /// The number of this producer in the history.
 const PRODUCER: u32 = LASTING + 1;

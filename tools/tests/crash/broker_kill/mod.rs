@@ -9,16 +9,16 @@
 //! `N` is the number of kills (default 20). `SEED` varies the number of acknowledgements before
 //! each kill.
 
-pub mod load;
 #[cfg(feature = "defects")]
 mod resent;
+pub mod workload;
 
 use std::time::Duration;
 
 use thalweg_harness::{Broker, Turn, number, run, thalweg};
 use thalweg_test::history::{Journal, assert_none, check_strictly};
 
-use load::{LASTING, Load, TOPIC};
+use workload::{LASTING, TOPIC, client, start_load};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn kills_lose_and_duplicate_nothing() {
@@ -37,29 +37,29 @@ async fn kills_lose_and_duplicate_nothing() {
     let journal = Journal::start(&[TOPIC]);
     let mut in_load = 0;
     let mut given_up = 0;
-    let lasting = Load::start(&broker.address, &journal, LASTING).await;
+    let lasting = start_load(&broker.address, &journal, LASTING).await;
     for round in 1..=kills {
-        let fleeting = Load::start(&broker.address, &journal, round).await;
+        let fleeting = start_load(&broker.address, &journal, round).await;
         let wanted = lasting.acknowledged() + random.u64(20..400);
-        let is_publishing = lasting.wait_for(wanted).await && fleeting.wait_for(1).await;
+        lasting.reaches(wanted).await;
+        fleeting.reaches(1).await;
         journal.check_troubles();
-        assert!(is_publishing, "a producer has ended before kill {round}");
         // This task wakes up right after an acknowledgement, when the broker has little to do. A
         // random delay of up to 3 ms varies the moment of the kill.
         tokio::time::sleep(Duration::from_micros(random.u64(0..3_000))).await;
-        let under_way = lasting.under_way();
+        let in_flight_bytes = lasting.progress.total().in_flight_bytes;
         broker.kill();
-        in_load += u32::from(under_way > 0);
-        given_up += fleeting.finish().await;
+        in_load += u32::from(in_flight_bytes > 0);
+        given_up += fleeting.abandon().await.counts.acknowledged;
         broker = broker.restart();
     }
-    let acknowledged = lasting.finish().await + given_up;
+    let acknowledged = lasting.finish().await.counts.acknowledged + given_up;
     eprintln!(
         "{kills} kills, {in_load} of them with records in flight: {acknowledged} records acknowledged, {given_up} of them \
          by producers that were given up"
     );
     journal.check_troubles();
-    journal.read_to_end(&load::client(&broker.address)).await;
+    journal.read_to_end(&client(&broker.address)).await;
     assert_none(&journal.judge(check_strictly));
     assert_eq!(broker.stop(), 0, "{}", broker.log());
     let verified = run(thalweg().args(["log", "verify"]).arg(&data), b"");

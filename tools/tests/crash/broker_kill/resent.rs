@@ -3,13 +3,13 @@
 
 use std::time::Duration;
 
-use thalweg_client::Receipt;
+use thalweg_client::{Producer, Receipt, Record};
 use thalweg_harness::shim::Shim;
 use thalweg_harness::{Broker, DEADLINE};
 use thalweg_test::history::{Journal, RecordId, Sending, Violation, check_strictly};
 use tokio::time::timeout;
 
-use super::load::{LASTING, TOPIC, client, send};
+use super::workload::{LASTING, PADDING_BYTES, TOPIC, client};
 
 /// Kills a broker that has stored a record but not acknowledged it, and restarts it, optionally
 /// with a planted defect. The producer then resends the record. Returns all violations.
@@ -22,7 +22,7 @@ pub async fn kill_before_answer(defect: Option<&str>) -> Vec<Violation> {
     broker.run(&["topic", "create", TOPIC]).good();
     let producer = client(&broker.address).producer().linger(Duration::ZERO).build().await.unwrap();
     let journal = Journal::start(&[TOPIC]);
-    let send = |number| send(&producer, &journal, RecordId { producer: LASTING, number }, 0);
+    let send = |number| send(&producer, &journal, RecordId { producer: LASTING, number });
 
     answer(send(0).await).await;
     shim.hold_syncs();
@@ -35,6 +35,12 @@ pub async fn kill_before_answer(defect: Option<&str>) -> Vec<Violation> {
     answer(unanswered).await;
     journal.read_to_end(&client(&broker.address)).await;
     journal.judge(check_strictly)
+}
+
+async fn send(producer: &Producer, journal: &Journal, id: RecordId) -> (Sending, Receipt) {
+    let sending = journal.send(TOPIC, Some(0), id);
+    let value = id.value(PADDING_BYTES);
+    (sending, producer.send(Record::to(TOPIC).partition(0).value(&value)).await.unwrap())
 }
 
 async fn answer((sending, receipt): (Sending, Receipt)) {

@@ -8,15 +8,14 @@
 //! `N` is the number of records (default 50,000). `SEED` varies which members are disturbed, how
 //! and when. The test fails as vacuous if there was no kill, no pause, or no kill between reading
 //! and committing.
-#![allow(clippy::cast_precision_loss, clippy::cast_sign_loss, reason = "shares of a count")]
-
-mod publishing;
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use fastrand::Rng;
 use rustix::process::Signal;
 use tempfile::TempDir;
+use thalweg_client::Client;
 use thalweg_harness::ask::{describe, owners};
 use thalweg_harness::member::{CapturedOutput, Member};
 use thalweg_harness::{Broker, Turn, number, until_blocking};
@@ -25,14 +24,21 @@ use thalweg_test::history::{
     check_strictly, coverage,
 };
 
-use publishing::Publishing;
+use crate::load::{Load, Pace, Writer, partitions};
 
-pub const TOPIC: &str = "numbered";
+const TOPIC: &str = "numbered";
 const GROUP: &str = "proof";
 const MEMBERS: usize = 6;
 
 /// The default number of records. The complete test uses 1,000,000.
 const RECORDS: u64 = 50_000;
+
+/// At most 17,000 records are sent per second, so 1,000,000 take about a minute.
+const TICK: Duration = Duration::from_millis(10);
+const RECORDS_PER_TICK_MAX: u32 = 170;
+
+/// Short runs are slowed down to eight seconds, so that some pauses fit in.
+const TICKS_MIN: u32 = 800;
 
 /// A fault of a member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -183,19 +189,15 @@ impl<'a> Group<'a> {
     }
 
     /// Disturbs members while records are published: first one kill and one pause, then as the seed
-    /// determines. Publishing starts when all members have joined, however long that takes.
-    fn live_through(&mut self, publishing: &Publishing) {
-        for _ in 0..MEMBERS {
-            self.start();
-        }
-        publishing.begin();
+    /// determines.
+    fn live_through(&mut self, load: &Load, records: u64) {
         self.settle(500);
         let any = [Disturbance::Kill, Disturbance::Kill, Disturbance::Pause, Disturbance::Leave];
         let mut first = [Disturbance::Kill, Disturbance::Pause].into_iter();
         loop {
             let how = match first.next() {
                 Some(how) => how,
-                None if publishing.is_finished() => return,
+                None if has_published(load, records) => return,
                 None => any[self.random.usize(..any.len())],
             };
             self.disturb(how);
@@ -246,6 +248,24 @@ fn broker(folder: &TempDir, defect: Option<&str>) -> Broker {
     broker
 }
 
+/// Starts to publish this many records at a steady rate.
+async fn start_load(broker: &Broker, journal: &Journal, records: u64) -> Load {
+    let client = Client::builder().bootstrap(broker.address.as_str()).build().unwrap();
+    let records_max = u32::try_from(records).unwrap();
+    let per_tick = (records_max / TICKS_MIN).clamp(1, RECORDS_PER_TICK_MAX);
+    let writer = Writer {
+        pace: Pace::Steady { records: per_tick, interval: TICK },
+        records_max,
+        ..Writer::new(0, client.producer(), partitions(TOPIC, 0..24))
+    };
+    Load::start(journal, vec![writer]).await
+}
+
+fn has_published(load: &Load, records: u64) -> bool {
+    load.progress.check_failure();
+    load.acknowledged() == records
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "slow: runs real processes"]
 async fn killed_and_paused_members_miss_nothing() {
@@ -254,9 +274,13 @@ async fn killed_and_paused_members_miss_nothing() {
     let folder = tempfile::tempdir().unwrap();
     let broker = broker(&folder, None);
     let mut group = Group::new(&broker);
-    let publishing = Publishing::start(&broker.address, records).await;
-    tokio::task::block_in_place(|| group.live_through(&publishing));
-    assert_eq!(publishing.all(&group.journal).await, records);
+    // Publishing starts when all members have joined, however long that takes.
+    for _ in 0..MEMBERS {
+        tokio::task::block_in_place(|| group.start());
+    }
+    let load = start_load(&broker, &group.journal, records).await;
+    tokio::task::block_in_place(|| group.live_through(&load, records));
+    assert_eq!(load.complete().await.counts.acknowledged, records);
     tokio::task::block_in_place(|| group.end(records));
     let history = group.journal.finish();
     let Coverage { records: read, repeated, overlaps, .. } = coverage(&history, GROUP);
@@ -295,19 +319,19 @@ async fn join_busy_members(defect: Option<&str>) {
     let broker = broker(&folder, defect);
     let mut group = Group::new(&broker);
     // More records than the members can read, so that new members always join busy ones.
-    let publishing = Publishing::start(&broker.address, 20 * RECORDS).await;
-    publishing.begin();
+    let records = 20 * RECORDS;
+    let load = start_load(&broker, &group.journal, records).await;
     tokio::task::block_in_place(|| {
         // Each new member takes over partitions from members that are reading them.
         for _ in 0..MEMBERS {
             group.start();
             let wanted = group.lines() + 2_000;
             until_blocking("some more is read", || {
-                (group.lines() >= wanted || publishing.is_finished()).then_some(())
+                (group.lines() >= wanted || has_published(&load, records)).then_some(())
             });
         }
     });
-    publishing.end().await;
+    load.finish().await;
     tokio::task::block_in_place(|| group.leave());
     let overlaps = coverage(&group.journal.finish(), GROUP).overlaps;
     assert_eq!(group.forbidden(&overlaps), None, "read twice without a kill or a pause");

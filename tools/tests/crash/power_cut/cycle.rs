@@ -3,7 +3,6 @@
 
 use std::fmt;
 use std::ops::AddAssign;
-use std::sync::Arc;
 
 use fastrand::Rng;
 use thalweg_client::{Client, Record};
@@ -13,16 +12,16 @@ use thalweg_test::history::ViolationKind::{Anomaly, Vanished};
 use thalweg_test::history::{Evidence, Journal, assert_none, check_strictly};
 use tokio::time::timeout;
 
-use super::load::{Load, REPLICATED, SYNCED, create_topics, identify};
-use super::progress::{Counts, Progress};
 use super::server::{Planted, Server};
+use super::workload::{REPLICATED, SYNCED, create_topics, identify, start_load};
+use crate::load::{Counts, Progress};
 
 /// Acknowledged records before syncs are blocked. Few enough not to fill a segment, because a new
 /// segment waits for a sync.
-const BEFORE_HOLD: usize = 200;
+const BEFORE_HOLD: u64 = 200;
 
 /// Records that are sent and acknowledged while syncs are blocked.
-const AFTER_HOLD: usize = 100;
+const AFTER_HOLD: u64 = 100;
 
 /// Totals over all cycles.
 #[derive(Clone, Copy, Debug, Default)]
@@ -31,11 +30,11 @@ pub struct Tally {
     /// Power cuts while records were in flight.
     pub cuts_in_load: usize,
     pub in_flight_bytes: usize,
-    pub acknowledged: usize,
+    pub acknowledged: u64,
     /// Lost records that the synced topic had acknowledged.
     pub lost: usize,
     /// Records that were read before the cut.
-    pub seen: usize,
+    pub seen: u64,
     /// Records that were read before the cut and are lost or changed after it.
     pub unseen: usize,
     /// Lost records that the replicated topic had acknowledged before a sync. They prove that the
@@ -90,8 +89,7 @@ pub async fn run(mut image: Image, seed: u64, partitions: i32, planted: Option<&
     let log = image.beside("broker");
     let server = Server::start(&data, &log, planted);
     let journal = Journal::start(&[SYNCED, REPLICATED]).identify_with(identify);
-    let progress = Arc::new(Progress::new(journal.clone()));
-    load_until_cut(&server, &image, &progress, seed, partitions, planted).await;
+    let progress = load_until_cut(&server, &image, &journal, seed, partitions, planted).await;
     server.kill();
     image.power_on().unwrap();
 
@@ -100,7 +98,8 @@ pub async fn run(mut image: Image, seed: u64, partitions: i32, planted: Option<&
     let recovery_cut_bytes = server.counter("thalweg_recovery_cut_bytes_total").await;
     let client = server.client();
     journal.read_to_end(&client).await;
-    let Counts { in_flight_bytes, acknowledged, seen, .. } = progress.counts();
+    let in_flight_bytes = progress.total().in_flight_bytes;
+    let Counts { acknowledged, read: seen, .. } = progress.of_topic(SYNCED);
     let mut tally = Tally {
         cuts: 1,
         cuts_in_load: usize::from(in_flight_bytes > 0),
@@ -139,30 +138,37 @@ pub async fn run(mut image: Image, seed: u64, partitions: i32, planted: Option<&
 async fn load_until_cut(
     server: &Server,
     image: &Image,
-    progress: &Arc<Progress>,
+    journal: &Journal,
     seed: u64,
     partitions: i32,
     planted: Option<&Planted>,
-) {
+) -> Progress {
     let client = server.client();
     create_topics(&client, partitions).await;
-    let load = Load::start(&client, progress, partitions);
+    let load = start_load(&client, journal, partitions).await;
+    let progress = load.progress.clone();
     if let Some(planted) = planted {
-        reach(progress, BEFORE_HOLD, server).await;
+        reach(&progress, BEFORE_HOLD, server).await;
         planted.shim.hold_syncs();
         // A sync that was already running may still store the records sent before.
-        reach(progress, progress.counts().sent + AFTER_HOLD, server).await;
+        reach(&progress, progress.of_topic(SYNCED).sent + AFTER_HOLD, server).await;
     } else {
-        reach(progress, Rng::with_seed(seed).usize(200..6_000), server).await;
-        until("the consumer has read a record", || progress.counts().seen > 0).await;
+        reach(&progress, Rng::with_seed(seed).u64(200..6_000), server).await;
+        until("the consumer has read a record", || progress.total().read > 0).await;
     }
-    progress.end();
+    // Later responses do not count. Without power the broker could not send them, and the ioctl
+    // that shuts down the file system can make a concurrent `fdatasync` succeed although its data
+    // is lost. A plain loop of `pwrite` and `fdatasync` on four files showed this in 14 of 200
+    // runs.
+    progress.freeze();
     image.cut_power().unwrap();
-    load.stop().await;
+    load.abandon().await;
+    progress.check_failure();
+    progress
 }
 
-async fn reach(progress: &Progress, acknowledged: usize, server: &Server) {
-    let reached = timeout(DEADLINE, progress.reaches(acknowledged)).await;
+async fn reach(progress: &Progress, acknowledged: u64, server: &Server) {
+    let reached = timeout(DEADLINE, progress.reaches(Some(SYNCED), acknowledged)).await;
     assert!(reached.is_ok(), "{acknowledged} acknowledgements took too long:\n{}", server.log());
 }
 

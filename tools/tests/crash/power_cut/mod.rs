@@ -11,15 +11,14 @@
 //! `N` is the number of cycles (default 10, and 3 with 1,000 partitions), `SEED` the first seed.
 
 mod cycle;
-mod load;
-mod progress;
 mod server;
 mod shared_syncs;
+mod workload;
 
 use cycle::Tally;
-use load::PARTITIONS;
 use thalweg_harness::{Turn, number, say};
 use thalweg_shutdown::Image;
+use workload::PARTITIONS;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "needs root"]
