@@ -17,4 +17,5 @@ mod schemas;
 mod screen;
 mod tour;
 mod transactions;
+mod transcripts;
 mod web;

@@ -3,6 +3,7 @@
 use thalweg_harness::Broker;
 
 use super::broker;
+use crate::cli::transcripts::play;
 
 #[test]
 fn topics_are_created_changed_and_deleted() {
@@ -56,33 +57,15 @@ fn topics_are_created_changed_and_deleted() {
 #[test]
 fn invalid_requests_are_explained() {
     let (_folder, broker) = broker();
-    broker.run(&["topic", "create", "events", "-p", "2"]).good();
-    broker
-        .run(&["topic", "create", "events"])
-        .failed(1, &["events", "`thalweg topic describe NAME`"]);
-    broker.run(&["topic", "create", "a/b"]).failed(1, &["a/b"]);
-    let misspelt = ["topic", "create", "other", "-c", "retention.msec=1"];
-    broker.run(&misspelt).failed(1, &["retention.msec", "did you mean", "retention.ms"]);
-    broker
-        .run(&["topic", "create", "other", "-c", "retention.ms=soon"])
-        .failed(1, &["retention.ms", "soon"]);
-    broker.run(&["topic", "alter", "events", "-p", "1"]).failed(1, &["partition"]);
-    broker.run(&["topic", "alter", "nope", "-p", "2"]).failed(1, &["nope"]);
-    broker.run(&["topic", "delete", "nope", "--yes"]).failed(1, &["nope"]);
+    play(&broker, "topic-refusals");
 }
 
 #[test]
 fn several_topics_are_created_together_or_not_at_all() {
     let (_folder, broker) = broker();
-    broker.run(&["topic", "create", "a", "-p", "2"]).good();
-    broker.run(&["topic", "create", "b", "a", "c"]).failed(1, &["topic a exists already"]);
-    broker.run(&["topic", "describe", "b"]).failed(1, &["b"]);
-    let again = ["topic", "create", "b", "a", "-p", "3", "--if-not-exists"];
-    let created = broker.run(&again).good();
-    let expected = "created topic b with 3 partitions\ntopic a exists already, with 2 partitions\n";
-    assert_eq!(created.stdout, expected);
-    assert!(created.stderr.contains("alter a --partitions 3"), "{created:?}");
-    let told = broker.run(&[&again[..], &["--output", "json"]].concat()).good().json_lines();
+    play(&broker, "several-topics");
+    let again = ["topic", "create", "b", "a", "-p", "3", "--if-not-exists", "--output", "json"];
+    let told = broker.run(&again).good().json_lines();
     assert_eq!((&told[1]["name"], &told[1]["created"]), (&"a".into(), &false.into()));
 }
 
@@ -113,12 +96,7 @@ fn records_below_an_offset_are_deleted() {
     let args = ["topic", "delete-records", "events", "--before", "2", "--output", "json"];
     let starts = broker.run(&args).good().json();
     assert_eq!(starts, serde_json::json!([{"partition": 0, "log_start": 2}]));
-    assert_eq!(broker.run(&["consume", "events"]).good().stdout, "c\nd\n");
-    broker.run(&["consume", "events", "--from", "0"]).failed(1, &["2", "4"]);
-    broker.run(&["topic", "delete-records", "events", "--before", "9"]).failed(1, &["9"]);
-    broker.run(&["topic", "delete-records", "events", "--before", "end"]).failed(2, &["use --yes"]);
-    broker.run(&["topic", "delete-records", "events", "--before", "end", "--yes"]).good();
-    assert_eq!(broker.run(&["consume", "events"]).good().stdout, "");
+    play(&broker, "deleted-records");
 }
 
 #[test]

@@ -2,9 +2,8 @@
 
 use thalweg_harness::{ClosedPort, run, thalweg};
 
-fn usage(args: &[&str], texts: &[&str]) {
-    run(thalweg().args(args), b"").failed(2, texts);
-}
+use super::broker;
+use crate::cli::transcripts::play;
 
 /// The subcommands that a help text lists: under `Commands:`, or at the top under several headings.
 fn subcommands(help: &str, is_top: bool) -> Vec<&str> {
@@ -79,61 +78,12 @@ fn commands_accept_each_others_verbs() {
         let help = run(thalweg().args([noun, alias, "--help"]), b"").good().stdout;
         assert!(help.contains(&format!("Usage: thalweg {noun} {verb}")), "{help}");
     }
-    usage(&["cluster", "delete"], &["unrecognized subcommand"]);
-    for short in ["-c", "-s"] {
-        usage(&["migrate", short, "oops"], &["invalid value 'oops' for '--config"]);
-    }
 }
 
 #[test]
 fn usage_errors_list_valid_values() {
-    usage(&[], &["Usage: thalweg"]);
-    usage(&["topik"], &["unrecognized subcommand 'topik'", "topic"]);
-    usage(&["topic", "create"], &["NAME"]);
-    usage(&["topic", "create", "x", "--partitions", "0"], &["0 is not in 1.."]);
-    usage(&["topic", "create", "x", "--config", "oops"], &["write it as key=value"]);
-    usage(&["topic", "alter", "x"], &["nothing to change", "--reset KEY"]);
-    usage(
-        &["topic", "delete-records", "x", "--before", "soon"],
-        &["an offset such as 4711, or \"end\""],
-    );
-    usage(&["produce", "x", "--acks", "some"], &["possible values", "none", "leader", "all"]);
-    usage(&["produce", "x", "--compression", "rar"], &["possible values", "snappy", "zstd"]);
-    usage(&["produce", "x", "--key-field", "a..b"], &["properties.net"]);
-    usage(&["produce", "x", "--linger", "soon"], &["500ms"]);
-    usage(&["consume", "x", "--format", "xml"], &["expected: value; json; csv; or a pattern"]);
-    usage(&["consume", "x", "--format", "%x"], &["there is no field %x"]);
-    usage(&["consume", "x", "--from", "yesterday"], &["expected: beginning; end; an offset"]);
-    usage(&["consume", "x", "--last", "-5"], &["expected a whole number, such as 10"]);
-    usage(&["consume", "x", "--from", "-5"], &["--last 5 reads the newest records"]);
-    usage(&["consume", "x", "--partition", "-1"], &["-1 is not in 0..="]);
-    usage(&["consume", "x", "--encoding", "hex"], &["text", "base64"]);
-    usage(&["consume", "x", "--group", "g", "--partition", "0"], &["cannot be used with"]);
-    usage(&["consume", "x", "--instance", "a"], &["--group <GROUP>"]);
-    usage(&["group", "reset", "g"], &["--to-earliest", "--to-time", "--from-file"]);
-    usage(
-        &["group", "reset", "g", "--to-offset", "end"],
-        &["expected a non-negative offset", "--to-latest"],
-    );
-    usage(&["group", "reset", "g", "--to-offset", "-5"], &["expected a non-negative offset"]);
-    usage(&["group", "reset", "g", "--to-time", "soon"], &["2018-02-01T12:30:00Z"]);
-    usage(&["group", "reset", "g", "--by-duration", "3600"], &["write 3600s or 3600ms"]);
-    usage(&["group", "reset", "g", "--shift-by", "0"], &["-100 (back)"]);
-    usage(&["group", "reset", "g", "--by-duration", "x", "--topic", "t"], &["500ms"]);
-    usage(&["group", "reset", "g", "--to-latest", "--topic", "t:x"], &["events:0,3"]);
-    usage(&["group", "reset", "g", "--to-latest", "--to-earliest"], &["cannot be used with"]);
-    usage(&["group", "list", "--state", "dead"], &["empty", "reconciling", "stable"]);
-    usage(&["group", "delete-offsets", "g"], &["--topic"]);
-    usage(&["group", "describe"], &["<GROUP>"]);
-    usage(&["topic", "list", "--broker", "nowhere"], &["the port is missing", "127.0.0.1:9092"]);
-    usage(&["topic", "list", "--output", "yaml"], &["table", "json"]);
-    usage(&["completions", "cmd"], &["bash", "zsh"]);
-    usage(&["log", "verify"], &["PATHS"]);
-}
-
-#[test]
-fn unknown_command_for_queues_leads_to_groups() {
-    usage(&["queue", "reset", "mailers"], &["\"reset\"", "`thalweg group reset`"]);
+    let (_folder, broker) = broker();
+    play(&broker, "usage");
 }
 
 #[test]
@@ -197,8 +147,6 @@ fn completions_are_scripts() {
 
 #[test]
 fn missing_files_are_named() {
-    run(thalweg().args(["log", "verify", "no-such-folder"]), b"")
-        .failed(1, &["cannot read no-such-folder"]);
-    run(thalweg().args(["log", "dump", "no-such-file"]), b"")
-        .failed(1, &["cannot read no-such-file"]);
+    let (_folder, broker) = broker();
+    play(&broker, "missing-files");
 }

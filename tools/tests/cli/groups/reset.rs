@@ -6,6 +6,7 @@ use thalweg_harness::ask::describe;
 use thalweg_harness::member::Member;
 
 use super::{EVENTS, broker, broker_with_earthquakes, committed};
+use crate::cli::transcripts::play;
 
 /// Noon of a day in the middle of the earthquakes.
 const MOMENT: &str = "2018-02-04T12:00:00Z";
@@ -101,7 +102,7 @@ fn offsets_are_reset_in_every_way() {
 
 #[test]
 fn reset_with_active_members_is_refused() {
-    let (folder, broker) = broker_with_earthquakes();
+    let (_folder, broker) = broker_with_earthquakes();
     let mut member = Member::start(&broker, "earthquakes", "g", &[]);
     member.wait_for("all events", |said| said.out.len() == EVENTS);
     let id = member.id();
@@ -123,27 +124,18 @@ fn reset_with_active_members_is_refused() {
     assert_eq!((&listed[0]["group"], &listed[0]["members"]), (&"g".into(), &1.into()));
 
     assert_eq!(member.interrupt().code(), Some(0));
-    let file = folder.path().join("bad.csv");
-    std::fs::write(&file, "topic,partition,offset\nearthquakes,0,here\n").unwrap();
-    let file = file.to_str().unwrap();
-    broker
-        .run(&["group", "reset", "g", "--from-file", file])
-        .failed(1, &["bad.csv: line 2: \"here\" is no offset"]);
-    broker
-        .run(&["group", "reset", "g", "--topic", "earthquakes:9", "--to-latest"])
-        .failed(1, &["topic earthquakes has no partition 9, only 0 to 2"]);
-    broker
-        .run(&["group", "reset", "g", "--topic", "no", "--to-latest"])
-        .failed(1, &["there is no topic"]);
-    broker.run(&["group", "reset", "who", "--to-latest"]).failed(1, &["is not known", "--topic"]);
-    broker.run(&["group", "describe", "who"]).failed(1, &["there is no group"]);
-
     assert_eq!(broker.run(&offsets).good().stdout, "deleted 1 offset of group g\n");
     let committed = committed(&broker, "g");
     assert_eq!((committed[0], committed[1].is_some()), (None, true), "the first one is forgotten");
     broker.run(&["group", "delete", "g", "--yes"]).good();
     broker.run(&["group", "describe", "g"]).failed(1, &["there is no group"]);
     assert!(broker.run(&["group", "list"]).good().stderr.contains("there are no groups yet"));
+}
+
+#[test]
+fn invalid_resets_are_explained() {
+    let (_folder, broker) = broker();
+    play(&broker, "group-refusals");
 }
 
 /// Regression: the offsets of a deleted topic, which are kept for a while, were exported without
@@ -188,14 +180,8 @@ fn added_partitions_are_read_and_reset() {
 
 #[test]
 fn invalid_timestamp_names_its_line() {
-    let (_folder, broker) = broker_with_earthquakes();
-    let lines = b"{\"t\":1517443200000}\n{\"t\":\"2018-02-01T00:00:00Z\"}\n{\"t\":\"soon\"}\n";
-    broker
-        .run_with(&["produce", "earthquakes", "--timestamp-field", "t"], lines)
-        .failed(1, &["line 3: field \"t\" is \"soon\", which is no moment", "milliseconds"]);
-    broker
-        .run_with(&["produce", "earthquakes", "--timestamp-field", "t"], b"{\"u\":1}\n")
-        .failed(1, &["line 1: there is no field \"t\": it has u"]);
+    let (_folder, broker) = broker();
+    play(&broker, "invalid-timestamps");
 }
 
 #[test]
