@@ -2,12 +2,14 @@
 
 use std::collections::{BTreeMap, HashMap};
 use std::slice;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Mutex, MutexGuard};
 use std::time::Duration;
 
 use futures_util::StreamExt;
+use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
 use thalweg_base::config::Address;
+use thalweg_foundation::MutexExt;
 use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::BrokerId;
 use thalweg_protocol::kafka::metadata::MetadataResponse;
@@ -15,7 +17,7 @@ use tokio::time::{Instant, timeout_at};
 
 use super::error::{SourceError, SourceErrorKind, check};
 use super::options::SourceOptions;
-use super::requests::{ReadOnly, metadata};
+use super::requests::{Calls, Exchange, ReadOnly, metadata};
 use super::session::Session;
 use super::views::{BrokerView, advertised, most_recent};
 
@@ -91,7 +93,9 @@ impl Brokers {
         let advertised = advertised(&response);
         let mut state = self.state();
         let bootstrap = &self.options.bootstrap;
-        state.idle.retain(|it, _| bootstrap.contains(it) || advertised.values().any(|a| a == it));
+        state.idle.retain(|address, _| {
+            bootstrap.contains(address) || advertised.values().any(|other| other == address)
+        });
         state.advertised = advertised;
         state.preferred = preferred;
         Ok(response)
@@ -103,7 +107,9 @@ impl Brokers {
         drop(self.metadata(Some(&[])).await);
         let advertised = self.state().advertised.clone();
         let mut addresses = self.candidates();
-        addresses.retain(|it| !self.is_silent(it) || advertised.values().any(|other| other == it));
+        addresses.retain(|address| {
+            !self.is_silent(address) || advertised.values().any(|other| other == address)
+        });
         let responses =
             self.ask_each(addresses, Some(topics), VIEWS_GRACE).await.unwrap_or_default();
         responses.iter().map(|(address, response)| BrokerView::of(address, response)).collect()
@@ -159,7 +165,10 @@ impl Brokers {
         address: &Address,
         topics: Option<&[String]>,
     ) -> Result<MetadataResponse, SourceError> {
-        let response = self.call_at(address, &[metadata(topics)]).await?.remove(0);
+        let requests = [metadata(topics)];
+        let mut calls = Calls::new(&requests);
+        self.exchange_at(address, &mut calls).await?;
+        let response = calls.responses.remove(0);
         check(response.error_code, "list the brokers", "Describe on the cluster")?;
         // A broker that is starting knows neither brokers nor topics yet.
         if advertised(&response).is_empty() {
@@ -183,12 +192,18 @@ impl Brokers {
         &self,
         request: &R,
     ) -> Result<R::Response, SourceError> {
+        let mut calls = Calls::new(slice::from_ref(request));
+        self.exchange_with_any(&mut calls).await?;
+        Ok(calls.responses.remove(0))
+    }
+
+    async fn exchange_with_any(&self, calls: &mut dyn Exchange) -> Result<(), SourceError> {
         let mut first_error = None;
         for address in self.candidates() {
-            match self.call_at(&address, slice::from_ref(request)).await {
-                Ok(mut responses) => {
+            match self.exchange_at(&address, calls).await {
+                Ok(()) => {
                     self.state().preferred = address;
-                    return Ok(responses.remove(0));
+                    return Ok(());
                 }
                 Err(error) if error.is_retriable() => first_error = first_error.or(Some(error)),
                 Err(error) => return Err(error),
@@ -214,50 +229,56 @@ impl Brokers {
         if requests.is_empty() {
             return Ok(Vec::new());
         }
-        self.call_at(&self.address(broker)?, requests).await
+        let mut calls = Calls::new(requests);
+        self.exchange_at(&self.address(broker)?, &mut calls).await?;
+        Ok(calls.responses)
     }
 
-    async fn call_at<R: ReadOnly>(
-        &self,
-        address: &Address,
-        requests: &[R],
-    ) -> Result<Vec<R::Response>, SourceError> {
-        let idle = self.state().idle.get_mut(address).and_then(Vec::pop);
-        if let Some(session) = idle {
-            match self.call_on(session, requests).await {
-                // Brokers close idle connections.
-                Err(error) if error.kind == SourceErrorKind::Connection => {
-                    self.state().idle.remove(address);
+    /// Uses an idle connection, or else a new connection.
+    fn exchange_at<'a>(
+        &'a self,
+        address: &'a Address,
+        calls: &'a mut dyn Exchange,
+    ) -> BoxFuture<'a, Result<(), SourceError>> {
+        Box::pin(async move {
+            let idle = self.state().idle.get_mut(address).and_then(Vec::pop);
+            if let Some(session) = idle {
+                match self.exchange_on(session, calls).await {
+                    // Brokers close idle connections.
+                    Err(error) if error.kind == SourceErrorKind::Connection => {
+                        self.state().idle.remove(address);
+                    }
+                    result => return result,
                 }
-                result => return result,
             }
-        }
-        self.call_on(self.open_at(address).await?, requests).await
+            let session = self.open_at(address).await?;
+            self.exchange_on(session, calls).await
+        })
     }
 
     /// Keeps the connection unless it has failed.
-    async fn call_on<R: ReadOnly>(
+    async fn exchange_on(
         &self,
         mut session: Session,
-        requests: &[R],
-    ) -> Result<Vec<R::Response>, SourceError> {
+        calls: &mut dyn Exchange,
+    ) -> Result<(), SourceError> {
         let connection = session.ready(Duration::ZERO).await?;
-        let responses = match connection.version::<R>() {
-            Ok(_) => Ok(connection.call_each(requests).await?),
-            Err(unsupported) => Err(unsupported),
-        };
+        let version = connection.common_version(calls.versions());
+        if let Ok(version) = version {
+            connection.exchange(version, calls, Duration::ZERO).await?;
+        }
         let address = connection.address().clone();
         let mut state = self.state();
         let idle = state.idle.entry(address).or_default();
         if idle.len() < IDLE_SESSIONS_MAX {
             idle.push(session);
         }
-        responses
+        version.map(drop)
     }
 
     /// Checks the cluster id, because a cut-over often points the old name at the new cluster.
     async fn open_at(&self, address: &Address) -> Result<Session, SourceError> {
-        let session = Box::pin(Session::open(address, &self.options)).await?;
+        let session = Session::open(address, &self.options).await?;
         if planted(Defect::TrustSourceAddress) {
             return Ok(session);
         }
@@ -293,14 +314,14 @@ impl Brokers {
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.locked()
     }
 }
 
 async fn first_session(options: &SourceOptions) -> Result<(Address, Session), SourceError> {
     let mut first_error = None;
     for address in &options.bootstrap {
-        match Box::pin(Session::open(address, options)).await {
+        match Session::open(address, options).await {
             Ok(session) => return Ok((address.clone(), session)),
             Err(error) if error.is_retriable() => first_error = first_error.or(Some(error)),
             Err(error) => return Err(error),

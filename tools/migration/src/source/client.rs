@@ -1,10 +1,12 @@
 //! The handle through which the copier reads the source.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::sync::Arc;
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use futures_util::future::BoxFuture;
 use thalweg_protocol::access::{Acl, Quota};
 use thalweg_protocol::{BrokerId, ClusterId, Offset, PartitionIndex};
 
@@ -32,9 +34,11 @@ pub struct Source {
 
 impl Source {
     /// Logs in, and learns the cluster id that every later connection must show.
-    pub async fn connect(options: SourceOptions) -> Result<Self, SourceError> {
-        let brokers = Arc::new(Brokers::connect(options).await?);
-        Ok(Self { brokers, leaders: Arc::default() })
+    pub fn connect(options: SourceOptions) -> BoxFuture<'static, Result<Self, SourceError>> {
+        Box::pin(async move {
+            let brokers = Arc::new(Brokers::connect(options).await?);
+            Ok(Self { brokers, leaders: Arc::default() })
+        })
     }
 
     /// The id as Kafka's tools print it.
@@ -61,13 +65,37 @@ impl Source {
     }
 
     /// Asks the leaders, and retries for about a second.
-    pub async fn offsets(
+    pub fn offsets<'a>(
+        &'a self,
+        partitions: &'a [(String, PartitionIndex)],
+        which: Boundary,
+    ) -> BoxFuture<'a, Vec<Result<Offset, SourceError>>> {
+        Box::pin(async move {
+            let attempt =
+                |partitions| offsets::list(&self.brokers, &self.leaders, partitions, which);
+            retrying(partitions, |_| true, attempt).await
+        })
+    }
+
+    /// Like [`Self::offsets`], for one partition.
+    pub(crate) async fn offset(
+        &self,
+        topic: &str,
+        partition: PartitionIndex,
+        which: Boundary,
+    ) -> Result<Offset, SourceError> {
+        let asked = [(topic.to_owned(), partition)];
+        self.offsets(&asked, which).await.remove(0)
+    }
+
+    /// The offsets from the log start to the high watermark. The starts are read first.
+    pub(crate) async fn bounds(
         &self,
         partitions: &[(String, PartitionIndex)],
-        which: Boundary,
-    ) -> Vec<Result<Offset, SourceError>> {
-        let attempt = |partitions| offsets::list(&self.brokers, &self.leaders, partitions, which);
-        retrying(partitions, |_| true, attempt).await
+    ) -> Vec<Result<Range<Offset>, SourceError>> {
+        let starts = self.offsets(partitions, Boundary::Start).await;
+        let ends = self.offsets(partitions, Boundary::End).await;
+        starts.into_iter().zip(ends).map(|(start, end)| Ok(start?..end?)).collect()
     }
 
     /// The leaders' log ends, or else their high watermarks.
@@ -121,9 +149,14 @@ impl Source {
     }
 
     /// Retries for about a second, also while a transaction is about to change an offset.
-    pub async fn group_offsets(&self, groups: &[Group]) -> Vec<Result<GroupOffsets, SourceError>> {
-        let attempt = |groups| groups::offsets(&self.brokers, groups);
-        retrying(groups, |found: &GroupOffsets| found.unstable.is_empty(), attempt).await
+    pub fn group_offsets<'a>(
+        &'a self,
+        groups: &'a [Group],
+    ) -> BoxFuture<'a, Vec<Result<GroupOffsets, SourceError>>> {
+        Box::pin(async move {
+            let attempt = |groups| groups::offsets(&self.brokers, groups);
+            retrying(groups, |found: &GroupOffsets| found.unstable.is_empty(), attempt).await
+        })
     }
 
     /// Whether each group has members now. Retries for about a second.

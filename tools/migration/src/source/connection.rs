@@ -6,13 +6,13 @@ use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::io;
 use std::ops::RangeInclusive;
+use std::slice;
 use std::time::Duration;
 
 use bytes::Bytes;
 use thalweg_base::config::Address;
 use thalweg_protocol::frame::FrameReader;
 use thalweg_protocol::kafka::api_versions::ApiVersionsRequest;
-use thalweg_protocol::kafka::{Wire, decode_response, request_frame};
 use thalweg_tls::{HandshakeError, Stream, is_tls_record};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
@@ -20,10 +20,7 @@ use tokio::time::{Instant, sleep_until, timeout, timeout_at};
 
 use super::error::{SourceError, SourceErrorKind};
 use super::options::{SourceOptions, tls_failure};
-use super::requests::ReadOnly;
-
-/// The name under which the source's logs and quotas know this client.
-const CLIENT_ID: &str = "thalweg-migrate";
+use super::requests::{Calls, Exchange, ReadOnly, Versions};
 
 const MAY_NEED_TLS: &str =
     "if this port expects TLS, set security.protocol=SSL or SASL_SSL in the file of --from-config";
@@ -76,7 +73,8 @@ impl Connection {
         };
         let offered = connection.call_in(0, &ApiVersionsRequest::default(), Duration::ZERO).await;
         // Some brokers close a connection without TLS, and send no alert.
-        let offered = offered.map_err(|it| it.if_broken(options.tls.is_none(), MAY_NEED_TLS))?;
+        let offered =
+            offered.map_err(|error| error.if_broken(options.tls.is_none(), MAY_NEED_TLS))?;
         let versions = offered.api_keys.iter();
         connection.versions =
             versions.map(|api| (api.api_key, api.min_version..=api.max_version)).collect();
@@ -90,13 +88,20 @@ impl Connection {
 
     /// The highest version of a request that both sides have.
     pub(super) fn version<R: ReadOnly>(&self) -> Result<i16, SourceError> {
-        let highest = if self.is_limited_to_kafka_2_0 { R::KAFKA_2_0 } else { i16::MAX };
-        let offered = self.versions.get(&R::API.number());
-        let is_common = |it: &i16| *it <= highest && offered.is_some_and(|all| all.contains(it));
-        R::VERSIONS.rev().find(is_common).ok_or_else(|| {
+        self.common_version(R::VERSIONS)
+    }
+
+    /// Like [`Self::version`], for a request whose type is not known.
+    pub(super) fn common_version(&self, ours: Versions) -> Result<i16, SourceError> {
+        let Versions { api, range, kafka_2_0 } = ours;
+        let lowest = *range.start();
+        let highest = if self.is_limited_to_kafka_2_0 { kafka_2_0 } else { i16::MAX };
+        let offered = self.versions.get(&api.number());
+        let is_common =
+            |version: &i16| *version <= highest && offered.is_some_and(|all| all.contains(version));
+        range.rev().find(is_common).ok_or_else(|| {
             let address = &self.address;
-            let name = R::API.name();
-            let lowest = *R::VERSIONS.start();
+            let name = api.name();
             let message = format!(
                 "the source at {address} lacks the request {name} from version {lowest} on"
             );
@@ -118,27 +123,45 @@ impl Connection {
         request: &R,
         wait: Duration,
     ) -> Result<R::Response, SourceError> {
-        let correlation_id = self.send(version, request).await?;
-        self.receive::<R>(version, correlation_id, wait).await
+        let mut calls = Calls::new(slice::from_ref(request));
+        self.exchange(version, &mut calls, wait).await?;
+        Ok(calls.responses.remove(0))
     }
 
     /// Pipelines small requests, so that a distant source costs few round trips.
-    pub(super) async fn call_each<R: ReadOnly>(
+    pub(super) async fn exchange(
         &mut self,
-        requests: &[R],
-    ) -> Result<Vec<R::Response>, SourceError> {
-        let version = self.version::<R>()?;
-        let mut responses = Vec::with_capacity(requests.len());
-        for together in requests.chunks(PIPELINED_MAX) {
-            let mut awaited = Vec::with_capacity(together.len());
-            for request in together {
-                awaited.push(self.send(version, request).await?);
+        version: i16,
+        calls: &mut dyn Exchange,
+        wait: Duration,
+    ) -> Result<(), SourceError> {
+        let count = calls.request_count();
+        for first in (0..count).step_by(PIPELINED_MAX) {
+            let together = first..count.min(first + PIPELINED_MAX);
+            let mut awaited_id = self.correlation_id;
+            for index in together.clone() {
+                self.correlation_id = self.correlation_id.wrapping_add(1);
+                let frame = calls.encode(index, version, self.correlation_id);
+                self.send(&frame).await?;
             }
-            for correlation_id in awaited {
-                responses.push(self.receive::<R>(version, correlation_id, Duration::ZERO).await?);
+            for index in together {
+                awaited_id = awaited_id.wrapping_add(1);
+                let frame = self.receive(wait).await?;
+                let receipt =
+                    calls.decode(index, version, frame).map_err(|error| self.garbled(error))?;
+                if receipt.correlation_id != awaited_id {
+                    return Err(self.garbled("it belongs to another request"));
+                }
+                self.note_throttle(receipt.throttle_time_ms);
             }
         }
-        Ok(responses)
+        Ok(())
+    }
+
+    fn note_throttle(&mut self, throttle_time_ms: i32) {
+        if let Ok(millis @ 1..) = u64::try_from(throttle_time_ms) {
+            self.throttled_until = Instant::now() + Duration::from_millis(millis).min(THROTTLE_MAX);
+        }
     }
 
     pub(super) fn throttle(&self) -> Duration {
@@ -153,37 +176,19 @@ impl Connection {
         }
     }
 
-    /// Returns the correlation id.
-    async fn send<R: ReadOnly>(&mut self, version: i16, request: &R) -> Result<i32, SourceError> {
+    async fn send(&mut self, frame: &[u8]) -> Result<(), SourceError> {
         self.wait_out_throttle().await;
-        self.correlation_id = self.correlation_id.wrapping_add(1);
-        let frame = request_frame(version, self.correlation_id, Some(CLIENT_ID), request).concat();
         let written = timeout(self.timeout, async {
-            self.stream.write_all(&frame).await?;
+            self.stream.write_all(frame).await?;
             self.stream.flush().await
         });
         let written = written.await.map_err(|_| self.late())?;
-        written.map_err(|error| self.broken(&error))?;
-        Ok(self.correlation_id)
+        written.map_err(|error| self.broken(&error))
     }
 
-    async fn receive<R: ReadOnly>(
-        &mut self,
-        version: i16,
-        correlation_id: i32,
-        wait: Duration,
-    ) -> Result<R::Response, SourceError> {
+    async fn receive(&mut self, wait: Duration) -> Result<Bytes, SourceError> {
         let deadline = self.throttled_until.max(Instant::now()) + wait + self.timeout;
-        let frame = timeout_at(deadline, self.next_frame()).await.map_err(|_| self.late())??;
-        let mut response = match decode_response::<R>(version, frame) {
-            Ok((id, response)) if id == correlation_id => response,
-            Ok(_) => return Err(self.garbled("it belongs to another request")),
-            Err(error) => return Err(self.garbled(error)),
-        };
-        if let Some(Ok(millis @ 1..)) = response.throttle_time_ms().map(|it| u64::try_from(*it)) {
-            self.throttled_until = Instant::now() + Duration::from_millis(millis).min(THROTTLE_MAX);
-        }
-        Ok(response)
+        timeout_at(deadline, self.next_frame()).await.map_err(|_| self.late())?
     }
 
     async fn next_frame(&mut self) -> Result<Bytes, SourceError> {

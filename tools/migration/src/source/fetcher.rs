@@ -100,6 +100,18 @@ impl Fetcher {
         Ok(results)
     }
 
+    /// Like [`Self::fetch`], for one partition.
+    pub(crate) async fn fetch_one(
+        &mut self,
+        position: FetchPosition,
+        wait: Duration,
+        bytes_max: usize,
+    ) -> Result<Fetched, SourceError> {
+        let partitions = vec![position];
+        let fetch = Fetch { partitions, wait, bytes_max, partition_bytes_max: bytes_max };
+        self.fetch(&fetch).await?.remove(0)
+    }
+
     async fn fetch_over(
         &mut self,
         link: Link,

@@ -165,7 +165,7 @@ async fn ask_each<R: ReadOnly, T>(
                 let results = names.iter().zip(responses);
                 found.extend(results.map(|(name, response)| (name.clone(), read(name, response))));
             }
-            Err(error) => found.extend(names.iter().map(|it| (it.clone(), Err(error.clone())))),
+            Err(error) => found.extend(names.iter().map(|name| (name.clone(), Err(error.clone())))),
         }
     }
     found

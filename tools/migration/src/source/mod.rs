@@ -13,7 +13,6 @@ mod connection;
 mod error;
 mod fetcher;
 mod groups;
-mod login;
 mod offsets;
 mod options;
 mod requests;

@@ -1,15 +1,23 @@
 //! A connection that has logged in and has shown its cluster id.
+//!
+//! The login uses SASL, on a new connection or again on the same connection (KIP-368). A token is
+//! read at each login. If a broker refuses the renewed token on an open connection, the copier
+//! connects again.
 
+use std::fmt::Display;
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use thalweg_base::config::Address;
+use thalweg_protocol::kafka::ErrorCode;
 use thalweg_protocol::kafka::fetch::FetchRequest;
 use thalweg_protocol::kafka::metadata::MetadataRequest;
+use thalweg_protocol::kafka::sasl_authenticate::SaslAuthenticateRequest;
+use thalweg_protocol::kafka::sasl_handshake::SaslHandshakeRequest;
 use tokio::time::Instant;
 
 use super::connection::Connection;
 use super::error::{SourceError, SourceErrorKind};
-use super::login::log_in;
 use super::options::{Credentials, SourceOptions};
 use super::requests::metadata;
 
@@ -31,16 +39,18 @@ pub(super) struct Session {
 }
 
 impl Session {
-    pub(super) async fn open(
-        address: &Address,
-        options: &SourceOptions,
-    ) -> Result<Self, SourceError> {
-        // The state of a TLS handshake is large, and every caller would carry it.
+    /// Boxed, because the state of a TLS handshake is large, and every caller would carry it.
+    pub(super) fn open<'a>(
+        address: &'a Address,
+        options: &'a SourceOptions,
+    ) -> BoxFuture<'a, Result<Self, SourceError>> {
+        Box::pin(Self::establish(address, options))
+    }
+
+    async fn establish(address: &Address, options: &SourceOptions) -> Result<Self, SourceError> {
         let connection = Box::pin(Connection::open(address, options)).await?;
-        if connection
-            .version::<MetadataRequest>()
-            .and(connection.version::<FetchRequest>())
-            .is_err()
+        if connection.version::<MetadataRequest>().is_err()
+            || connection.version::<FetchRequest>().is_err()
         {
             let message = format!(
                 "{address} is older than Kafka 2.0, or is the port of a controller; name a broker \
@@ -54,8 +64,8 @@ impl Session {
         session.log_in().await?;
         let described = session.connection.call(&metadata(Some(&[]))).await;
         // Kafka closes the connection of a client without the login that a port demands.
-        let described =
-            described.map_err(|it| it.if_broken(options.credentials.is_none(), MAY_NEED_LOGIN))?;
+        let described = described
+            .map_err(|error| error.if_broken(options.credentials.is_none(), MAY_NEED_LOGIN))?;
         session.cluster_id = described.cluster_id.filter(|id| !id.is_empty()).ok_or_else(|| {
             let message = format!(
                 "the source at {address} reports no cluster id, so its mirrors could not be told \
@@ -95,11 +105,65 @@ impl Session {
         Ok(&mut self.connection)
     }
 
-    async fn log_in(&mut self) -> Result<(), SourceError> {
-        let Some(credentials) = &self.credentials else { return Ok(()) };
-        let began = Instant::now();
-        let lifetime = log_in(&mut self.connection, credentials).await?;
-        self.renew_at = lifetime.and_then(|it| began.checked_add(it.mul_f64(RENEWAL_FRACTION)));
-        Ok(())
+    fn log_in(&mut self) -> BoxFuture<'_, Result<(), SourceError>> {
+        Box::pin(async move {
+            let Some(credentials) = &self.credentials else { return Ok(()) };
+            let began = Instant::now();
+            let lifetime = authenticate(&mut self.connection, credentials).await?;
+            self.renew_at =
+                lifetime.and_then(|lifetime| began.checked_add(lifetime.mul_f64(RENEWAL_FRACTION)));
+            Ok(())
+        })
     }
+}
+
+/// Returns the time for which the login is valid, if it ends.
+async fn authenticate(
+    connection: &mut Connection,
+    credentials: &Credentials,
+) -> Result<Option<Duration>, SourceError> {
+    let begun = credentials.begin().await;
+    let (mut login, mut token) =
+        begun.map_err(|error| SourceError::new(SourceErrorKind::Login, error.to_string()))?;
+    let mechanism = login.mechanism().name();
+    let chosen = connection.call(&SaslHandshakeRequest { mechanism: mechanism.to_owned() }).await?;
+    if chosen.error_code != ErrorCode::NONE {
+        let offered = chosen.mechanisms.join(", ");
+        let reason = if offered.is_empty() || chosen.error_code == ErrorCode::ILLEGAL_SASL_STATE {
+            "this port takes no login; set security.protocol=SSL or PLAINTEXT".to_owned()
+        } else {
+            let offered = offered.escape_debug();
+            format!("it does not offer {mechanism}; set sasl.mechanism to one of: {offered}")
+        };
+        return Err(refused(connection, credentials, reason));
+    }
+    loop {
+        let request = SaslAuthenticateRequest { auth_bytes: token.into() };
+        let response = connection.call(&request).await?;
+        if response.error_code != ErrorCode::NONE {
+            let error = refused(connection, credentials, credentials.advice());
+            return Err(error.explained(response.error_message.as_deref()));
+        }
+        match login.step(response.auth_bytes.expose()) {
+            Ok(Some(next)) => token = next,
+            Ok(None) => {
+                let millis = u64::try_from(response.session_lifetime_ms).ok().filter(|it| *it > 0);
+                return Ok(millis.map(Duration::from_millis));
+            }
+            Err(error) => {
+                let reason = format!("{error}; {}", credentials.advice());
+                return Err(refused(connection, credentials, reason));
+            }
+        }
+    }
+}
+
+fn refused(
+    connection: &Connection,
+    credentials: &Credentials,
+    reason: impl Display,
+) -> SourceError {
+    let address = connection.address();
+    let message = format!("cannot log in to the source at {address} {credentials}: {reason}");
+    SourceError::new(SourceErrorKind::Login, message)
 }

@@ -42,7 +42,7 @@ pub(super) async fn describe(
     for names in names.chunks(RESOURCES_PER_REQUEST) {
         let response = brokers.call_any(&request(owner, names)).await?;
         let by_name: HashMap<&str, &DescribedResource> =
-            response.results.iter().map(|it| (it.resource_name.as_str(), it)).collect();
+            response.results.iter().map(|result| (result.resource_name.as_str(), result)).collect();
         for name in names {
             results.push(settings(owner, name, by_name.get(name.as_str()).copied()));
         }

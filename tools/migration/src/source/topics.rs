@@ -43,7 +43,8 @@ impl Leaders {
         let ids: HashSet<_> = topics.iter().filter_map(|topic| topic.id).collect();
         self.newest.locked().retain(|id, _| ids.contains(id));
         topics.sort_unstable_by(|left, right| left.name.cmp(&right.name));
-        *self.known() = topics.iter().map(|it| (it.name.clone(), it.partitions.clone())).collect();
+        *self.known() =
+            topics.iter().map(|topic| (topic.name.clone(), topic.partitions.clone())).collect();
         Ok(topics)
     }
 
@@ -56,7 +57,7 @@ impl Leaders {
         let distinct: Vec<String> = distinct.into_iter().cloned().collect();
         let described = brokers.metadata(Some(&distinct)).await?.topics;
         let by_name: HashMap<&str, &TopicMetadata> =
-            described.iter().filter_map(|it| Some((it.name.as_deref()?, it))).collect();
+            described.iter().filter_map(|topic| Some((topic.name.as_deref()?, topic))).collect();
         let mut known = self.known();
         let learn = |name: &String| {
             known.remove(name);

@@ -37,7 +37,8 @@ impl Credentials {
     ) -> Result<Self, OptionsError> {
         let mechanism = properties.take(&["sasl.mechanism", "sasl.mechanisms"]);
         if let Some(path) = token_file {
-            let takes_token = |it: &Entry| matches!(&*it.keyword(), "OAUTHBEARER" | "AWS-MSK-IAM");
+            let takes_token =
+                |entry: &Entry| matches!(&*entry.keyword(), "OAUTHBEARER" | "AWS-MSK-IAM");
             if let Some(other) = mechanism.filter(|it| !takes_token(it)) {
                 return Err(other.invalid("OAUTHBEARER, because of --from-token-file"));
             }
@@ -134,7 +135,7 @@ fn from_jaas(entry: &Entry) -> Result<(String, String, String), OptionsError> {
             )));
         }
     }
-    if options.get("tokenauth").is_some_and(|it| it.eq_ignore_ascii_case("true")) {
+    if options.get("tokenauth").is_some_and(|value| value.eq_ignore_ascii_case("true")) {
         return Err(entry.error("has a delegation token, which is not supported; use a password"));
     }
     let mut option = |name: &str| {

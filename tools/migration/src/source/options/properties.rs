@@ -68,7 +68,7 @@ impl Properties {
         if properties.unused.contains_key("config.providers") {
             let mut entries = properties.unused.values();
             let is_provided =
-                |it: &&Entry| is_for_security(&it.0.name) && it.0.value.contains("${");
+                |entry: &&Entry| is_for_security(&entry.0.name) && entry.0.value.contains("${");
             if let Some(entry) = entries.find(is_provided) {
                 return Err(entry.error("uses a config provider; write the value into the file"));
             }

@@ -49,7 +49,7 @@ impl Material {
         let inline = properties.take(inline);
         // With `probe`, librdkafka looks for the system's CAs.
         let file = file.filter(|it| it.text() != "probe").map(|it| Self::File(it.path()));
-        file.or(inline.map(|it| Self::Inline(KeyFile::new(it.label(), it.text()))))
+        file.or(inline.map(|entry| Self::Inline(KeyFile::new(entry.label(), entry.text()))))
     }
 
     fn read(&self) -> Result<KeyFile, FileError> {
@@ -150,10 +150,9 @@ impl Tls {
                 let password = self.key_password.as_ref().map(text);
                 let parsed =
                     Identity::parse_unchecked(&material.read()?, key.as_ref(), password.as_deref());
-                Some(
-                    parsed
-                        .map_err(|it| explain(&it, "ssl.keystore.password or ssl.key.password"))?,
-                )
+                Some(parsed.map_err(|error| {
+                    explain(&error, "ssl.keystore.password or ssl.key.password")
+                })?)
             }
             None => None,
         };
