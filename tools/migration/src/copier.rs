@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use futures_util::future::LocalBoxFuture;
 use thalweg_client::Admin;
 use thalweg_foundation::MutexExt;
 use thalweg_operations::clock::wall_clock;
@@ -22,7 +23,7 @@ use crate::options::CopyOptions;
 use crate::patience::patiently;
 use crate::records::copy_records;
 use crate::rounds::{
-    Demand, GroupCopy, Reporter, TopicRound, adds_access, compare_unverified, copy_rules,
+    Demand, GroupCopy, Occasion, Reporter, TopicRound, adds_access, compare_unverified, copy_rules,
     follow_leaders, read_rules, repeat_audits, revoke_rights,
 };
 use crate::rules::Rules;
@@ -49,13 +50,13 @@ pub struct Copier {
 impl Copier {
     /// Checks both clusters, copies ACLs and quotas, creates the mirrors, and begins to copy
     /// records.
-    pub async fn start(
+    pub fn start(
         admin: Admin,
         source: Source,
         options: CopyOptions,
         notes: Notes,
-    ) -> Result<Self, Failure> {
-        Self::start_for(admin, source, options, notes, None).await
+    ) -> LocalBoxFuture<'static, Result<Self, Failure>> {
+        Box::pin(Self::start_for(admin, source, options, notes, None))
     }
 
     /// With topics to promote, the copier works only on the records of existing mirrors.
@@ -116,9 +117,9 @@ impl Copier {
     }
 
     /// Also copies the offsets of groups. Returns only if the copier cannot go on.
-    pub async fn follow(&self) -> Result<(), Failure> {
-        let mut groups = GroupCopy::new(Arc::clone(&self.context));
-        self.guard(async {
+    pub fn follow(&self) -> LocalBoxFuture<'_, Result<(), Failure>> {
+        Box::pin(self.guard(async move {
+            let mut groups = GroupCopy::new(Arc::clone(&self.context));
             loop {
                 if self.context.options.scope.skips_groups() {
                     Figures::stamp(&self.context.figures.group_round_at);
@@ -127,15 +128,14 @@ impl Copier {
                 }
                 sleep(ROUND_PAUSE).await;
             }
-        })
-        .await
+        }))
     }
 
     /// Waits until each partition has reached an end that the source had after the start, and then
     /// commits the offsets of the groups. Returns the topics that have no mirror because of a
     /// problem.
-    pub async fn catch_up(&self) -> Result<Vec<String>, Failure> {
-        self.guard(async {
+    pub fn catch_up(&self) -> LocalBoxFuture<'_, Result<Vec<String>, Failure>> {
+        Box::pin(self.guard(async move {
             self.await_partitions().await?;
             // Settings are copied only once the source has confirmed the records.
             self.run_topics().await?;
@@ -145,8 +145,7 @@ impl Copier {
             }
             self.audit().await?;
             Ok(self.topics.lock().await.left.keys().cloned().collect())
-        })
-        .await
+        }))
     }
 
     /// Stores the findings, unless they cover other topics than the continuous copiers have.
@@ -168,7 +167,9 @@ impl Copier {
     /// The groups that would repeat or skip records if they moved now.
     pub fn differing_groups(&self) -> Vec<String> {
         let findings = self.context.figures.findings.locked();
-        let groups = findings.iter().filter(|it| it.subject == Subject::Group && it.is_difference);
+        let groups = findings
+            .iter()
+            .filter(|finding| finding.subject == Subject::Group && finding.is_difference);
         groups.map(|finding| finding.name.clone()).collect()
     }
 
@@ -200,17 +201,21 @@ impl Copier {
 
     /// A topic that has not caught up, and the sum of the ends of all such partitions.
     fn unfinished(&self) -> Option<(String, i128)> {
-        let (mut mirrors, now) = (self.context.mirrors.locked(), wall_clock());
+        let mut mirrors = self.context.mirrors.locked();
+        let now = wall_clock();
         let mut topic = None;
         let mut ends = 0;
         for mirror in mirrors.current() {
-            for partition in mirror.partitions.iter().filter(|it| mirror.is_running(it, now)) {
+            for partition in &mirror.partitions {
+                if !partition.is_running(&mirror.head, now) {
+                    continue;
+                }
                 let progress = partition.planner.progress(now);
-                let start = progress.source_start;
+                let has_copied_start = progress.mirror.is_some_and(|ours| {
+                    ours.log_start >= progress.source_start.min(ours.high_watermark)
+                });
                 let is_done = progress.caught_up_at.is_some()
-                    && progress
-                        .mirror
-                        .is_some_and(|it| it.log_start >= start.min(it.high_watermark))
+                    && has_copied_start
                     && (!progress.is_unverified || partition.compared_at.is_some());
                 if !is_done {
                     topic.get_or_insert_with(|| mirror.head.name.to_string());
@@ -251,13 +256,17 @@ impl Copier {
     }
 
     /// Ends all work, and commits the last reports.
-    pub async fn stop(&self) -> Result<(), Failure> {
-        self.tasks.lock().await.shutdown().await;
-        if self.context.promoting.is_some() {
-            return Ok(());
-        }
-        // Only the next copier's comparisons of keys would suffer from missing reports.
-        timeout(ROUND_PAUSE, self.reporter.lock().await.run(true)).await.unwrap_or(Ok(()))
+    pub fn stop(&self) -> LocalBoxFuture<'_, Result<(), Failure>> {
+        Box::pin(async move {
+            self.tasks.lock().await.shutdown().await;
+            if self.context.promoting.is_some() {
+                return Ok(());
+            }
+            // Only the next copier's comparisons of keys would suffer from missing reports.
+            timeout(ROUND_PAUSE, self.reporter.lock().await.run(Occasion::Shutdown))
+                .await
+                .unwrap_or(Ok(()))
+        })
     }
 }
 
@@ -328,7 +337,7 @@ async fn repeat_topics(context: Arc<Context>, topics: Arc<Mutex<TopicRound>>) {
 async fn repeat_reports(context: Arc<Context>, reporter: Arc<Mutex<Reporter>>) {
     loop {
         sleep(REPORT_PAUSE).await;
-        if let Err(failure) = reporter.lock().await.run(false).await {
+        if let Err(failure) = reporter.lock().await.run(Occasion::Routine).await {
             context.notes.trouble("report the progress", &failure.into_text());
         }
     }

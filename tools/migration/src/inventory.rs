@@ -5,7 +5,9 @@ use std::fmt;
 
 use futures_util::{StreamExt, stream};
 use thalweg_client::{Admin, DescribedTopic, ErrorCode, LeaderEpoch, NewTopic, TopicId};
-use thalweg_operations::migration::{Change, MigrationState, STATE_TOPIC, mirror_source};
+use thalweg_operations::migration::{
+    Change, MigrationState, PROGRESS_GROUP, STATE_TOPIC, mirror_source,
+};
 use thalweg_operations::{Failure, FailureKind};
 use thalweg_protocol::mirror::MIRROR_END_EPOCH;
 use thalweg_protocol::native::SCHEMAS_TOPIC;
@@ -13,7 +15,7 @@ use thalweg_protocol::native::SCHEMAS_TOPIC;
 use crate::options::{Scope, Selection};
 use crate::promotions::PromotedTopic;
 use crate::settings::setting;
-use crate::source::{Source, SourceError, SourceErrorKind, Topic};
+use crate::source::{Group, Source, SourceError, SourceErrorKind, Topic};
 
 /// The metadata version that has mirrors.
 const METADATA_VERSION_MIN: u16 = 5;
@@ -120,22 +122,25 @@ impl Inventory {
     /// Lists the target's topics again, and describes those that are new.
     pub(crate) async fn list_targets(&mut self, admin: &Admin) -> Result<(), Failure> {
         let listed = admin.list_topics().await?.into_iter().filter(|it| !it.internal);
-        let listed: BTreeMap<_, _> = listed.map(|it| (it.name, it.id)).collect();
+        let listed: BTreeMap<_, _> = listed.map(|topic| (topic.name, topic.id)).collect();
         self.targets.retain(|name, (id, _)| listed.get(name) == Some(id));
         let new = listed.into_iter().filter(|(name, _)| !self.targets.contains_key(name));
         let describe = |(name, id): (String, TopicId)| async move {
-            let role = admin.describe_topic_metadata(&name).await.map(|it| (it.id, Role::of(&it)));
-            (name, id, role)
+            let topic = admin.describe_topic_metadata(&name).await;
+            (name, id, topic)
         };
         let asked: Vec<_> = new.map(describe).collect();
         let mut described = stream::iter(asked).buffer_unordered(REQUESTS_MAX);
-        while let Some((name, id, role)) = described.next().await {
-            let role = match role {
-                Err(error) if error.code() == Some(ErrorCode::UnknownTopic) => continue,
-                Err(error) if error.code() == Some(ErrorCode::NotAuthorized) => (id, Role::Own),
-                role => role?,
+        while let Some((name, listed_id, topic)) = described.next().await {
+            let target = match topic {
+                Ok(topic) => (topic.id, Role::of(&topic)),
+                Err(error) => match error.code() {
+                    Some(ErrorCode::UnknownTopic) => continue,
+                    Some(ErrorCode::NotAuthorized) => (listed_id, Role::Own),
+                    _ => return Err(error.into()),
+                },
             };
-            self.targets.insert(name, role);
+            self.targets.insert(name, target);
         }
         // After the topics, because a topic may be promoted and then deleted meanwhile.
         self.read_promotions(admin).await
@@ -208,7 +213,8 @@ impl Inventory {
         &self,
         keeps: impl Fn(&str, &Action) -> bool,
     ) -> Vec<(String, Action)> {
-        let mirrors = self.targets.keys().filter(|it| matches!(self.action(it), Action::Follow(_)));
+        let mirrors =
+            self.targets.keys().filter(|name| matches!(self.action(name), Action::Follow(_)));
         let names: BTreeSet<_> = self.listed().chain(mirrors).collect();
         let actions = names.into_iter().map(|name| (name.clone(), self.action(name)));
         actions.filter(|(name, action)| keeps(name, action)).collect()
@@ -216,7 +222,8 @@ impl Inventory {
 
     /// The topics of the source that can be copied.
     fn listed(&self) -> impl Iterator<Item = &String> {
-        let topics = self.sources.values().filter(|it| !it.is_internal && it.name != STATE_TOPIC);
+        let topics =
+            self.sources.values().filter(|topic| !topic.is_internal && topic.name != STATE_TOPIC);
         topics.map(|topic| &topic.name)
     }
 
@@ -265,7 +272,7 @@ impl Inventory {
     /// promoted topic, and the source may have deleted or hidden that topic by now.
     pub(crate) fn has_promoted(&self, scope: &Scope) -> bool {
         let is_copied =
-            |(_, it): &(String, Action)| matches!(it, Action::Create | Action::Follow(_));
+            |(_, action): &(String, Action)| matches!(action, Action::Create | Action::Follow(_));
         let is_promoted = |name: &String| self.action(name) == Action::Promoted;
         self.sources.keys().chain(self.promoted.keys()).any(is_promoted)
             || (self.targets.keys().any(is_promoted) && !self.actions(scope).iter().any(is_copied))
@@ -304,6 +311,14 @@ pub(crate) fn new_mirror(
 
 pub(crate) fn by_name(topics: Vec<Topic>) -> BTreeMap<String, Topic> {
     topics.into_iter().map(|topic| (topic.name.clone(), topic)).collect()
+}
+
+/// The groups of the source, sorted by name. A source that was once a target has the group with
+/// the reports of its copiers, which is left out.
+pub(crate) async fn source_groups(source: &Source) -> Result<Vec<Group>, SourceError> {
+    let mut groups = source.groups().await?;
+    groups.retain(|group| group.name != PROGRESS_GROUP);
+    Ok(groups)
 }
 
 /// The failure of a request to the source.

@@ -6,6 +6,9 @@
 //! `records` for the planners, and `rounds` for all that is polled. It is a client of both
 //! clusters. The facts that must outlast a copier are stored in the target. Never writes to the
 //! source, keeps a file, or prints.
+//!
+//! The entry points of commands return boxed futures. The body of an `async fn` would be compiled
+//! again in each package that awaits it.
 
 mod audit;
 mod context;

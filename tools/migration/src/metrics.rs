@@ -77,12 +77,18 @@ pub(crate) fn render(status: &MigrationStatus, figures: &Figures, now: Timestamp
         |state: CopyState| (vec![state.name()], topics().filter(|it| it.state == state).count());
     text.add(TOPICS, CopyState::ALL.map(in_state));
     let stopped = topics().filter(|it| it.state.is_stopped());
-    text.add(STOPPED, stopped.map(|it| (vec![&*it.topic, it.state.name()], 1)));
-    text.add(LAG_RECORDS, topics().filter_map(|it| Some((vec![&*it.topic], it.lag_records?))));
-    text.add(LAG_SECONDS, topics().filter_map(|it| Some((vec![&*it.topic], seconds(it.lag_ms?)))));
+    text.add(STOPPED, stopped.map(|mirror| (vec![&*mirror.topic, mirror.state.name()], 1)));
+    text.add(
+        LAG_RECORDS,
+        topics().filter_map(|mirror| Some((vec![&*mirror.topic], mirror.lag_records?))),
+    );
+    text.add(
+        LAG_SECONDS,
+        topics().filter_map(|mirror| Some((vec![&*mirror.topic], seconds(mirror.lag_ms?)))),
+    );
     text.add(COPIED_BYTES, [(vec![], count(&figures.copied_bytes))]);
     text.add(COPIED_RECORDS, [(vec![], count(&figures.copied_records))]);
-    text.add(SKIPPED, topics().map(|it| (vec![&*it.topic], it.skipped_records)));
+    text.add(SKIPPED, topics().map(|mirror| (vec![&*mirror.topic], mirror.skipped_records)));
     let rounds = [("topics", &figures.topic_round_at), ("groups", &figures.group_round_at)];
     text.add(ROUND_AGE, rounds.map(|(round, at)| (vec![round], age(at))));
     let errors = [("source", &figures.source_errors), ("target", &figures.target_errors)];

@@ -83,8 +83,7 @@ pub(crate) struct MirrorPartition {
     pub(crate) active_at: TimestampMs,
     /// Whether it is fetched with the idle partitions.
     pub(crate) is_idle: bool,
-    /// The last final error of either side.
-    pub(crate) refusal: Option<(TimestampMs, String)>,
+    refusal: Option<Refusal>,
     pub(crate) compared_at: Option<TimestampMs>,
     /// The result of the last comparison of keys.
     pub(crate) difference: Option<String>,
@@ -94,8 +93,21 @@ pub(crate) struct MirrorPartition {
     earlier: Reported,
     /// The time from which the delay counts, until the partition has caught up once.
     behind_since: TimestampMs,
-    /// The largest lag since the partition has fallen behind, and its time.
-    peak: Option<(i64, TimestampMs)>,
+    peak: Option<Peak>,
+}
+
+/// The last final error of either side.
+#[derive(Debug)]
+struct Refusal {
+    at: TimestampMs,
+    reason: String,
+}
+
+/// The largest lag since a partition has fallen behind.
+#[derive(Clone, Copy, Debug)]
+struct Peak {
+    lag: i64,
+    at: TimestampMs,
 }
 
 impl MirrorPartition {
@@ -122,9 +134,19 @@ impl MirrorPartition {
         }
     }
 
-    pub(crate) fn refusal(&self, now: TimestampMs) -> Option<&str> {
-        let recent = self.refusal.as_ref().filter(|(at, _)| now.since(*at).abs() < REFUSAL_MS);
-        recent.map(|(_, text)| text.as_str())
+    /// Notes an error that a retry will not cure. The partition counts as stopped for a while.
+    pub(crate) fn note_refusal(&mut self, now: TimestampMs, reason: String) {
+        self.refusal = Some(Refusal { at: now, reason });
+    }
+
+    fn refusal(&self, now: TimestampMs) -> Option<&str> {
+        let refusal = self.refusal.as_ref()?;
+        (now.since(refusal.at).abs() < REFUSAL_MS).then_some(refusal.reason.as_str())
+    }
+
+    /// Whether groups can expect the source's records in this partition.
+    pub(crate) fn is_running(&self, head: &Head, now: TimestampMs) -> bool {
+        head.halt.is_none() && self.stop(head, now).is_none()
     }
 
     /// The state of a partition that has stopped, with the cause and the next step.
@@ -193,7 +215,7 @@ impl MirrorPartition {
             source_end: progress.source_end.map(Offset::get),
             lag_ms: if is_recent && lag == Some(0) { 0 } else { behind_ms },
             remaining_ms: None,
-            checked: progress.checked.map(|it| (it.end.get(), it.at.get())),
+            checked: progress.checked.map(|checked| (checked.end.get(), checked.at.get())),
             skipped: earlier.report.skipped + progress.copied.skipped,
             problem,
             groups_in_both: self.groups_in_both.keys().take(REPORTED_GROUPS_MAX).cloned().collect(),
@@ -204,10 +226,15 @@ impl MirrorPartition {
 
     /// The time until the lag is gone, if it shrinks as it has since its peak.
     fn remaining_ms(&mut self, lag: Option<i64>, now: TimestampMs) -> Option<i64> {
-        self.peak = lag.map(|lag| self.peak.filter(|peak| peak.0 >= lag).unwrap_or((lag, now)));
-        let (lag, (peak, since)) = lag.zip(self.peak)?;
-        let ms = (i128::from(lag) * i128::from(now.since(since))).checked_div((peak - lag).into());
-        i64::try_from(ms?).ok()
+        let Some(lag) = lag else {
+            self.peak = None;
+            return None;
+        };
+        let peak = self.peak.filter(|peak| peak.lag >= lag).unwrap_or(Peak { lag, at: now });
+        self.peak = Some(peak);
+        let elapsed_ms = i128::from(now.since(peak.at));
+        let recovered = i128::from(peak.lag - lag);
+        i64::try_from((i128::from(lag) * elapsed_ms).checked_div(recovered)?).ok()
     }
 }
 
@@ -257,7 +284,7 @@ impl Mirror {
     }
 
     /// Takes the leaders from the source's metadata. A new leader may have another log.
-    pub(crate) fn set_leaders(&mut self, topic: &Topic) {
+    fn set_leaders(&mut self, topic: &Topic) {
         let has_new_id = std::mem::replace(&mut self.head.source_id, topic.id) != topic.id;
         for (partition, leader) in self.partitions.iter_mut().zip(&topic.partitions) {
             if std::mem::replace(&mut partition.source_leader, *leader) != *leader || has_new_id {
@@ -266,14 +293,9 @@ impl Mirror {
         }
     }
 
-    /// Whether groups can expect the source's records in this partition.
-    pub(crate) fn is_running(&self, partition: &MirrorPartition, now: TimestampMs) -> bool {
-        self.head.halt.is_none() && partition.stop(&self.head, now).is_none()
-    }
-
     pub(crate) fn reports(&mut self, now: TimestampMs) -> Vec<Reported> {
         let partitions = self.partitions.iter_mut().enumerate();
-        partitions.map(|(index, it)| it.report(&self.head, index, now)).collect()
+        partitions.map(|(index, partition)| partition.report(&self.head, index, now)).collect()
     }
 
     pub(crate) fn status(&mut self, now: TimestampMs) -> MirrorStatus {
@@ -309,6 +331,37 @@ impl Mirrors {
         self.by_id.entry(id).or_insert(Mirror { head, partitions: Vec::new() })
     }
 
+    /// Compares a mirror with the topic that the source lists under its name: takes the leaders of
+    /// the same topic, halts for another topic, and resumes if the right topic is back.
+    pub(crate) fn reconcile(&mut self, id: TopicId, topic: &Topic, now: TimestampMs) {
+        let Some(mirror) = self.by_id.get_mut(&id) else { return };
+        // A topic never loses partitions, so fewer partitions show a new topic even without an id.
+        let is_recreated =
+            mirror.head.origin.excludes(topic) || topic.partitions.len() < mirror.partitions.len();
+        match mirror.head.halt {
+            Some(Halt::Diverged | Halt::Promoted) => {}
+            _ if is_recreated => mirror.halt(Halt::Recreated),
+            None => mirror.set_leaders(topic),
+            // A broker of the source may only have been behind.
+            Some(Halt::Gone | Halt::Recreated) => self.resume(id, topic, now),
+        }
+    }
+
+    /// Gives a halted mirror a new generation of planners. They continue from the reports of the
+    /// halted planners, as after a restart of the copier.
+    fn resume(&mut self, id: TopicId, topic: &Topic, now: TimestampMs) {
+        let Some(mut halted) = self.by_id.remove(&id) else { return };
+        let reports = halted.reports(now);
+        let Head { name, origin, limits, .. } = halted.head;
+        let mirror = self.adopt(name, id, origin.clone());
+        for earlier in reports {
+            mirror.partitions.push(MirrorPartition::new(now, &origin, earlier));
+        }
+        mirror.configure(limits);
+        mirror.set_leaders(topic);
+    }
+
+    /// `None` if the slot's planner was removed or replaced.
     pub(crate) fn get(&mut self, slot: Slot) -> Option<(&Head, &mut MirrorPartition)> {
         self.at(slot.at).filter(|(head, _)| head.generation == slot.generation)
     }
@@ -326,6 +379,6 @@ impl Mirrors {
 
     /// The mirrors that are not known to be promoted.
     pub(crate) fn current(&mut self) -> impl Iterator<Item = &mut Mirror> {
-        self.by_id.values_mut().filter(|it| it.head.halt != Some(Halt::Promoted))
+        self.by_id.values_mut().filter(|mirror| mirror.head.halt != Some(Halt::Promoted))
     }
 }

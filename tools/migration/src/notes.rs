@@ -79,7 +79,8 @@ impl Notes {
 
     /// Prints the failure of something that is retried: once it has lasted, and then every minute.
     pub(crate) fn trouble(&self, subject: &'static str, cause: &dyn Display) {
-        let (now, mut printed) = (wall_clock(), self.printed.locked());
+        let now = wall_clock();
+        let mut printed = self.printed.locked();
         let new = Trouble { last_at: now, due_at: now.plus(PATIENCE_MS) };
         let trouble = printed.troubles.entry(subject).or_insert(new);
         if now.since(trouble.last_at).abs() > CALM_MS {
@@ -108,7 +109,9 @@ impl WaitNotes {
 
     /// Whether to print this reason now.
     pub(crate) fn admit(&mut self, reason: &str, now: Instant) -> bool {
-        let words = reason.split(' ').filter(|it| !it.starts_with(|it: char| it.is_ascii_digit()));
+        let words = reason
+            .split(' ')
+            .filter(|word| !word.starts_with(|first: char| first.is_ascii_digit()));
         let kind: String = words.collect();
         let pause = if self.known.contains(&kind) { KNOWN_REASON_PAUSE } else { NEW_REASON_PAUSE };
         let is_due = now >= self.printed_at + pause;

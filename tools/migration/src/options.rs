@@ -211,7 +211,8 @@ impl Scope {
 
     /// The settings that a topic does not take from the source. Of two values, the later counts.
     pub(crate) fn settings(&self, topic: &str) -> Vec<(String, String)> {
-        let stored = self.stored.iter().filter(|it| it.selection(topic) > Selection::Excluded);
+        let stored =
+            self.stored.iter().filter(|choice| choice.selection(topic) > Selection::Excluded);
         stored.chain([&self.own]).flat_map(|choice| choice.settings.clone()).collect()
     }
 
@@ -244,12 +245,13 @@ impl Scope {
 
     /// A warning for each own pattern that selects none of the source's `topics`.
     pub(crate) fn unmatched<T>(&self, topics: &BTreeMap<String, T>) -> Vec<String> {
-        let is_unmatched = |it: &&NamePattern| !topics.keys().any(|name| it.whole.is_match(name));
-        let warning = |it: &NamePattern| {
+        let is_unmatched =
+            |pattern: &&NamePattern| !topics.keys().any(|name| pattern.whole.is_match(name));
+        let warning = |pattern: &NamePattern| {
             format!(
                 "--topic {} matches no topic of the source so far; a pattern must match the whole \
                  name, as 'shop-.*' does",
-                values::shell_word(&it.text)
+                values::shell_word(&pattern.text)
             )
         };
         self.own.topics.iter().filter(is_unmatched).map(warning).collect()
@@ -285,7 +287,8 @@ mod tests {
     const NAMES: [&str; 5] = ["orders", "orders-old", "users", "_schemas", "_confluent-ksql"];
 
     fn choice(topics: &[&str], excluded: &[&str]) -> Choice {
-        let parse = |all: &[&str]| all.iter().map(|it| NamePattern::parse(it).unwrap()).collect();
+        let parse =
+            |all: &[&str]| all.iter().map(|text| NamePattern::parse(text).unwrap()).collect();
         Choice { topics: parse(topics), excluded: parse(excluded), ..Choice::default() }
     }
 

@@ -1,29 +1,29 @@
 //! The plan of `--dry-run`: the things that a copier would do, found without any change.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::time::Duration;
 
+use futures_util::future::LocalBoxFuture;
 use schemars::JsonSchema;
 use serde::Serialize;
 use thalweg_client::{Admin, Offset, TopicId};
-use thalweg_operations::migration::{PROGRESS_GROUP, Subject};
+use thalweg_operations::migration::Subject;
 use thalweg_operations::{Failure, values};
 use thalweg_protocol::batch::BatchReader;
 
 use crate::audit::run_audit;
-use crate::inventory::{Action, Inventory, Origin, Role, new_mirror, of_source};
+use crate::inventory::{Action, Inventory, Origin, Role, new_mirror, of_source, source_groups};
 use crate::mirrors::partition;
 use crate::options::CopyOptions;
+use crate::plan::is_ancient;
 use crate::rounds::adds_access;
 use crate::rules::Rules;
 use crate::settings::Settings;
-use crate::source::{Boundary, Fetch, FetchPosition, Source, Topic};
+use crate::source::{FetchPosition, Source, Topic};
 
 /// The bytes that are read of a topic to estimate its size.
 const SAMPLE_BYTES: usize = 128 * 1024;
-
-/// The byte with the version of a batch, in all versions.
-const MAGIC_POSITION: usize = 16;
 
 #[derive(Debug, Default, Serialize, JsonSchema)]
 pub struct Preview {
@@ -62,34 +62,36 @@ struct Planning<'a> {
     needed_bytes: u64,
 }
 
-pub async fn preview(
-    admin: &Admin,
-    source: &Source,
-    options: &CopyOptions,
-) -> Result<Preview, Failure> {
-    let inventory = Inventory::take(admin, source).await?;
-    inventory.check_schemas(&options.scope)?;
-    let warnings = options.scope.unmatched(&inventory.sources);
-    let preview =
-        Preview { source: source.cluster_id().to_owned(), warnings, ..Preview::default() };
-    let mut planning = Planning { admin, source, options, preview, needed_bytes: 0 };
-    for (name, action) in inventory.actions(&options.scope) {
-        let mut row = TopicPreview { action: "leave", topic: name, ..TopicPreview::default() };
-        match (inventory.sources.get(&row.topic), action) {
-            (None, _) => row.reason = Some("the source no longer lists it".to_owned()),
-            (Some(topic), action) => planning.topic(topic, action, &mut row).await?,
+pub fn preview<'a>(
+    admin: &'a Admin,
+    source: &'a Source,
+    options: &'a CopyOptions,
+) -> LocalBoxFuture<'a, Result<Preview, Failure>> {
+    Box::pin(async move {
+        let inventory = Inventory::take(admin, source).await?;
+        inventory.check_schemas(&options.scope)?;
+        let warnings = options.scope.unmatched(&inventory.sources);
+        let preview =
+            Preview { source: source.cluster_id().to_owned(), warnings, ..Preview::default() };
+        let mut planning = Planning { admin, source, options, preview, needed_bytes: 0 };
+        for (name, action) in inventory.actions(&options.scope) {
+            let mut row = TopicPreview { action: "leave", topic: name, ..TopicPreview::default() };
+            match (inventory.sources.get(&row.topic), action) {
+                (None, _) => row.reason = Some("the source no longer lists it".to_owned()),
+                (Some(topic), action) => planning.topic(topic, action, &mut row).await?,
+            }
+            planning.preview.topics.push(row);
         }
-        planning.preview.topics.push(row);
-    }
-    if !options.scope.skips_groups() {
-        planning.groups().await?;
-    }
-    if adds_access(&inventory, options) {
-        planning.access().await?;
-    }
-    planning.check_space().await?;
-    planning.account(&inventory).await?;
-    Ok(planning.preview)
+        if !options.scope.skips_groups() {
+            planning.groups().await?;
+        }
+        if adds_access(&inventory, options) {
+            planning.access().await?;
+        }
+        planning.check_space().await?;
+        planning.account(&inventory).await?;
+        Ok(planning.preview)
+    })
 }
 
 impl Planning<'_> {
@@ -99,21 +101,16 @@ impl Planning<'_> {
         action: Action,
         row: &mut TopicPreview,
     ) -> Result<(), Failure> {
-        let asked: Vec<_> =
-            (0..topic.partitions.len()).map(|it| (topic.name.clone(), partition(it))).collect();
-        let starts = self.source.offsets(&asked, Boundary::Start).await;
-        let ends = self.source.offsets(&asked, Boundary::End).await;
-        let ranges: Result<Vec<_>, _> = starts
-            .into_iter()
-            .zip(ends)
-            .map(|(start, end)| start.and_then(|start| Ok((start, end?))))
+        let asked: Vec<_> = (0..topic.partitions.len())
+            .map(|index| (topic.name.clone(), partition(index)))
             .collect();
+        let ranges: Result<Vec<_>, _> = self.source.bounds(&asked).await.into_iter().collect();
         let ranges = ranges.unwrap_or_else(|error| {
             self.preview.warnings.push(format!("topic {}: {error}", topic.name));
             Vec::new()
         });
         row.partitions = topic.partitions.len();
-        row.records = ranges.iter().map(|(start, end)| end.since(*start).max(0)).sum();
+        row.records = ranges.iter().map(|range| range.end.since(range.start).max(0)).sum();
         match action {
             Action::Follow(_) => row.action = "follow",
             Action::Promoted => row.reason = Some("it is promoted".to_owned()),
@@ -169,28 +166,25 @@ impl Planning<'_> {
     async fn estimate(
         &mut self,
         topic: &Topic,
-        ranges: &[(Offset, Offset)],
+        ranges: &[Range<Offset>],
         records: i64,
     ) -> Option<u64> {
-        let (index, (offset, _)) =
-            ranges.iter().enumerate().max_by_key(|(_, (start, end))| end.since(*start))?;
+        let (index, longest) =
+            ranges.iter().enumerate().max_by_key(|(_, range)| range.end.since(range.start))?;
         let leader = topic.partitions.get(index)?;
         let position = FetchPosition {
             topic: topic.name.clone(),
             topic_id: topic.id,
             partition: partition(index),
             leader_epoch: leader.epoch,
-            offset: *offset,
+            offset: longest.start,
         };
         if records == 0 {
             return Some(0);
         }
-        let partitions = vec![position];
-        let wait = Duration::ZERO;
-        let fetch =
-            Fetch { partitions, wait, bytes_max: SAMPLE_BYTES, partition_bytes_max: SAMPLE_BYTES };
-        let fetched = self.source.fetcher(leader.broker?).fetch(&fetch).await.ok()?.pop()?.ok()?;
-        if fetched.batches.get(MAGIC_POSITION).is_some_and(|magic| *magic < 2) {
+        let mut fetcher = self.source.fetcher(leader.broker?);
+        let fetched = fetcher.fetch_one(position, Duration::ZERO, SAMPLE_BYTES).await.ok()?;
+        if is_ancient(&fetched.batches) {
             self.preview.warnings.push(format!(
                 "topic {} has batches from before Kafka 0.11, so its mirror will stop as `ancient`; copy it with MirrorMaker",
                 topic.name
@@ -199,17 +193,16 @@ impl Planning<'_> {
         let headers: Vec<_> =
             BatchReader::new(fetched.batches).flatten().map(|it| it.header).collect();
         let offsets =
-            headers.last()?.next_offset().since(headers.first()?.base_offset.min(*offset));
+            headers.last()?.next_offset().since(headers.first()?.base_offset.min(longest.start));
         let bytes: u64 = headers.iter().map(|it| it.total_bytes() as u64).sum();
         u64::try_from((i128::from(bytes) * i128::from(records)).checked_div(offsets.into())?).ok()
     }
 
     async fn groups(&mut self) -> Result<(), Failure> {
-        let mut groups = self.source.groups().await.map_err(|error| of_source(&error))?;
-        groups.retain(|group| group.name != PROGRESS_GROUP);
+        let groups = source_groups(self.source).await.map_err(|error| of_source(&error))?;
         let Preview { topics, warnings, groups: copied, .. } = &mut self.preview;
         let is_copied =
-            |name: &str| topics.iter().any(|it| it.topic == name && it.reason.is_none());
+            |name: &str| topics.iter().any(|row| row.topic == name && row.reason.is_none());
         for (group, read) in groups.iter().zip(self.source.group_offsets(&groups).await) {
             match read {
                 Ok(read) if read.offsets.iter().any(|it| is_copied(&it.topic)) => {

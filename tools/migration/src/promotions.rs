@@ -1,6 +1,7 @@
 //! The stored facts about promoted topics: their source, and the offsets at which the copied
 //! records end.
 
+use futures_util::future::LocalBoxFuture;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use serde::{Deserialize, Serialize};
 use thalweg_client::{Admin, DescribedTopic, LeaderEpoch, Offset, OffsetQuery, TopicId};
@@ -102,28 +103,33 @@ impl PromotedTopic {
 
 /// Removes the entries of promoted topics that are deleted, so that copiers create their mirrors
 /// again.
-pub async fn forget_promotions(admin: &Admin, names: &[String]) -> Result<(), Failure> {
-    let mut state = MigrationState::read(admin).await?;
-    let topics = admin.list_topics().await?;
-    let mut changes = Vec::new();
-    for name in names {
-        let entries: Vec<_> =
-            state.all::<PromotedTopic>().filter(|entry| entry.1 == name).collect();
-        if entries.is_empty() {
-            let text = format!("no promotion of topic {name} is recorded");
-            return Err(Failure::new(FailureKind::NotFound, text));
-        }
-        for (source, _, promoted) in entries {
-            if topics.iter().any(|topic| promoted.is_about(topic.id)) {
-                let text = format!(
-                    "topic {name} still exists\n  hint: delete it first with `thalweg topic delete`"
-                );
-                return Err(Failure::new(FailureKind::Conflict, text));
+pub fn forget_promotions<'a>(
+    admin: &'a Admin,
+    names: &'a [String],
+) -> LocalBoxFuture<'a, Result<(), Failure>> {
+    Box::pin(async move {
+        let mut state = MigrationState::read(admin).await?;
+        let topics = admin.list_topics().await?;
+        let mut changes = Vec::new();
+        for name in names {
+            let entries: Vec<_> =
+                state.all::<PromotedTopic>().filter(|(_, topic, _)| *topic == name).collect();
+            if entries.is_empty() {
+                let text = format!("no promotion of topic {name} is recorded");
+                return Err(Failure::new(FailureKind::NotFound, text));
             }
-            changes.push(Change::remove::<PromotedTopic>(source, name));
+            for (source, _, promoted) in entries {
+                if topics.iter().any(|topic| promoted.is_about(topic.id)) {
+                    let text = format!(
+                        "topic {name} still exists\n  hint: delete it first with `thalweg topic delete`"
+                    );
+                    return Err(Failure::new(FailureKind::Conflict, text));
+                }
+                changes.push(Change::remove::<PromotedTopic>(source, name));
+            }
         }
-    }
-    state.store(admin, changes).await
+        state.store(admin, changes).await
+    })
 }
 
 #[cfg(test)]

@@ -7,14 +7,15 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::atomic::AtomicU64;
 
+use futures_util::future::LocalBoxFuture;
 use schemars::JsonSchema;
 use serde::Serialize;
 use thalweg_client::{Admin, Client, Offset, Record, Transaction, TransactionalProducer};
 use thalweg_operations::migration::{Change, STATE_TOPIC};
 use thalweg_operations::{Failure, FailureKind};
+use thalweg_protocol::ProducerId;
 use thalweg_protocol::batch::control::{ControlRecord, Marker};
 use thalweg_protocol::batch::{Batch, BatchHeader};
-use thalweg_protocol::{ProducerId, TopicPartition};
 
 use crate::audit::refresh_findings;
 use crate::inventory::{Inventory, of_source};
@@ -54,7 +55,16 @@ struct Rescue<'a> {
     producer: Option<TransactionalProducer>,
 }
 
-pub async fn rescue(
+pub fn rescue<'a>(
+    admin: &'a Admin,
+    source: &'a Source,
+    name: &'a str,
+    is_dry_run: bool,
+) -> LocalBoxFuture<'a, Result<Rescued, Failure>> {
+    Box::pin(rescue_topic(admin, source, name, is_dry_run))
+}
+
+async fn rescue_topic(
     admin: &Admin,
     source: &Source,
     name: &str,
@@ -89,9 +99,7 @@ pub async fn rescue(
     let logs = Logs::new(admin, source, &read_bytes);
     let mut rescue = Rescue { source, topic, promoted, logs, producer };
     let mut rescued = Rescued { topic: name.to_owned(), ..Rescued::default() };
-    for (index, leader) in topic.partitions.iter().enumerate() {
-        let at = TopicPartition::new(ours.id, partition(index));
-        let place = Place { name: name.to_owned(), at, source_id: topic.id, leader: *leader };
+    for (index, place) in Place::all(topic, ours.id).enumerate() {
         rescue.partition(index, place, &mut rescued).await?;
     }
     if !is_dry_run {
@@ -198,8 +206,7 @@ impl Rescue<'_> {
         };
         let mut count = 0;
         for batch in batches {
-            let to = (self.topic.name.as_str(), index);
-            count += send(transaction.as_mut(), to, batch, &offsets).await?;
+            count += send(transaction.as_mut(), &self.topic.name, index, batch, &offsets).await?;
         }
         let Some(mut transaction) = transaction else { return Ok(count) };
         self.promoted.note_rescued(self.topic, index, offsets.end);
@@ -226,7 +233,8 @@ fn is_committed(header: &BatchHeader, markers: &Markers) -> bool {
 /// counts them.
 async fn send(
     mut transaction: Option<&mut Transaction<'_>>,
-    (topic, index): (&str, usize),
+    topic: &str,
+    index: usize,
     batch: &Batch,
     offsets: &Range<Offset>,
 ) -> Result<u64, Failure> {
@@ -240,7 +248,7 @@ async fn send(
         count += 1;
         let Some(transaction) = &mut transaction else { continue };
         let headers: Vec<_> =
-            theirs.headers.into_iter().map(|it| (it.key_text(), it.value)).collect();
+            theirs.headers.into_iter().map(|header| (header.key_text(), header.value)).collect();
         let mut record = Record::to(topic).partition(partition(index)).timestamp(theirs.timestamp);
         if let Some(key) = theirs.key {
             record = record.key(key);

@@ -164,7 +164,7 @@ impl Rules {
             let mut removed: Vec<_> = earlier.difference(now).collect();
             removed.sort_by_key(|acl| std::cmp::Reverse(acl.permission));
             changes.extend(
-                removed.into_iter().map(|it| AccessChange::RemoveAcls(AclFilter::exactly(it))),
+                removed.into_iter().map(|acl| AccessChange::RemoveAcls(AclFilter::exactly(acl))),
             );
         }
         if let Some((now, earlier)) = self.quotas.as_ref().zip(earlier.quotas.as_ref()) {
@@ -199,7 +199,7 @@ impl Rules {
 }
 
 fn by_entity(quotas: Vec<Quota>) -> BTreeMap<(QuotaEntity, QuotaKey), QuotaValue> {
-    quotas.into_iter().map(|it| ((it.entity, it.key), it.value)).collect()
+    quotas.into_iter().map(|quota| ((quota.entity, quota.key), quota.value)).collect()
 }
 
 fn shown<T>(

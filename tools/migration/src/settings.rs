@@ -42,7 +42,11 @@ const LEFT_OUT: [&str; 8] = [
 ];
 
 static BUILT_IN: LazyLock<BTreeMap<&'static str, String>> = LazyLock::new(|| {
-    TopicSources::default().describe().into_iter().map(|it| (it.key, it.value)).collect()
+    TopicSources::default()
+        .describe()
+        .into_iter()
+        .map(|setting| (setting.key, setting.value))
+        .collect()
 });
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -83,7 +87,7 @@ impl Settings {
         for Setting { name, value: text, is_own } in source {
             if is_tiered && TIERING.contains(&name.as_str()) && !settings.fixed.contains_key(name) {
                 let differing =
-                    normal(name, text).filter(|it| BUILT_IN.get(name.as_str()) != Some(it));
+                    normal(name, text).filter(|value| BUILT_IN.get(name.as_str()) != Some(value));
                 settings.tiering.extend(differing.map(|value| (name.clone(), value)));
                 continue;
             }
@@ -107,7 +111,8 @@ impl Settings {
 
     /// The settings of a new mirror.
     fn at_creation(&self) -> BTreeMap<String, String> {
-        let differing = self.copied.iter().filter(|it| BUILT_IN.get(it.0.as_str()) != Some(it.1));
+        let differing =
+            self.copied.iter().filter(|&(name, value)| BUILT_IN.get(name.as_str()) != Some(value));
         differing.chain(&self.fixed).map(|(name, value)| (name.clone(), value.clone())).collect()
     }
 
@@ -152,7 +157,8 @@ impl Settings {
     /// The source's values from which those of the mirror differ.
     pub(crate) fn changes(&self, mirror: &DescribedTopic) -> Vec<(String, String)> {
         let ours = |name: &str| normal(name, setting(mirror, name)?);
-        let differing = self.copied.iter().filter(|it| ours(it.0).as_ref() != Some(it.1));
+        let differing =
+            self.copied.iter().filter(|&(name, value)| ours(name).as_ref() != Some(value));
         differing.map(|(name, value)| (name.clone(), value.clone())).collect()
     }
 
@@ -229,7 +235,8 @@ mod tests {
             let (name, value) = text.trim_start_matches('!').split_once('=').unwrap();
             Setting { name: name.into(), value: value.into(), is_own: text.starts_with('!') }
         };
-        let chosen: Vec<_> = chosen.iter().map(|it| (it.0.to_owned(), it.1.to_owned())).collect();
+        let chosen: Vec<_> =
+            chosen.iter().map(|pair| (pair.0.to_owned(), pair.1.to_owned())).collect();
         Settings::of(topic, &source.iter().map(setting).collect::<Vec<_>>(), &chosen)
     }
 

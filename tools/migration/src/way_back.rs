@@ -14,6 +14,7 @@ use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::atomic::AtomicU64;
 
+use futures_util::future::LocalBoxFuture;
 use schemars::JsonSchema;
 use serde::Serialize;
 use thalweg_client::{
@@ -87,6 +88,8 @@ pub struct Position {
     pub offset: i64,
 }
 
+type PositionsWithWarnings = (Vec<Position>, Vec<String>);
+
 pub struct WayBack<'a> {
     admin: &'a Admin,
     source: &'a Source,
@@ -96,80 +99,95 @@ pub struct WayBack<'a> {
 }
 
 impl<'a> WayBack<'a> {
-    pub async fn new(
+    pub fn new(
         admin: &'a Admin,
         source: &'a Source,
         wanted: Wanted,
-    ) -> Result<Self, Failure> {
-        let inventory = Inventory::take(admin, source).await?;
-        Ok(Self { admin, source, wanted, inventory, read_bytes: AtomicU64::new(0) })
+    ) -> LocalBoxFuture<'a, Result<Self, Failure>> {
+        Box::pin(async move {
+            let inventory = Inventory::take(admin, source).await?;
+            Ok(Self { admin, source, wanted, inventory, read_bytes: AtomicU64::new(0) })
+        })
     }
 
     /// The partitions of the wanted topics that are no mirrors. A topic that began here starts
     /// at 0.
-    pub async fn partitions(&self) -> Result<Vec<Returning>, Failure> {
-        let mut partitions = Vec::new();
-        for topic in self.admin.list_topics().await? {
-            let name = &topic.name;
-            let is_of_mirror_maker = name.starts_with("mm2-") && name.ends_with(".internal");
-            let is_mirror = matches!(self.inventory.action(name), Action::Follow(_));
-            let is_internal = topic.internal || name == STATE_TOPIC || is_of_mirror_maker;
-            if is_internal || is_mirror || !self.wanted.has(name) {
-                continue;
+    pub fn partitions(&self) -> LocalBoxFuture<'_, Result<Vec<Returning>, Failure>> {
+        Box::pin(async move {
+            let mut partitions = Vec::new();
+            for topic in self.admin.list_topics().await? {
+                let name = &topic.name;
+                let is_of_mirror_maker = name.starts_with("mm2-") && name.ends_with(".internal");
+                let is_mirror = matches!(self.inventory.action(name), Action::Follow(_));
+                let is_internal = topic.internal || name == STATE_TOPIC || is_of_mirror_maker;
+                if is_internal || is_mirror || !self.wanted.has(name) {
+                    continue;
+                }
+                let promoted = self.inventory.promoted.get(name);
+                // A source that has lost the topic needs all records.
+                let both = promoted.zip(self.inventory.sources.get(name));
+                for index in 0..topic.partitions {
+                    // A topic that was created again here has only new records.
+                    let start = both
+                        .filter(|(promoted, _)| promoted.is_about(topic.id))
+                        .map(|(promoted, theirs)| promoted.copied.in_source(theirs, index));
+                    let source_start =
+                        both.map(|(promoted, theirs)| promoted.left_from(theirs, index));
+                    partitions.push(Returning {
+                        topic: name.clone(),
+                        partition: partition(index).get(),
+                        start: start.unwrap_or(Offset::ZERO).get(),
+                        source_start: source_start.unwrap_or(Offset::ZERO),
+                    });
+                }
             }
-            let promoted = self.inventory.promoted.get(name);
-            // A source that has lost the topic needs all records.
-            let both = promoted.zip(self.inventory.sources.get(name));
-            for index in 0..topic.partitions {
-                // A topic that was created again here has only new records.
-                let start = both
-                    .filter(|(promoted, _)| promoted.is_about(topic.id))
-                    .map(|(promoted, theirs)| promoted.copied.in_source(theirs, index));
-                let source_start = both.map(|(promoted, theirs)| promoted.left_from(theirs, index));
-                partitions.push(Returning {
-                    topic: name.clone(),
-                    partition: partition(index).get(),
-                    start: start.unwrap_or(Offset::ZERO).get(),
-                    source_start: source_start.unwrap_or(Offset::ZERO),
-                });
-            }
-        }
-        Ok(partitions)
+            Ok(partitions)
+        })
     }
 
     /// Fails if the source has records that the groups here have not got, and would skip there.
     /// Returns warnings.
-    pub async fn check_start(&self, partitions: &[Returning]) -> Result<Vec<String>, Failure> {
-        let mut warnings = Vec::new();
-        for returning in partitions {
-            let place = returning.place();
-            if self.source_end(returning).await? > returning.source_start {
-                let text = format!(
-                    "the source has records that are not here, in {place}\n  hint: if MirrorMaker has run, it needs no new \
-                     starts; otherwise run `thalweg migrate rescue {}`, or let the groups skip those records with --force",
-                    returning.topic
-                );
-                return Err(Failure::new(FailureKind::Conflict, text));
+    pub fn check_start<'b>(
+        &'b self,
+        partitions: &'b [Returning],
+    ) -> LocalBoxFuture<'b, Result<Vec<String>, Failure>> {
+        Box::pin(async move {
+            let mut warnings = Vec::new();
+            for returning in partitions {
+                let place = returning.place();
+                if self.source_end(returning).await? > returning.source_start {
+                    let text = format!(
+                        "the source has records that are not here, in {place}\n  hint: if MirrorMaker has run, it needs no new \
+                         starts; otherwise run `thalweg migrate rescue {}`, or let the groups skip those records with --force",
+                        returning.topic
+                    );
+                    return Err(Failure::new(FailureKind::Conflict, text));
+                }
+                let is_promoted = self.inventory.has_promoted_topic(&returning.topic);
+                if is_promoted && returning.source_start.get() > returning.start {
+                    warnings.push(format!(
+                        "{place} has rescued records, which the source gets a second time"
+                    ));
+                }
             }
-            let is_promoted = self.inventory.has_promoted_topic(&returning.topic);
-            if is_promoted && returning.source_start.get() > returning.start {
-                warnings.push(format!(
-                    "{place} has rescued records, which the source gets a second time"
-                ));
-            }
-        }
-        Ok(warnings)
+            Ok(warnings)
+        })
     }
 
     /// Stores that these topics go back, so that nobody takes MirrorMaker's records for those of a
     /// forgotten producer.
-    pub async fn begin(&mut self, partitions: &[Returning]) -> Result<(), Failure> {
-        for returning in partitions {
-            if let Some(promoted) = self.inventory.promoted.get_mut(&returning.topic) {
-                promoted.is_going_back = true;
+    pub fn begin<'b>(
+        &'b mut self,
+        partitions: &'b [Returning],
+    ) -> LocalBoxFuture<'b, Result<(), Failure>> {
+        Box::pin(async move {
+            for returning in partitions {
+                if let Some(promoted) = self.inventory.promoted.get_mut(&returning.topic) {
+                    promoted.is_going_back = true;
+                }
             }
-        }
-        self.inventory.store_promotions(self.admin).await
+            self.inventory.store_promotions(self.admin).await
+        })
     }
 
     async fn source_end(&self, returning: &Returning) -> Result<Offset, Failure> {
@@ -177,17 +195,13 @@ impl<'a> WayBack<'a> {
         if theirs.is_none_or(|topic| returning.index() >= partition(topic.partitions.len())) {
             return Ok(Offset::ZERO);
         }
-        let asked = [(returning.topic.clone(), returning.index())];
-        self.source
-            .offsets(&asked, Boundary::End)
-            .await
-            .remove(0)
-            .map_err(|error| of_source(&error))
+        let end = self.source.offset(&returning.topic, returning.index(), Boundary::End).await;
+        end.map_err(|error| of_source(&error))
     }
 
     /// Looks up each record that was written here in the source.
-    pub async fn compare(&self, returning: Returning) -> Result<Returned, Failure> {
-        Ok(self.compare_for(returning, Offset::ZERO).await?.0)
+    pub fn compare(&self, returning: Returning) -> LocalBoxFuture<'_, Result<Returned, Failure>> {
+        Box::pin(async move { Ok(self.compare_for(returning, Offset::ZERO).await?.0) })
     }
 
     /// Also returns the source's offset for a group that has read all records below `committed`.
@@ -295,30 +309,37 @@ impl<'a> WayBack<'a> {
 
     /// The positions of a group, and warnings. Fails while the group runs, or the source lacks its
     /// records.
-    pub async fn positions(&self, group: &str) -> Result<(Vec<Position>, Vec<String>), Failure> {
-        let conflict = |text| Failure::new(FailureKind::Conflict, text);
-        if !self.admin.describe_group(group).await?.members.is_empty() {
-            return Err(conflict(format!("group {group} has members here; stop them first")));
-        }
-        let partitions = self.partitions().await?.into_iter();
-        let mut partitions: BTreeMap<_, _> =
-            partitions.map(|it| ((it.topic.clone(), it.partition), it)).collect();
-        let mut positions = Vec::new();
-        let mut warnings = Vec::new();
-        let offsets = self.admin.group_offsets(group).await?;
-        for committed in offsets.iter().filter(|it| self.wanted.has(it.topic.as_str())) {
-            let topic = committed.topic.to_string();
-            let partition = committed.partition.get();
-            let mut offset = committed.offset;
-            if let Some(returning) = partitions.remove(&(topic.clone(), partition)) {
-                let (returned, position) = self.compare_for(returning, offset).await?;
-                returned.lack().map_or(Ok(()), |lack| Err(conflict(lack)))?;
-                warnings.extend(returned.warnings);
-                offset = position;
+    pub fn positions<'b>(
+        &'b self,
+        group: &'b str,
+    ) -> LocalBoxFuture<'b, Result<PositionsWithWarnings, Failure>> {
+        Box::pin(async move {
+            let conflict = |text| Failure::new(FailureKind::Conflict, text);
+            if !self.admin.describe_group(group).await?.members.is_empty() {
+                return Err(conflict(format!("group {group} has members here; stop them first")));
             }
-            positions.push(Position { topic, partition, offset: offset.get() });
-        }
-        Ok((positions, warnings))
+            let partitions = self.partitions().await?.into_iter();
+            let mut partitions: BTreeMap<_, _> = partitions
+                .map(|returning| ((returning.topic.clone(), returning.partition), returning))
+                .collect();
+            let mut positions = Vec::new();
+            let mut warnings = Vec::new();
+            let offsets = self.admin.group_offsets(group).await?;
+            for committed in offsets.iter().filter(|offset| self.wanted.has(offset.topic.as_str()))
+            {
+                let topic = committed.topic.to_string();
+                let partition = committed.partition.get();
+                let mut offset = committed.offset;
+                if let Some(returning) = partitions.remove(&(topic.clone(), partition)) {
+                    let (returned, position) = self.compare_for(returning, offset).await?;
+                    returned.lack().map_or(Ok(()), |lack| Err(conflict(lack)))?;
+                    warnings.extend(returned.warnings);
+                    offset = position;
+                }
+                positions.push(Position { topic, partition, offset: offset.get() });
+            }
+            Ok((positions, warnings))
+        })
     }
 }
 

@@ -1,5 +1,6 @@
 //! Runs all parts of an audit.
 
+use futures_util::future::BoxFuture;
 use thalweg_client::Admin;
 use thalweg_operations::Failure;
 
@@ -10,22 +11,24 @@ use crate::options::{Choice, Scope};
 use crate::source::Source;
 
 /// Only reads. The failure of one part does not hold up the others.
-pub(crate) async fn run_audit(
-    admin: &Admin,
-    source: &Source,
-    inventory: &Inventory,
-    scope: &Scope,
-) -> Audit {
-    let clusters = Clusters { admin, source, inventory, scope };
-    let mut audit = Audit { findings: topics::uncopied(inventory, scope), ..Audit::default() };
-    let results = [
-        topics::find_records_left(&clusters, &mut audit).await,
-        groups::compare(&clusters, &mut audit).await,
-        acls::compare(&clusters, &mut audit).await,
-    ];
-    audit.failure = results.into_iter().find_map(Result::err);
-    audit.findings.sort_by_key(|finding| !finding.is_difference);
-    audit
+pub(crate) fn run_audit<'a>(
+    admin: &'a Admin,
+    source: &'a Source,
+    inventory: &'a Inventory,
+    scope: &'a Scope,
+) -> BoxFuture<'a, Audit> {
+    Box::pin(async move {
+        let clusters = Clusters { admin, source, inventory, scope };
+        let mut audit = Audit { findings: topics::uncopied(inventory, scope), ..Audit::default() };
+        let results = [
+            topics::find_records_left(&clusters, &mut audit).await,
+            groups::compare(&clusters, &mut audit).await,
+            acls::compare(&clusters, &mut audit).await,
+        ];
+        audit.failure = results.into_iter().find_map(Result::err);
+        audit.findings.sort_by_key(|finding| !finding.is_difference);
+        audit
+    })
 }
 
 /// Replaces the stored findings after a command, because no copier may run.

@@ -4,13 +4,12 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use thalweg_client::{Admin, DescribedGroup, LeaderEpoch, Offset, PartitionIndex};
-use thalweg_operations::migration::{
-    Change, Entry, Finding, MigrationState, PROGRESS_GROUP, Subject,
-};
+use thalweg_operations::migration::{Change, Entry, Finding, MigrationState, Subject};
 use thalweg_operations::{Failure, FailureKind};
 
 use super::result::{Audit, Clusters};
-use crate::inventory::{Action, of_source};
+use crate::inventory::{Action, of_source, source_groups};
+use crate::plan::GroupCommit;
 use crate::source::{Group, GroupOffset};
 
 /// The most groups in one description.
@@ -36,18 +35,22 @@ impl MovedGroup {
     }
 }
 
-/// The change to store before a copier commits these offsets. Each is a topic, a partition and an
-/// offset.
+/// The key of a partition in a [`MovedGroup`].
+fn partition_key(topic: &str, partition: PartitionIndex) -> String {
+    format!("{topic}/{partition}")
+}
+
+/// The change to store before a copier makes these commits. Each comes with the name of its topic.
 pub(crate) fn before_commit<'a>(
     state: &MigrationState,
     source: &str,
     group: &str,
-    offsets: impl Iterator<Item = (&'a str, PartitionIndex, Offset)>,
+    commits: impl Iterator<Item = (&'a str, &'a GroupCommit)>,
 ) -> Option<Change> {
     let mut moved: MovedGroup = state.get(source, group)?;
-    for (topic, partition, offset) in offsets {
-        let key = format!("{topic}/{partition}");
-        if moved.0.get(&key) != Some(&offset.get()) {
+    for (topic, commit) in commits {
+        let key = partition_key(topic, commit.partition.partition);
+        if moved.0.get(&key) != Some(&commit.offset.get()) {
             moved.0.remove(&key);
         }
     }
@@ -81,8 +84,8 @@ pub(super) async fn compare(clusters: &Clusters<'_>, audit: &mut Audit) -> Resul
     if scope.skips_groups() {
         return Ok(());
     }
-    let mut groups = source.groups().await.map_err(|error| of_source(&error))?;
-    groups.retain(|group| group.name != PROGRESS_GROUP && !scope.excludes_group(&group.name));
+    let mut groups = source_groups(source).await.map_err(|error| of_source(&error))?;
+    groups.retain(|group| !scope.excludes_group(&group.name));
     // Ours are read first: a group that has moved by then has made its last commit in the source.
     let ours = target_groups(admin, &groups).await?;
     let ours: BTreeMap<_, _> = ours.iter().map(|group| (&group.group, group)).collect();
@@ -119,6 +122,8 @@ pub(super) async fn compare(clusters: &Clusters<'_>, audit: &mut Audit) -> Resul
     Ok(())
 }
 
+/// The finding about one offset of the source's group. Updates `moved`, and adds the offset to
+/// `equal` if the target has it, too, and that is not stored yet.
 fn judge(
     name: &str,
     theirs: &GroupOffset,
@@ -130,15 +135,16 @@ fn judge(
     let GroupOffset { topic, partition, offset, .. } = theirs;
     let topics = ours.iter().flat_map(|group| &group.offsets).filter(|it| it.name == *topic);
     let mut partitions = topics.flat_map(|it| &it.partitions);
-    let found = partitions.find(|it| it.partition == *partition && it.committed != Offset::NONE);
+    let found =
+        partitions.find(|ours| ours.partition == *partition && ours.committed != Offset::NONE);
     let is_behind = found.map_or(Offset::ZERO, |it| it.committed) < *offset;
     let here = found.map_or_else(|| "none".to_owned(), |it| it.committed.to_string());
     let offsets = format!(
         "in partition {partition} of topic {topic}, its offset is {offset} in the source, and {here} in the target"
     );
-    let key = format!("{topic}/{partition}");
+    let key = partition_key(topic, *partition);
     let has_moved = ours.is_some_and(|group| !group.members.is_empty())
-        || found.is_some_and(|it| it.leader_epoch != LeaderEpoch::COPIED);
+        || found.is_some_and(|ours| ours.leader_epoch != LeaderEpoch::COPIED);
     let remark = match action {
         Action::Follow(_) if has_moved => {
             let has_gone_on = *moved.0.entry(key).or_insert(offset.get()) != offset.get();

@@ -14,7 +14,10 @@ pub(crate) fn digests(batch: &Batch) -> Vec<(Offset, u64)> {
         return Vec::new();
     }
     let decoded = batch.records().and_then(|records| {
-        records.iter().map(|record| record.map(|it| (it.offset, digest(header, &it)))).collect()
+        records
+            .iter()
+            .map(|record| record.map(|record| (record.offset, digest(header, &record))))
+            .collect()
     });
     decoded.unwrap_or_else(|_| vec![(header.last_offset(), u64::from(header.crc))])
 }

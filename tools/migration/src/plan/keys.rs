@@ -57,7 +57,7 @@ struct Log {
 
 impl Log {
     fn live(&self, key: u64, start: Offset) -> Option<Value> {
-        self.committed.get(&key).copied().filter(|it| it.digest != 0 && it.offset >= start)
+        self.committed.get(&key).copied().filter(|value| value.digest != 0 && value.offset >= start)
     }
 
     fn end_transaction(&mut self, producer: ProducerId, marker: Marker) {
@@ -167,7 +167,7 @@ impl KeyComparison {
         let is_compared = |key: &&u64| !self.ignored.contains(key);
         let mut equal = 0;
         let mut differences = Vec::new();
-        let only_ours = mirror.committed.keys().filter(|it| !source.committed.contains_key(it));
+        let only_ours = mirror.committed.keys().filter(|key| !source.committed.contains_key(key));
         for key in source.committed.keys().chain(only_ours).filter(is_compared) {
             let theirs = source.live(*key, start);
             let ours = mirror.live(*key, start);
@@ -183,7 +183,8 @@ impl KeyComparison {
         }
         for (producer, values) in &mirror.open {
             let is_ending = self.later_markers.get(producer) == Some(&Marker::Abort);
-            let stray = values.iter().filter(|(key, it)| is_compared(key) && it.offset >= start);
+            let stray =
+                values.iter().filter(|(key, value)| is_compared(key) && value.offset >= start);
             let first = stray.map(|(_, it)| it.offset).min().filter(|_| !is_ending);
             differences.extend(first.map(|offset| KeyDifference {
                 offset,

@@ -28,4 +28,5 @@ pub use messages::{
 };
 pub use planner::{Copied, Planner, Progress, Resume};
 pub use promotion::{Obstacle, Promotion, PromotionStep, Readiness};
+pub(crate) use reading::is_ancient;
 pub use stop::Stop;

@@ -355,10 +355,9 @@ impl Planner {
         let mut piece = self.queue.pop_front()?;
         let mut parts = vec![std::mem::take(&mut piece.batches)];
         let mut bytes = parts[0].len();
-        while let Some(next) = self
-            .queue
-            .pop_front_if(|it| !it.is_overtaken && bytes + it.batches.len() <= MERGED_BYTES_MAX)
-        {
+        while let Some(next) = self.queue.pop_front_if(|next| {
+            !next.is_overtaken && bytes + next.batches.len() <= MERGED_BYTES_MAX
+        }) {
             bytes += next.batches.len();
             piece.end = next.end;
             piece.records += next.records;
@@ -472,7 +471,8 @@ impl Planner {
 
     fn search(&mut self, now: TimestampMs, batches: &Bytes) {
         let Phase::Searching(end) = self.phase else { return };
-        let is_valid = |it: &Batch| it.header.base_offset < end && it.verify_checksum().is_ok();
+        let is_valid =
+            |batch: &Batch| batch.header.base_offset < end && batch.verify_checksum().is_ok();
         let Some(batch) = Batch::decode(batches).ok().filter(is_valid) else {
             return self.target_failed(now);
         };

@@ -167,7 +167,7 @@ impl Reading {
             return Ok(None);
         }
         Ok(Some(Taken {
-            agreement: self.overlap.take().map(|it| it.agreement(self.source_start)),
+            agreement: self.overlap.take().map(|overlap| overlap.agreement(self.source_start)),
             piece,
             source_start: self.source_start,
             source_end: watermark.max(self.position),
@@ -236,7 +236,7 @@ impl Reading {
         watermark: Offset,
     ) -> Result<Option<Batch>, Stop> {
         let offset = self.position.max(end);
-        if reader.rest().get(MAGIC_POSITION).is_some_and(|magic| *magic < MAGIC) {
+        if is_ancient(reader.rest()) {
             return Err(Stop::Ancient { offset });
         }
         let Some(batch) = reader.next() else { return Ok(None) };
@@ -252,6 +252,11 @@ impl Reading {
         }
         Ok(Some(batch))
     }
+}
+
+/// Whether the first batch has a format from before Kafka 0.11.
+pub(crate) fn is_ancient(batches: &[u8]) -> bool {
+    batches.get(MAGIC_POSITION).is_some_and(|magic| *magic < MAGIC)
 }
 
 fn check(batch: &Batch, offset: Offset) -> Result<(), Stop> {

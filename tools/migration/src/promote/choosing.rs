@@ -1,5 +1,6 @@
 //! Finds the mirrors that a promotion means.
 
+use futures_util::future::LocalBoxFuture;
 use thalweg_client::{Admin, ErrorCode};
 use thalweg_operations::migration::{self, MirrorStatus};
 use thalweg_operations::{Failure, FailureKind};
@@ -34,15 +35,24 @@ impl Wanted {
 
 /// The wanted mirrors: of this source, if there is one. Topics that are promoted already are left
 /// out with a note.
-pub async fn choose_mirrors(
+pub fn choose_mirrors<'a>(
+    admin: &'a Admin,
+    source: Option<&'a Source>,
+    wanted: &'a Wanted,
+    notes: &'a Notes,
+) -> LocalBoxFuture<'a, Result<Vec<MirrorStatus>, Failure>> {
+    Box::pin(choose(admin, source, wanted, notes))
+}
+
+async fn choose(
     admin: &Admin,
     source: Option<&Source>,
     wanted: &Wanted,
     notes: &Notes,
 ) -> Result<Vec<MirrorStatus>, Failure> {
     let conflict = |text: String| Failure::new(FailureKind::Conflict, text);
-    let is_of_source = |it: &MirrorStatus| {
-        source.is_none_or(|from| Origin::parse(&it.source).cluster == from.cluster_id())
+    let is_of_source = |mirror: &MirrorStatus| {
+        source.is_none_or(|from| Origin::parse(&mirror.source).cluster == from.cluster_id())
     };
     let all = migration::mirrors(admin).await?;
     for name in &wanted.names {

@@ -16,7 +16,8 @@ use thalweg_protocol::{BrokerId, Offset, PartitionIndex};
 
 use crate::source::{BrokerView, PartitionView, Source, SourceError};
 
-type Partition = (String, PartitionIndex);
+/// A partition of the source, with the name of its topic.
+pub(super) type Partition = (String, PartitionIndex);
 
 /// The log end, or the thing that is unproven.
 pub(super) type Evidence = Result<Offset, String>;
@@ -32,7 +33,8 @@ pub(super) async fn minimums(source: &Source, topics: &[String]) -> Result<Minim
             settings => settings.unwrap_or_default(),
         };
         let found = settings.iter().find(|setting| setting.name == "min.insync.replicas");
-        minimums.extend(found.and_then(|it| Some((topic.clone(), it.value.parse().ok()?))));
+        minimums
+            .extend(found.and_then(|setting| Some((topic.clone(), setting.value.parse().ok()?))));
     }
     Ok(minimums)
 }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use futures_util::future::LocalBoxFuture;
 use schemars::JsonSchema;
 use serde::Serialize;
 use thalweg_client::Admin;
@@ -41,48 +42,65 @@ pub struct Promoted {
 }
 
 /// Promotes without a look at the source.
-pub async fn fail_over(admin: &Admin, mirrors: &[MirrorStatus]) -> Result<Promoted, Failure> {
-    let mut promoted = Promoted { forced: true, ..make_writable(admin, mirrors).await? };
-    match thalweg_operations::migration::findings(admin).await {
-        Ok(findings) => promoted.warnings.extend(findings.into_iter().map(|it| it.message)),
-        Err(failure) => promoted.warnings.push(failure.into_text()),
-    }
-    Ok(promoted)
+pub fn fail_over<'a>(
+    admin: &'a Admin,
+    mirrors: &'a [MirrorStatus],
+) -> LocalBoxFuture<'a, Result<Promoted, Failure>> {
+    Box::pin(async move {
+        let mut promoted = Promoted { forced: true, ..make_writable(admin, mirrors).await? };
+        match thalweg_operations::migration::findings(admin).await {
+            Ok(findings) => promoted.warnings.extend(findings.into_iter().map(|it| it.message)),
+            Err(failure) => promoted.warnings.push(failure.into_text()),
+        }
+        Ok(promoted)
+    })
 }
 
 /// Copies until nothing would be lost, and then promotes. Without mirrors, only accounts for the
 /// source.
-pub async fn promote(
+pub fn promote<'a>(
+    admin: &'a Admin,
+    source: &'a Source,
+    mirrors: &'a [MirrorStatus],
+    options: &'a PromoteOptions,
+    notes: &'a Notes,
+) -> LocalBoxFuture<'a, Result<Promoted, Failure>> {
+    Box::pin(async move {
+        let topics: Vec<_> = mirrors.iter().map(|it| it.topic.clone()).collect();
+        let ready = await_readiness(admin, source, &topics, options, notes).await?;
+        let mut promoted = make_writable(admin, mirrors).await?;
+        look_again(source, &ready, &mut promoted).await;
+        promoted.groups = ready.groups;
+        promoted.warnings.extend(ready.warnings);
+        promoted.loss = promoted.loss.or(ready.loss);
+        let stored = audit_again(admin, source, &topics, options, &mut promoted).await;
+        promoted.warnings.extend(stored.err().map(|failure| {
+            format!("`thalweg migrate status` may be outdated: {}", failure.into_text())
+        }));
+        Ok(promoted)
+    })
+}
+
+/// Finds the wanted topics that were left behind, and stores the findings. Otherwise `status` would
+/// show those from before the promotion, if no copier runs.
+async fn audit_again(
     admin: &Admin,
     source: &Source,
-    mirrors: &[MirrorStatus],
+    topics: &[String],
     options: &PromoteOptions,
-    notes: &Notes,
-) -> Result<Promoted, Failure> {
-    let topics: Vec<_> = mirrors.iter().map(|it| it.topic.clone()).collect();
-    let ready = await_readiness(admin, source, &topics, options, notes).await?;
-    let mut promoted = make_writable(admin, mirrors).await?;
-    look_again(source, &ready, &mut promoted).await;
-    promoted.groups = ready.groups;
-    promoted.warnings.extend(ready.warnings);
-    promoted.loss = promoted.loss.or(ready.loss);
-    // Otherwise `status` would show the findings from before the promotion, if no copier runs.
-    let stored = async {
-        let mut inventory = Inventory::take(admin, source).await?;
-        let audit = run_audit(admin, source, &inventory, &options.scope).await.complete()?;
-        let is_left = |it: &&Finding| {
-            it.subject == Subject::Topic && it.is_difference && options.wanted.has(&it.name)
-        };
-        let left = audit.findings.iter().find(is_left).map(|finding| finding.message.clone());
-        let left = left.or_else(|| late_mirror(&inventory, &options.wanted, &topics));
-        promoted.loss = promoted.loss.take().or(left);
-        audit.store(admin, source.cluster_id(), &mut inventory.state).await
+    promoted: &mut Promoted,
+) -> Result<(), Failure> {
+    let mut inventory = Inventory::take(admin, source).await?;
+    let audit = run_audit(admin, source, &inventory, &options.scope).await.complete()?;
+    let is_left = |finding: &&Finding| {
+        finding.subject == Subject::Topic
+            && finding.is_difference
+            && options.wanted.has(&finding.name)
     };
-    let stored = stored.await;
-    promoted.warnings.extend(stored.err().map(|failure| {
-        format!("`thalweg migrate status` may be outdated: {}", failure.into_text())
-    }));
-    Ok(promoted)
+    let left = audit.findings.iter().find(is_left).map(|finding| finding.message.clone());
+    let left = left.or_else(|| late_mirror(&inventory, &options.wanted, topics));
+    promoted.loss = promoted.loss.take().or(left);
+    audit.store(admin, source.cluster_id(), &mut inventory.state).await
 }
 
 /// Finds the records that the source has got during the promotion, and those that only the mirror

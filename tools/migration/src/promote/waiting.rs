@@ -11,7 +11,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use thalweg_client::{Admin, Offset, PartitionIndex};
+use thalweg_client::{Admin, Offset};
 use thalweg_foundation::MutexExt;
 use thalweg_operations::clock::wall_clock;
 use thalweg_operations::migration::{Finding, Subject};
@@ -19,7 +19,7 @@ use thalweg_operations::{Failure, FailureKind, values};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::choosing::Wanted;
-use super::evidence::{self, Evidence, Minimums};
+use super::evidence::{self, Evidence, Minimums, Partition};
 use crate::audit::{Audit, run_audit};
 use crate::context::Context;
 use crate::copier::Copier;
@@ -34,8 +34,6 @@ use crate::source::Source;
 const LOOK: Duration = Duration::from_millis(250);
 /// The pause after a round for the groups that has failed.
 const ROUND_PAUSE: Duration = Duration::from_millis(500);
-
-type Partition = (String, PartitionIndex);
 
 #[derive(Clone, Debug)]
 pub struct PromoteOptions {
@@ -208,15 +206,7 @@ impl Waiting<'_> {
                     }
                     match self.commit_groups(&mut round).await {
                         Ok((inventory, audit)) => {
-                            if let Some(late) =
-                                late_mirror(&inventory, &self.options.wanted, self.topics)
-                            {
-                                return Err(Failure::new(
-                                    FailureKind::Conflict,
-                                    format!("nothing was promoted: {late}"),
-                                ));
-                            }
-                            self.ready.account(&audit.findings, &self.options.wanted)?;
+                            self.check_nothing_is_left(&inventory, &audit)?;
                             promotion.groups_committed();
                         }
                         Err(failure) => {
@@ -230,6 +220,19 @@ impl Waiting<'_> {
         }
     }
 
+    /// Fails if the promotion would leave a wanted topic or a group behind.
+    fn check_nothing_is_left(
+        &mut self,
+        inventory: &Inventory,
+        audit: &Audit,
+    ) -> Result<(), Failure> {
+        if let Some(late) = late_mirror(inventory, &self.options.wanted, self.topics) {
+            let text = format!("nothing was promoted: {late}");
+            return Err(Failure::new(FailureKind::Conflict, text));
+        }
+        self.ready.account(&audit.findings, &self.options.wanted)
+    }
+
     async fn commit_groups(
         &mut self,
         round: &mut GroupCopy,
@@ -241,7 +244,8 @@ impl Waiting<'_> {
             self.ready.warnings =
                 vec!["no group is copied, because the copiers skip groups".to_owned()];
         } else {
-            let promoted = inventory.promoted.keys().filter(|it| inventory.has_promoted_topic(it));
+            let promoted =
+                inventory.promoted.keys().filter(|name| inventory.has_promoted_topic(name));
             let promoted: BTreeSet<_> = promoted.cloned().collect();
             let copied =
                 round.run(Demand::Promotion { topics: self.topics, promoted: &promoted }).await?;
@@ -336,7 +340,7 @@ fn refuse(topic: &str, cause: &str) -> Failure {
     Failure::new(FailureKind::Conflict, text)
 }
 
-fn describe((topic, partition): &(String, PartitionIndex), obstacle: Obstacle) -> String {
+fn describe((topic, partition): &Partition, obstacle: Obstacle) -> String {
     let finding = match obstacle {
         Obstacle::Settling => return "the source's ends must stand still for 3 s".to_owned(),
         Obstacle::Stopped(stop) => format!("has stopped: {stop}"),

@@ -42,10 +42,34 @@ pub(super) struct LaneKey {
     pub(super) is_idle: bool,
 }
 
+impl LaneKey {
+    pub(super) const fn busy(leader: BrokerId) -> Self {
+        Self { leader, is_idle: false }
+    }
+
+    pub(super) const fn idle(leader: BrokerId) -> Self {
+        Self { leader, is_idle: true }
+    }
+}
+
+/// A planner's request that waits for the lane's next fetch.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct WaitingFetch {
+    pub(super) id: FetchId,
+    pub(super) position: FetchPosition,
+}
+
+/// A planner's request that a fetch has taken along.
+pub(super) struct SentFetch {
+    pub(super) slot: Slot,
+    pub(super) id: FetchId,
+    pub(super) offset: Offset,
+}
+
 pub(super) struct Lane {
     /// `None` while a fetch or a pause has it.
     fetcher: Option<Fetcher>,
-    pub(super) waiting: BTreeMap<Slot, (FetchId, FetchPosition)>,
+    pub(super) waiting: BTreeMap<Slot, WaitingFetch>,
     /// Partitions that leave the busy lane when this lane's next fetch begins.
     pub(super) joining: BTreeSet<Slot>,
     /// Whether a partition is left out only until its append has ended.
@@ -57,17 +81,17 @@ pub(super) struct Lane {
 impl Lane {
     /// Leaves out planners that were replaced while they waited. Otherwise a fetch could name a
     /// partition twice, and the new planner would take the batches of another offset for a gap.
-    fn take_waiting(&mut self, mirrors: &mut Mirrors) -> BTreeMap<Slot, (FetchId, FetchPosition)> {
+    fn take_waiting(&mut self, mirrors: &mut Mirrors) -> BTreeMap<Slot, WaitingFetch> {
         self.waiting.retain(|slot, _| mirrors.get(*slot).is_some());
         std::mem::take(&mut self.waiting)
     }
 }
 
-/// A fetch that has ended.
-pub(super) struct Returned {
+/// The results are in the order of `asked`.
+pub(super) struct EndedFetch {
     pub(super) key: LaneKey,
     pub(super) fetcher: Fetcher,
-    pub(super) asked: Vec<(Slot, FetchId, Offset)>,
+    pub(super) asked: Vec<SentFetch>,
     pub(super) result: Result<Vec<Result<Fetched, SourceError>>, SourceError>,
     bytes: usize,
     took: Duration,
@@ -90,9 +114,9 @@ impl Lanes {
         Self { source, open: BTreeMap::new(), budget, rate, paid_until }
     }
 
-    pub(super) fn lane(&mut self, leader: BrokerId, is_idle: bool) -> &mut Lane {
-        self.open.entry(LaneKey { leader, is_idle }).or_insert_with(|| Lane {
-            fetcher: Some(self.source.fetcher(leader)),
+    pub(super) fn lane(&mut self, key: LaneKey) -> &mut Lane {
+        self.open.entry(key).or_insert_with(|| Lane {
+            fetcher: Some(self.source.fetcher(key.leader)),
             waiting: BTreeMap::new(),
             joining: BTreeSet::new(),
             is_hurried: false,
@@ -112,7 +136,7 @@ impl Lanes {
     pub(super) fn begin(
         &mut self,
         mirrors: &mut Mirrors,
-    ) -> Vec<impl Future<Output = Returned> + Send + use<>> {
+    ) -> Vec<impl Future<Output = EndedFetch> + Send + use<>> {
         self.open.retain(|_, lane| {
             lane.fetcher.is_none() || !lane.waiting.is_empty() || lane.used_at.elapsed() < UNUSED
         });
@@ -130,10 +154,12 @@ impl Lanes {
                 (false, true) => SHORT_WAIT,
                 (false, false) => BUSY_WAIT,
             };
-            let waiting = lane.take_waiting(mirrors).into_iter();
-            let (asked, partitions) = waiting
-                .map(|(slot, (id, position))| ((slot, id, position.offset), position))
-                .unzip();
+            let mut asked = Vec::with_capacity(lane.waiting.len());
+            let mut partitions = Vec::with_capacity(lane.waiting.len());
+            for (slot, WaitingFetch { id, position }) in lane.take_waiting(mirrors) {
+                asked.push(SentFetch { slot, id, offset: position.offset });
+                partitions.push(position);
+            }
             let bytes_max = lane.bytes_max.min(share).max(FETCH_BYTES_MIN);
             let partition_bytes_max = bytes_max.min(PARTITION_BYTES_MAX);
             let request = Fetch { partitions, wait, bytes_max, partition_bytes_max };
@@ -143,15 +169,15 @@ impl Lanes {
     }
 
     /// Adapts the size of the lane's fetches, and returns the pause before its next fetch.
-    pub(super) fn pause_after(&mut self, returned: &Returned) -> Duration {
-        let Returned { key, bytes, took, .. } = *returned;
-        let lane = self.lane(key.leader, key.is_idle);
+    pub(super) fn pause_after(&mut self, ended: &EndedFetch) -> Duration {
+        let EndedFetch { key, bytes, took, .. } = *ended;
+        let lane = self.lane(key);
         if took > SLOW && !key.is_idle {
             lane.bytes_max = (lane.bytes_max / 2).max(FETCH_BYTES_MIN);
         } else if took < SLOW / 4 && bytes >= lane.bytes_max / 4 && !key.is_idle {
             lane.bytes_max = (lane.bytes_max * 2).min(FETCH_BYTES_MAX);
         }
-        let partitions = u32::try_from(returned.asked.len()).unwrap_or(u32::MAX);
+        let partitions = u32::try_from(ended.asked.len()).unwrap_or(u32::MAX);
         let mut pause = Duration::ZERO;
         if key.is_idle || bytes < SMALL_BYTES / 2 {
             pause = SHORT_WAIT.saturating_sub(took).max(PARTITION_PAUSE * partitions);
@@ -167,7 +193,7 @@ impl Lanes {
     }
 
     pub(super) fn free(&mut self, key: LaneKey, fetcher: Fetcher) {
-        let lane = self.lane(key.leader, key.is_idle);
+        let lane = self.lane(key);
         lane.fetcher = Some(fetcher);
         lane.used_at = Instant::now();
     }
@@ -176,10 +202,10 @@ impl Lanes {
 async fn fetch(
     key: LaneKey,
     mut fetcher: Fetcher,
-    asked: Vec<(Slot, FetchId, Offset)>,
+    asked: Vec<SentFetch>,
     request: Fetch,
     budget: Budget,
-) -> Returned {
+) -> EndedFetch {
     let reservation = budget.reserve(request.bytes_max).await;
     let began_at = Instant::now();
     let mut result = fetcher.fetch(&request).await;
@@ -187,7 +213,7 @@ async fn fetch(
     let parts: Vec<_> = fetched.map(|it| &mut it.batches).collect();
     let bytes = parts.iter().map(|part| part.len()).sum();
     reservation.tie_to(parts);
-    Returned { key, fetcher, asked, result, bytes, took: began_at.elapsed() }
+    EndedFetch { key, fetcher, asked, result, bytes, took: began_at.elapsed() }
 }
 
 #[cfg(test)]
@@ -201,7 +227,7 @@ mod tests {
     use crate::plan::{MirrorState, TargetAnswer};
 
     /// Replaces all mirrors by an empty mirror of `orders`, and returns its first fetch.
-    fn replace(mirrors: &mut Mirrors) -> (Slot, (FetchId, FetchPosition)) {
+    fn replace(mirrors: &mut Mirrors) -> (Slot, WaitingFetch) {
         let now = TimestampMs::new(1);
         let origin = Origin::parse("source");
         let offset = Offset::ZERO;
@@ -221,7 +247,9 @@ mod tests {
         let slot = mirror.head.slot(0);
         let topic = "orders".to_owned();
         let partition = slot.at.partition;
-        (slot, (id, FetchPosition { topic, topic_id: None, partition, leader_epoch: None, offset }))
+        let position =
+            FetchPosition { topic, topic_id: None, partition, leader_epoch: None, offset };
+        (slot, WaitingFetch { id, position })
     }
 
     #[test]

@@ -2,6 +2,7 @@
 
 mod budget;
 mod lanes;
+mod requests;
 mod target;
 mod worker;
 

@@ -57,7 +57,8 @@ pub(super) async fn append(
 pub(super) async fn single(
     admin: Admin,
     turns: Arc<Semaphore>,
-    (name, slot): (TopicName, Slot),
+    name: TopicName,
+    slot: Slot,
     request: Single,
 ) -> Vec<(Slot, Outcome)> {
     let _turn = turns.acquire().await;

@@ -11,20 +11,20 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::{StreamExt, stream};
 use thalweg_client::{
-    AdminError, CopiedOffset, ErrorCode, LeaderEpoch, MirrorAppend, MirrorError, Offset,
-    TimestampMs, TopicId, TopicName,
+    CopiedOffset, LeaderEpoch, MirrorAppend, MirrorError, Offset, PartitionIndex, TimestampMs,
+    TopicId, TopicName,
 };
 use thalweg_foundation::MutexExt;
 use thalweg_operations::clock::wall_clock;
-use thalweg_operations::migration::{MigrationState, PROGRESS_GROUP};
+use thalweg_operations::migration::MigrationState;
 use thalweg_operations::{Failure, values};
 use thalweg_protocol::TopicPartition;
-use thalweg_protocol::native::job_checksum;
 use tokio::time::sleep;
 
+use super::queues;
 use crate::audit::{before_commit, target_groups};
 use crate::context::{Context, Figures, mirror_state};
-use crate::inventory::REQUESTS_MAX;
+use crate::inventory::{REQUESTS_MAX, source_groups};
 use crate::mirrors::{Halt, Mirrors};
 use crate::plan::{
     GroupCommit, GroupCommits, GroupKey, GroupRound, GroupStep, OurOffset, SourceOffset,
@@ -36,21 +36,6 @@ const PROMOTION_WAIT_MS: i64 = 5_000;
 /// The pauses between the questions to mirrors that are behind.
 const PAUSE_MIN: Duration = Duration::from_millis(25);
 const PAUSE_MAX: Duration = Duration::from_secs(1);
-
-/// The metadata version from which a target stores the entries of queues.
-const ENTRIES_SINCE: u16 = 6;
-
-/// The commit metadata of a queue whose entries were cut, which equals no digest.
-const PARTIAL: &str = "entries:partial";
-
-/// The commit metadata of a queue with these entries.
-fn digest(entries: &[u8]) -> String {
-    if entries.is_empty() {
-        String::new()
-    } else {
-        format!("entries:{:016x}", job_checksum(None, Some(entries)))
-    }
-}
 
 /// The purpose of a round.
 #[derive(Clone, Copy, Debug)]
@@ -76,6 +61,14 @@ pub(crate) struct CopiedGroups {
 }
 
 impl Demand<'_> {
+    const fn is_exact(self) -> bool {
+        !matches!(self, Self::Changes)
+    }
+
+    const fn is_promotion(self) -> bool {
+        matches!(self, Self::Promotion { .. })
+    }
+
     /// The partitions whose offsets a round copies, with the names of their topics.
     pub(super) fn partitions(
         self,
@@ -87,7 +80,7 @@ impl Demand<'_> {
             for (index, partition) in mirror.partitions.iter().enumerate() {
                 let at = mirror.head.slot(index).at;
                 let name = &mirror.head.name;
-                if mirror.is_running(partition, now) {
+                if partition.is_running(&mirror.head, now) {
                     partitions.insert(at, name.clone());
                 } else {
                     self.leave_out(name, at)?;
@@ -119,12 +112,30 @@ pub(crate) struct GroupCopy {
     state: MigrationState,
 }
 
+/// The partitions whose offsets a round copies.
+struct Running {
+    names: BTreeMap<TopicPartition, TopicName>,
+    ids: BTreeMap<String, TopicId>,
+}
+
+impl Running {
+    fn new(names: BTreeMap<TopicPartition, TopicName>) -> Self {
+        let ids = names.iter().map(|(at, name)| (name.to_string(), at.topic)).collect();
+        Self { names, ids }
+    }
+
+    /// The running mirror of a partition of the source.
+    fn mirror_of(&self, topic: &str, partition: PartitionIndex) -> Option<TopicPartition> {
+        let at = TopicPartition::new(*self.ids.get(topic)?, partition);
+        self.names.contains_key(&at).then_some(at)
+    }
+}
+
 /// One round.
 struct Pass<'a> {
     context: &'a Context,
     demand: Demand<'a>,
-    /// The running partitions, with the names of their topics.
-    partitions: BTreeMap<TopicPartition, TopicName>,
+    partitions: Running,
     groups: Vec<Group>,
     /// The groups that have members in the source, unless only changes are copied.
     running_there: BTreeSet<String>,
@@ -155,30 +166,11 @@ impl GroupCopy {
     pub(crate) async fn run(&mut self, demand: Demand<'_>) -> Result<CopiedGroups, Failure> {
         let context = Arc::clone(&self.context);
         let mut pass = Pass::begin(&context, demand).await?;
-        let mut round = GroupRound::new(!matches!(demand, Demand::Changes));
-        if matches!(demand, Demand::Promotion { .. }) {
+        let mut round = GroupRound::new(demand.is_exact());
+        if demand.is_promotion() {
             round.wait_at_most(PROMOTION_WAIT_MS);
         }
-        let mut pause = Duration::ZERO;
-        let result = loop {
-            match round.step(wall_clock()) {
-                GroupStep::ReadOurs => round.ours_read(pass.read_ours().await?),
-                GroupStep::ReadSource => {
-                    let offsets = pass.read_source(&mut round).await?;
-                    round.source_read(offsets);
-                }
-                GroupStep::ReadEnds => {
-                    let ends = pass.read_ends().await;
-                    round.ends_read(wall_clock(), ends);
-                }
-                GroupStep::Confirm(partitions) => {
-                    sleep(pause).await;
-                    pause = (2 * pause).clamp(PAUSE_MIN, PAUSE_MAX);
-                    pass.confirm(&mut round, partitions).await?;
-                }
-                GroupStep::Commit(result) => break result,
-            }
-        };
+        let result = pass.plan(&mut round).await?;
         if let Err(failure) = self.forget_offsets(&pass, &result).await {
             context.notes.warn(&failure.into_text());
         }
@@ -219,8 +211,8 @@ impl GroupCopy {
         let groups = result.commits.chunk_by(|one, other| one.group == other.group);
         let changes = groups.filter_map(|commits| {
             let offsets = commits.iter().filter_map(|commit| {
-                let topic = pass.partitions.get(&commit.partition)?;
-                Some((topic.as_str(), commit.partition.partition, commit.offset))
+                let topic = pass.partitions.names.get(&commit.partition)?;
+                Some((topic.as_str(), commit))
             });
             before_commit(&self.state, source.cluster_id(), &commits[0].group, offsets)
         });
@@ -230,9 +222,11 @@ impl GroupCopy {
 
     /// Finds the groups that have moved, and still commit in the source.
     fn note_moved(&mut self, moved: BTreeMap<GroupKey, Offset>) {
-        let (mut mirrors, now) = (self.context.mirrors.locked(), wall_clock());
-        let changed =
-            moved.iter().filter(|(key, now)| self.moved.get(key).is_some_and(|it| it != *now));
+        let mut mirrors = self.context.mirrors.locked();
+        let now = wall_clock();
+        let changed = moved
+            .iter()
+            .filter(|(key, offset)| self.moved.get(key).is_some_and(|before| before != *offset));
         for ((group, at), _) in changed {
             if let Some((_, partition)) = mirrors.at(*at) {
                 partition.groups_in_both.insert(group.clone(), now);
@@ -247,12 +241,12 @@ impl GroupCopy {
 
 impl<'a> Pass<'a> {
     async fn begin(context: &'a Context, demand: Demand<'a>) -> Result<Self, Failure> {
-        let mut groups = context.source.groups().await.map_err(|it| context.source_failed(&it))?;
-        groups.retain(|group| group.name != PROGRESS_GROUP);
+        let groups = source_groups(&context.source).await;
+        let groups = groups.map_err(|error| context.source_failed(&error))?;
         let partitions = demand.partitions(&mut context.mirrors.locked(), wall_clock())?;
         let mut running_there = BTreeSet::new();
         // Before the offsets: a member that leaves may commit until then.
-        if !matches!(demand, Demand::Changes) {
+        if demand.is_exact() {
             let has_members = context.source.has_members(&groups).await;
             let running = groups.iter().zip(has_members).filter(|(_, it)| it != &Ok(false));
             running_there.extend(running.map(|(group, _)| group.name.clone()));
@@ -260,7 +254,7 @@ impl<'a> Pass<'a> {
         Ok(Self {
             context,
             demand,
-            partitions,
+            partitions: Running::new(partitions),
             groups,
             running_there,
             running_here: BTreeSet::new(),
@@ -274,9 +268,33 @@ impl<'a> Pass<'a> {
         })
     }
 
+    /// Reads all that the round asks for, until it has decided on its commits.
+    async fn plan(&mut self, round: &mut GroupRound) -> Result<GroupCommits, Failure> {
+        let mut pause = Duration::ZERO;
+        loop {
+            match round.step(wall_clock()) {
+                GroupStep::ReadOurs => round.ours_read(self.read_ours().await?),
+                GroupStep::ReadSource => {
+                    let offsets = self.read_source(round).await?;
+                    round.source_read(offsets);
+                }
+                GroupStep::ReadEnds => {
+                    let ends = self.read_ends().await;
+                    round.ends_read(wall_clock(), ends);
+                }
+                GroupStep::Confirm(partitions) => {
+                    sleep(pause).await;
+                    pause = (2 * pause).clamp(PAUSE_MIN, PAUSE_MAX);
+                    self.confirm(round, partitions).await?;
+                }
+                GroupStep::Commit(result) => return Ok(result),
+            }
+        }
+    }
+
     async fn read_ours(&mut self) -> Result<BTreeMap<GroupKey, OurOffset>, Failure> {
         let mut ours = BTreeMap::new();
-        if self.partitions.is_empty() {
+        if self.partitions.names.is_empty() {
             return Ok(ours);
         }
         for group in target_groups(&self.context.admin, &self.groups).await? {
@@ -284,20 +302,25 @@ impl<'a> Pass<'a> {
                 self.running_here.insert(group.group.clone());
             }
             for topic in group.offsets {
-                for it in topic.partitions.iter().filter(|it| it.committed != Offset::NONE) {
-                    let is_copied = it.leader_epoch == LeaderEpoch::COPIED;
-                    let offset =
-                        OurOffset { offset: it.committed, commit_time: it.commit_time, is_copied };
-                    let key = (group.group.clone(), TopicPartition::new(topic.topic, it.partition));
-                    if is_copied && !it.metadata.is_empty() {
-                        self.digests.insert(key.clone(), it.metadata.clone());
+                for stored in topic.partitions.iter().filter(|it| it.committed != Offset::NONE) {
+                    let is_copied = stored.leader_epoch == LeaderEpoch::COPIED;
+                    let offset = OurOffset {
+                        offset: stored.committed,
+                        commit_time: stored.commit_time,
+                        is_copied,
+                    };
+                    let key =
+                        (group.group.clone(), TopicPartition::new(topic.topic, stored.partition));
+                    if is_copied && !stored.metadata.is_empty() {
+                        self.digests.insert(key.clone(), stored.metadata.clone());
                     }
                     ours.insert(key, offset);
                 }
             }
         }
-        let copied =
-            ours.iter().filter(|((_, at), it)| it.is_copied && self.partitions.contains_key(at));
+        let copied = ours
+            .iter()
+            .filter(|((_, at), offset)| offset.is_copied && self.partitions.names.contains_key(at));
         self.unlisted = copied.map(|(key, _)| key.clone()).collect();
         Ok(ours)
     }
@@ -306,81 +329,95 @@ impl<'a> Pass<'a> {
         &mut self,
         round: &mut GroupRound,
     ) -> Result<BTreeMap<GroupKey, SourceOffset>, Failure> {
-        let ids: BTreeMap<&str, TopicId> =
-            self.partitions.iter().map(|(at, name)| (name.as_str(), at.topic)).collect();
-        let locate = |topic: &str, partition| {
-            Some(TopicPartition::new(*ids.get(topic)?, partition))
-                .filter(|at| self.partitions.contains_key(at))
-        };
+        let groups = self.groups.clone();
+        let answers = self.context.source.group_offsets(&groups).await;
         let mut theirs = BTreeMap::new();
-        for (group, read) in
-            self.groups.iter().zip(self.context.source.group_offsets(&self.groups).await)
-        {
-            let name = &group.name;
-            let read = match read {
-                Ok(read) => read,
-                Err(error) => {
-                    self.failures
-                        .insert(name.clone(), self.context.source_failed(&error).into_text());
-                    continue;
-                }
-            };
-            let is_running = self.running_there.contains(name);
-            if let Demand::Promotion { topics, promoted } = self.demand {
-                let wanted = self.promoted_topic(name, &read, topics)?;
-                let is_left = |it: &&GroupOffset| {
-                    locate(&it.topic, it.partition).is_none() && !promoted.contains(&it.topic)
-                };
-                if let Some(GroupOffset { topic, .. }) = read.offsets.iter().find(is_left) {
-                    let is_copied = read.offsets.iter().any(|it| ids.contains_key(&*it.topic));
-                    let reason = format!(
-                        "group {name} does not get its offsets in topic {topic}, which has no running mirror"
-                    );
-                    self.inexact.insert(name.clone(), is_copied.then_some(reason));
-                } else if group.kind == GroupKind::Share && !self.copies_entries(&read).await? {
-                    let reason = format!(
-                        "queue {name} delivers the records again that were acknowledged above its start offsets"
-                    );
-                    self.inexact.insert(name.clone(), wanted.map(|_| reason));
-                }
-            }
-            let is_unstable =
-                read.unstable.iter().any(|(topic, index)| locate(topic, *index).is_some());
-            if is_unstable && !is_running && !matches!(self.demand, Demand::Changes) {
-                self.failures.insert(
-                    name.clone(),
-                    "a transaction with its offsets is open in the source".into(),
-                );
-            }
-            for it in read.offsets {
-                let Some(at) = locate(&it.topic, it.partition) else { continue };
-                let key = (name.clone(), at);
-                if self.running_here.contains(name) {
-                    self.moved.push((key, it.offset));
-                    continue;
-                }
-                let mut metadata = it.metadata;
-                if let Some(entries) = it.entries {
-                    metadata = digest(&entries);
-                    if self.digests.get(&key).map_or("", String::as_str) != metadata {
-                        round.entries_changed(key.clone());
+        for (group, answer) in groups.iter().zip(answers) {
+            match answer {
+                Ok(read) => {
+                    self.check_for_promotion(group, &read).await?;
+                    self.check_stable(&group.name, &read);
+                    for offset in read.offsets {
+                        theirs.extend(self.take_offset(&group.name, offset, round));
                     }
-                    self.entries.insert(key.clone(), entries);
                 }
-                self.copied.insert(name.clone());
-                theirs.insert(key, SourceOffset { offset: it.offset, metadata });
+                Err(error) => {
+                    let cause = self.context.source_failed(&error).into_text();
+                    self.failures.insert(group.name.clone(), cause);
+                }
             }
         }
         self.unlisted.retain(|key| !theirs.contains_key(key));
         Ok(theirs)
     }
 
-    /// Whether the source has exported all entries of a queue, and the target stores them.
-    async fn copies_entries(&self, queue: &GroupOffsets) -> Result<bool, Failure> {
-        if queue.offsets.iter().any(|it| it.entries.is_none()) {
-            return Ok(false);
+    /// In a promotion, notes the reason why a group will not continue exactly where it is.
+    async fn check_for_promotion(
+        &mut self,
+        group: &Group,
+        read: &GroupOffsets,
+    ) -> Result<(), Failure> {
+        let Demand::Promotion { topics, promoted } = self.demand else { return Ok(()) };
+        let name = &group.name;
+        let wanted = self.promoted_topic(name, read, topics)?;
+        let left_behind = read.offsets.iter().find(|offset| {
+            self.partitions.mirror_of(&offset.topic, offset.partition).is_none()
+                && !promoted.contains(&offset.topic)
+        });
+        if let Some(GroupOffset { topic, .. }) = left_behind {
+            let is_copied =
+                read.offsets.iter().any(|offset| self.partitions.ids.contains_key(&offset.topic));
+            let reason = format!(
+                "group {name} does not get its offsets in topic {topic}, which has no running \
+                 mirror"
+            );
+            self.inexact.insert(name.clone(), is_copied.then_some(reason));
+        } else if group.kind == GroupKind::Share
+            && !queues::copies_entries(self.context, read).await?
+        {
+            let reason = format!(
+                "queue {name} delivers the records again that were acknowledged above its start \
+                 offsets"
+            );
+            self.inexact.insert(name.clone(), wanted.map(|_| reason));
         }
-        Ok(self.context.admin.describe_cluster().await?.metadata_version >= ENTRIES_SINCE)
+        Ok(())
+    }
+
+    /// A stopped group cannot be copied exactly while a transaction may still change its offsets.
+    fn check_stable(&mut self, group: &str, read: &GroupOffsets) {
+        let is_unstable = read
+            .unstable
+            .iter()
+            .any(|(topic, index)| self.partitions.mirror_of(topic, *index).is_some());
+        if is_unstable && self.demand.is_exact() && !self.running_there.contains(group) {
+            let cause = "a transaction with its offsets is open in the source";
+            self.failures.insert(group.to_owned(), cause.to_owned());
+        }
+    }
+
+    /// Returns the offset to copy, unless it has no running mirror, or the group runs here.
+    fn take_offset(
+        &mut self,
+        group: &str,
+        theirs: GroupOffset,
+        round: &mut GroupRound,
+    ) -> Option<(GroupKey, SourceOffset)> {
+        let GroupOffset { topic, partition, offset, mut metadata, entries } = theirs;
+        let key = (group.to_owned(), self.partitions.mirror_of(&topic, partition)?);
+        if self.running_here.contains(group) {
+            self.moved.push((key, offset));
+            return None;
+        }
+        if let Some(entries) = entries {
+            metadata = queues::digest(&entries);
+            if self.digests.get(&key).map_or("", String::as_str) != metadata {
+                round.entries_changed(key.clone());
+            }
+            self.entries.insert(key.clone(), entries);
+        }
+        self.copied.insert(group.to_owned());
+        Some((key, SourceOffset { offset, metadata }))
     }
 
     /// One of the `topics` of a promotion in which the group has offsets. Fails if the group still
@@ -407,79 +444,84 @@ impl<'a> Pass<'a> {
 
     /// An end that cannot be read is never reached, so the round waits as long as it may.
     async fn read_ends(&self) -> BTreeMap<TopicPartition, Offset> {
-        let asked: Vec<_> =
-            self.partitions.iter().map(|(at, name)| (name.to_string(), at.partition)).collect();
-        let ends = self.context.source.offsets(&asked, Boundary::End).await;
-        let (mut mirrors, now) = (self.context.mirrors.locked(), wall_clock());
-        let ends = self
+        let asked: Vec<_> = self
             .partitions
-            .keys()
-            .zip(ends)
-            .map(|(at, end)| (*at, end.unwrap_or(Offset::new(i64::MAX))));
-        ends.filter(|(at, end)| {
-            let known = mirrors.at(*at).and_then(|(_, it)| it.planner.progress(now).mirror);
-            known.is_none_or(|mirror| mirror.last_stable < *end)
-        })
-        .collect()
+            .names
+            .iter()
+            .map(|(at, name)| (name.to_string(), at.partition))
+            .collect();
+        let ends = self.context.source.offsets(&asked, Boundary::End).await;
+        let mut mirrors = self.context.mirrors.locked();
+        let now = wall_clock();
+        let mut unreached = BTreeMap::new();
+        for (at, end) in self.partitions.names.keys().zip(ends) {
+            let end = end.unwrap_or(Offset::new(i64::MAX));
+            let known =
+                mirrors.at(*at).and_then(|(_, partition)| partition.planner.progress(now).mirror);
+            if known.is_none_or(|mirror| mirror.last_stable < end) {
+                unreached.insert(*at, end);
+            }
+        }
+        unreached
     }
 
+    /// Asks the leaders of these mirrors for their ends, with empty appends.
     async fn confirm(
         &self,
         round: &mut GroupRound,
         partitions: Vec<TopicPartition>,
     ) -> Result<(), Failure> {
         let empty = |at: &TopicPartition| {
-            Some(MirrorAppend::new(self.partitions.get(at)?.clone(), at.topic, at.partition))
+            Some(MirrorAppend::new(self.partitions.names.get(at)?.clone(), at.topic, at.partition))
         };
         let appends: Vec<_> = partitions.iter().filter_map(empty).collect();
         let results = self.context.admin.append_mirrored(&appends).await;
-        let (mut mirrors, now) = (self.context.mirrors.locked(), wall_clock());
+        let mut mirrors = self.context.mirrors.locked();
+        let now = wall_clock();
         for (append, result) in appends.iter().zip(results) {
             let at = TopicPartition::new(append.topic_id, append.partition);
             if matches!(result, Err(MirrorError::NotMirror)) {
                 mirrors.halt(at.topic, Halt::Promoted);
             }
-            let running = mirrors
-                .at(at)
-                .filter(|(head, it)| head.halt.is_none() && it.stop(head, now).is_none());
-            match (running.map(|(_, it)| it.planner.is_confirmed()), result) {
-                (None, _) => {
-                    self.demand.leave_out(&append.topic, at)?;
-                    round.forget(at);
-                }
-                (_, Err(error)) => self.context.notes.trouble("ask the target's mirrors", &error),
-                (Some(true), Ok(ends)) => {
+            let running =
+                mirrors.at(at).filter(|(head, partition)| partition.is_running(head, now));
+            let Some((_, partition)) = running else {
+                self.demand.leave_out(&append.topic, at)?;
+                round.forget(at);
+                continue;
+            };
+            match result {
+                Err(error) => self.context.notes.trouble("ask the target's mirrors", &error),
+                Ok(ends) if partition.planner.is_confirmed() => {
                     let mut mirror = mirror_state(ends, None);
                     // The promoted topics have no open transaction, and the others still follow
                     // their source.
-                    if matches!(self.demand, Demand::Promotion { .. }) {
+                    if self.demand.is_promotion() {
                         mirror.last_stable = mirror.high_watermark;
                     }
                     round.confirmed(at, mirror);
                 }
                 // Until the overlap is compared, the source's offsets may be those of other
                 // records.
-                (Some(false), Ok(_)) => {}
+                Ok(_) => {}
             }
         }
         Ok(())
     }
 
     async fn commit(&mut self, result: &GroupCommits, round: &GroupRound) {
-        if let Some(topic) = result.behind.first().and_then(|at| self.partitions.get(at)) {
+        if let Some(topic) = result.behind.first().and_then(|at| self.partitions.names.get(at)) {
             self.context.notes.warn(&format!(
                 "offsets of groups are committed although topic {topic} has not caught up, \
                  or has an open transaction; after a failover now, groups could lack their output"
             ));
         }
-        if !matches!(self.demand, Demand::Changes) {
+        if self.demand.is_exact() {
             for (group, at) in &result.inexact {
-                let topic = self.partitions.get(at).map_or("", TopicName::as_str);
+                let topic = self.partitions.names.get(at).map_or("", TopicName::as_str);
                 let cause = format!("the mirror of topic {topic} has not caught up");
                 // A group that goes on in the source does not move with this promotion.
-                if matches!(self.demand, Demand::Promotion { .. })
-                    && self.running_there.contains(group)
-                {
+                if self.demand.is_promotion() && self.running_there.contains(group) {
                     let warning =
                         format!("group {group} does not get its last offsets, because {cause}");
                     self.inexact.insert(group.clone(), Some(warning));
@@ -510,7 +552,7 @@ impl<'a> Pass<'a> {
         let admin = &self.context.admin;
         let mut offsets = Vec::new();
         for commit in commits {
-            let topic = self.partitions.get(&commit.partition)?.as_str();
+            let topic = self.partitions.names.get(&commit.partition)?.as_str();
             let mut offset = CopiedOffset::new(topic, commit.partition.partition, commit.offset)
                 .metadata(&commit.metadata);
             let entries = self.entries.get(&(group.name.clone(), commit.partition));
@@ -519,7 +561,7 @@ impl<'a> Pass<'a> {
                 // The target cuts the entries at the mirror's end, so a later round must copy them
                 // again.
                 if result.behind.binary_search(&commit.partition).is_ok() {
-                    offset = offset.metadata(PARTIAL);
+                    offset = offset.metadata(queues::PARTIAL);
                 }
             }
             offsets.push(match commit.replaces {
@@ -530,53 +572,11 @@ impl<'a> Pass<'a> {
         let committed = async {
             if group.kind == GroupKind::Share {
                 // The settings come first, so that no record is delivered without them.
-                self.copy_settings(group).await?;
+                queues::copy_settings(self.context, group).await?;
                 return Ok(admin.copy_queue_offsets(&group.name, offsets).await?);
             }
             Ok::<_, Failure>(admin.copy_group_offsets(&group.name, offsets).await?)
         };
         committed.await.err().map(|failure| (group.name.clone(), failure.into_text()))
-    }
-
-    async fn copy_settings(&self, queue: &Group) -> Result<(), Failure> {
-        let Context { admin, source, notes, .. } = self.context;
-        let name = &queue.name;
-        let read = source.group_settings(std::slice::from_ref(queue)).await;
-        let theirs = match read.and_then(|mut all| all.pop().unwrap_or(Ok(Vec::new()))) {
-            Ok(theirs) => theirs,
-            Err(error) if error.is_retriable() => return Err(self.context.source_failed(&error)),
-            Err(error) => {
-                notes.warn(&format!("queue {name}: its settings are not copied: {error}"));
-                return Ok(());
-            }
-        };
-        let ours = admin.group_settings(name).await?;
-        let mut changes = Vec::new();
-        for it in theirs
-            .into_iter()
-            .filter(|it| !it.name.starts_with("consumer.") && !it.name.starts_with("streams."))
-        {
-            match ours.iter().find(|ours| ours.key == it.name) {
-                Some(ours) if ours.value != it.value => changes.push((it.name, Some(it.value))),
-                None if it.is_own => {
-                    notes.warn(&format!("queue {name}: its setting {} is unknown here", it.name));
-                }
-                _ => {}
-            }
-        }
-        if changes.is_empty() || admin.alter_group_settings(name, changes.clone()).await.is_ok() {
-            return Ok(());
-        }
-        for (key, value) in changes {
-            match admin.alter_group_settings(name, [(key.clone(), value)]).await {
-                Err(AdminError::Refused { code: ErrorCode::InvalidConfig, message, .. }) => {
-                    notes.warn(&format!(
-                        "queue {name}: the target refuses its setting {key}: {message}"
-                    ));
-                }
-                altered => drop(altered?),
-            }
-        }
-        Ok(())
     }
 }

@@ -29,12 +29,10 @@ pub(crate) async fn compare_unverified(context: Arc<Context>) {
             match compared {
                 Ok(compared) => {
                     partition.compared_at = Some(wall_clock());
-                    partition.difference = compared.err().map(|difference| {
-                        context.notes.warn(&format!("{place}: {difference}"));
-                        difference
-                    });
-                    if partition.difference.is_none() {
-                        partition.planner.keys_compared(checked);
+                    partition.difference = compared.err();
+                    match &partition.difference {
+                        Some(difference) => context.notes.warn(&format!("{place}: {difference}")),
+                        None => partition.planner.keys_compared(checked),
                     }
                 }
                 Err(failure) => context.notes.trouble("compare keys", &failure.into_text()),
@@ -43,9 +41,13 @@ pub(crate) async fn compare_unverified(context: Arc<Context>) {
     }
 }
 
+/// The unverified partitions whose turn it is. A promotion does not wait for the interval.
 fn due(context: &Context) -> Vec<Slot> {
-    let (mut mirrors, now, mut due) = (context.mirrors.locked(), wall_clock(), Vec::new());
-    let compacted = mirrors.current().filter(|it| it.head.limits.tombstone_retention_ms.is_some());
+    let mut mirrors = context.mirrors.locked();
+    let now = wall_clock();
+    let mut due = Vec::new();
+    let compacted =
+        mirrors.current().filter(|mirror| mirror.head.limits.tombstone_retention_ms.is_some());
     for mirror in compacted {
         for (index, partition) in mirror.partitions.iter().enumerate() {
             let has_turn = match &context.promoting {
@@ -64,7 +66,8 @@ fn due(context: &Context) -> Vec<Slot> {
 
 /// The partition, and the end that an equal result would confirm. `None` until it has caught up.
 fn begin(context: &Context, slot: Slot) -> Option<(Place, Checked)> {
-    let (mut mirrors, now) = (context.mirrors.locked(), wall_clock());
+    let mut mirrors = context.mirrors.locked();
+    let now = wall_clock();
     let (head, partition) = mirrors.get(slot)?;
     let progress = partition.planner.progress(now);
     let checked = Checked { end: progress.mirror?.high_watermark, at: progress.caught_up_at? };

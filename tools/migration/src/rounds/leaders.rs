@@ -1,7 +1,16 @@
-//! Applies the source's metadata to the mirrors: new leaders, and topics that are gone or back.
+//! Keeps the mirrors in step with the source's list of topics.
 //!
-//! The copier asks up to four brokers for the leaders, and takes the highest epochs. A broker that
-//! has lost its controller would name itself for ever.
+//! Runs in each round for topics, and whenever a fetch has failed or a partition has no leader.
+//!
+//! | The source | The mirror |
+//! |---|---|
+//! | lists the same topic | takes its leaders, and resumes if the topic had seemed to be away |
+//! | lists another topic of that name | halts as `recreated` |
+//! | confirms that it has no such topic | halts as `gone` |
+//! | hides the topic from this user | is reported as `refused` |
+//!
+//! The list is the most recent of those of up to four brokers, because a broker that has lost its
+//! controller would name itself as the leader for ever.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -10,87 +19,86 @@ use std::time::Duration;
 use thalweg_foundation::MutexExt;
 use thalweg_operations::Failure;
 use thalweg_operations::clock::wall_clock;
-use thalweg_protocol::{TimestampMs, TopicId};
+use thalweg_protocol::TopicId;
 use tokio::time::sleep;
 
 use crate::context::Context;
 use crate::inventory::by_name;
-use crate::mirrors::{Halt, MirrorPartition, Mirrors};
+use crate::mirrors::Halt;
 use crate::source::{SourceErrorKind, Topic};
 
 /// The shortest time between two reads, however many fetches fail.
 const PAUSE: Duration = Duration::from_millis(500);
 
+/// A mirror whose topic is not in the source's list.
+struct Unlisted {
+    id: TopicId,
+    name: String,
+}
+
 /// Reads the leaders again whenever a fetch asks for that.
 pub(crate) async fn follow_leaders(context: Arc<Context>) {
     loop {
         context.leaders_wanted.notified().await;
-        if let Err(failure) = read_leaders(&context).await {
+        if let Err(failure) = refresh_leaders(&context).await {
             context.notes.trouble("read the source's topics", &failure.into_text());
         }
         sleep(PAUSE).await;
     }
 }
 
-/// Applies the source's topics to the mirrors, and returns them.
-pub(super) async fn read_leaders(context: &Context) -> Result<BTreeMap<String, Topic>, Failure> {
-    let topics = by_name(context.source.topics().await.map_err(|it| context.source_failed(&it))?);
+/// Lists the source's topics, updates all mirrors, and returns the topics by name.
+pub(super) async fn refresh_leaders(context: &Context) -> Result<BTreeMap<String, Topic>, Failure> {
+    let topics = context.source.topics().await.map_err(|error| context.source_failed(&error))?;
+    let topics = by_name(topics);
+    let unlisted = update_listed(context, &topics);
+    if !unlisted.is_empty() {
+        update_unlisted(context, &unlisted).await?;
+    }
+    Ok(topics)
+}
+
+/// Updates the mirrors of these topics, and returns the other mirrors.
+fn update_listed(context: &Context, topics: &BTreeMap<String, Topic>) -> Vec<Unlisted> {
+    let mut mirrors = context.mirrors.locked();
+    let now = wall_clock();
+    let names: BTreeMap<TopicId, String> =
+        mirrors.current().map(|mirror| (mirror.head.id, mirror.head.name.to_string())).collect();
     let mut unlisted = Vec::new();
-    let mut names = Vec::new();
-    {
-        let (mut mirrors, now) = (context.mirrors.locked(), wall_clock());
-        let all: Vec<_> = mirrors.current().map(|it| (it.head.id, it.head.name.clone())).collect();
-        for (id, name) in all {
-            if let Some(topic) = topics.get(name.as_str()) {
-                apply(&mut mirrors, id, topic, now);
-            } else {
-                unlisted.push(id);
-                names.push(name.to_string());
-            }
+    for (id, name) in names {
+        match topics.get(&name) {
+            Some(topic) => mirrors.reconcile(id, topic, now),
+            None => unlisted.push(Unlisted { id, name }),
         }
     }
-    if unlisted.is_empty() {
-        return Ok(topics);
-    }
-    // The list also lacks the topics that this user may not describe.
-    let named = context.source.topics_named(&names).await;
-    let named = named.map_err(|it| context.source_failed(&it))?;
-    let (mut mirrors, now) = (context.mirrors.locked(), wall_clock());
-    for (id, topic) in unlisted.into_iter().zip(named) {
-        let mirror = mirrors.by_id.get_mut(&id).filter(|it| it.head.halt.is_none());
-        match (topic, mirror) {
-            (Err(error), Some(mirror)) if error.kind == SourceErrorKind::UnknownTopic => {
-                mirror.halt(Halt::Gone);
-            }
-            (Err(error), Some(mirror)) if error.kind == SourceErrorKind::Denied => {
+    unlisted
+}
+
+/// Asks for these topics by name. Their absence from the list proves nothing, because the list also
+/// lacks the topics that this user may not describe.
+async fn update_unlisted(context: &Context, unlisted: &[Unlisted]) -> Result<(), Failure> {
+    let names: Vec<String> = unlisted.iter().map(|mirror| mirror.name.clone()).collect();
+    let answers = context.source.topics_named(&names).await;
+    let answers = answers.map_err(|error| context.source_failed(&error))?;
+
+    let mut mirrors = context.mirrors.locked();
+    let now = wall_clock();
+    for (Unlisted { id, .. }, answer) in unlisted.iter().zip(answers) {
+        // A topic that exists after all will be in the next list.
+        let Err(error) = answer else { continue };
+        let Some(mirror) = mirrors.by_id.get_mut(id) else { continue };
+        if mirror.head.halt.is_some() {
+            continue;
+        }
+        match error.kind {
+            SourceErrorKind::UnknownTopic => mirror.halt(Halt::Gone),
+            SourceErrorKind::Denied => {
                 for partition in &mut mirror.partitions {
-                    partition.refusal = Some((now, error.to_string()));
+                    partition.note_refusal(now, error.to_string());
                 }
             }
             _ => {}
         }
     }
-    Ok(topics)
-}
-
-pub(super) fn apply(mirrors: &mut Mirrors, id: TopicId, topic: &Topic, now: TimestampMs) {
-    let Some(mirror) = mirrors.by_id.get_mut(&id) else { return };
-    let is_other =
-        mirror.head.origin.excludes(topic) || topic.partitions.len() < mirror.partitions.len();
-    match mirror.head.halt {
-        Some(Halt::Diverged | Halt::Promoted) => {}
-        _ if is_other => mirror.halt(Halt::Recreated),
-        None => mirror.set_leaders(topic),
-        // A broker of the source may only have been behind.
-        Some(Halt::Gone | Halt::Recreated) => {
-            let reports = mirror.reports(now);
-            let head = mirror.head.clone();
-            mirrors.by_id.remove(&id);
-            let mirror = mirrors.adopt(head.name, id, head.origin.clone());
-            let partition = |earlier| MirrorPartition::new(now, &head.origin, earlier);
-            mirror.partitions = reports.into_iter().map(partition).collect();
-            mirror.configure(head.limits);
-            mirror.set_leaders(topic);
-        }
-    }
+    Ok(())
 }

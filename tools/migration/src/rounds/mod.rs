@@ -6,6 +6,7 @@ mod audits;
 mod groups;
 mod keys;
 mod leaders;
+mod queues;
 mod reports;
 #[cfg(test)]
 mod tests;
@@ -16,5 +17,5 @@ pub(crate) use audits::repeat_audits;
 pub(crate) use groups::{Demand, GroupCopy};
 pub(crate) use keys::compare_unverified;
 pub(crate) use leaders::follow_leaders;
-pub(crate) use reports::{Reporter, forget_reports};
+pub(crate) use reports::{Occasion, Reporter, forget_reports};
 pub(crate) use topics::TopicRound;

@@ -1,4 +1,15 @@
-//! Commits the state of each partition in the copier's group, and announces the stops of topics.
+//! Stores the copier's progress in the target, and tells the user when a topic stops or resumes.
+//!
+//! The report about a partition is a committed offset of [`PROGRESS_GROUP`]: the offset is the
+//! mirror's end, and the commit metadata has the state and the figures. `thalweg migrate status`
+//! shows the reports, and the next copier continues from them.
+//!
+//! Thousands of idle partitions must cost few commits, so a report is committed:
+//!
+//! - at once, if it is the first, or has a new state;
+//! - after 5 s, if its figures have changed;
+//! - after 5 s for partition 0, as a heartbeat that shows that the topic has a copier;
+//! - after 5 minutes in any case.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -11,25 +22,53 @@ use thalweg_operations::migration::{CopyState, MirrorStatus, PROGRESS_GROUP, Rep
 
 use crate::context::Context;
 use crate::mirrors::partition;
+use crate::notes::Notes;
 
-/// The interval for changed figures, and for the first partition of each topic. A new state is
-/// reported at once.
+/// The interval for changed figures, and for heartbeats.
 const INTERVAL_MS: i64 = 5_000;
-/// The interval for all other partitions.
+/// The interval for reports without any news.
 const RENEWAL_MS: i64 = 5 * 60_000;
 /// The most offsets in one commit.
 const COMMIT_MAX: usize = 256;
 
-pub(crate) struct Reporter {
-    context: Arc<Context>,
-    topics: BTreeMap<TopicId, Known>,
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Occasion {
+    Routine,
+    /// The copier ends, so changed figures cannot wait for their interval.
+    Shutdown,
 }
 
-struct Known {
+pub(crate) struct Reporter {
+    context: Arc<Context>,
+    topics: BTreeMap<TopicId, TopicHistory>,
+}
+
+/// The present reports about a mirror, by partition.
+struct Snapshot {
     name: TopicName,
-    /// The last committed report of each partition, with its time.
-    committed: Vec<Option<(TimestampMs, Reported)>>,
-    state: CopyState,
+    reports: Vec<Reported>,
+}
+
+/// The things that were last committed and announced about a mirror.
+struct TopicHistory {
+    name: TopicName,
+    /// By partition; `None` until the first commit.
+    commits: Vec<Option<LastCommit>>,
+    announced: CopyState,
+}
+
+#[derive(Clone)]
+struct LastCommit {
+    at: TimestampMs,
+    reported: Reported,
+}
+
+/// A report to commit now.
+struct DueReport {
+    topic: TopicId,
+    name: TopicName,
+    index: usize,
+    reported: Reported,
 }
 
 impl Reporter {
@@ -37,85 +76,122 @@ impl Reporter {
         Self { context, topics: BTreeMap::new() }
     }
 
-    /// Commits the reports that are due; for the last report, all that have changed.
-    pub(crate) async fn run(&mut self, is_last: bool) -> Result<(), Failure> {
-        let (now, admin) = (wall_clock(), self.context.admin.clone());
-        let mut current = BTreeMap::new();
-        for mirror in self.context.mirrors.locked().current() {
-            current.insert(mirror.head.id, (mirror.head.name.clone(), mirror.reports(now)));
-        }
-        let ended: Vec<_> = self.topics.extract_if(.., |id, _| !current.contains_key(id)).collect();
+    /// Commits the reports that are due, and deletes those of topics that are no longer copied.
+    pub(crate) async fn run(&mut self, occasion: Occasion) -> Result<(), Failure> {
+        let now = wall_clock();
+        let snapshots = self.snapshots(now);
+        let ended = self.topics.extract_if(.., |id, _| !snapshots.contains_key(id)).collect();
         let mut due = Vec::new();
-        for (id, (name, reports)) in current {
-            let new = Known { name, committed: Vec::new(), state: CopyState::Copying };
-            let known = self.topics.entry(id).or_insert(new);
-            announce(&self.context, known, &reports);
-            known.committed.resize(reports.len(), None);
-            for (index, (report, last)) in reports.into_iter().zip(&known.committed).enumerate() {
-                let is_due = |(at, last): &(TimestampMs, Reported)| {
-                    let age_ms = now.since(*at).abs();
-                    is_due(
-                        &report,
-                        last,
-                        if is_last { age_ms.max(INTERVAL_MS) } else { age_ms },
-                        index,
-                    )
-                };
-                if last.as_ref().is_none_or(is_due) {
-                    let offset =
-                        CommitOffset::new(known.name.as_str(), partition(index), report.end);
-                    due.push((offset.metadata(report.report.encode()), (id, index, report)));
+        for (topic, Snapshot { name, reports }) in snapshots {
+            let history = self.topics.entry(topic).or_insert_with(|| TopicHistory::new(name));
+            history.announce(&reports, &self.context.notes);
+            history.commits.resize(reports.len(), None);
+            for (index, reported) in reports.into_iter().enumerate() {
+                if history.is_due(index, &reported, occasion, now) {
+                    due.push(DueReport { topic, name: history.name.clone(), index, reported });
                 }
             }
         }
-        // A mirror that was deleted needs nothing.
-        let listed = if ended.is_empty() { Vec::new() } else { admin.list_topics().await? };
-        for (id, known) in ended {
-            if listed.iter().any(|topic| topic.id == id) {
-                forget_reports(&admin, known.name.as_str(), known.committed.len()).await?;
+        self.forget(ended).await?;
+        for reports in due.chunks(COMMIT_MAX) {
+            self.commit(reports, now).await?;
+        }
+        Ok(())
+    }
+
+    fn snapshots(&self, now: TimestampMs) -> BTreeMap<TopicId, Snapshot> {
+        let mut snapshots = BTreeMap::new();
+        for mirror in self.context.mirrors.locked().current() {
+            let name = mirror.head.name.clone();
+            snapshots.insert(mirror.head.id, Snapshot { name, reports: mirror.reports(now) });
+        }
+        snapshots
+    }
+
+    /// Deletes the reports about former mirrors. A deleted topic has already lost its offsets.
+    async fn forget(&self, ended: BTreeMap<TopicId, TopicHistory>) -> Result<(), Failure> {
+        if ended.is_empty() {
+            return Ok(());
+        }
+        let admin = &self.context.admin;
+        let existing = admin.list_topics().await?;
+        for (id, history) in ended {
+            if existing.iter().any(|topic| topic.id == id) {
+                forget_reports(admin, history.name.as_str(), history.commits.len()).await?;
             }
         }
-        for chunk in due.chunks(COMMIT_MAX) {
-            let offsets: Vec<_> = chunk.iter().map(|it| it.0.clone()).collect();
-            admin.commit_group_offsets(PROGRESS_GROUP, offsets).await?;
-            for (_, (id, index, report)) in chunk {
-                let known = self.topics.get_mut(id).and_then(|it| it.committed.get_mut(*index));
-                if let Some(last) = known {
-                    *last = Some((now, report.clone()));
-                }
+        Ok(())
+    }
+
+    /// Remembers the reports only once they are committed, so that they stay due after a failure.
+    async fn commit(&mut self, reports: &[DueReport], now: TimestampMs) -> Result<(), Failure> {
+        let offsets: Vec<_> = reports.iter().map(DueReport::to_offset).collect();
+        self.context.admin.commit_group_offsets(PROGRESS_GROUP, offsets).await?;
+        for due in reports {
+            if let Some(history) = self.topics.get_mut(&due.topic) {
+                let reported = due.reported.clone();
+                history.commits[due.index] = Some(LastCommit { at: now, reported });
             }
         }
         Ok(())
     }
 }
 
-fn is_due(new: &Reported, last: &Reported, age_ms: i64, index: usize) -> bool {
-    // The checked time of an idle partition changes with each fetch.
-    let checked_end = |it: &Reported| it.report.checked.map(|(end, _)| end);
-    let figures =
-        |it: &Reported| (it.end, checked_end(it), Report { checked: None, ..it.report.clone() });
-    new.report.state != last.report.state
-        || age_ms >= RENEWAL_MS
-        || (age_ms >= INTERVAL_MS && (index == 0 || figures(new) != figures(last)))
+impl DueReport {
+    fn to_offset(&self) -> CommitOffset {
+        CommitOffset::new(self.name.as_str(), partition(self.index), self.reported.end)
+            .metadata(self.reported.report.encode())
+    }
 }
 
-fn announce(context: &Context, known: &mut Known, reports: &[Reported]) {
-    let status = MirrorStatus::of(known.name.as_str(), "", reports.len(), reports);
-    let name = &known.name;
-    let before = std::mem::replace(&mut known.state, status.state);
-    if status.state.is_stopped() && status.state != before {
-        let state = status.state.name();
-        let problem = status.problem.unwrap_or_default();
-        context.notes.note(&format!("warning: topic {name} has stopped ({state}): {problem}"));
-    } else if before.is_stopped() && !status.state.is_stopped() {
-        context.notes.note(&format!("topic {name} is copied again"));
+impl TopicHistory {
+    const fn new(name: TopicName) -> Self {
+        Self { name, commits: Vec::new(), announced: CopyState::Copying }
     }
-    if status.skipped_records > 0 {
-        context.notes.warn(&format!(
-            "topic {name}: the source has deleted records before they were copied; \
-             `thalweg migrate status` counts them"
-        ));
+
+    /// Whether to commit this report about the partition with this index.
+    fn is_due(&self, index: usize, new: &Reported, occasion: Occasion, now: TimestampMs) -> bool {
+        let Some(last) = &self.commits[index] else { return true };
+        // The clock may have been set back.
+        let age_ms = now.since(last.at).abs();
+        if new.report.state != last.reported.report.state || age_ms >= RENEWAL_MS {
+            return true;
+        }
+        if age_ms < INTERVAL_MS && occasion == Occasion::Routine {
+            return false;
+        }
+        let is_heartbeat = index == 0;
+        is_heartbeat || !has_same_figures(new, &last.reported)
     }
+
+    /// Tells the user if the topic has stopped, has resumed, or has missed records.
+    fn announce(&mut self, reports: &[Reported], notes: &Notes) {
+        let name = &self.name;
+        let status = MirrorStatus::of(name.as_str(), "", reports.len(), reports);
+        let before = std::mem::replace(&mut self.announced, status.state);
+        if status.state.is_stopped() && status.state != before {
+            let state = status.state.name();
+            let problem = status.problem.unwrap_or_default();
+            notes.note(&format!("warning: topic {name} has stopped ({state}): {problem}"));
+        } else if before.is_stopped() && !status.state.is_stopped() {
+            notes.note(&format!("topic {name} is copied again"));
+        }
+        if status.skipped_records > 0 {
+            notes.warn(&format!(
+                "topic {name}: the source has deleted records before they were copied; \
+                 `thalweg migrate status` counts them"
+            ));
+        }
+    }
+}
+
+/// Ignores the time of the last check, which each fetch renews even in an idle partition.
+fn has_same_figures(one: &Reported, other: &Reported) -> bool {
+    let without_time = |report: &Report| Report {
+        checked: report.checked.map(|(end, _time)| (end, 0)),
+        ..report.clone()
+    };
+    one.end == other.end && without_time(&one.report) == without_time(&other.report)
 }
 
 /// Deletes the reports about a topic that is no mirror any more, so that the group shows no lag.

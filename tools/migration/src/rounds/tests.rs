@@ -39,7 +39,7 @@ fn round_of_a_promotion_leaves_out_no_refused_partition() {
     let mut mirrors = Mirrors::default();
     let mirror = mirrors.adopt("orders".parse().unwrap(), TopicId::random(), origin.clone());
     mirror.partitions.resize_with(2, || MirrorPartition::new(now, &origin, Reported::default()));
-    mirror.partitions[1].refusal = Some((now, "no right".to_owned()));
+    mirror.partitions[1].note_refusal(now, "no right".to_owned());
     let mut count =
         |demand: Demand<'_>, now| demand.partitions(&mut mirrors, now).map(|it| it.len());
     let own = ["orders".to_owned()];

@@ -16,7 +16,7 @@ use thalweg_operations::clock::wall_clock;
 use thalweg_operations::migration::{self, Reported};
 use thalweg_operations::{Failure, values};
 
-use super::leaders::{apply, read_leaders};
+use super::leaders::refresh_leaders;
 use crate::context::{Context, Figures};
 use crate::inventory::{Action, Inventory, Origin, REQUESTS_MAX, Role, new_mirror};
 use crate::mirrors::{Halt, Limits, MirrorPartition, partition};
@@ -37,6 +37,13 @@ pub(crate) struct TopicRound {
     turn: usize,
 }
 
+/// The topics that a round visits.
+struct Agenda {
+    due: Vec<String>,
+    /// Whether a mirror is new to this copier, and so needs the reports of earlier copiers.
+    needs_reports: bool,
+}
+
 /// The work on one topic.
 struct Visit<'a> {
     context: &'a Context,
@@ -45,6 +52,14 @@ struct Visit<'a> {
     settings: Option<Result<Vec<Setting>, SourceError>>,
     is_new: bool,
     reports: &'a Reports,
+}
+
+/// The settings that a mirror should get from its source.
+#[derive(Default)]
+struct Differences {
+    changes: Vec<(String, String)>,
+    /// These settings are changed together, or not at all.
+    tiering: BTreeMap<String, String>,
 }
 
 enum Visited {
@@ -62,7 +77,7 @@ impl TopicRound {
     /// Lists the topics of both clusters again, and works on them. A whole round compares the
     /// settings of all mirrors.
     pub(crate) async fn run(&mut self, is_whole: bool) -> Result<(), Failure> {
-        self.inventory.sources = read_leaders(&self.context).await?;
+        self.inventory.sources = refresh_leaders(&self.context).await?;
         self.inventory.list_targets(&self.context.admin).await?;
         self.work(is_whole).await
     }
@@ -70,9 +85,9 @@ impl TopicRound {
     /// Works on the topics of the inventory. The failure of one topic does not hold up the others.
     pub(crate) async fn work(&mut self, is_whole: bool) -> Result<(), Failure> {
         let context = Arc::clone(&self.context);
-        let (due, has_strangers) = self.choose(is_whole);
+        let Agenda { due, needs_reports } = self.choose(is_whole);
         let reports =
-            if has_strangers { migration::reports(&context.admin).await? } else { Reports::new() };
+            if needs_reports { migration::reports(&context.admin).await? } else { Reports::new() };
         let mut failure = None;
         let mut has_promotions = false;
         for names in due.chunks(COMPARED_MAX) {
@@ -99,18 +114,19 @@ impl TopicRound {
         Ok(())
     }
 
-    /// The topics to visit, and whether any of them is a mirror that this copier does not know yet.
-    fn choose(&mut self, is_whole: bool) -> (Vec<String>, bool) {
+    /// Forgets the mirrors that were deleted, and chooses the topics to visit.
+    fn choose(&mut self, is_whole: bool) -> Agenda {
         let Context { options, promoting, mirrors, .. } = &*self.context;
         let inventory = &self.inventory;
         let mut mirrors = mirrors.locked();
-        mirrors.by_id.retain(|id, it| {
-            inventory.targets.get(it.head.name.as_str()).is_some_and(|it| it.0 == *id)
+        mirrors.by_id.retain(|id, mirror| {
+            let target = inventory.targets.get(mirror.head.name.as_str());
+            target.is_some_and(|(target_id, _)| target_id == id)
         });
         self.left.clear();
         let mut due = Vec::new();
         let mut unchanged = Vec::new();
-        let mut has_strangers = false;
+        let mut needs_reports = false;
         // The groups of a promotion may have offsets in any mirror.
         let actions = match promoting {
             Some(_) => inventory.actions_where(|_, action| matches!(action, Action::Follow(_))),
@@ -119,22 +135,24 @@ impl TopicRound {
         for (name, action) in actions {
             let count = inventory.sources.get(&name).map_or(0, |it| it.partitions.len());
             match action {
-                Action::Follow(id) => match mirrors.by_id.get(&id) {
-                    Some(it) if it.head.halt == Some(Halt::Promoted) => due.push(name),
-                    Some(it) if it.head.halt.is_none() && it.partitions.len() < count => {
+                Action::Follow(id) => {
+                    let Some(mirror) = mirrors.by_id.get(&id) else {
+                        needs_reports = true;
                         due.push(name);
-                    }
-                    Some(_) if self.context.promotes(&name) => due.push(name),
-                    Some(_) => unchanged.push(name),
-                    None => {
-                        has_strangers = true;
+                        continue;
+                    };
+                    let is_promoted = mirror.head.halt == Some(Halt::Promoted);
+                    let has_grown = mirror.head.halt.is_none() && mirror.partitions.len() < count;
+                    if is_promoted || has_grown || self.context.promotes(&name) {
                         due.push(name);
+                    } else {
+                        unchanged.push(name);
                     }
-                },
+                }
                 // A topic that is being created may have no partitions yet.
                 Action::Create if count > 0 => due.push(name),
                 Action::Leave(reason) => {
-                    drop(self.left.insert(name, reason));
+                    self.left.insert(name, reason);
                 }
                 _ => {}
             }
@@ -146,7 +164,7 @@ impl TopicRound {
             self.turn += COMPARED_MAX;
         }
         due.append(&mut unchanged);
-        (due, has_strangers)
+        Agenda { due, needs_reports }
     }
 
     async fn visit_all(
@@ -260,41 +278,56 @@ impl Visit<'_> {
         origin: &Origin,
         settings: Option<&Settings>,
     ) -> Result<bool, Failure> {
-        let Context { admin, notes, mirrors, promoting, .. } = self.context;
         let Some(source) = self.source.filter(|it| !origin.excludes(it)) else { return Ok(false) };
+        let mut is_halted = false;
+        let mut is_confirmed = self.is_new;
+        if let Some(mirror) = self.context.mirrors.locked().by_id.get(&topic.id) {
+            is_halted = mirror.head.halt.is_some();
+            is_confirmed = mirror.partitions.iter().all(|it| it.planner.is_confirmed());
+        }
+        let differences = settings.map(|settings| self.differences(settings, topic));
         // Until the source has confirmed the records, the settings may be those of another topic.
-        let (is_halted, is_confirmed) =
-            mirrors.locked().by_id.get(&topic.id).map_or((false, self.is_new), |it| {
-                (it.head.halt.is_some(), it.partitions.iter().all(|it| it.planner.is_confirmed()))
-            });
-        let changes = match settings {
-            Some(settings) if promoting.is_none() => {
-                if let Some(warning) = settings.warning(self.name) {
-                    notes.warn(&warning);
-                }
-                settings.changes(topic)
-            }
-            Some(settings) if self.context.promotes(self.name) => settings.longer_retention(topic),
-            _ => Vec::new(),
-        };
-        let changes = if is_confirmed { changes } else { Vec::new() };
-        let tiering = settings.filter(|_| is_confirmed && promoting.is_none());
-        let tiering = tiering.map(|settings| settings.missing_tiering(topic)).unwrap_or_default();
+        let differences = differences.filter(|_| is_confirmed).unwrap_or_default();
         let has_grown = source.partitions.len() > topic.partitions.len();
-        if is_halted
-            || (changes.is_empty() && tiering.is_empty() && !has_grown)
-            || !self.is_still_mirror(name, topic.id).await?
-        {
+        let is_equal =
+            differences.changes.is_empty() && differences.tiering.is_empty() && !has_grown;
+        if is_halted || is_equal || !self.is_still_mirror(name, topic.id).await? {
             return Ok(false);
         }
-        let alter = || AlterTopic::new(self.name);
         if has_grown {
             let count = partition(source.partitions.len()).get();
-            self.report(admin.alter_topic(alter().partitions(count)).await, "the new partitions")?;
+            let growth = AlterTopic::new(self.name).partitions(count);
+            self.report(self.context.admin.alter_topic(growth).await, "the new partitions")?;
         }
-        if promoting.is_some() {
-            return self.lengthen_retention(changes).await.map(|()| true);
+        if self.context.promoting.is_some() {
+            self.lengthen_retention(differences.changes).await?;
+        } else {
+            self.copy_settings(differences).await?;
         }
+        Ok(true)
+    }
+
+    /// A copier takes all settings, and warns of those that it cannot copy. A promotion takes only
+    /// a longer retention, and only for its own topics.
+    fn differences(&self, settings: &Settings, topic: &DescribedTopic) -> Differences {
+        let mut differences = Differences::default();
+        if self.context.promoting.is_none() {
+            if let Some(warning) = settings.warning(self.name) {
+                self.context.notes.warn(&warning);
+            }
+            differences.changes = settings.changes(topic);
+            differences.tiering = settings.missing_tiering(topic);
+        } else if self.context.promotes(self.name) {
+            differences.changes = settings.longer_retention(topic);
+        }
+        differences
+    }
+
+    /// Tries all changes at once, and then one by one, so that a refusal holds up no other change.
+    async fn copy_settings(&self, differences: Differences) -> Result<(), Failure> {
+        let Differences { changes, tiering } = differences;
+        let admin = &self.context.admin;
+        let alter = || AlterTopic::new(self.name);
         let all = changes.iter().fold(alter(), |all, (key, value)| all.set(key, value));
         if !changes.is_empty() && admin.alter_topic(all).await.is_err() {
             for (key, value) in changes {
@@ -309,7 +342,7 @@ impl Visit<'_> {
                 "the source's tiering, so its disks get all records",
             )?;
         }
-        Ok(true)
+        Ok(())
     }
 
     /// A refusal holds up the promotion, with which retention would delete records that the source
@@ -371,12 +404,13 @@ impl Visit<'_> {
         origin: &Origin,
         settings: Option<&Settings>,
     ) {
-        let (mut mirrors, now) = (self.context.mirrors.locked(), wall_clock());
+        let mut mirrors = self.context.mirrors.locked();
+        let now = wall_clock();
         let mirror = mirrors.adopt(name, topic.id, origin.clone());
         let same = self.source.filter(|it| !origin.excludes(it));
         let count = same.map_or(usize::MAX, |it| it.partitions.len());
         mirror.head.missing_partitions =
-            same.map_or(0, |it| it.partitions.len().saturating_sub(topic.partitions.len()));
+            same.map_or(0, |source| source.partitions.len().saturating_sub(topic.partitions.len()));
         let is_fresh = mirror.partitions.is_empty();
         for described in topic.partitions.iter().take(count).skip(mirror.partitions.len()) {
             let earlier = self.reports.get(&(topic.id, described.partition)).cloned();
@@ -393,7 +427,7 @@ impl Visit<'_> {
         });
         // The leaders of the inventory may be older than those that the planners have.
         match self.source {
-            Some(source) if is_fresh => apply(&mut mirrors, topic.id, source, now),
+            Some(source) if is_fresh => mirrors.reconcile(topic.id, source, now),
             None if is_fresh => self.context.leaders_wanted.notify_one(),
             _ => {}
         }

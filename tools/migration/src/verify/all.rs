@@ -7,22 +7,21 @@
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use futures_util::future::try_join_all;
+use futures_util::future::{LocalBoxFuture, try_join_all};
 use schemars::JsonSchema;
 use serde::Serialize;
 use thalweg_client::{Admin, ErrorCode, LeaderEpoch, Offset, TopicId};
-use thalweg_operations::migration::{Finding, PROGRESS_GROUP};
+use thalweg_operations::migration::Finding;
 use thalweg_operations::{Failure, values};
-use thalweg_protocol::TopicPartition;
 
 use super::keys::compare_keys;
 use super::logs::{Logs, Place};
 use super::records::compare_records;
 use crate::audit::run_audit;
-use crate::inventory::{Action, Inventory, Role, of_source};
-use crate::mirrors::{missing_beginning, partition};
+use crate::inventory::{Action, Inventory, Role, of_source, source_groups};
+use crate::mirrors::missing_beginning;
 use crate::options::Scope;
-use crate::patience::patiently;
+use crate::patience::{Patience, patiently};
 use crate::plan::Side;
 use crate::settings::{Settings, setting, tombstone_retention};
 use crate::source::{Group, GroupOffset, Source};
@@ -85,11 +84,20 @@ impl<E: Into<Failure>> From<E> for End {
 
 /// Repeats a comparison while a broker is unavailable.
 async fn compare_patiently<T>(mut compare: impl AsyncFnMut() -> Result<T, End>) -> Result<T, End> {
-    let attempt = async || match compare().await {
-        Err(End::Failed(failure)) => Err(failure),
-        result => Ok(result),
-    };
-    patiently(attempt).await?
+    let mut patience = Patience::default();
+    loop {
+        match compare().await {
+            Err(End::Failed(failure)) => patience.outlast(failure).await.map_err(End::Failed)?,
+            result => return result,
+        }
+    }
+}
+
+/// A partition whose records are to be compared.
+#[derive(Clone)]
+struct Comparison {
+    place: Place,
+    is_compacted: bool,
 }
 
 struct Verification<'a> {
@@ -98,24 +106,34 @@ struct Verification<'a> {
     scope: &'a Scope,
     progress: &'a VerifyProgress,
     result: Verified,
-    /// The partitions, each with whether its topic is compacted.
-    places: Vec<(Place, bool)>,
+    comparisons: Vec<Comparison>,
     mirrors: BTreeMap<String, TopicId>,
 }
 
-pub async fn verify(
-    admin: &Admin,
-    source: &Source,
-    scope: &Scope,
-    progress: &VerifyProgress,
-) -> Result<Verified, Failure> {
-    let (result, places, mirrors) = Default::default();
-    let mut verification = Verification { admin, source, scope, progress, result, places, mirrors };
-    match verification.run().await {
-        Ok(()) => Ok(verification.result),
-        Err(End::Different(text)) => Ok(Verified { difference: Some(text), ..verification.result }),
-        Err(End::Failed(failure)) => Err(failure),
-    }
+pub fn verify<'a>(
+    admin: &'a Admin,
+    source: &'a Source,
+    scope: &'a Scope,
+    progress: &'a VerifyProgress,
+) -> LocalBoxFuture<'a, Result<Verified, Failure>> {
+    Box::pin(async move {
+        let mut verification = Verification {
+            admin,
+            source,
+            scope,
+            progress,
+            result: Verified::default(),
+            comparisons: Vec::new(),
+            mirrors: BTreeMap::new(),
+        };
+        match verification.run().await {
+            Ok(()) => Ok(verification.result),
+            Err(End::Different(text)) => {
+                Ok(Verified { difference: Some(text), ..verification.result })
+            }
+            Err(End::Failed(failure)) => Err(failure),
+        }
+    })
 }
 
 impl Verification<'_> {
@@ -140,7 +158,7 @@ impl Verification<'_> {
                 self.result.notes.push(format!("topic {name} is promoted"));
             }
         }
-        self.progress.partitions.store(self.places.len() as u64, Ordering::Relaxed);
+        self.progress.partitions.store(self.comparisons.len() as u64, Ordering::Relaxed);
         let next = AtomicU64::new(0);
         for part in try_join_all((0..READERS).map(|_| self.read(&next))).await? {
             self.result.add(part);
@@ -181,13 +199,8 @@ impl Verification<'_> {
             self.result.notes.push(format!("topic {name} is tiered only in the source"));
         }
         let is_compacted = tombstone_retention(|key| setting(&ours, key)).is_some();
-        self.places.extend(theirs.partitions.iter().enumerate().map(|(index, leader)| {
-            let at = TopicPartition::new(ours.id, partition(index));
-            (
-                Place { name: name.to_owned(), at, source_id: theirs.id, leader: *leader },
-                is_compacted,
-            )
-        }));
+        self.comparisons
+            .extend(Place::all(theirs, ours.id).map(|place| Comparison { place, is_compacted }));
         self.mirrors.insert(name.to_owned(), ours.id);
         self.result.topics += 1;
         Ok(())
@@ -197,8 +210,9 @@ impl Verification<'_> {
     async fn read(&self, next: &AtomicU64) -> Result<Verified, End> {
         let mut logs = Logs::new(self.admin, self.source, &self.progress.read_bytes);
         let mut part = Verified::default();
-        let take = || self.places.get(usize::try_from(next.fetch_add(1, Ordering::Relaxed)).ok()?);
-        while let Some((mut place, is_compacted)) = take().cloned() {
+        let take =
+            || self.comparisons.get(usize::try_from(next.fetch_add(1, Ordering::Relaxed)).ok()?);
+        while let Some(Comparison { mut place, is_compacted }) = take().cloned() {
             let compare = async || compare_partition(&mut logs, &mut place, is_compacted).await;
             part.add(compare_patiently(compare).await?);
             self.progress.partitions_done.fetch_add(1, Ordering::Relaxed);
@@ -208,17 +222,15 @@ impl Verification<'_> {
 
     /// The offsets of a group with members change all the time, so only other groups are compared.
     async fn groups(&mut self) -> Result<(), End> {
-        let mut groups = self.source.groups().await.map_err(|error| of_source(&error))?;
-        groups.retain(|group| {
-            group.name != PROGRESS_GROUP && !self.scope.excludes_group(&group.name)
-        });
+        let mut groups = source_groups(self.source).await.map_err(|error| of_source(&error))?;
+        groups.retain(|group| !self.scope.excludes_group(&group.name));
         self.result.groups = 0;
         let has_members = self.source.has_members(&groups).await;
         let offsets = self.source.group_offsets(&groups).await;
         let mut running = 0;
         for ((group, has_members), offsets) in groups.iter().zip(has_members).zip(offsets) {
             let mut offsets = offsets.map_err(|error| of_source(&error))?.offsets;
-            offsets.retain(|it| self.mirrors.contains_key(&it.topic));
+            offsets.retain(|offset| self.mirrors.contains_key(&offset.topic));
             if offsets.is_empty() {
                 continue;
             }
@@ -251,16 +263,16 @@ impl Verification<'_> {
                 ours.offsets.iter().filter(|it| it.name == *topic).flat_map(|it| &it.partitions);
             let found = partitions.into_iter().find(|it| it.partition == *partition);
             // The audit has judged these offsets.
-            let is_own = found.is_some_and(|it| {
-                it.committed != Offset::NONE && it.leader_epoch != LeaderEpoch::COPIED
+            let is_own = found.is_some_and(|ours| {
+                ours.committed != Offset::NONE && ours.leader_epoch != LeaderEpoch::COPIED
             });
             if is_own || !ours.members.is_empty() {
                 has_moved = true;
                 continue;
             }
             // No copied offset exceeds the mirror's end.
-            if found.is_none_or(|it| {
-                it.committed != *offset && it.committed != it.high_watermark.min(*offset)
+            if found.is_none_or(|ours| {
+                ours.committed != *offset && ours.committed != ours.high_watermark.min(*offset)
             }) {
                 let here = found.map_or_else(|| "none".to_owned(), |it| it.committed.to_string());
                 return Err(End::Different(format!(

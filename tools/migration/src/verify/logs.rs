@@ -13,9 +13,10 @@ use thalweg_protocol::{BrokerId, Offset, TopicId, TopicPartition};
 use tokio::time::{Instant, sleep};
 
 use crate::inventory::of_source;
+use crate::mirrors::partition;
 use crate::patience::PATIENCE;
 use crate::plan::Side;
-use crate::source::{Boundary, Fetch, FetchPosition, Fetcher, Leader, Source, SourceErrorKind};
+use crate::source::{Boundary, FetchPosition, Fetcher, Leader, Source, SourceErrorKind, Topic};
 
 const READ_BYTES: u32 = 1024 * 1024;
 /// The reads in a row that may return no whole batch, and the pause after a failed read.
@@ -30,6 +31,18 @@ pub(crate) struct Place {
     pub(crate) at: TopicPartition,
     pub(crate) source_id: Option<TopicId>,
     pub(crate) leader: Leader,
+}
+
+impl Place {
+    /// The partitions of the source's topic, whose counterpart in the target has the id `ours`.
+    pub(crate) fn all(theirs: &Topic, ours: TopicId) -> impl Iterator<Item = Self> {
+        theirs.partitions.iter().enumerate().map(move |(index, leader)| Self {
+            name: theirs.name.clone(),
+            at: TopicPartition::new(ours, partition(index)),
+            source_id: theirs.id,
+            leader: *leader,
+        })
+    }
 }
 
 impl fmt::Display for Place {
@@ -101,8 +114,7 @@ impl<'a> Logs<'a> {
         if side == Side::Mirror {
             return Ok(self.admin.list_offset(&place.name, place.at.partition, ours).await?.offset);
         }
-        let asked = [(place.name.clone(), place.at.partition)];
-        let found = self.source.offsets(&asked, theirs).await.remove(0);
+        let found = self.source.offset(&place.name, place.at.partition, theirs).await;
         found.map_err(|error| of_source(&error))
     }
 
@@ -118,7 +130,7 @@ impl<'a> Logs<'a> {
             let side = cursor.side;
             let offset = cursor.position;
             if let Some(batch) = cursor.batches.next() {
-                let batch = batch.and_then(|it| it.verify_checksum().map(|()| it));
+                let batch = batch.and_then(|batch| batch.verify_checksum().map(|()| batch));
                 let batch = batch.map_err(|error| unreadable(place, side, offset, &error))?;
                 if batch.header.next_offset() > offset {
                     cursor.position = batch.header.next_offset();
@@ -193,16 +205,10 @@ impl<'a> Logs<'a> {
                 leader_epoch: place.leader.epoch,
                 offset,
             };
-            let partitions = vec![position];
-            let bytes_max = READ_BYTES as usize;
-            let request =
-                Fetch { partitions, wait: PAUSE, bytes_max, partition_bytes_max: bytes_max };
             let fetcher =
                 self.fetchers.entry(leader).or_insert_with(|| self.source.fetcher(leader));
-            match fetcher.fetch(&request).await.and_then(|mut all| all.pop().transpose()) {
-                Ok(fetched) => {
-                    return Ok(Loaded::Batches(fetched.map(|it| it.batches).unwrap_or_default()));
-                }
+            match fetcher.fetch_one(position, PAUSE, READ_BYTES as usize).await {
+                Ok(fetched) => return Ok(Loaded::Batches(fetched.batches)),
                 Err(error) if error.kind == SourceErrorKind::OutOfRange => {
                     return Ok(Loaded::OutOfRange);
                 }
@@ -218,7 +224,7 @@ impl<'a> Logs<'a> {
         let topic = topics.into_iter().flatten().flatten().next();
         let index = usize::try_from(place.at.partition.get()).unwrap_or(usize::MAX);
         place.leader =
-            topic.and_then(|it| it.partitions.get(index).copied()).unwrap_or(place.leader);
+            topic.and_then(|topic| topic.partitions.get(index).copied()).unwrap_or(place.leader);
         Ok(Loaded::Again(cause))
     }
 }

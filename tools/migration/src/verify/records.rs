@@ -55,7 +55,7 @@ pub(super) async fn compare_records(
             let one = logs.next(place, &mut theirs.cursor).await?;
             let other = logs.next(place, &mut ours.cursor).await?;
             // Nearly all batches are unchanged, and need no decoding.
-            let identity = |it: &BatchHeader| (it.base_offset, it.length, it.crc);
+            let identity = |header: &BatchHeader| (header.base_offset, header.length, header.crc);
             if let Some((one, other)) = one.as_ref().zip(other.as_ref())
                 && identity(&one.header) == identity(&other.header)
                 && one.header.base_offset >= start

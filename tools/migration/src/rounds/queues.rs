@@ -1,0 +1,79 @@
+//! The things that a queue has beyond the offsets of a group: its entries, and its settings.
+
+use thalweg_client::{AdminError, ErrorCode};
+use thalweg_operations::Failure;
+use thalweg_protocol::native::job_checksum;
+
+use crate::context::Context;
+use crate::source::{Group, GroupOffsets};
+
+/// The metadata version from which a target stores the entries of queues.
+const ENTRIES_SINCE: u16 = 6;
+
+/// The commit metadata of a queue whose entries were cut, which equals no digest.
+pub(super) const PARTIAL: &str = "entries:partial";
+
+/// The commit metadata of a queue with these entries.
+pub(super) fn digest(entries: &[u8]) -> String {
+    if entries.is_empty() {
+        String::new()
+    } else {
+        format!("entries:{:016x}", job_checksum(None, Some(entries)))
+    }
+}
+
+/// Whether the source has exported all entries of a queue, and the target stores them.
+pub(super) async fn copies_entries(
+    context: &Context,
+    queue: &GroupOffsets,
+) -> Result<bool, Failure> {
+    if queue.offsets.iter().any(|it| it.entries.is_none()) {
+        return Ok(false);
+    }
+    Ok(context.admin.describe_cluster().await?.metadata_version >= ENTRIES_SINCE)
+}
+
+/// Tries all changes at once, and then one by one, with a warning for each refused setting.
+pub(super) async fn copy_settings(context: &Context, queue: &Group) -> Result<(), Failure> {
+    let Context { admin, source, notes, .. } = context;
+    let name = &queue.name;
+    let read = source.group_settings(std::slice::from_ref(queue)).await;
+    let theirs = match read.and_then(|mut all| all.pop().unwrap_or(Ok(Vec::new()))) {
+        Ok(theirs) => theirs,
+        Err(error) if error.is_retriable() => return Err(context.source_failed(&error)),
+        Err(error) => {
+            notes.warn(&format!("queue {name}: its settings are not copied: {error}"));
+            return Ok(());
+        }
+    };
+    let ours = admin.group_settings(name).await?;
+    let mut changes = Vec::new();
+    for setting in theirs {
+        if setting.name.starts_with("consumer.") || setting.name.starts_with("streams.") {
+            continue;
+        }
+        match ours.iter().find(|ours| ours.key == setting.name) {
+            Some(ours) if ours.value != setting.value => {
+                changes.push((setting.name, Some(setting.value)));
+            }
+            None if setting.is_own => {
+                notes.warn(&format!("queue {name}: its setting {} is unknown here", setting.name));
+            }
+            _ => {}
+        }
+    }
+    if changes.is_empty() || admin.alter_group_settings(name, changes.clone()).await.is_ok() {
+        return Ok(());
+    }
+    for (key, value) in changes {
+        match admin.alter_group_settings(name, [(key.clone(), value)]).await {
+            Err(AdminError::Refused { code: ErrorCode::InvalidConfig, message, .. }) => {
+                notes.warn(&format!(
+                    "queue {name}: the target refuses its setting {key}: {message}"
+                ));
+            }
+            altered => drop(altered?),
+        }
+    }
+    Ok(())
+}
