@@ -182,12 +182,16 @@ impl Copier {
             }
             for batch in BatchReader::new(batches).map(Result::unwrap) {
                 comparison.feed(Side::Mirror, &batch).unwrap();
+                comparison.check_invariants().unwrap();
                 offset = batch.header.next_offset();
             }
         }
         let shared = self.link.shared();
         let log = &shared.source.logs[index];
-        log.batches().iter().for_each(|batch| comparison.feed(Side::Source, batch).unwrap());
+        for batch in log.batches() {
+            comparison.feed(Side::Source, batch).unwrap();
+            comparison.check_invariants().unwrap();
+        }
         Some(comparison.finish(mirror.log_start.max(Offset::new(log.start))).is_ok())
     }
 
@@ -206,6 +210,7 @@ impl Copier {
         let mirrors = || link.layout.mirrors.iter().copied().enumerate();
         let mut facts = CopiedCommit { read_at: link.now(), output: Vec::new() };
         while !self.has_ended.get() {
+            round.check_invariants().unwrap();
             match round.step(link.wall()) {
                 GroupStep::ReadOurs => {
                     let Some(ours) = read_offsets(link).await else { break };
@@ -276,6 +281,7 @@ impl Copier {
                     self.has_ended.set(true);
                 }
             }
+            promotion.check_invariants().unwrap();
             link.pause(100).await;
         }
     }

@@ -12,6 +12,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use thalweg_foundation::defects::{Defect, planted};
+use thalweg_foundation::invariant;
+use thalweg_foundation::invariants::Violation;
 use thalweg_protocol::{Offset, TimestampMs, TopicPartition};
 
 use super::messages::MirrorState;
@@ -76,6 +78,20 @@ pub enum GroupStep {
     Commit(GroupCommits),
 }
 
+/// The source's ends, for which a round waits.
+#[derive(Clone, Debug)]
+struct SourceEnds {
+    read_at: TimestampMs,
+    unreached: BTreeMap<TopicPartition, Offset>,
+}
+
+/// An offset of the source that the target should get.
+struct DueOffset<'a> {
+    key: &'a GroupKey,
+    theirs: &'a SourceOffset,
+    replaces: Option<OurOffset>,
+}
+
 #[derive(Clone, Debug, Default)]
 pub struct GroupRound {
     is_exact: bool,
@@ -83,8 +99,7 @@ pub struct GroupRound {
     wait_ms: Option<i64>,
     ours: Option<BTreeMap<GroupKey, OurOffset>>,
     source: Option<BTreeMap<GroupKey, SourceOffset>>,
-    /// The time at which the ends were read, and the ends that the mirrors have not reached.
-    ends: Option<(TimestampMs, BTreeMap<TopicPartition, Offset>)>,
+    ends: Option<SourceEnds>,
     high_watermarks: BTreeMap<TopicPartition, Offset>,
     /// The queues whose entries must be copied even if their start offsets are equal.
     changed: BTreeSet<GroupKey>,
@@ -134,16 +149,16 @@ impl GroupRound {
         if planted(Defect::CommitBeforeOutput) {
             ends.clear();
         }
-        self.ends = Some((now, ends));
+        self.ends = Some(SourceEnds { read_at: now, unreached: ends });
     }
 
     /// Takes the response to an empty append that this round has asked for.
     pub fn confirmed(&mut self, partition: TopicPartition, mirror: MirrorState) {
         self.high_watermarks.insert(partition, mirror.high_watermark);
-        if let Some((_, ends)) = &mut self.ends
-            && ends.get(&partition).is_some_and(|end| mirror.last_stable >= *end)
+        if let Some(ends) = &mut self.ends
+            && ends.unreached.get(&partition).is_some_and(|end| mirror.last_stable >= *end)
         {
-            ends.remove(&partition);
+            ends.unreached.remove(&partition);
         }
     }
 
@@ -152,8 +167,8 @@ impl GroupRound {
         if let Some(source) = &mut self.source {
             source.retain(|(_, other), _| *other != partition);
         }
-        if let Some((_, ends)) = &mut self.ends {
-            ends.remove(&partition);
+        if let Some(ends) = &mut self.ends {
+            ends.unreached.remove(&partition);
         }
     }
 
@@ -170,33 +185,30 @@ impl GroupRound {
             match ours.get(key) {
                 Some(ours) if !ours.is_copied => result.moved.push((key.clone(), theirs.offset)),
                 Some(ours) if ours.offset == theirs.offset && !self.commits_equal_offset(key) => {}
-                replaces => due.push((key, theirs, replaces.copied())),
+                replaces => due.push(DueOffset { key, theirs, replaces: replaces.copied() }),
             }
         }
         if due.is_empty() {
             return GroupStep::Commit(result);
         }
-        let Some((read_at, ends)) = &self.ends else { return GroupStep::ReadEnds };
-        let unknown = due.iter().map(|(key, ..)| key.1);
-        let unknown = unknown.filter(|it| !self.high_watermarks.contains_key(it));
-        let awaited: BTreeSet<_> = unknown.chain(ends.keys().copied()).collect();
-        if !awaited.is_empty() && now.since(*read_at).abs() < self.wait_ms.unwrap_or(WAIT_MS_MAX) {
+        let Some(ends) = &self.ends else { return GroupStep::ReadEnds };
+        let unknown = due.iter().map(|offset| offset.key.1);
+        let unknown = unknown.filter(|partition| !self.high_watermarks.contains_key(partition));
+        let awaited: BTreeSet<_> = unknown.chain(ends.unreached.keys().copied()).collect();
+        if !awaited.is_empty()
+            && now.since(ends.read_at).abs() < self.wait_ms.unwrap_or(WAIT_MS_MAX)
+        {
             return GroupStep::Confirm(awaited.into_iter().collect());
         }
-        result.behind = ends.keys().copied().collect();
-        for (key, theirs, replaces) in due {
-            self.commit(key, theirs, replaces, &mut result);
+        result.behind = ends.unreached.keys().copied().collect();
+        for offset in &due {
+            self.commit(offset, &mut result);
         }
         GroupStep::Commit(result)
     }
 
-    fn commit(
-        &self,
-        key: &GroupKey,
-        theirs: &SourceOffset,
-        replaces: Option<OurOffset>,
-        result: &mut GroupCommits,
-    ) {
+    fn commit(&self, due: &DueOffset<'_>, result: &mut GroupCommits) {
+        let DueOffset { key, theirs, replaces } = *due;
         let (group, partition) = key.clone();
         let Some(high_watermark) = self.high_watermarks.get(&partition) else {
             return result.inexact.push(key.clone());
@@ -213,5 +225,90 @@ impl GroupRound {
             let metadata = theirs.metadata.clone();
             result.commits.push(GroupCommit { group, partition, offset, metadata, replaces });
         }
+    }
+
+    /// Checks the order of the reads, and the commits that the round would make if its wait ended
+    /// now. Visits all offsets, so it is for tests and the simulator.
+    pub fn check_invariants(&self) -> Result<(), Violation> {
+        let Self { ours, source, ends, high_watermarks, .. } = self;
+        let Some(ends) = ends else {
+            invariant!(high_watermarks.is_empty(), "mirrors are asked last", high_watermarks);
+            return Ok(());
+        };
+        let has_offsets = ours.is_some() && source.is_some();
+        invariant!(has_offsets, "the ends are read after the offsets", ours, source);
+        let last_step = self.step(ends.read_at.plus(self.wait_ms.unwrap_or(WAIT_MS_MAX)));
+        invariant!(matches!(last_step, GroupStep::Commit(_)), "the wait ends", last_step);
+        if let GroupStep::Commit(GroupCommits { commits, .. }) = last_step {
+            let is_sorted = commits.is_sorted_by(|one, next| one.group <= next.group);
+            invariant!(is_sorted, "commits are sorted by group", commits);
+            for commit in &commits {
+                self.check_commit(commit)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn check_commit(&self, commit: &GroupCommit) -> Result<(), Violation> {
+        let key = (commit.group.clone(), commit.partition);
+        let ours = self.ours.as_ref().and_then(|offsets| offsets.get(&key)).copied();
+        let is_guarded = commit.replaces == ours && ours.is_none_or(|ours| ours.is_copied);
+        invariant!(is_guarded, "a commit replaces only the copy that was read", commit, ours);
+        let theirs = self.source.as_ref().and_then(|offsets| offsets.get(&key));
+        let skips_nothing = theirs.is_some_and(|theirs| commit.offset <= theirs.offset);
+        invariant!(skips_nothing, "no commit exceeds the source's offset", commit, theirs);
+        let is_confirmed = self.high_watermarks.contains_key(&commit.partition);
+        invariant!(is_confirmed, "a commit needs a confirmed mirror", commit);
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use thalweg_foundation::invariants::panic_on_this_thread;
+    use thalweg_protocol::{PartitionIndex, TopicId};
+
+    use super::*;
+
+    const NOW: TimestampMs = TimestampMs::new(1_000_000);
+
+    fn step(round: &GroupRound, now: TimestampMs) -> GroupStep {
+        round.check_invariants().unwrap();
+        round.step(now)
+    }
+
+    #[test]
+    fn offset_is_cut_at_a_mirror_that_stays_behind() {
+        let partition = TopicPartition::new(TopicId::random(), PartitionIndex::new(0));
+        let key = ("billing".to_owned(), partition);
+        let mut round = GroupRound::new(false);
+        assert_eq!(step(&round, NOW), GroupStep::ReadOurs);
+        round.ours_read(BTreeMap::new());
+        assert_eq!(step(&round, NOW), GroupStep::ReadSource);
+        let theirs = SourceOffset { offset: Offset::new(7), metadata: String::new() };
+        round.source_read([(key.clone(), theirs)].into());
+        assert_eq!(step(&round, NOW), GroupStep::ReadEnds);
+        round.ends_read(NOW, [(partition, Offset::new(9))].into());
+        assert_eq!(step(&round, NOW), GroupStep::Confirm(vec![partition]));
+
+        let end = Offset::new(5);
+        let mirror =
+            MirrorState { log_start: end, high_watermark: end, last_stable: end, is_full: false };
+        round.confirmed(partition, mirror);
+        assert_eq!(step(&round, NOW), GroupStep::Confirm(vec![partition]));
+        let GroupStep::Commit(result) = step(&round, NOW.plus(WAIT_MS_MAX)) else {
+            panic!("the round still waits");
+        };
+        assert_eq!(result.commits[0].offset, end);
+        assert_eq!(result.inexact, [key]);
+    }
+
+    #[test]
+    #[should_panic(expected = "the ends are read after the offsets")]
+    fn reading_the_ends_first_is_a_violation() {
+        panic_on_this_thread();
+        let mut round = GroupRound::new(false);
+        round.ends_read(NOW, BTreeMap::new());
+        round.check_invariants().unwrap();
     }
 }

@@ -6,6 +6,8 @@
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
+use thalweg_foundation::invariant;
+use thalweg_foundation::invariants::Violation;
 use thalweg_protocol::batch::control::{ControlRecord, Marker};
 use thalweg_protocol::batch::{Batch, BatchError};
 use thalweg_protocol::{Offset, ProducerId};
@@ -70,7 +72,11 @@ impl Log {
         }
     }
 
-    fn maps(&mut self) -> impl Iterator<Item = &mut HashMap<u64, Value>> {
+    fn maps(&self) -> impl Iterator<Item = &HashMap<u64, Value>> {
+        self.open.values().chain([&self.committed])
+    }
+
+    fn maps_mut(&mut self) -> impl Iterator<Item = &mut HashMap<u64, Value>> {
         self.open.values_mut().chain([&mut self.committed])
     }
 }
@@ -140,9 +146,25 @@ impl KeyComparison {
         Ok(())
     }
 
-    fn entries(&mut self) -> usize {
-        let maps = self.logs.iter_mut().flat_map(Log::maps);
-        self.ignored.len() + maps.map(|it| it.len()).sum::<usize>()
+    /// Visits all keys, so it is for tests and the simulator.
+    pub fn check_invariants(&self) -> Result<(), Violation> {
+        let Self { end, slice, .. } = *self;
+        for (key, value) in self.logs.iter().flat_map(Log::maps).flatten() {
+            invariant!(slice.contains(*key), "a pass keeps only its own keys", key, slice);
+            invariant!(value.offset < end, "values lie below the end", value, end);
+        }
+        for key in &self.ignored {
+            invariant!(slice.contains(*key), "a pass ignores only its own keys", key, slice);
+        }
+        for other in &self.postponed {
+            invariant!(!other.contains(slice.bits), "no key has two passes", other, slice);
+        }
+        Ok(())
+    }
+
+    fn entries(&self) -> usize {
+        let maps = self.logs.iter().flat_map(Log::maps);
+        self.ignored.len() + maps.map(HashMap::len).sum::<usize>()
     }
 
     fn halve(&mut self) {
@@ -153,7 +175,7 @@ impl KeyComparison {
         self.slice = KeySlice { mask, bits };
         let slice = self.slice;
         self.ignored.retain(|key| slice.contains(*key));
-        for map in self.logs.iter_mut().flat_map(Log::maps) {
+        for map in self.logs.iter_mut().flat_map(Log::maps_mut) {
             map.retain(|key, _| slice.contains(*key));
         }
     }
@@ -193,5 +215,22 @@ impl KeyComparison {
             }));
         }
         differences.into_iter().min().map_or(Ok((equal, self.postponed)), Err)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use thalweg_foundation::invariants::panic_on_this_thread;
+
+    use super::*;
+
+    #[test]
+    #[should_panic(expected = "a pass keeps only its own keys")]
+    fn key_of_a_postponed_slice_is_a_violation() {
+        panic_on_this_thread();
+        let mut comparison = KeyComparison::new(Offset::new(1), KeySlice::default(), 4);
+        comparison.halve();
+        comparison.logs[0].committed.insert(1, Value { offset: Offset::ZERO, digest: 1 });
+        comparison.check_invariants().unwrap();
     }
 }

@@ -11,7 +11,8 @@
 //! ```
 //!
 //! Invariants: the queued pieces continue the mirror without a gap; a deletion names an offset
-//! that the mirror has committed, and that the source had deleted before a confirmation.
+//! that the mirror has committed, and that the source had deleted before a confirmation; nothing
+//! is queued before the source has confirmed the overlap; a divergence is final.
 //!
 //! An append names the end at which it belongs, and is refused elsewhere. The copier that loses
 //! compares the overlap again. Batches keep every byte under their checksum.
@@ -482,7 +483,30 @@ impl Planner {
         }
     }
 
+    /// Cheap enough for the copier, which calls it after each answer.
     pub fn check_invariants(&self) -> Result<(), Violation> {
+        self.check_offsets()?;
+        self.check_phase()
+    }
+
+    fn check_phase(&self) -> Result<(), Violation> {
+        let Self { phase, fetch, stop, .. } = self;
+        let may_fetch = matches!(phase, Phase::Reading(_));
+        invariant!(may_fetch || fetch.is_none(), "only a reading fetches", phase, fetch);
+        let pieces = self.queue.len();
+        let may_append = self.is_following() || matches!(phase, Phase::Draining);
+        invariant!(may_append || pieces == 0, "pieces follow a confirmed overlap", phase, pieces);
+        if stop.is_some_and(Stop::is_divergence) {
+            invariant!(matches!(phase, Phase::Halted), "a divergence is final", phase, stop);
+        }
+        Ok(())
+    }
+
+    fn check_offsets(&self) -> Result<(), Violation> {
+        if let Some(mirror) = self.mirror {
+            let is_ordered = mirror.log_start.max(mirror.last_stable) <= mirror.high_watermark;
+            invariant!(is_ordered, "no offset of the mirror exceeds its end", mirror);
+        }
         let mut end = match &self.sent {
             Some(Sent::Append(piece, _)) => piece.end,
             _ => self.end(),
@@ -493,6 +517,10 @@ impl Planner {
             invariant!(begin == end && begin < piece_end, "pieces continue the mirror", begin, end);
             end = piece_end;
         }
+        if let Phase::Reading(reading) = &self.phase {
+            let read_end = reading.end();
+            invariant!(read_end == end, "the reading continues the pieces", read_end, end);
+        }
         if let Some(Sent::Delete(before)) = self.sent {
             let end = self.end();
             let start = self.source_start;
@@ -500,5 +528,28 @@ impl Planner {
             invariant!(is_allowed, "a deletion follows the source", before, end, start);
         }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use thalweg_foundation::invariants::panic_on_this_thread;
+
+    use super::*;
+
+    #[test]
+    #[should_panic(expected = "the reading continues the pieces")]
+    fn lost_piece_is_a_violation() {
+        panic_on_this_thread();
+        let phase = Phase::Reading(Reading::new(Offset::new(5), Overlap::default()));
+        Planner { phase, ..Planner::default() }.check_invariants().unwrap();
+    }
+
+    #[test]
+    #[should_panic(expected = "a divergence is final")]
+    fn copying_after_a_divergence_is_a_violation() {
+        panic_on_this_thread();
+        let stop = Some(Stop::StillDiverged);
+        Planner { stop, ..Planner::default() }.check_invariants().unwrap();
     }
 }

@@ -1,6 +1,14 @@
 //! Decides when mirrors can be promoted without a loss.
+//!
+//! ```text
+//! Wait         -> CommitGroups: no partition has an obstacle, and the ends have stood for 3 s
+//! CommitGroups -> Promote:      the groups are committed, and all that still holds
+//! any step     -> Wait:         an obstacle, or an end has moved; the commits no longer count
+//! ```
 
 use thalweg_foundation::defects::{Defect, planted};
+use thalweg_foundation::invariant;
+use thalweg_foundation::invariants::Violation;
 use thalweg_protocol::{Offset, TimestampMs};
 
 use super::planner::Progress;
@@ -46,10 +54,17 @@ pub enum PromotionStep {
     Promote,
 }
 
+/// A time in which the source's ends have not moved.
+#[derive(Clone, Debug)]
+struct Standstill {
+    ends: Vec<Offset>,
+    since: TimestampMs,
+    until: TimestampMs,
+}
+
 #[derive(Clone, Debug, Default)]
 pub struct Promotion {
-    /// The source's ends, and the time since which they have stood still.
-    ends: Option<(Vec<Offset>, TimestampMs)>,
+    standstill: Option<Standstill>,
     /// The last partition whose end has moved.
     written: Option<usize>,
     has_committed: bool,
@@ -62,26 +77,56 @@ impl Promotion {
 
     /// Takes all partitions, in the same order each time.
     pub fn step(&mut self, now: TimestampMs, partitions: &[Readiness]) -> PromotionStep {
-        let ends: Vec<_> = partitions.iter().map(|it| it.source_end).collect();
-        let still_since = match self.ends.take() {
-            Some((former, since)) if former == ends => since,
-            Some((former, _)) => {
-                self.written = ends.iter().zip(former).position(|(end, former)| *end != former);
-                now
-            }
-            None => now,
-        };
-        self.ends = Some((ends, still_since));
-        let found = partitions.iter().enumerate().filter_map(|(at, it)| Some((at, obstacle(it)?)));
+        self.watch(now, partitions.iter().map(|it| it.source_end).collect());
+        let obstacles = partitions
+            .iter()
+            .enumerate()
+            .filter_map(|(index, partition)| Some((index, obstacle(partition)?)));
         // A stopped partition ends the wait, so it comes first.
-        let found = found.min_by_key(|(_, it)| !matches!(it, Obstacle::Stopped(_)));
-        let moving = (now.since(still_since) < STILL_MS)
-            .then(|| self.written.map_or((0, Obstacle::Settling), |at| (at, Obstacle::Written)));
-        if let Some((index, obstacle)) = found.or(moving) {
+        let first = obstacles.min_by_key(|(_, obstacle)| !matches!(obstacle, Obstacle::Stopped(_)));
+        if let Some((index, obstacle)) = first.or_else(|| self.movement()) {
             self.has_committed = false;
             return PromotionStep::Wait(index, obstacle);
         }
         if self.has_committed { PromotionStep::Promote } else { PromotionStep::CommitGroups }
+    }
+
+    /// Extends the standstill, or begins another if an end has moved.
+    fn watch(&mut self, now: TimestampMs, ends: Vec<Offset>) {
+        let mut since = now;
+        if let Some(former) = &self.standstill {
+            if former.ends == ends {
+                since = former.since;
+            } else {
+                self.written = ends.iter().zip(&former.ends).position(|(new, old)| new != old);
+            }
+        }
+        self.standstill = Some(Standstill { ends, since, until: now });
+    }
+
+    fn still_ms(&self) -> i64 {
+        self.standstill.as_ref().map_or(0, |still| still.until.since(still.since))
+    }
+
+    /// The obstacle while the standstill is too short, with the index of its partition.
+    fn movement(&self) -> Option<(usize, Obstacle)> {
+        match self.written {
+            _ if self.still_ms() >= STILL_MS => None,
+            Some(index) => Some((index, Obstacle::Written)),
+            None => Some((0, Obstacle::Settling)),
+        }
+    }
+
+    pub fn check_invariants(&self) -> Result<(), Violation> {
+        if self.has_committed {
+            let still_ms = self.still_ms();
+            invariant!(still_ms >= STILL_MS, "commits count only in a standstill", still_ms);
+        }
+        if let Some(index) = self.written {
+            let count = self.standstill.as_ref().map_or(0, |still| still.ends.len());
+            invariant!(index < count, "the written partition is watched", index, count);
+        }
+        Ok(())
     }
 }
 
@@ -105,5 +150,51 @@ fn obstacle(&Readiness { source_end, progress }: &Readiness) -> Option<Obstacle>
         Some(Obstacle::OpenTransaction { first_offset: mirror.last_stable })
     } else {
         None
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use thalweg_foundation::invariants::panic_on_this_thread;
+
+    use super::*;
+    use crate::plan::{MirrorState, Planner};
+
+    /// One step with a mirror that has all records up to the source's `end`.
+    fn step(promotion: &mut Promotion, now_ms: i64, end: i64) -> PromotionStep {
+        let now = TimestampMs::new(now_ms);
+        let end = Offset::new(end);
+        let mirror =
+            MirrorState { log_start: end, high_watermark: end, last_stable: end, is_full: false };
+        let progress = Progress {
+            mirror: Some(mirror),
+            is_following: true,
+            ..Planner::default().progress(now)
+        };
+        let step = promotion.step(now, &[Readiness { source_end: end, progress }]);
+        promotion.check_invariants().unwrap();
+        step
+    }
+
+    #[test]
+    fn write_after_the_commits_repeats_them() {
+        let mut promotion = Promotion::default();
+        assert_eq!(step(&mut promotion, 0, 5), PromotionStep::Wait(0, Obstacle::Settling));
+        assert_eq!(step(&mut promotion, 3_000, 5), PromotionStep::CommitGroups);
+        promotion.groups_committed();
+        assert_eq!(step(&mut promotion, 4_000, 6), PromotionStep::Wait(0, Obstacle::Written));
+        assert_eq!(step(&mut promotion, 7_000, 6), PromotionStep::CommitGroups);
+        promotion.groups_committed();
+        assert_eq!(step(&mut promotion, 7_001, 6), PromotionStep::Promote);
+    }
+
+    #[test]
+    #[should_panic(expected = "commits count only in a standstill")]
+    fn commit_during_the_wait_is_a_violation() {
+        panic_on_this_thread();
+        let mut promotion = Promotion::default();
+        step(&mut promotion, 0, 5);
+        promotion.groups_committed();
+        promotion.check_invariants().unwrap();
     }
 }

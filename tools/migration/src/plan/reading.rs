@@ -100,6 +100,10 @@ impl Reading {
         self.position
     }
 
+    pub(super) const fn end(&self) -> Offset {
+        self.end
+    }
+
     /// Begins the comparison again. Returns false if it has ended, so that the overlap is outdated.
     pub(super) fn rewind(&mut self) -> bool {
         let Some(mut overlap) = self.overlap.take() else { return false };

@@ -12,6 +12,34 @@ use super::*;
 
 const NOW: TimestampMs = TimestampMs::new(1_000_000);
 
+/// A planner whose invariants are checked after each step.
+#[derive(Default)]
+struct CheckedPlanner(Planner);
+
+impl CheckedPlanner {
+    fn step<T>(&mut self, call: impl FnOnce(&mut Planner) -> T) -> T {
+        let result = call(&mut self.0);
+        self.0.check_invariants().unwrap();
+        result
+    }
+
+    fn poll_source(&mut self, now: TimestampMs) -> Option<(FetchId, SourceRequest)> {
+        self.step(|planner| planner.poll_source(now))
+    }
+
+    fn poll_target(&mut self, now: TimestampMs) -> Option<TargetRequest> {
+        self.step(|planner| planner.poll_target(now))
+    }
+
+    fn source_answered(&mut self, now: TimestampMs, id: FetchId, answer: SourceAnswer) {
+        self.step(|planner| planner.source_answered(now, id, answer));
+    }
+
+    fn target_answered(&mut self, now: TimestampMs, answer: TargetAnswer) {
+        self.step(|planner| planner.target_answered(now, answer));
+    }
+}
+
 /// A batch with one record for each key. Upper case is a tombstone.
 fn batch(base: i64, keys: &str) -> Vec<u8> {
     let mut builder = BatchBuilder::new(Compression::None, 1 << 20);
@@ -32,8 +60,8 @@ fn mirror(log_start: i64, end: i64) -> TargetAnswer {
 }
 
 /// A planner whose mirror has `batch(0, "ab")`.
-fn located() -> Planner {
-    let mut planner = Planner::default();
+fn located() -> CheckedPlanner {
+    let mut planner = CheckedPlanner::default();
     assert_eq!(planner.poll_target(NOW), Some(TargetRequest::Confirm));
     planner.target_answered(NOW, mirror(0, 2));
     assert_eq!(planner.poll_target(NOW), Some(TargetRequest::Read { offset: Offset::new(1) }));
@@ -42,10 +70,9 @@ fn located() -> Planner {
 }
 
 /// Answers the next request to the source, and returns that request.
-fn answer(planner: &mut Planner, answer: SourceAnswer) -> SourceRequest {
+fn answer(planner: &mut CheckedPlanner, answer: SourceAnswer) -> SourceRequest {
     let (id, request) = planner.poll_source(NOW).unwrap();
     planner.source_answered(NOW, id, answer);
-    planner.check_invariants().unwrap();
     request
 }
 
@@ -76,18 +103,18 @@ fn merged_empty_batch_is_cut_at_the_mirrors_end() {
         offsets_only(Offset::new(base), delta, LeaderEpoch::FIRST, Attributes::default()).1.to_vec()
     };
     let mut planner = located();
-    planner.set_tombstone_retention(Some(1_000));
-    planner.keys_compared(Checked { end: Offset::new(2), at: NOW });
+    planner.step(|planner| planner.set_tombstone_retention(Some(1_000)));
+    planner.step(|planner| planner.keys_compared(Checked { end: Offset::new(2), at: NOW }));
     answer(&mut planner, fetched(&[empty(0, 4), batch(5, "a")], 6));
     assert_eq!(planner.poll_target(NOW), Some(append(2, &[empty(2, 2), batch(5, "a")], 6)));
-    assert!(planner.progress(NOW).is_unverified, "the overlap is compacted away");
+    assert!(planner.0.progress(NOW).is_unverified, "the overlap is compacted away");
 }
 
 /// A planner whose source has deleted all records of the mirror, and ends at `end`.
-fn overtaken(start: i64, end: i64) -> Planner {
+fn overtaken(start: i64, end: i64) -> CheckedPlanner {
     let log_start = Offset::new(start);
     let high_watermark = Offset::new(end);
-    let mut planner = Planner::default();
+    let mut planner = CheckedPlanner::default();
     assert_eq!(planner.poll_target(NOW), Some(TargetRequest::Confirm));
     planner.target_answered(NOW, mirror(2, 2));
     answer(&mut planner, SourceAnswer::OutOfRange);
@@ -96,7 +123,7 @@ fn overtaken(start: i64, end: i64) -> Planner {
 }
 
 /// Confirms and deletes as the planner asks, and returns its next append.
-fn next_append(planner: &mut Planner) -> Option<TargetRequest> {
+fn next_append(planner: &mut CheckedPlanner) -> Option<TargetRequest> {
     loop {
         match planner.poll_target(NOW)? {
             TargetRequest::Confirm => planner.target_answered(NOW, mirror(2, 2)),
@@ -150,12 +177,12 @@ fn bad_batch_stops_behind_the_good_batches() {
         let mut planner = located();
         answer(&mut planner, fetched(&[batch(0, "ab"), batch(2, "c"), bad.clone()], 4));
         answer(&mut planner, fetched(&[bad], 4));
-        assert_eq!(planner.progress(NOW).stop, Some(stop));
+        assert_eq!(planner.0.progress(NOW).stop, Some(stop));
         assert_eq!(planner.poll_target(NOW), Some(append(2, &[batch(2, "c")], 3)));
         let later = NOW.plus(5_000);
         let (id, _) = planner.poll_source(later).unwrap();
         planner.source_answered(later, id, fetched(&[batch(3, "d")], 4));
-        assert_eq!(planner.progress(later).stop, None);
+        assert_eq!(planner.0.progress(later).stop, None);
     }
 }
 
@@ -163,7 +190,7 @@ fn bad_batch_stops_behind_the_good_batches() {
 fn batch_across_the_mirrors_end_is_a_divergence() {
     let mut planner = located();
     answer(&mut planner, fetched(&[batch(0, "abc")], 3));
-    assert_eq!(planner.progress(NOW).stop, Some(Stop::Straddles { mirror_end: Offset::new(2) }));
+    assert_eq!(planner.0.progress(NOW).stop, Some(Stop::Straddles { mirror_end: Offset::new(2) }));
     assert_eq!((planner.poll_target(NOW), planner.poll_source(NOW)), (None, None));
 }
 
@@ -174,7 +201,7 @@ fn lower_high_watermark_is_no_divergence() {
     let probe = answer(&mut planner, fetched(&[], 0));
     assert_eq!(probe, SourceRequest::Fetch { offset: Offset::new(2) });
     answer(&mut planner, fetched(&[batch(0, "ab")], 2));
-    assert!(planner.is_following());
+    assert!(planner.0.is_following());
 }
 
 #[test]
@@ -193,7 +220,7 @@ fn throttle_is_no_silence() {
     answer(&mut planner, fetched(&[batch(0, "ab")], 2));
     let (id, _) = planner.poll_source(NOW).unwrap();
     let later = NOW.plus(30_000);
-    planner.excuse_silence(later, 29_000);
+    planner.step(|planner| planner.excuse_silence(later, 29_000));
     planner.source_answered(later, id, fetched(&[batch(2, "c")], 3));
     assert_eq!(planner.poll_target(later), Some(append(2, &[batch(2, "c")], 3)));
 }
@@ -229,6 +256,7 @@ fn compare_keys(source: &str, mirror: &str, end: i64) -> (Result<u64, KeyDiffere
         let mut comparison = KeyComparison::new(Offset::new(end), slice, 4);
         for (side, keys) in [(Side::Source, source), (Side::Mirror, mirror)] {
             comparison.feed(side, &Batch::decode(&Bytes::from(batch(0, keys))).unwrap()).unwrap();
+            comparison.check_invariants().unwrap();
         }
         match comparison.finish(Offset::ZERO) {
             Ok((keys, postponed)) => {
