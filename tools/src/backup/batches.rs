@@ -1,10 +1,11 @@
-//! Checks that the batches of a fetch continue the copy of a partition.
+//! Checks that the batches of a fetch continue the copy of a partition, and finds lost ranges.
 
 use bytes::Bytes;
-use thalweg_protocol::batch::BatchReader;
+use thalweg_protocol::batch::{BatchHeader, BatchReader};
 
 use super::manifest::Partition;
-use super::segment::check_batch;
+use super::progress::Progress;
+use super::segment::{check_batch, headers};
 
 /// The batches of one fetch.
 pub(super) struct Added {
@@ -39,6 +40,38 @@ pub(super) fn advance(copy: &mut Partition, batches: &Bytes) -> Result<Added, St
         return Err(format!("the batch at offset {} is incomplete", copy.log_end));
     }
     Ok(added)
+}
+
+/// Whether two batches, which have records and share an offset, stem from different writes. Either
+/// batch may be compacted.
+pub(super) fn contradicts(copied: &BatchHeader, current: &BatchHeader) -> bool {
+    let origin = |header: &BatchHeader| {
+        (header.base_offset, header.last_offset_delta, header.producer, header.base_sequence)
+    };
+    let is_as_written = |header: &BatchHeader| {
+        header.record_count > header.last_offset_delta && !header.attributes.has_delete_horizon()
+    };
+    let is_comparable = is_as_written(copied) && is_as_written(current);
+    origin(copied) != origin(current) || (is_comparable && copied.crc != current.crc)
+}
+
+/// Names the ranges from `log_start` on that `--skip-damaged` has left out of the partition `name`.
+pub(super) fn warn_of_lost_ranges(
+    name: &str,
+    log_start: i64,
+    batches: &Bytes,
+    progress: &Progress,
+) {
+    for header in headers(batches).filter(|header| header.attributes.is_lost()) {
+        let first = header.base_offset.get().max(log_start);
+        let last = header.last_offset().get();
+        if first <= last {
+            progress.note(&format!(
+                "warning: {name}: the backup lacks offsets {first} to {last}, which were damaged in the cluster; \
+                 if they are repaired there, back up into a new folder"
+            ));
+        }
+    }
 }
 
 #[cfg(test)]

@@ -31,17 +31,17 @@ use thalweg_client::{
 use thalweg_operations::clock::Started;
 use thalweg_operations::failure::Failure;
 use thalweg_protocol::TopicPartition;
-use thalweg_protocol::batch::{Attributes, BatchReader, cut_below, offsets_only};
+use thalweg_protocol::batch::{Attributes, BatchHeader, BatchReader, cut_below, offsets_only};
 use tokio::task::JoinHandle;
 
-use super::batches::advance;
+use super::batches::{advance, contradicts};
 use super::folder::Folder;
 use super::journal::{Entry, Journal};
-use super::manifest::{Partition, Topic};
+use super::manifest::{Partition, Segment, Topic};
 use super::medium::FileError;
 use super::merge::{first_to_merge, merge};
 use super::progress::Progress;
-use super::segment::{SegmentWriter, check_size, read_segment};
+use super::segment::{SegmentWriter, check_size, ends_with, last_headers, read_segment};
 use crate::runtime::Runtime;
 
 /// The size of one fetch.
@@ -179,6 +179,7 @@ impl Run<'_> {
         }
         if end < former.log_end
             || self.has_diverged(source, former.last_epoch, former.log_end, end)?
+            || former.segments.last().map_or(Ok(false), |last| self.is_replaced(source, last))?
         {
             if self.prunes {
                 return Ok(None);
@@ -229,6 +230,7 @@ impl Run<'_> {
             if !continues
                 || end < segment.end_offset
                 || self.has_diverged(source, last_epoch, segment.end_offset, end)?
+                || self.is_replaced(source, &segment)?
                 || !is_usable(read_segment(self.folder, source.at(), &segment, &mut |_| Ok(())))?
             {
                 break;
@@ -263,6 +265,33 @@ impl Run<'_> {
         let partition = source.described.partition;
         let found = self.runtime.block_on(self.admin.epoch_end(topic, partition, epoch))?;
         Ok(found.is_none_or(|found| found.epoch != epoch || found.end.get() < end))
+    }
+
+    /// Whether the log has other records in place of the last batches of a file. Epochs do not show
+    /// that after a start from an older copy of the data folder, which uses its epochs again.
+    fn is_replaced(&self, source: &Source<'_>, segment: &Segment) -> Result<bool, Failure> {
+        let at = source.at();
+        if let Some(last) = self.header_at(source, segment.end_offset - 1)?
+            && usable(ends_with(self.folder, at, segment, &last))? == Some(true)
+        {
+            return Ok(false);
+        }
+        let headers = usable(last_headers(self.folder, at, segment))?.unwrap_or_default();
+        for copied in headers.iter().rev() {
+            if let Some(current) = self.header_at(source, copied.last_offset().get())? {
+                return Ok(contradicts(copied, &current));
+            }
+        }
+        Ok(false)
+    }
+
+    /// The header of the log's batch with this offset, unless it is deleted, damaged or empty.
+    fn header_at(&self, source: &Source<'_>, offset: i64) -> Result<Option<BatchHeader>, Failure> {
+        let from = source.position(offset, LeaderEpoch::UNCHECKED);
+        let read = self.admin.read_batches(source.topic.name.as_str(), from, 1);
+        let StoredBatches::Read(batches) = self.runtime.block_on(read)? else { return Ok(None) };
+        let header = BatchHeader::decode(&batches).ok();
+        Ok(header.filter(|header| header.record_count > 0 && header.base_offset.get() <= offset))
     }
 
     /// Whether the first intact batch among `offsets` is missing, or has another epoch. One leader
@@ -391,7 +420,9 @@ impl Run<'_> {
                 "{damage}\n  hint: --skip-damaged backs up all other records"
             )));
         }
-        self.progress.note(&format!("warning: {damage}; the backup marks them as lost"));
+        self.progress.note(&format!(
+            "warning: {damage}; the backup marks them as lost, even after a repair"
+        ));
         let delta = i32::try_from(last.since(from)).unwrap_or(i32::MAX);
         let lost = Attributes::default().with_lost();
         let (_, batch) = offsets_only(from, delta, LeaderEpoch::UNCHECKED, lost);
@@ -401,6 +432,10 @@ impl Run<'_> {
 
 /// Fails if a check says nothing about its file, so that an outage of the store does not cause a
 /// new copy of everything.
+fn usable<T>(read: Result<T, FileError>) -> Result<Option<T>, Failure> {
+    read.map(Some).or_else(|error| error.damage().map(|_| None))
+}
+
 fn is_usable(checked: Result<(), FileError>) -> Result<bool, Failure> {
-    Ok(checked.err().map(FileError::damage).transpose()?.is_none())
+    Ok(usable(checked)?.is_some())
 }

@@ -4,10 +4,12 @@ use std::collections::BTreeMap;
 
 use clap::Args;
 use clap_complete::ArgValueCandidates;
-use thalweg_client::{ClusterId, TopicName};
+use thalweg_broker::base::ProblemKind;
+use thalweg_client::{Admin, AdminError, ClusterId, TopicName};
 use thalweg_operations::clock::wall_clock;
 use thalweg_operations::failure::Failure;
 use thalweg_operations::values::{count, size};
+use thalweg_protocol::ErrorCode;
 use thalweg_protocol::native::SCHEMAS_TOPIC;
 
 use super::copy::{Run, Source};
@@ -70,6 +72,7 @@ impl CreateArgs {
         let (folder, former) = self.location.open_to_write()?;
         let former = former.as_ref();
         check_cluster(&folder, former, cluster)?;
+        check_metadata(runtime.block_on(has_lost_metadata(&admin)), former.is_some(), console)?;
         let started_at = wall_clock().get();
         let access =
             if self.without_users { None } else { runtime.block_on(export_access(&admin))? };
@@ -170,6 +173,38 @@ fn check_cluster(
         "{folder} is a backup of cluster {}, and the brokers belong to cluster {cluster}: name another folder",
         former.cluster
     )))
+}
+
+async fn has_lost_metadata(admin: &Admin) -> Result<bool, AdminError> {
+    let found = admin.survey().await?.problems(None).await?;
+    Ok(found.problems.iter().any(|problem| problem.code == ProblemKind::MetadataLost.code()))
+}
+
+/// Refuses to replace settings and groups by outdated ones: a restored broker would delete records
+/// by them.
+fn check_metadata(
+    is_lost: Result<bool, AdminError>,
+    is_update: bool,
+    console: &mut Console,
+) -> Result<(), Failure> {
+    match is_lost {
+        Ok(true) if is_update => {
+            return Err(Failure::failed(
+                "nothing was changed, because the cluster has lost metadata, so the backup may have newer settings and groups\n  \
+                 hint: follow the advice of `thalweg cluster check`, and back up into a new folder until then",
+            ));
+        }
+        Ok(true) => console.note(
+            "warning: the cluster has lost metadata, so this backup may have outdated settings, by which a restored broker \
+             deletes records; see `thalweg cluster check`",
+        ),
+        // A backup needs no right to describe the cluster.
+        Err(error) if error.code() != Some(ErrorCode::NotAuthorized) => {
+            console.note(&format!("warning: the cluster's metadata was not checked: {error}"));
+        }
+        Ok(false) | Err(_) => {}
+    }
+    Ok(())
 }
 
 /// Names the parts that the backup will lack.

@@ -17,6 +17,7 @@ use thalweg_operations::values::{printable, shell_word};
 use thalweg_protocol::TopicPartition;
 use thalweg_storage::AppendError;
 
+use super::batches::warn_of_lost_ranges;
 use super::location::Location;
 use super::manifest::{Group, Manifest, PartitionRef, Topic};
 use super::progress::Progress;
@@ -80,8 +81,10 @@ impl RestoreArgs {
             let mut log = restoration
                 .create_log(&topics[&at.topic], at.partition, log_start)
                 .map_err(|error| failure(&error))?;
+            let name = format!("{}:{}", topics[&at.topic].name, at.partition);
             for segment in &partition.segments {
                 read_segment(&folder, *at, segment, &mut |batches| {
+                    warn_of_lost_ranges(&name, partition.log_start, batches, &progress);
                     log.append(batches).map_err(|error| failure(&error))?;
                     progress.advance(batches.len())
                 })?;

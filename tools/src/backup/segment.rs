@@ -1,11 +1,13 @@
 //! Writes and reads the files with a partition's batches, which have the format of a broker's
 //! segments.
 
+use std::collections::VecDeque;
+
 use bytes::Bytes;
 use crc_fast::{CrcAlgorithm, Digest};
 use thalweg_operations::failure::Failure;
 use thalweg_protocol::TopicPartition;
-use thalweg_protocol::batch::{Batch, BatchReader};
+use thalweg_protocol::batch::{Batch, BatchHeader, BatchReader, HEADER_BYTES};
 
 use super::folder::{Folder, segment_name};
 use super::manifest::Segment;
@@ -13,6 +15,9 @@ use super::medium::{FileError, NewFile};
 
 /// The size of one read from a file.
 const READ_BYTES: u64 = 4 << 20;
+
+/// The number of a file's batches that may be compared with the log. Each takes a fetch.
+const COMPARED_BATCHES_MAX: usize = 32;
 
 /// Checks that a batch is intact and begins at `offset`. Returns the offset after the batch.
 pub(super) fn check_batch(batch: &Batch, offset: i64) -> Result<i64, String> {
@@ -127,6 +132,43 @@ pub(super) fn read_segment(
         return Err(folder.damaged(&name, "its checksum does not match"));
     }
     Ok(())
+}
+
+/// Whether the last batch of a file has this header. Reads nothing else.
+pub(super) fn ends_with(
+    folder: &Folder,
+    at: TopicPartition,
+    segment: &Segment,
+    header: &BatchHeader,
+) -> Result<bool, FileError> {
+    check_size(folder, at, segment)?;
+    let Some(start) = segment.bytes.checked_sub(header.total_bytes() as u64) else {
+        return Ok(false);
+    };
+    let range = start..start + HEADER_BYTES as u64;
+    let mut found = Vec::new();
+    folder.medium().read(&segment_name(at, segment), range, &mut found)?;
+    Ok(found == header.encode())
+}
+
+/// The headers of a file's last batches that have records. Reads the whole file.
+pub(super) fn last_headers(
+    folder: &Folder,
+    at: TopicPartition,
+    segment: &Segment,
+) -> Result<VecDeque<BatchHeader>, FileError> {
+    let mut last = VecDeque::new();
+    read_segment(folder, at, segment, &mut |batches| {
+        last.extend(headers(batches).filter(|header| header.record_count > 0));
+        last.drain(..last.len().saturating_sub(COMPARED_BATCHES_MAX));
+        Ok(())
+    })?;
+    Ok(last)
+}
+
+/// The headers of batches that [`read_segment`] has checked.
+pub(super) fn headers(batches: &Bytes) -> impl Iterator<Item = BatchHeader> {
+    BatchReader::new(batches.clone()).map_while(Result::ok).map(|batch| batch.header)
 }
 
 fn new_digest() -> Digest {

@@ -5,6 +5,7 @@ use clap::Args;
 use thalweg_operations::failure::Failure;
 use thalweg_operations::values::count;
 
+use super::batches::warn_of_lost_ranges;
 use super::location::Location;
 use super::manifest::SegmentRef;
 use super::medium::FileError;
@@ -28,11 +29,15 @@ impl VerifyArgs {
         let progress = Progress::new(manifest.bytes(), console);
         let segments: Vec<_> = manifest.segments().collect();
         let problems = progress.each(&segments, |SegmentRef { topic, at, segment }| {
-            let read =
-                read_segment(&folder, *at, segment, &mut |batches| progress.advance(batches.len()));
+            let name = format!("{}:{}", topic.name, at.partition);
+            let index = usize::try_from(at.partition.get()).unwrap_or(usize::MAX);
+            let log_start = topic.partitions.get(index).map_or(0, |partition| partition.log_start);
+            let read = read_segment(&folder, *at, segment, &mut |batches| {
+                warn_of_lost_ranges(&name, log_start, batches, &progress);
+                progress.advance(batches.len())
+            });
             let damage = read.err().map(FileError::damage).transpose()?;
-            Ok(damage
-                .map(|failure| format!("{}:{}: {}", topic.name, at.partition, failure.into_text())))
+            Ok(damage.map(|failure| format!("{name}: {}", failure.into_text())))
         })?;
         let mut problems: Vec<String> = problems.into_iter().flatten().collect();
         let access = access.or_else(|error| {

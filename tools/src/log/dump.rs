@@ -5,7 +5,7 @@ use std::path::Path;
 
 use thalweg_operations::failure::Failure;
 use thalweg_protocol::batch::Scratch;
-use thalweg_storage::{AbortedFile, EpochTable, FileKind, Identity, PartitionMetadata};
+use thalweg_storage::{AbortedFile, EpochTable, FileKind, Identity, PartitionMetadata, StartMark};
 
 use super::checkpoints::{self, Kind};
 use super::files::{self, FileType};
@@ -300,6 +300,7 @@ fn name(file_type: FileType, path: &Path) -> &'static str {
         FileType::Identity => "identity of a log directory",
         FileType::Checkpoint => Kind::of(path).map_or("not a file of ours", Kind::name),
         FileType::KafkaText => "checkpoint of Kafka",
+        FileType::Unknown if StartMark::of_file(path).is_some() => "mark of the log start",
         FileType::Unknown => "not a file of ours",
     }
 }

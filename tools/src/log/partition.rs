@@ -37,6 +37,8 @@ pub(super) struct Partition {
     /// Records below this offset were synced. `None` if the recovery point is unknown, or if the
     /// last stop was clean.
     pub(super) recovery_point: Option<Offset>,
+    /// The offset that the segments must reach, if it is known.
+    pub(super) end_min: Option<Offset>,
     /// Records below this offset were deleted. Their bytes remain until their whole segment is
     /// deleted.
     pub(super) log_start: Offset,
@@ -163,6 +165,7 @@ impl Partition {
             let end = segments.get(place + 1).map(|(base, _)| *base);
             check.segment(*base, end, path)?;
         }
+        check.expect_end(folder, segments.last().map(|(_, path)| path.as_path()));
         let mut sum = check.sum;
         let readable = |(first, end): (i64, i64)| (first.max(self.log_start.get()), end);
         sum.offsets = sum.offsets.map(readable).filter(|(first, end)| first < end);
@@ -235,6 +238,19 @@ impl Check<'_> {
         self.end_of_segment(current);
         self.compare_aborts(base);
         Ok(())
+    }
+
+    /// Checks that no synced records are missing after the `last` segment. Damage in that segment
+    /// is reported already, and may hide its end.
+    fn expect_end(&mut self, folder: &Path, last: Option<&Path>) {
+        let end = self.expected.unwrap_or(Offset::ZERO).max(self.partition.log_start);
+        let damages = &mut self.findings.damages;
+        if let Some(synced) = self.partition.end_min.filter(|synced| *synced > end)
+            && !damages.iter().any(|damage| Some(Path::new(&damage.file)) == last)
+        {
+            let what = "synced records are missing at the end of the log";
+            damages.push(Finding::of_file(folder, what).with_offsets(end.get(), synced.get()));
+        }
     }
 
     /// Checks that the segment begins where the previous one ended.

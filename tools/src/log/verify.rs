@@ -54,16 +54,19 @@ fn progress(console: &Console, files: &[&PathBuf]) -> ProgressBar {
     if !console.errors_are_terminal() {
         return ProgressBar::hidden();
     }
-    let is_segment =
-        |path: &&&PathBuf| matches!(files::file_type(path), FileType::Named(FileKind::Log, _));
-    let bar =
-        ProgressBar::new(files.iter().filter(is_segment).map(|path| files::length(path)).sum());
+    let bar = ProgressBar::new(
+        files.iter().filter(|path| is_segment(path)).map(|path| files::length(path)).sum(),
+    );
     if let Ok(style) =
         ProgressStyle::with_template("{bar:30} {percent:>3}%  {binary_bytes_per_sec}  {eta} left")
     {
         bar.set_style(style);
     }
     bar
+}
+
+fn is_segment(path: &Path) -> bool {
+    matches!(files::file_type(path), FileType::Named(FileKind::Log, _))
 }
 
 fn check_folder(
@@ -75,14 +78,13 @@ fn check_folder(
     for file in files {
         check_file(file, findings)?;
     }
-    let is_segment =
-        |path: &PathBuf| matches!(files::file_type(path), FileType::Named(FileKind::Log, _));
     let segments: Vec<&PathBuf> = files.iter().filter(|path| is_segment(path)).collect();
-    if segments.is_empty() {
-        return Ok(());
-    }
     let name = folder.file_name().and_then(|name| name.to_str()).unwrap_or_default();
     let native = FolderName::parse(name);
+    let end_min = native.and_then(|name| end_min(folder, name, &segments));
+    if segments.is_empty() && end_min.is_none() {
+        return Ok(());
+    }
     if let Some(name) = native {
         check_identity(folder, name, files, findings);
     }
@@ -107,6 +109,7 @@ fn check_folder(
             )
             .max(mark)
             .unwrap_or(Offset::ZERO),
+        end_min,
         has_start_mark: mark.is_some(),
         epochs,
     };
@@ -259,6 +262,16 @@ fn recovery_point(folder: &Path, name: FolderName) -> Option<Offset> {
     let value = checkpoint_of(dir, name, "recovery-point.checkpoint").ok()?;
     // A partition without a row was never synced in this log directory.
     dir.join("meta.properties").exists().then(|| Offset::new(value.unwrap_or(0)))
+}
+
+/// The recovery point, if `segments` must reach it. They need not if the folder was set aside, or
+/// has other segments: the user may have named single files, or a broker may be running.
+fn end_min(folder: &Path, name: FolderName, segments: &[&PathBuf]) -> Option<Offset> {
+    let point = checkpoint_of(folder.parent()?, name, "recovery-point.checkpoint").ok()??;
+    let present = files::below(folder).ok()?;
+    let is_whole = present.iter().filter(|path| is_segment(path)).eq(segments.iter().copied());
+    let is_in_use = folder.ends_with(name.partition.to_string());
+    (point > 0 && is_whole && is_in_use).then_some(Offset::new(point))
 }
 
 /// The value of a partition in a checkpoint of the log directory.

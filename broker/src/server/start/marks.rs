@@ -27,7 +27,8 @@ pub(super) fn keep_marks(directories: &[Arc<LogDir>], broker: &Broker) {
             tracing::warn!(
                 dir = %dir.path().display(),
                 "this log directory and the metadata are not of the same age: one of them was restored from an older copy, \
-                 or the machine was cloned; replicas here count again once they have copied what they lack"
+                 or the machine was cloned; replicas here count again once they have copied what they lack. A partition \
+                 without another replica may have lost its newest records"
             );
         }
         let Some(mark) = dir.marks().last().copied() else { continue };

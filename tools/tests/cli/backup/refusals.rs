@@ -182,3 +182,35 @@ fn partitions_that_the_cluster_lost_stay_without_prune() {
     site.run("backup create backup").failed(1, &["partitions of topic events", "--prune"]);
     site.run("backup create backup --prune").good();
 }
+
+#[test]
+fn other_records_of_the_same_epoch_are_noticed() {
+    let mut site = Site::backed_up();
+    assert_eq!(site.broker.stop(), 0);
+    copy_folder(&site.path("data"), &site.path("older"));
+    site.broker = site.broker.restart();
+    site.produce("events", "lost\n");
+    site.run("backup create backup").good();
+    assert_eq!(site.broker.stop(), 0);
+
+    site.broker = Broker::start(&site.path("older"));
+    site.produce("events", "kept\n");
+    site.run("backup create backup").failed(1, &["events:0", "the cluster has lost"]);
+    site.run("backup create backup --prune").good();
+    assert_eq!(values(&site.restored("copy"), "events"), "one\ntwo\nkept\n");
+}
+
+#[test]
+fn cluster_with_lost_metadata_updates_no_backup() {
+    let mut site = Site::backed_up();
+    let before = site.manifest();
+    assert_eq!(site.broker.stop(), 0);
+    fs::write(site.path("data/metadata.lost"), "").unwrap();
+    site.broker = site.broker.restart();
+    for line in ["backup create backup", "backup create backup --prune"] {
+        site.run(line).failed(1, &["has lost metadata", "new folder"]);
+    }
+    assert_eq!(site.manifest(), before);
+    let created = site.run("backup create new").good();
+    assert!(created.stderr.contains("outdated settings"), "{created:?}");
+}

@@ -213,6 +213,10 @@ fn damaged_records_of_the_cluster_are_skipped_on_request() {
     assert!(site.segments().is_empty());
     site.run("backup create backup --skip-damaged").good();
     site.run("backup create backup").good();
+    for line in ["backup verify backup", "backup restore backup --data-dir warned"] {
+        let ran = site.run(line).good();
+        assert!(ran.stderr.contains("events:0: the backup lacks offsets 1 to 1"), "{ran:?}");
+    }
     let copy = site.restored("copy");
     assert_eq!(copy.run(&["consume", "events"]).failed(1, &["damaged"]).stdout, "one\n");
     assert_eq!(copy.run(&["consume", "events", "--from", "2"]).good().stdout, "three\n");

@@ -131,6 +131,17 @@ fn a_flipped_byte_is_found_with_its_range() {
 }
 
 #[test]
+fn missing_newest_segments_are_found() {
+    let (_folder, data) = stopped();
+    for segment in segments(&data).iter().rev() {
+        std::fs::remove_file(segment).unwrap();
+        let ran = verify(&data);
+        assert_eq!(ran.code, 1, "{ran:?}");
+        assert_eq!(ran.json()["damages"][0]["offsets"][1], 3 * 1_707, "{ran:?}");
+    }
+}
+
+#[test]
 fn foreign_batch_is_found_by_the_checksum_list() {
     let (_folder, data) = stopped();
     let segment = &segments(&data)[0];
