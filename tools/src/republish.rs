@@ -33,7 +33,7 @@ pub(crate) struct RepublishArgs {
     #[arg(long, value_name = "TOPIC", add = ArgValueCandidates::new(complete::topics))]
     to: String,
 
-    /// Leave out the headers __dlq.errors.*, which a queue has added to its dead letters
+    /// Publish dead letters in their jobs' order, without delays and the headers __dlq.errors.*
     #[arg(long)]
     as_jobs: bool,
 

@@ -87,7 +87,14 @@ impl Failure {
     }
 
     fn with_code(text: &str, code: Option<ErrorCode>) -> Self {
-        Self::with_hint(FailureKind::of_code(code), text, code.and_then(hint))
+        let advice = match code {
+            // A missing queue has the same code as a missing consumer group.
+            Some(ErrorCode::UnknownGroup) if text.contains("`thalweg queue create`") => {
+                Some("`thalweg queue list` shows what there is")
+            }
+            _ => code.and_then(hint),
+        };
+        Self::with_hint(FailureKind::of_code(code), text, advice)
     }
 
     /// `text` describes `error`, which is the first error if several records have failed.

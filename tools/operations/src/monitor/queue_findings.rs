@@ -76,14 +76,16 @@ impl QueueFindings {
         let mut remarks = Vec::new();
         if self.dead_jobs > 0 {
             remarks.push(format!(
-                "{}: rejected, skipped or out of attempts. `thalweg queue redrive` runs those again that have a dead letter.",
+                "{}: rejected, skipped or out of attempts. `thalweg queue redrive` runs those again that have a dead letter. \
+                 A job whose original is gone stays counted, even after its copy is published.",
                 count(self.dead_jobs, "dead job")
             ));
         }
         if self.lost_jobs > 0 {
             remarks.push(format!(
                 "{}: deleted from the topic while unfinished. Publish such jobs again if their source still has them, and \
-                 keep `retention.ms` above the longest delay and backlog.",
+                 keep `retention.ms` above the longest delay and backlog. A job that was lost after a redrive may have a \
+                 copy in its dead letter, which `thalweg republish --as-jobs` publishes.",
                 count(self.lost_jobs, "lost job")
             ));
         }

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use futures_util::future::BoxFuture;
 use schemars::JsonSchema;
 use serde::Serialize;
-use thalweg_client::{Client, ConsumedRecord, Isolation};
+use thalweg_client::{Client, ConsumedRecord, DELIVER_AT_HEADER, Isolation};
 
 use super::check::TopicRules;
 use super::draft::Draft;
@@ -20,6 +20,32 @@ pub(crate) const REPUBLISHED_MAX: usize = 500;
 
 /// The beginning of the names of the headers that a queue adds to a dead letter.
 const LETTER_HEADERS: &str = "__dlq.errors.";
+
+/// The meaning of the copies.
+#[derive(Clone, Copy)]
+enum CopyKind {
+    Record,
+    Job,
+}
+
+impl CopyKind {
+    fn draft(self, record: &ConsumedRecord) -> Result<Draft<'_>, Failure> {
+        match self {
+            Self::Record => draft(record),
+            Self::Job => job_draft(record),
+        }
+    }
+
+    /// Copies are published by rank, and then by position. Letters are in the order in which their
+    /// jobs have died, so only the offsets of the jobs give the order of a key.
+    fn rank(self, record: &ConsumedRecord) -> Option<i64> {
+        let offset = match self {
+            Self::Record => return None,
+            Self::Job => record.headers.last("__dlq.errors.offset")??,
+        };
+        str::from_utf8(offset).ok()?.parse().ok()
+    }
+}
 
 /// A record and its copy.
 #[derive(Clone, Copy, Debug, Serialize, JsonSchema)]
@@ -40,10 +66,11 @@ pub fn republish<'a>(
     places: &'a [Place],
     target: &'a str,
 ) -> BoxFuture<'a, Result<Vec<Republished>, Failure>> {
-    Box::pin(copy(client, publisher, source, places, target, draft))
+    Box::pin(copy(client, publisher, source, places, target, CopyKind::Record))
 }
 
-/// Like [`republish`], without the headers that a queue has added to its dead letters.
+/// Like [`republish`] for dead letters, but in the order of their jobs, without their delays, and
+/// without the headers that the queue has added.
 pub fn republish_as_jobs<'a>(
     client: &'a Client,
     publisher: &'a Publisher,
@@ -51,7 +78,7 @@ pub fn republish_as_jobs<'a>(
     places: &'a [Place],
     target: &'a str,
 ) -> BoxFuture<'a, Result<Vec<Republished>, Failure>> {
-    Box::pin(copy(client, publisher, source, places, target, job_draft))
+    Box::pin(copy(client, publisher, source, places, target, CopyKind::Job))
 }
 
 async fn copy(
@@ -60,7 +87,7 @@ async fn copy(
     source: &str,
     places: &[Place],
     target: &str,
-    draft: fn(&ConsumedRecord) -> Result<Draft<'_>, Failure>,
+    kind: CopyKind,
 ) -> Result<Vec<Republished>, Failure> {
     let places: BTreeSet<Place> = places.iter().copied().collect();
     if !(1..=REPUBLISHED_MAX).contains(&places.len()) {
@@ -76,18 +103,25 @@ async fn copy(
     let read = |place: Place| {
         read::record(client, source, place.partition, place.offset, Isolation::ReadCommitted)
     };
+    let mut ranked = BTreeSet::new();
     // Each record is read twice, so that only one record at a time is in memory.
     for &place in &places {
-        let check = async { rules.check(&shape, &draft(&read(place).await?)?) };
-        check.await.map_err(|failure| {
+        let check = async {
+            let record = read(place).await?;
+            rules.check(&shape, &kind.draft(&record)?)?;
+            Ok::<_, Failure>(kind.rank(&record))
+        };
+        let rank = check.await.map_err(|failure| {
             failure.map_text(|text| format!("nothing was published: {place}: {text}"))
         })?;
+        ranked.insert((rank, place));
     }
     let mut copies = Vec::new();
-    for &place in &places {
+    for (_, place) in ranked {
         let partition = (rules.partitions == source_partitions).then_some(place.partition);
         let publish = async {
-            publisher.publish_one(client, target, partition, &draft(&read(place).await?)?).await
+            let record = read(place).await?;
+            publisher.publish_one(client, target, partition, &kind.draft(&record)?).await
         };
         let copy = publish.await.map_err(|failure| {
             let done = values::count(copies.len(), "record");
@@ -106,7 +140,9 @@ async fn copy(
 
 fn job_draft(letter: &ConsumedRecord) -> Result<Draft<'_>, Failure> {
     let mut draft = draft(letter)?;
-    draft.headers.retain(|(name, _)| !name.starts_with(LETTER_HEADERS));
+    draft
+        .headers
+        .retain(|(name, _)| !name.starts_with(LETTER_HEADERS) && name != DELIVER_AT_HEADER);
     Ok(draft)
 }
 

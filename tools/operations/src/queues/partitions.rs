@@ -42,6 +42,7 @@ pub(super) struct Sources {
     pub(super) all: BTreeSet<Source>,
     pub(super) hidden_topics: u32,
     pub(super) is_paused: bool,
+    pub(super) lost_jobs: u64,
 }
 
 impl Sources {
@@ -68,6 +69,7 @@ impl Sources {
                 all,
                 hidden_topics: details.hidden_topics,
                 is_paused,
+                lost_jobs: details.queue.iter().flatten().map(|it| it.lost_jobs).sum(),
             })
         })
     }

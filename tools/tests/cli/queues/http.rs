@@ -82,6 +82,7 @@ fn bad_requests_finish_no_record() {
         ("mail/receive?wait=20".to_owned(), 400, "write 20s"),
         ("mail/receive?wait=2min".to_owned(), 400, "at most 1min"),
         ("other/receive".to_owned(), 404, "POST /v1/queues"),
+        ("other/receive".to_owned(), 404, "GET /v1/queues"),
         ("mail/accept".to_owned(), 400, "receipt"),
         (format!("mail/accept?receipt={receipt}&receipt=x"), 400, "malformed"),
         (format!("mail/accept?receipt={receipt}&delay=1s"), 400, "unknown parameter"),
@@ -107,6 +108,23 @@ fn bad_requests_finish_no_record() {
     }
     assert_eq!(post(&http, "mail/receive?count=500").good().json_lines().len(), 2);
     await_lag(&broker, 3);
+}
+
+#[test]
+fn fields_in_the_body_are_not_silently_ignored() {
+    let (_folder, broker) = started("--lock 1h", "a:1\n");
+    let http = Http::of(&broker);
+    let receipt = take(&http).1;
+    let path = |verdict: &str| format!("/v1/queues/mail/{verdict}?receipt={receipt}");
+    for (verdict, body, text) in [
+        ("release", json!({ "delay": "1h" }), "`delay`"),
+        ("reject", json!({ "reason": "why" }), "`reason`"),
+        ("accept", json!({ "receipts": [receipt], "other": 1 }), "`other`"),
+    ] {
+        http.json("POST", &path(verdict), &body).failed(400, &[text]);
+    }
+    http.post(&path("release"), "text/plain", "delay=1h").failed(400, &["`delay`"]);
+    http.json("POST", &path("renew"), &json!({ "other": 1 })).good();
 }
 
 #[test]

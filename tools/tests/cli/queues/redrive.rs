@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use thalweg_client::Client;
-use thalweg_harness::Broker;
+use thalweg_harness::{Broker, until_blocking};
 use thalweg_operations::queues::{Redrive, RedriveProgress, RedriveRequest};
 use thalweg_operations::{FailureKind, MemoryBudget};
 use tokio::sync::Notify;
@@ -187,6 +187,43 @@ fn gone_original_leads_to_republish() {
 
     run(&broker, "republish dlq.mail 0/0 --to jobs").good();
     assert_eq!(take(&broker, 1)[0]["headers"][0], json!(["__dlq.errors.topic", "jobs"]));
+}
+
+#[test]
+fn republished_jobs_keep_their_order_and_lose_their_delay() {
+    let (_folder, broker) = started("--ordered --lock 1h", "");
+    let produce = ["produce", "jobs", "--key", "k", "--header", "thalweg.deliver.at=1"];
+    broker.run_with(&produce, b"first\nsecond\n").good();
+    let reject = |lag| {
+        acknowledge(&broker, "reject", &take(&broker, 1));
+        await_lag(&broker, lag);
+    };
+    reject(1);
+    reject(0);
+    assert_eq!(redrive(&broker, "0/0"), (1, 0));
+    reject(0);
+    super::letters(&broker, 3);
+    run(&broker, "topic delete-records jobs --before 2 --yes").good();
+    let report = run(&broker, "queue redrive mail --all").failed(1, &["2 letters cannot"]).stdout;
+    assert!(report.contains("republish dlq.mail 0/2 0/1 --to"), "{report}");
+    run(&broker, "republish dlq.mail 0/1 0/2 --to jobs --as-jobs").good();
+    for value in ["first", "second"] {
+        let jobs = take(&broker, 1);
+        assert_eq!((&jobs[0]["value"], &jobs[0]["headers"]), (&json!(value), &json!([])));
+        acknowledge(&broker, "accept", &jobs);
+    }
+}
+
+#[test]
+#[ignore = "slow: waits until the leader reports the loss"]
+fn job_lost_after_a_redrive_leads_to_its_letter() {
+    let (_folder, broker) = with_dead_jobs(1);
+    assert_eq!(redrive(&broker, "--all"), (1, 0));
+    run(&broker, "topic delete-records jobs --before 1 --yes").good();
+    until_blocking("the redrive mentions the loss", || {
+        let summary = json_of(&broker, "queue redrive mail --all")["summary"].to_string();
+        summary.contains("1 lost job") && summary.contains("thalweg republish dlq.mail")
+    });
 }
 
 #[test]

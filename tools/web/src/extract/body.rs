@@ -1,5 +1,6 @@
 //! The body of a request, within bounds of size, memory and time.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use axum::body::{Body, HttpBody};
@@ -8,7 +9,7 @@ use axum::http::StatusCode;
 use axum::http::header::{CONTENT_ENCODING, CONTENT_TYPE};
 use bytes::Bytes;
 use futures_util::StreamExt;
-use serde::de::DeserializeOwned;
+use serde::de::{DeserializeOwned, IgnoredAny};
 use thalweg_operations::{Failure, FailureKind, MemoryBudget, Reservation};
 
 use super::parameters;
@@ -36,6 +37,21 @@ pub(crate) struct RawBody {
     pub(crate) bytes: Bytes,
     /// In lower case, and without parameters.
     pub(crate) media_type: Option<String>,
+}
+
+impl RawBody {
+    pub(crate) fn json<T: DeserializeOwned>(&self) -> Result<T, HttpError> {
+        serde_json::from_slice(json_text(&self.bytes)?).map_err(|error| json_refusal(&error))
+    }
+
+    /// Whether the body is a JSON object or a form with this field.
+    pub(crate) fn has_field(&self, name: &str) -> bool {
+        if let Ok(fields) = self.json::<BTreeMap<String, Option<IgnoredAny>>>() {
+            return fields.get(name).is_some_and(Option::is_some);
+        }
+        let prefix = format!("{name}=");
+        self.bytes.split(|byte| *byte == b'&').any(|pair| pair.starts_with(prefix.as_bytes()))
+    }
 }
 
 impl FromRequest<Web> for RawBody {
@@ -116,8 +132,7 @@ impl<T: DeserializeOwned> FromRequest<Web> for JsonBody<T> {
     type Rejection = HttpError;
 
     async fn from_request(request: Request, web: &Web) -> Result<Self, HttpError> {
-        let RawBody { bytes, .. } = RawBody::from_request(request, web).await?;
-        serde_json::from_slice(json_text(&bytes)?).map(Self).map_err(|error| json_refusal(&error))
+        RawBody::from_request(request, web).await?.json().map(Self)
     }
 }
 

@@ -67,7 +67,8 @@ pub struct Redrive {
     is_forced: bool,
     /// The letters that are not sent yet, by the partitions of their jobs.
     pending: BTreeMap<Source, VecDeque<Entry>>,
-    stranded: BTreeMap<Stranding, Vec<Place>>,
+    /// Each letter follows its job's offset, so that several commands keep the order of a key.
+    stranded: BTreeMap<Stranding, Vec<(Offset, Place)>>,
     /// The partitions that have no room for further jobs.
     full: BTreeSet<Source>,
     failed: BTreeMap<Source, Failure>,
@@ -217,7 +218,7 @@ impl Redrive {
     fn strand(&mut self, source: &Source, cause: Cause, entry: &Entry) {
         let stranding =
             Stranding { topic: source.topic.clone(), cause, has_copy: entry.has_copy() };
-        self.stranded.entry(stranding).or_default().push(entry.letter);
+        self.stranded.entry(stranding).or_default().push((entry.job, entry.letter));
     }
 
     /// The report of a dry run, unless [`Self::execute`] was called. Fails if there is nothing to
@@ -254,7 +255,7 @@ impl Redrive {
         }
         for (stranding, mut letters) in self.stranded {
             letters.sort_unstable();
-            let letters = letters.iter().map(ToString::to_string).collect();
+            let letters = letters.iter().map(|(_, letter)| letter.to_string()).collect();
             report.stranded.push(StrandedLetters::new(
                 stranding,
                 &report.dead_letter_topic,
@@ -262,6 +263,7 @@ impl Redrive {
             ));
         }
         report.conclude();
+        report.note_losses(self.sources.lost_jobs);
         if self.sources.is_paused && report.redriven > 0 {
             report.summary.push("the queue is paused, so the jobs run once it is resumed".into());
         }

@@ -14,7 +14,7 @@ use crate::read::Place;
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Entry {
     pub(super) letter: Place,
-    job: Offset,
+    pub(super) job: Offset,
     time: TimestampMs,
     attempts: u16,
     /// Of the copy, if the letter has one.

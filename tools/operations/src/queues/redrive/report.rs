@@ -140,6 +140,20 @@ impl RedriveReport {
         }
     }
 
+    /// The queue only counts its lost jobs, so their letters cannot be named.
+    pub(super) fn note_losses(&mut self, lost_jobs: u64) {
+        if self.repeated > 0 && lost_jobs > 0 {
+            self.summary.push(format!(
+                "the queue has {}, so a job of an earlier redrive may have been deleted before it ran; \
+                 `thalweg queue letters {}` lists the letters, and \
+                 `thalweg republish {} LETTER --to TOPIC --as-jobs` publishes a letter's copy",
+                count(lost_jobs, "lost job"),
+                shell_word(&self.group),
+                shell_word(&self.dead_letter_topic)
+            ));
+        }
+    }
+
     /// Fails unless the redrive is fulfilled.
     pub fn check(&self) -> Result<(), Failure> {
         if self.fulfilled {

@@ -15,7 +15,7 @@ use thalweg_operations::{Failure, values};
 use crate::api::parameters::parsed;
 use crate::caller::Caller;
 use crate::error::HttpError;
-use crate::extract::{JsonBody, Path, Query};
+use crate::extract::{Path, Query, RawBody};
 use crate::options::Connection;
 use crate::web::Web;
 
@@ -64,7 +64,7 @@ pub(super) struct ReceiptList {
     receipts: Vec<String>,
 }
 
-type Body = Result<JsonBody<ReceiptList>, HttpError>;
+type Body = Result<RawBody, HttpError>;
 
 /// The worker that acknowledges.
 pub(super) struct Sender {
@@ -115,6 +115,7 @@ pub(super) async fn release(
     Query(Release { receipt, delay, reason }): Query<Release>,
     body: Body,
 ) -> Result<Response, HttpError> {
+    refuse_in_body(&body, &["delay", "reason"])?;
     let receipts = receipts(receipt, body)?;
     let delay = delay.map(|text| parsed("delay", &text, values::duration_with_unit)).transpose()?;
     Decision { verdict: Verdict::Release, delay, reason }.send(&sender, &group, &receipts).await
@@ -126,15 +127,28 @@ pub(super) async fn reject(
     Query(Rejection { receipt, reason }): Query<Rejection>,
     body: Body,
 ) -> Result<Response, HttpError> {
+    refuse_in_body(&body, &["reason"])?;
     let receipts = receipts(receipt, body)?;
     Decision { reason, ..Decision::plain(Verdict::Reject) }.send(&sender, &group, &receipts).await
 }
 
+/// Fails if the body has one of these parameters, which would have no effect there.
+fn refuse_in_body(body: &Body, parameters: &[&str]) -> Result<(), HttpError> {
+    for name in parameters {
+        if body.as_ref().is_ok_and(|body| body.has_field(name)) {
+            let message = format!("the body has the unknown field `{name}`; put it into the query");
+            return Err(HttpError::invalid(message));
+        }
+    }
+    Ok(())
+}
+
 /// The receipts in the query and in the body.
 fn receipts(mut in_query: Vec<String>, body: Body) -> Result<Vec<String>, HttpError> {
-    match body {
-        Ok(JsonBody(list)) => in_query.extend(list.receipts),
-        Err(error) if in_query.is_empty() => return Err(error),
+    let is_needed = in_query.is_empty() || body.as_ref().is_ok_and(|it| it.has_field("receipts"));
+    match body.and_then(|body| body.json::<ReceiptList>()) {
+        Ok(list) => in_query.extend(list.receipts),
+        Err(error) if is_needed => return Err(error),
         // Some programs cannot post without a body.
         Err(_) => {}
     }
