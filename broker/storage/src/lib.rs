@@ -68,7 +68,7 @@ pub use journal::{
 pub use log::{
     ActivePolicy, AppendError, AppendOutcome, Appended, AppendedMarker, CheckedBatch,
     CompactionOptions, DeletedSegments, ExpiryReason, Log, LogOptions, MirroredBatches, Reclaiming,
-    Repetition, RetentionLimits, RetentionState, SegmentAge, Truncation, expired, truncate_logs,
+    Repetition, RetentionLimits, RetentionState, Truncation, expired, truncate_logs,
 };
 pub use log_dir::{
     DirRefusal, DirState, FolderError, FoundFolders, Identity, LOST_METADATA_FILE, LastStop,
@@ -90,7 +90,7 @@ pub use search::{
     KeyIndexOptions, KeyIndexStep, RemotePiece, RunVerdict, SearchRequest, SearchResult,
     verify_key_run,
 };
-pub use segment::{BadRange, RecentBudget, TroubledLogs};
+pub use segment::{BadRange, RecentBudget, SegmentAge, TroubledLogs};
 pub use state::{
     COMPACTION_COPY_FILE, COMPACTION_FILE, EPOCH_FILE, EpochEnd, EpochError, EpochStart,
     EpochTable, FileKind, FileName, FileTag, FolderName, FolderState, METADATA_FILE,

@@ -83,7 +83,7 @@ pub fn repair(
     if confirmed > 0 {
         return Ok(confirmed);
     }
-    let (segment, end_offset, options) = closed_segment(reader, with_log, at)?;
+    let ClosedSegment { segment, end_offset, options } = closed_segment(reader, with_log, at)?;
     let dir = reader.dir();
     let partition_dir = &reader.shared.partition_dir;
     dir.before_write().map_err(CompactionError::from)?;
@@ -161,18 +161,25 @@ fn change_log(
     Ok(())
 }
 
-/// The segment with the offset `at`, closed and synced; the offset at which it ends; and the log's
-/// options.
+/// A segment that is ready for its repair.
+struct ClosedSegment {
+    segment: Arc<Segment>,
+    end_offset: Offset,
+    /// The options of its log.
+    options: LogOptions,
+}
+
+/// The segment with the offset `at`, closed and synced.
 fn closed_segment(
     reader: &LogReader,
     with_log: WithLog<'_>,
     at: Offset,
-) -> Result<(Arc<Segment>, Offset, LogOptions), CompactionError> {
+) -> Result<ClosedSegment, CompactionError> {
     let mut rolled: Option<Result<_, LogError>> = None;
     with_log(&mut |log| {
-        let is_active = log.active.segment.base_offset() <= at;
+        let is_active = log.active_base() <= at;
         let done = if is_active { log.roll() } else { Ok(()) };
-        rolled = Some(done.map(|()| log.options.clone()));
+        rolled = Some(done.map(|()| log.options().clone()));
     });
     let options = rolled.ok_or(CompactionError::Closed)??;
     reader.sync().map_err(|error| CompactionError::io("sync", reader.folder(), error))?;
@@ -180,7 +187,7 @@ fn closed_segment(
     let place = segments.place_of(at).ok_or(CompactionError::Interrupted)?;
     let found = segments.get(place).zip(segments.get(place + 1));
     let (segment, next) = found.ok_or(CompactionError::Interrupted)?;
-    Ok((Arc::clone(segment), next.base_offset(), options))
+    Ok(ClosedSegment { segment: Arc::clone(segment), end_offset: next.base_offset(), options })
 }
 
 /// The new file of one segment while it is written.

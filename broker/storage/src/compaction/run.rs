@@ -36,18 +36,6 @@ use crate::state::CompactionProgress;
 use crate::state::checkpoint::CheckpointError;
 
 impl LogReader {
-    /// Everything below this offset was compacted.
-    pub fn cleaned_end(&self) -> Offset {
-        Offset::new(self.shared.cleaned_end.load(Ordering::Acquire))
-    }
-
-    /// Expired tombstones and markers below this offset may have been removed. A replica with
-    /// records that ends below it must start over: it would otherwise keep records whose deletion
-    /// or abort it never saw.
-    pub fn removed_tombstones_end(&self) -> Offset {
-        self.shared.compaction_progress().removed_tombstones_end
-    }
-
     pub fn plan_compaction(
         &self,
         options: &CompactionOptions,
@@ -89,7 +77,7 @@ pub fn compact(
     let truncation_steps = reader.shared.ends.truncation_steps();
     let mut known = None;
     with_log(&mut |log| {
-        known = Some((log.options.clone(), log.producers.ids().collect()));
+        known = Some((log.options().clone(), log.producers().ids().collect()));
     });
     let Some((options, producers)) = known else { return Err(CompactionError::Closed) };
     let Some(rules) = options.compaction else { return Ok(CompactionStats::default()) };

@@ -6,29 +6,41 @@
 //! ```
 //!
 //! Owns the order of these steps. Never reads records: batches were validated before they get here.
-//! Invariants: the log end moves only after the batch is written and visible; an error leaves log
-//! end, epochs and producers unchanged.
+//! Invariants: the log end moves only after the batch is written and visible; a batch that fails
+//! leaves log end, epochs and producers unchanged.
+//!
+//! Batches come from producers, as markers from coordinators, and as copies from a leader or from
+//! another cluster. The methods stand in this order, followed by the steps that all of them share.
 
 use std::borrow::Cow;
 use std::io;
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use bytes::Bytes;
 use thalweg_foundation::defects::{Defect, planted};
-use thalweg_protocol::batch::control::ControlRecord;
-use thalweg_protocol::batch::{BatchHeader, HEADER_BYTES, TimestampType, stamped_head};
-use thalweg_protocol::{LeaderEpoch, Offset, TimestampMs};
+use thalweg_protocol::batch::control::{ControlRecord, Marker};
+use thalweg_protocol::batch::{
+    Attributes, Batch, BatchHeader, HEADER_BYTES, TimestampType, offsets_only, stamped_head,
+};
+use thalweg_protocol::{LeaderEpoch, Offset, ProducerPair, TimestampMs, TransactionNumber};
 
+use super::active_segment::ActiveSegment;
 use super::append_error::AppendError;
-use super::append_outcome::{AppendOutcome, Appended};
+use super::append_outcome::{AppendOutcome, Appended, AppendedMarker};
 use super::checked_batch::CheckedBatch;
+use super::checks::{check_fits, check_replicated, first_within};
+use super::comparison::Repetition;
 use super::log::Log;
-use super::options::LogOptions;
-use super::repetition::Repetition;
-use crate::error::ReadError;
-use crate::producer::{Duplicate, SequenceCheck, producer_batch};
+use super::mirrored::{MirroredBatches, seal_at};
+use super::roll::{SegmentFill, roll_cause, run_length};
+use crate::error::{LogError, ReadError};
+use crate::producer::{
+    Duplicate, LastMarker, Membership, OpenTransaction, PendingMarker, ProducerBatch,
+    SequenceCheck, SequenceError, producer_batch,
+};
 use crate::read::is_as_written;
-use crate::segment::{LocatedBatch, total_bytes};
-use crate::state::EpochTable;
+use crate::segment::{LocatedBatch, Segments, total_bytes};
 
 impl Log {
     /// Appends a producer's batch under the leader epoch `epoch`. `now` is the broker's clock.
@@ -45,61 +57,6 @@ impl Log {
         self.store(batch, None, epoch, now).map(AppendOutcome::Appended)
     }
 
-    /// Gives a new batch its offsets, writes it and publishes it. `marker` is its content if it is
-    /// a marker.
-    pub(super) fn store(
-        &mut self,
-        batch: &CheckedBatch,
-        marker: Option<ControlRecord>,
-        epoch: LeaderEpoch,
-        now: TimestampMs,
-    ) -> Result<Appended, AppendError> {
-        let (header, head) = self.stamp(batch, self.log_end(), epoch, now);
-        Self::check_fits(&header, &mut Cow::Borrowed(&**self.shared.epochs.load()))?;
-        self.make_ready(&header, now)?;
-        self.write(&[&head, batch.bytes().get(HEADER_BYTES..).unwrap_or_default()])?;
-        Ok(self.publish_new(&header, marker, now))
-    }
-
-    /// The header that a batch gets in this log, and its bytes.
-    pub(super) fn stamp(
-        &self,
-        batch: &CheckedBatch,
-        base_offset: Offset,
-        epoch: LeaderEpoch,
-        now: TimestampMs,
-    ) -> (BatchHeader, [u8; HEADER_BYTES]) {
-        if self.options.timestamp_type == TimestampType::CreateTime {
-            let header = BatchHeader { base_offset, leader_epoch: epoch, ..*batch.header() };
-            return (header, header.encode());
-        }
-        // The time changes the checksum, too.
-        let head = stamped_head(batch.bytes(), base_offset, epoch, now);
-        (BatchHeader::decode(&head).expect("the header of a checked batch is valid"), head)
-    }
-
-    /// Publishes a producer's batch that was written, and returns the result for the producer.
-    pub(super) fn publish_new(
-        &mut self,
-        header: &BatchHeader,
-        marker: Option<ControlRecord>,
-        now: TimestampMs,
-    ) -> Appended {
-        self.publish(header, marker, now);
-        let is_stamped = self.options.timestamp_type == TimestampType::LogAppendTime;
-        Appended {
-            base_offset: header.base_offset,
-            last_offset: header.last_offset(),
-            log_append_time: is_stamped.then_some(now),
-            duplicate: false,
-        }
-    }
-
-    /// Fails while the directory accepts no writes.
-    pub(super) fn check_writable(&self) -> Result<(), AppendError> {
-        Ok(self.shared.dir.before_write()?)
-    }
-
     /// Returns the outcome if the batch must not be written now.
     fn check_sequence(
         &self,
@@ -108,7 +65,8 @@ impl Log {
     ) -> Result<Option<AppendOutcome>, AppendError> {
         let Some(sequences) = batch.producer() else { return Ok(None) };
         let stamped = self.options.timestamp_type == TimestampType::LogAppendTime;
-        Ok(Some(match self.producers.check(&sequences, &self.producer_limits(), now)? {
+        let limits = self.options.producer_limits();
+        Ok(Some(match self.producers().check(&sequences, &limits, now)? {
             SequenceCheck::New => return Ok(None),
             SequenceCheck::NeedsConfirmation => AppendOutcome::NeedsConfirmation(sequences),
             SequenceCheck::NeedsPermit => AppendOutcome::NeedsPermit,
@@ -138,7 +96,7 @@ impl Log {
     ) -> Result<Option<Repetition>, AppendError> {
         let stored = match self.reader().batch_at(original.last_offset) {
             Err(ReadError::Io { path, source, .. }) => {
-                return Err(self.append_failed("read", path, &source));
+                return Err(AppendError::report(&self.shared, "read", path, &source));
             }
             found => found.ok().flatten().filter(is_as_written),
         };
@@ -153,36 +111,389 @@ impl Log {
         Ok(Some(Repetition::new(batch.clone(), stored, self.reader())))
     }
 
-    /// Rejects batches that the indexes cannot address, and batches of an older leader. `epochs`
-    /// are those of the log up to the batch.
-    pub(super) fn check_fits(
-        header: &BatchHeader,
-        epochs: &mut Cow<'_, EpochTable>,
+    /// Appends the run at the start of `batches` with one write, as far as it fits into one
+    /// segment. The result may be empty. After an error no batch is appended.
+    ///
+    /// A *run* consists of batches that need no decision of their own: each is new, outside any
+    /// transaction, and continues the previous batch. Every other batch goes through
+    /// [`Log::append`], so both ways store the same bytes.
+    pub fn append_run(
+        &mut self,
+        batches: &[&CheckedBatch],
+        epoch: LeaderEpoch,
+        now: TimestampMs,
+    ) -> Result<Vec<Appended>, AppendError> {
+        self.check_writable()?;
+        let Some(run) = batches.chunk_by(|batch, next| continues_run(batch, next)).next() else {
+            return Ok(Vec::new());
+        };
+        if !run[0].producer().is_none_or(|first| self.is_new(&first, now)) {
+            return Ok(Vec::new());
+        }
+        let mut headers = Vec::with_capacity(run.len());
+        let mut heads = Vec::with_capacity(run.len());
+        let mut base_offset = self.log_end();
+        for batch in run {
+            let (header, head) = self.stamp(batch, base_offset, epoch, now);
+            check_fits(&header, &mut Cow::Borrowed(&**self.shared.epochs.load()))?;
+            base_offset = header.next_offset();
+            headers.push(header);
+            heads.push(head);
+        }
+        self.roll_if_due(&headers[0], now)?;
+        headers.truncate(run_length(&self.active, &headers, &self.options, now));
+        self.reserve(headers.iter().map(total_bytes).sum())?;
+        let written = heads.iter().zip(run).take(headers.len());
+        let parts = written.flat_map(|(head, batch)| [&head[..], &batch.bytes()[HEADER_BYTES..]]);
+        self.write(&parts.collect::<Vec<_>>())?;
+        Ok(headers.iter().map(|header| self.publish_new(header, None, now)).collect())
+    }
+
+    fn is_new(&self, batch: &ProducerBatch, now: TimestampMs) -> bool {
+        let check = self.producers().check(batch, &self.options.producer_limits(), now);
+        batch.membership == Membership::Plain && matches!(check, Ok(SequenceCheck::New))
+    }
+
+    /// Ends the transaction `number` of a producer, and raises the producer's epoch to that of
+    /// `pair`. Appends nothing if the producer has a marker with that number or a higher one: a
+    /// late copy would end the next transaction.
+    ///
+    /// Appends the marker even if no transaction is open, because the first batch may still be on
+    /// its way.
+    pub fn append_marker(
+        &mut self,
+        pair: ProducerPair,
+        number: TransactionNumber,
+        marker: Marker,
+        epoch: LeaderEpoch,
+        now: TimestampMs,
+    ) -> Result<AppendedMarker, AppendError> {
+        let mut known = self.producers().last_marker(pair.id).filter(|last| last.number >= number);
+        if planted(Defect::IgnoreMarkerNumber) {
+            known = None;
+        }
+        if planted(Defect::RefuseRepeatedMarker) {
+            let producer = pair.id;
+            let refusal = |last| SequenceError::OutdatedPermit { producer, permit: number, last };
+            known.map_or(Ok(()), |last| Err(refusal(last.number)))?;
+        }
+        if planted(Defect::SkipEmptyMarker) {
+            let unwritten = LastMarker { number, offset: self.log_end().plus(-1), appended: now };
+            let is_empty = self.producers().open_transaction(pair.id).is_none();
+            known = known.or(is_empty.then_some(unwritten));
+        }
+        match known {
+            Some(last) => Ok(self.appended_marker(pair, last.offset, last.number, true)),
+            None => self.store_marker(pair, number, marker, epoch, now),
+        }
+    }
+
+    /// Aborts a transaction that no coordinator knows, unless it has ended meanwhile. The marker
+    /// repeats the number of the last one, so that it refuses no later permit or marker.
+    pub fn abort_orphan(
+        &mut self,
+        orphan: OpenTransaction,
+        epoch: LeaderEpoch,
+        now: TimestampMs,
+    ) -> Result<Option<AppendedMarker>, AppendError> {
+        let pair = orphan.pair;
+        if self.producers().open_transaction(pair.id) != Some(orphan) {
+            return Ok(None);
+        }
+        let last = self.producers().last_marker(pair.id);
+        let number = last.map_or(TransactionNumber::new(0), |last| last.number);
+        self.store_marker(pair, number, Marker::Abort, epoch, now).map(Some)
+    }
+
+    /// Appends those markers of the store's last transactions that the log lacks, because it has
+    /// started over at `remote_end` or has lost its end. Returns their number. Call it before any
+    /// other append of a new leader.
+    pub fn append_pending_markers(
+        &mut self,
+        pending: &[PendingMarker],
+        remote_end: Offset,
+        epoch: LeaderEpoch,
+        now: TimestampMs,
+    ) -> Result<usize, AppendError> {
+        // Each marker takes an offset, so a longer log has had all of them.
+        let is_short =
+            usize::try_from(self.log_end().since(remote_end)).is_ok_and(|it| it < pending.len());
+        let has_started_over = is_short && self.local_start() >= remote_end;
+        let mut count = 0;
+        let known = pending.iter().filter(|marker| **marker != PendingMarker::UNKNOWN_COMMITS);
+        for PendingMarker { pair, marker } in known.copied() {
+            let open = self.producers().open_transaction(pair.id);
+            let last = self.producers().last_marker(pair.id);
+            let is_lacking = match open {
+                Some(open) => open.first_offset < remote_end,
+                None => has_started_over && last.is_none_or(|last| last.offset < remote_end),
+            };
+            if is_lacking {
+                let number = last.map_or(TransactionNumber::new(0), |last| last.number);
+                self.store_marker(open.map_or(pair, |open| open.pair), number, marker, epoch, now)?;
+                count += 1;
+            }
+        }
+        let needs_seal = count > 0 || pending.contains(&PendingMarker::UNKNOWN_COMMITS);
+        if needs_seal && has_started_over && self.producers().oldest_open().is_none() {
+            // A new cluster gives the ids of these producers to others.
+            self.append_seal(epoch, now)?;
+        }
+        Ok(count)
+    }
+
+    fn store_marker(
+        &mut self,
+        pair: ProducerPair,
+        number: TransactionNumber,
+        marker: Marker,
+        epoch: LeaderEpoch,
+        now: TimestampMs,
+    ) -> Result<AppendedMarker, AppendError> {
+        self.check_writable()?;
+        let record = ControlRecord { marker, coordinator_epoch: number.get() };
+        let bytes = record.to_batch(pair.id, pair.epoch, now);
+        let batch = CheckedBatch::new(BatchHeader::decode(&bytes)?, bytes);
+        let appended = self.store(&batch, Some(record), epoch, now)?;
+        Ok(self.appended_marker(pair, appended.base_offset, number, false))
+    }
+
+    fn appended_marker(
+        &self,
+        pair: ProducerPair,
+        offset: Offset,
+        number: TransactionNumber,
+        duplicate: bool,
+    ) -> AppendedMarker {
+        let epoch = self.producers().batches(pair.id).map_or(pair.epoch, |(epoch, _)| epoch);
+        AppendedMarker { offset, number, epoch, duplicate }
+    }
+
+    /// Appends batches as the leader stored them, and returns how many there were. Stops with an
+    /// error at the first batch that does not continue the log; the batches before it are appended.
+    ///
+    /// Only a log without records accepts a batch that begins below its end: it starts over at a
+    /// leader's log start, and that may lie inside a batch.
+    ///
+    /// The bytes are not changed, so that the replicas' logs are identical until they are
+    /// compacted. The batches that fit into one segment share a write:
+    ///
+    /// ```text
+    ///     from the leader:   |100|103|104|110|112|    fit into the active segment: 100 to 109
+    ///     written:           |100 103 104| roll |110 112|
+    /// ```
+    pub fn append_replicated(
+        &mut self,
+        batches: &Bytes,
+        now: TimestampMs,
+    ) -> Result<usize, AppendError> {
+        self.check_writable()?;
+        let mut rest = batches.clone();
+        let mut appended = 0;
+        if let Some(first) = first_within(&self.shared, batches)? {
+            if self.active.position > 0 || self.latest_epoch().is_some() {
+                // The records that were deleted here were others than the leader's: its batch does
+                // not end there.
+                let reset = self.reset(self.log_end(), now);
+                reset.map_err(|error| self.as_append_error(error))?;
+            }
+            let epochs = self.shared.epochs.load_full();
+            check_fits(&first.header, &mut Cow::Borrowed(&*epochs))?;
+            self.begin_within(&first, now)?;
+            rest = batches.slice(first.bytes().len()..);
+            appended = 1;
+        }
+        let (headers, refused) = check_replicated(&self.shared, &rest);
+        let mut left = headers.as_slice();
+        while let Some(first) = left.first() {
+            self.roll_if_due(first, now)?;
+            let (run, behind) = left.split_at(run_length(&self.active, left, &self.options, now));
+            let bytes = run.iter().map(BatchHeader::total_bytes).sum();
+            let written = rest.split_to(bytes);
+            self.write_run(run, &written, now)?;
+            appended += run.len();
+            left = behind;
+        }
+        refused.map_or(Ok(appended), Err)
+    }
+
+    fn write_run(
+        &mut self,
+        run: &[BatchHeader],
+        bytes: &Bytes,
+        now: TimestampMs,
     ) -> Result<(), AppendError> {
-        let at = header.base_offset;
-        let count = header.record_count;
-        // `batch_bytes_max` may have been lowered since the batch was sent, so only the format's
-        // limit applies here.
-        let bytes_max = u64::from(LogOptions::SEGMENT_BYTES_MAX);
-        if total_bytes(header) > bytes_max {
-            return Err(AppendError::TooLarge {
-                bytes: header.total_bytes(),
-                bytes_max: usize::try_from(bytes_max).unwrap_or(usize::MAX),
-            });
-        }
-        if header.last_offset().get() == i64::MAX {
-            return Err(AppendError::OffsetsExhausted { at, count });
-        }
-        if epochs.latest() != Some(header.leader_epoch) {
-            // On a copy: the epoch is stored only with a batch that was written.
-            epochs.to_mut().assign(header.leader_epoch, at)?;
+        self.reserve(u64::try_from(bytes.len()).unwrap_or(u64::MAX))?;
+        self.write(&[bytes])?;
+        let mut position = 0;
+        for header in run {
+            let is_control = header.attributes.is_control();
+            let marker = is_control.then(|| marker_in(&bytes.slice(position..))).flatten();
+            self.publish(header, marker, now);
+            position += header.total_bytes();
         }
         Ok(())
     }
 
+    /// Begins the log with `first`, in a segment named by its base offset, and removes all other
+    /// segments, which are empty. The log start stays where it is, inside the batch.
+    fn begin_within(&mut self, first: &Batch, now: TimestampMs) -> Result<(), AppendError> {
+        let shared = Arc::clone(&self.shared);
+        let reader = self.reader();
+        let _withdrawal = reader.leave_journal().map_err(|error| self.as_append_error(error))?;
+        // Store the log start, because the base offset in the name of the new first segment is
+        // lower.
+        let noted = shared.dir.write_log_starts([(shared.partition, self.local_start())]);
+        noted.map_err(|error| self.as_append_error(error.into()))?;
+        let _exclusive = shared.exchange();
+        let base = first.header.base_offset;
+        let mut older = shared.segments.load().as_slice().to_vec();
+        older.pop();
+        // Before the new file is created, because it may need the name of one of them.
+        for segment in older.iter().filter(|segment| !segment.is_retired()) {
+            let retired = segment.retire();
+            retired.map_err(|error| {
+                AppendError::report(&self.shared, "retire", segment.log_path(), &error)
+            })?;
+        }
+        let created = self.allocator.create_segment(base, &self.options);
+        let segment = created.map_err(|error| self.as_append_error(error))?;
+        if let Err(error) = segment.write(0, &[first.bytes()]) {
+            let path = segment.log_path();
+            drop(shared.partition_dir.fs.remove(&path));
+            return Err(AppendError::report(&self.shared, "write", path, &error));
+        }
+        // So that one of the two files exists after a crash.
+        self.folder.sync_now().map_err(|error| self.as_append_error(error))?;
+        let empty = Arc::clone(&self.active.segment);
+        let retired = empty.retire();
+        retired.map_err(|error| {
+            AppendError::report(&self.shared, "retire", empty.log_path(), &error)
+        })?;
+        shared.folder_names.changed();
+        self.store_segments(Segments::new(vec![Arc::clone(&segment)]));
+        self.active = ActiveSegment::new(segment, 0);
+        older.iter().chain([&empty]).for_each(|segment| drop(segment.remove()));
+        // A marker has one offset, so the log cannot begin inside it.
+        self.publish(&first.header, None, now);
+        Ok(())
+    }
+
+    /// Marks all offsets from the log end to `next` as lost, with the leader epoch `epoch`.
+    /// Every replica has lost these records: they are damaged on the leader's disk, and no other
+    /// replica has them.
+    ///
+    /// ```text
+    ///     |100 .. 139|  |140 lost 162|163 .. 170|
+    ///      segment 100   segment 140
+    /// ```
+    ///
+    /// The range is replaced by batches without records that are marked as lost. Each begins a
+    /// segment of its own. Reads end with their segment, so no read runs across a lost range, and a
+    /// read that begins inside it fails as on the damaged disk.
+    pub fn append_lost_range(
+        &mut self,
+        epoch: LeaderEpoch,
+        next: Offset,
+        now: TimestampMs,
+    ) -> Result<(), AppendError> {
+        self.check_writable()?;
+        while self.log_end() < next {
+            let from = self.log_end();
+            let delta = i32::try_from(next.since(from) - 1).unwrap_or(i32::MAX);
+            let (header, head) =
+                offsets_only(from, delta, epoch, Attributes::default().with_lost());
+            check_fits(&header, &mut Cow::Borrowed(&**self.shared.epochs.load()))?;
+            self.roll().map_err(|error| self.as_append_error(error))?;
+            self.make_ready(&header, now)?;
+            self.write(&[&head])?;
+            self.publish(&header, None, now);
+        }
+        Ok(())
+    }
+
+    /// Appends `batches` at their offsets, and fills the gaps with empty batches. With `seals_gap`,
+    /// a gap at the log end begins with a seal. Only a failure of the disk leaves a part of the
+    /// batches in the log.
+    pub fn append_mirrored(
+        &mut self,
+        batches: &MirroredBatches,
+        seals_gap: bool,
+        epoch: LeaderEpoch,
+        now: TimestampMs,
+    ) -> Result<(), AppendError> {
+        let Some(bytes) = batches.continuing(self.log_end(), seals_gap, epoch)? else {
+            return Ok(());
+        };
+        self.append_replicated(&bytes, now).map(drop)
+    }
+
+    /// Appends a seal, at which the log forgets all producers. The records of open transactions
+    /// would count as committed, so abort them first.
+    pub fn append_seal(&mut self, epoch: LeaderEpoch, now: TimestampMs) -> Result<(), AppendError> {
+        let seal = seal_at(self.log_end(), epoch);
+        self.append_replicated(&seal, now).map(drop)
+    }
+
+    /// Fails while the directory accepts no writes.
+    fn check_writable(&self) -> Result<(), AppendError> {
+        Ok(self.shared.dir.before_write()?)
+    }
+
+    /// Gives a new batch its offsets, writes it and publishes it. `marker` is its content if it is
+    /// a marker.
+    fn store(
+        &mut self,
+        batch: &CheckedBatch,
+        marker: Option<ControlRecord>,
+        epoch: LeaderEpoch,
+        now: TimestampMs,
+    ) -> Result<Appended, AppendError> {
+        let (header, head) = self.stamp(batch, self.log_end(), epoch, now);
+        check_fits(&header, &mut Cow::Borrowed(&**self.shared.epochs.load()))?;
+        self.make_ready(&header, now)?;
+        self.write(&[&head, batch.bytes().get(HEADER_BYTES..).unwrap_or_default()])?;
+        Ok(self.publish_new(&header, marker, now))
+    }
+
+    /// The header that a batch gets in this log, and its bytes.
+    fn stamp(
+        &self,
+        batch: &CheckedBatch,
+        base_offset: Offset,
+        epoch: LeaderEpoch,
+        now: TimestampMs,
+    ) -> (BatchHeader, [u8; HEADER_BYTES]) {
+        if self.options.timestamp_type == TimestampType::CreateTime {
+            let header = BatchHeader { base_offset, leader_epoch: epoch, ..*batch.header() };
+            return (header, header.encode());
+        }
+        // The time changes the checksum, too.
+        let head = stamped_head(batch.bytes(), base_offset, epoch, now);
+        (BatchHeader::decode(&head).expect("the header of a checked batch is valid"), head)
+    }
+
+    /// Prepares the active segment for a batch: rolls if due, and reserves blocks.
+    fn make_ready(&mut self, next: &BatchHeader, now: TimestampMs) -> Result<(), AppendError> {
+        self.roll_if_due(next, now)?;
+        self.reserve(total_bytes(next))
+    }
+
+    fn roll_if_due(&mut self, next: &BatchHeader, now: TimestampMs) -> Result<(), AppendError> {
+        if roll_cause(&SegmentFill::of(&self.active), next, &self.options, now).is_some() {
+            self.roll().map_err(|error| self.as_append_error(error))?;
+        }
+        self.producers.snapshot_if_due(&self.active);
+        Ok(())
+    }
+
+    fn reserve(&mut self, bytes: u64) -> Result<(), AppendError> {
+        self.allocator.reserve(bytes, &self.active, &self.options)
+    }
+
     /// Writes at the end of the active segment. The bytes stay invisible until
     /// [`publish`](Self::publish).
-    pub(super) fn write(&mut self, parts: &[&[u8]]) -> Result<(), AppendError> {
+    fn write(&mut self, parts: &[&[u8]]) -> Result<(), AppendError> {
         let position = self.active.position;
         self.active.segment.write(position, parts).map_err(|error| self.write_failed(&error))?;
         if let Some(budget) = self.shared.dir.recent_budget() {
@@ -207,53 +518,51 @@ impl Log {
         AppendError::Offline { path, at, reason }
     }
 
-    /// Makes a written batch part of the log.
-    pub(super) fn publish(
+    /// Publishes a producer's batch that was written, and returns the result for the producer.
+    fn publish_new(
         &mut self,
         header: &BatchHeader,
         marker: Option<ControlRecord>,
         now: TimestampMs,
-    ) {
+    ) -> Appended {
+        self.publish(header, marker, now);
+        let is_stamped = self.options.timestamp_type == TimestampType::LogAppendTime;
+        Appended {
+            base_offset: header.base_offset,
+            last_offset: header.last_offset(),
+            log_append_time: is_stamped.then_some(now),
+            duplicate: false,
+        }
+    }
+
+    /// Makes a written batch part of the log.
+    fn publish(&mut self, header: &BatchHeader, marker: Option<ControlRecord>, now: TimestampMs) {
         let found = LocatedBatch { position: self.active.position, header: *header };
         self.active.record_batch(&found, now, self.options.index_interval_bytes);
-        self.assign_epoch(header);
-        if header.is_idempotent() {
-            let producers_max = self.options.producers_max;
-            if let Some(change) = self.producers.apply(header, marker, now, producers_max) {
-                self.publish_transaction(header, change);
-            }
-            if self.options.tracks_origin {
-                self.producers.note_origin(header);
-            }
-            if marker.is_some() {
-                self.shared.may_have_markers.store(true, Ordering::Release);
-            }
-            self.publish_discarded_producers();
-        } else if header.attributes.is_lost() {
-            self.publish_doubts(header.next_offset());
-        } else if header.is_seal() {
-            self.publish_seal(header.base_offset);
-        }
+        self.shared.assign_epoch(header);
+        self.producers.apply(header, marker, &mut self.active, &self.options, now);
         self.active.position = found.end();
         self.active.segment.publish(found.end());
         let shared = &self.shared;
         shared.last_append.fetch_max(now.get(), Ordering::AcqRel);
         // Last, so that a reader that sees this log end finds the batch.
         shared.ends.publish(header.next_offset());
-        self.since_snapshot += total_bytes(header);
     }
 
-    /// Records the start of a leader epoch with its first batch.
-    pub(crate) fn assign_epoch(&self, header: &BatchHeader) {
-        let epochs = self.shared.epochs.load();
-        if epochs.latest() == Some(header.leader_epoch) {
-            return;
+    /// Converts the error of a roll into the error of the append that needed it.
+    fn as_append_error(&self, error: LogError) -> AppendError {
+        let at = self.log_end();
+        match error {
+            LogError::StorageFull { path, .. } => AppendError::StorageFull { path, at },
+            LogError::Refused(refusal) => AppendError::Refused(refusal),
+            LogError::Io { path, source, .. } => {
+                AppendError::Offline { path, at, reason: source.to_string() }
+            }
+            other => {
+                let path = self.active.segment.log_path();
+                AppendError::Offline { path, at, reason: other.to_string() }
+            }
         }
-        let mut table = epochs.as_ref().clone();
-        let assigned = table.assign(header.leader_epoch, header.base_offset);
-        assert!(assigned.is_ok(), "the epoch was checked before the write");
-        self.shared.epochs.store(table.into());
-        self.shared.epochs_dirty.store(true, Ordering::Release);
     }
 }
 
@@ -263,9 +572,19 @@ fn checksum_as(batch: &CheckedBatch, stored: &BatchHeader) -> u32 {
     if stored.attributes.timestamp_type() == TimestampType::CreateTime {
         return batch.header().crc;
     }
-    let base_offset = stored.base_offset;
-    let epoch = stored.leader_epoch;
-    let time = stored.max_timestamp;
-    let stamped = stamped_head(batch.bytes(), base_offset, epoch, time);
+    let stamped =
+        stamped_head(batch.bytes(), stored.base_offset, stored.leader_epoch, stored.max_timestamp);
     BatchHeader::decode(&stamped).map_or(batch.header().crc, |header| header.crc)
+}
+
+fn continues_run(batch: &CheckedBatch, next: &CheckedBatch) -> bool {
+    match (batch.producer(), next.producer()) {
+        (Some(batch), Some(next)) => next.continues(&batch),
+        (batch, next) => batch.is_none() && next.is_none(),
+    }
+}
+
+/// The marker at the start of `batches`. Other control batches have no effect.
+fn marker_in(batches: &Bytes) -> Option<ControlRecord> {
+    ControlRecord::from_batch(&Batch::decode(batches).ok()?).ok()?
 }

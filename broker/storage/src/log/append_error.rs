@@ -1,5 +1,6 @@
 //! Why an append failed, with its wire code.
 
+use std::io;
 use std::path::PathBuf;
 
 use thalweg_protocol::batch::BatchError;
@@ -8,6 +9,7 @@ use thalweg_protocol::{ErrorCode, Offset};
 
 use crate::log_dir::DirRefusal;
 use crate::producer::SequenceError;
+use crate::read::Shared;
 use crate::state::EpochError;
 
 /// Why a batch was not appended. Nothing was written, unless a variant says otherwise.
@@ -81,5 +83,19 @@ impl AppendError {
             Self::StorageFull { .. } => ErrorCode::StorageFull,
             Self::Offline { .. } => ErrorCode::StorageOffline,
         }
+    }
+
+    /// Reports a failed file operation of an append to the directory, like [`Shared::failed`].
+    pub(super) fn report(
+        shared: &Shared,
+        action: &'static str,
+        path: PathBuf,
+        error: &io::Error,
+    ) -> Self {
+        let at = shared.log_end();
+        if shared.dir.failed(&format!("cannot {action} {}", path.display()), error) {
+            return Self::StorageFull { path, at };
+        }
+        Self::Offline { path, at, reason: error.to_string() }
     }
 }

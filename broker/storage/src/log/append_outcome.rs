@@ -2,7 +2,7 @@
 
 use thalweg_protocol::{Offset, ProducerEpoch, TimestampMs, TransactionNumber};
 
-use super::repetition::Repetition;
+use super::comparison::Repetition;
 use crate::producer::{OpenTransaction, ProducerBatch};
 
 /// The result of an append. If the batch needs a step, nothing was written: the caller takes that

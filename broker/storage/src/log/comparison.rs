@@ -16,11 +16,22 @@ use thalweg_protocol::batch::{Attributes, Batch, BatchError, BatchHeader, Header
 
 use super::append_error::AppendError;
 use super::checked_batch::CheckedBatch;
-use super::repetition::Repetition;
 use crate::producer::{Continuation, SequenceError};
 use crate::read::LogReader;
 
+/// A batch that has the sequence numbers of a stored one, but another checksum.
+#[derive(Debug)]
+pub struct Repetition {
+    sent: CheckedBatch,
+    stored: BatchHeader,
+    log: LogReader,
+}
+
 impl Repetition {
+    pub(super) const fn new(sent: CheckedBatch, stored: BatchHeader, log: LogReader) -> Self {
+        Self { sent, stored, log }
+    }
+
     /// Compares the records, and returns the batch to append again. Decompresses both batches and
     /// may wait for the disk, so do not hold the lock of the log.
     pub fn compare(self) -> Result<CheckedBatch, AppendError> {
@@ -44,8 +55,15 @@ fn read(log: &LogReader, stored: &BatchHeader) -> Option<Batch> {
     Batch::decode(&read.into_bytes()).ok()
 }
 
-/// The time of a record is [`None`] if it does not matter.
-type Content<'a> = (Option<TimestampMs>, Option<&'a [u8]>, Option<&'a [u8]>, HeadersRef<'a>);
+/// The parts of a record that are compared.
+#[derive(PartialEq)]
+struct Content<'a> {
+    /// `None` if the time does not matter.
+    timestamp: Option<TimestampMs>,
+    key: Option<&'a [u8]>,
+    value: Option<&'a [u8]>,
+    headers: HeadersRef<'a>,
+}
 
 /// Whether the batches have the same records. kafkajs gives a record another time when it repeats a
 /// batch. So the times of Kafka's producers may differ; those of others may not.
@@ -65,5 +83,10 @@ fn has_same_records(sent: &CheckedBatch, stored: Batch) -> bool {
 
 fn content(record: Result<RecordRef<'_>, BatchError>, has_time: bool) -> Option<Content<'_>> {
     let record = record.ok()?;
-    Some((has_time.then_some(record.timestamp), record.key, record.value, record.headers))
+    Some(Content {
+        timestamp: has_time.then_some(record.timestamp),
+        key: record.key,
+        value: record.value,
+        headers: record.headers,
+    })
 }

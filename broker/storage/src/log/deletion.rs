@@ -1,19 +1,25 @@
 //! Deleting records below an offset, on request or by retention.
 //!
-//! Owns the log start. Saves the epochs, records the new start (`start_mark.rs`), and then deletes
+//! Owns the log start. Saves the epochs, records the new start (`folder.rs`), and then deletes
 //! whole segments, oldest first. Needs no free space for that. Their bytes stay readable for
-//! responses that still hold them. `reclaim.rs` frees parts of segments.
+//! responses that still hold them.
+//!
+//! On a full disk a whole segment is too coarse a unit. Retention then ends inside a segment, and
+//! [`Log::reclaim`] frees the deleted records of the oldest segment (`split.rs`). Each of its steps
+//! is short, so that the log's lock is soon released.
 
+use std::io;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use thalweg_protocol::{Offset, TimestampMs};
 
 use super::log::Log;
-use super::retention::{ActivePolicy, RetentionLimits, RetentionState, SegmentAge, expired};
+use super::retention::{ActivePolicy, RetentionLimits, RetentionState, expired};
+use super::split::Piece;
 use crate::error::LogError;
-use crate::read::LogReader;
-use crate::segment::{Lookup, Segment, Segments};
+use crate::fs::is_full;
+use crate::segment::{Segment, SegmentAge, Segments};
 use crate::state::EpochTable;
 
 /// Some applications delete all records again and again. On a disk with space, a smaller active
@@ -24,6 +30,17 @@ const ROLLED_BYTES_MIN: u64 = 16 * 1024 * 1024;
 pub struct DeletedSegments {
     pub segments: usize,
     pub bytes: u64,
+}
+
+/// The work that remains after a step of [`Log::reclaim`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Reclaiming {
+    /// No more space can be freed.
+    Done,
+    /// The next step can follow at once.
+    Continues,
+    /// Readers or a compaction hold the file; try again later.
+    Waits,
 }
 
 impl Log {
@@ -44,7 +61,7 @@ impl Log {
         self.raise_log_start(to)?;
         let may_roll = self.shared.dir.is_full() || self.active.position >= ROLLED_BYTES_MIN;
         let removed = if may_roll { self.remove_deleted() } else { self.remove_closed() }?;
-        self.snapshot_local_start()?;
+        self.producers.snapshot_local_start(&self.options)?;
         Ok(removed)
     }
 
@@ -64,11 +81,7 @@ impl Log {
     }
 
     /// The end of the whole segments that retention no longer keeps, if there are any.
-    pub(super) fn expired_end(
-        &self,
-        now: Option<TimestampMs>,
-        high_watermark: Offset,
-    ) -> Option<Offset> {
+    fn expired_end(&self, now: Option<TimestampMs>, high_watermark: Offset) -> Option<Offset> {
         let limits =
             RetentionLimits { ms: self.options.retention_ms, bytes: self.options.retention_bytes };
         let state = RetentionState { log_start: self.local_start(), high_watermark, now };
@@ -83,7 +96,7 @@ impl Log {
     }
 
     /// Removes the segments that have only deleted records, even the active segment.
-    pub(super) fn remove_deleted(&mut self) -> Result<DeletedSegments, LogError> {
+    fn remove_deleted(&mut self) -> Result<DeletedSegments, LogError> {
         if self.local_start() == self.log_end() {
             match self.roll_for_deletion() {
                 // The closed segments make room for the next attempt.
@@ -116,14 +129,15 @@ impl Log {
             return Ok(());
         }
         let folder = self.shared.partition_dir.path.clone();
-        if self.reader().synced_end() < to && self.has_producers() {
+        if self.reader().synced_end() < to && self.producers.has_state() {
             // After a power loss the log would continue at its start without the producers of the
             // lost batches.
             self.reader().sync().map_err(|error| self.failed("sync", &folder, error))?;
         }
         let saved = self.reader().save_epochs_below(to);
         saved.map_err(|error| LogError::io("save the epochs in", &folder, error))?;
-        self.mark_start(to)
+        self.folder
+            .mark_start(to)
             .map_err(|error| self.failed("record the log start in", &folder, error))?;
         self.shared.log_start.fetch_max(to.get(), Ordering::AcqRel);
         // The file stays as it is, because a start trims it, too.
@@ -131,13 +145,6 @@ impl Log {
         epochs.trim_below(to);
         self.shared.epochs.store(Arc::new(epochs));
         Ok(())
-    }
-
-    fn sync_folder_if_dirty(&self) -> Result<(), LogError> {
-        let partition_dir = &self.shared.partition_dir;
-        let synced =
-            self.shared.folder_names.sync(|| partition_dir.fs.sync_folder(&partition_dir.path));
-        synced.map_err(|error| self.failed("sync", &partition_dir.path, error))
     }
 
     /// Deletes the oldest `count` segments, but never the active one.
@@ -168,19 +175,19 @@ impl Log {
             synced.map_err(|error| LogError::io("sync", &only.log_path(), error))?;
         }
         let start = stay.first().map_or(self.log_end(), |segment| segment.base_offset());
-        let producers = self.producers_below(start);
+        let producers = self.producers.below(start, &self.options);
         let producers = producers
             .map_err(|error| self.failed("read", &self.shared.partition_dir.path, error))?;
-        let is_kept = self.keep_deleted_producers(start, &producers)?;
+        let is_kept = self.producers.snapshots().keep_deleted_producers(start, &producers)?;
         self.store_segments(Segments::new(stay.to_vec()));
-        self.split = None;
+        self.splitter.cancel();
         let mut removed = DeletedSegments::default();
         // The first sync stores the mark of the log start.
         self.shared.folder_names.changed();
         for segment in leave {
             // A crash can bring back any deleted file whose removal was not synced. Delete one
             // segment at a time, each after a sync, so that there is never a gap.
-            self.sync_folder_if_dirty()?;
+            self.folder.sync_if_dirty()?;
             let path = segment.log_path();
             segment.retire().map_err(|error| self.failed("retire", &path, error))?;
             drop(segment.remove());
@@ -192,40 +199,145 @@ impl Log {
         shared.partition_dir.remove_companions(gone);
         if !is_kept {
             // The deletion has made space.
-            self.keep_deleted_producers(start, &producers)?;
+            self.producers.snapshots().keep_deleted_producers(start, &producers)?;
         }
         Ok(removed)
     }
-}
 
-impl LogReader {
-    /// The inputs of retention for the records from `from` on. Leaves out empty segments, and the
-    /// earlier batches of the first segment, which are counted in the store. May block on the disk.
-    pub fn ages_from(&self, from: Offset) -> Vec<SegmentAge> {
-        let log_end = self.log_end();
+    /// Notes that all records were appended by `now`. Call this regularly.
+    pub fn sample_append_time(&mut self, now: TimestampMs) {
+        // The caller may have read the clock before the last append.
+        let last_append = TimestampMs::new(self.shared.last_append.load(Ordering::Acquire));
+        self.append_times.add(self.local_start(), self.log_end(), now.max(last_append));
+    }
+
+    /// The first offset that retention keeps if it need not keep whole segments. It is at most the
+    /// high watermark, or else the log start. Without a time, only sizes count. May block on the
+    /// disk.
+    pub fn retention_start(
+        &self,
+        now: impl Into<Option<TimestampMs>>,
+        high_watermark: Offset,
+    ) -> Offset {
+        let now = now.into();
+        let whole_segments = self.expired_end(now, self.log_end());
+        let by_age = self.options.retention_ms.and_then(|ms| self.start_by_age(now?.plus(-ms)));
+        let by_size = self.options.retention_bytes.and_then(|bytes| self.start_by_size(bytes));
+        let start = whole_segments.max(by_age).max(by_size).unwrap_or(Offset::ZERO);
+        start.min(high_watermark).max(self.local_start())
+    }
+
+    /// The end of the oldest records whose timestamps and appends are both before `time`.
+    fn start_by_age(&self, time: TimestampMs) -> Option<Offset> {
+        let appended =
+            self.append_times.end_before(time).filter(|end| *end > self.local_start())?;
+        // Keep the records if the search fails. Reads and the scrub report the cause.
+        let younger = self.reader().offset_at_time(time, Offset::ZERO..appended).ok()?;
+        Some(younger.map_or(appended, |record| record.offset))
+    }
+
+    /// The base offset of a late batch from which on the log has at least `bytes`.
+    fn start_by_size(&self, bytes: u64) -> Option<Offset> {
+        let segments = self.shared.segments.load();
+        let mut surplus = segments.bytes().checked_sub(bytes)?;
+        for segment in segments.as_slice() {
+            match surplus.checked_sub(segment.visible()) {
+                Some(rest) => surplus = rest,
+                None => return indexed_offset(segment, surplus).ok()?,
+            }
+        }
+        None
+    }
+
+    /// The approximate part of the oldest segment that is deleted, in thousandths; `None` if no
+    /// record of it is. The larger the part, the less has to be copied for each freed byte.
+    pub fn deleted_share(&self) -> Option<u64> {
+        let segments = self.shared.segments.load();
+        let log_start = self.local_start();
+        let oldest = segments.get(0).filter(|oldest| oldest.base_offset() < log_start)?;
+        if segments.end_of(0, self.log_end()) <= log_start {
+            return Some(1000);
+        }
+        let entry = oldest.last_entry_where(|entry| oldest.absolute(entry.relative) < log_start);
+        (entry.map_or(0, |entry| u64::from(entry.position)) * 1000).checked_div(oldest.visible())
+    }
+
+    /// Takes one step to free the space of the records below the log start, and returns the
+    /// segments that it has removed. Blocks on the disk.
+    pub fn reclaim(&mut self) -> Result<(Reclaiming, DeletedSegments), LogError> {
+        let removed = self.remove_deleted_if_any()?;
+        let next = if self.splitter.finish()? { self.split_oldest()? } else { Reclaiming::Waits };
+        Ok((next, removed))
+    }
+
+    fn remove_deleted_if_any(&mut self) -> Result<DeletedSegments, LogError> {
         let segments = self.shared.segments.load_full();
-        let age = |(place, segment): (usize, &Arc<Segment>)| {
-            let end = Some(segments.end_of(place, log_end)).filter(|end| *end > from)?;
-            let bytes = segment.visible().saturating_sub(bytes_below(segment, from, end));
-            let largest_timestamp = segment.newest_given();
-            let last_append = segment.last_append();
-            (bytes > 0).then_some(SegmentAge { end, bytes, largest_timestamp, last_append })
-        };
-        segments.as_slice().iter().enumerate().filter_map(age).collect()
+        let is_empty = segments.bytes() == 0;
+        if is_empty || segments.end_of(0, self.log_end()) > self.local_start() {
+            // A log that does not change keeps the mark of a clean stop.
+            return Ok(DeletedSegments::default());
+        }
+        self.shared.dir.before_delete()?;
+        self.remove_deleted()
     }
 
-    /// The size of the batches from `from` on. May block on the disk.
-    pub fn bytes_from(&self, from: Offset) -> u64 {
-        self.ages_from(from).iter().map(|age| age.bytes).sum()
+    /// Moves the last batches of the oldest segment to a new segment, if it has deleted records.
+    fn split_oldest(&mut self) -> Result<Reclaiming, LogError> {
+        let shared = Arc::clone(&self.shared);
+        let Ok(_exclusive) = shared.exchange.try_lock() else { return Ok(Reclaiming::Waits) };
+        let segments = shared.segments.load_full();
+        let Some(former) = segments.get(0) else { return Ok(Reclaiming::Done) };
+        let path = former.log_path();
+        let end = segments.end_of(0, self.log_end());
+        let first = self.splitter.first_of_piece(former, end);
+        let Some(first) = first.map_err(|error| self.failed("read", &path, error))? else {
+            return Ok(Reclaiming::Done);
+        };
+        shared.dir.before_delete()?;
+        if segments.as_slice().len() == 1 {
+            self.roll_for_deletion()?;
+        }
+        // Neither a replay of the journal nor a torn end may change the old file afterwards.
+        let reader = self.reader();
+        reader.sync().map_err(|error| LogError::io("sync", &path, error))?;
+        let _withdrawal = reader.leave_journal()?;
+        let withdrawn = shared.partition_dir.withdraw_rewrite_marks(former.base_offset()..end);
+        withdrawn.map_err(|error| self.failed("split", &path, error))?;
+        let write =
+            || self.splitter.write_piece(former, &first, end, self.options.index_interval_bytes);
+        let piece = shared.dir.with_reserve(is_full, write);
+        let Some(piece) = piece.map_err(|error| self.failed("split", &path, error))? else {
+            return Ok(Reclaiming::Done);
+        };
+        let replaced = self.replace_oldest(former, first.position, piece, end);
+        // The piece has its name, so files and memory no longer agree.
+        replaced
+            .inspect_err(|error| shared.dir.fail(&format!("a split was interrupted: {error}")))?;
+        Ok(Reclaiming::Continues)
+    }
+
+    /// Replaces `former` in the list by its first `bytes` and the piece, which ends at `end`.
+    fn replace_oldest(
+        &mut self,
+        former: &Arc<Segment>,
+        bytes: u64,
+        piece: Piece,
+        end: Offset,
+    ) -> Result<(), LogError> {
+        self.folder.sync_now()?;
+        let segments = self.splitter.divide(former, bytes, piece, end)?;
+        self.store_segments(segments);
+        former.discard();
+        self.shared.partition_dir.remove_companions(|base| base == former.base_offset());
+        Ok(())
     }
 }
 
-/// The size of the segment's batches below `offset`; 0 if the segment cannot be read there.
-fn bytes_below(segment: &Segment, offset: Offset, end_offset: Offset) -> u64 {
-    if offset <= segment.base_offset() {
-        return 0;
-    }
-    let Ok(file) = segment.file_to_read() else { return 0 };
-    let found = segment.find(&*file, offset, segment.visible(), end_offset);
-    if let Ok(Lookup::Batch(batch, _)) = found { batch.position } else { 0 }
+/// The base offset of the last batch with an index entry that begins at or before `position`.
+fn indexed_offset(segment: &Segment, position: u64) -> io::Result<Option<Offset>> {
+    let entry = segment.last_entry_where(|entry| u64::from(entry.position) <= position);
+    let Some(entry) = entry else { return Ok(None) };
+    let file = segment.file_to_read()?;
+    let found = segment.batch_of_entry(&*file, entry, segment.visible())?;
+    Ok(found.map(|(batch, _)| batch.header.base_offset))
 }

@@ -13,60 +13,80 @@
 //! only by truncation; each published value becomes visible to readers after the data that it
 //! describes.
 
+use std::collections::BTreeSet;
 use std::io;
-use std::path::{Path, PathBuf};
+use std::ops::Range;
+use std::path::Path;
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::sync::{Arc, Mutex};
 
+use thalweg_foundation::invariant;
 use thalweg_foundation::invariants::Violation;
-use thalweg_foundation::{MutexExt, invariant};
+use thalweg_protocol::batch::BatchHeader;
 use thalweg_protocol::{LeaderEpoch, Offset, ProducerId, TimestampMs, TopicPartition};
 
 use super::active_segment::ActiveSegment;
-use super::append_error::AppendError;
+use super::allocator::Allocator;
 use super::append_times::AppendTimes;
+use super::folder::Folder;
 use super::options::LogOptions;
-use super::pending_split::PendingSplit;
-use super::snapshot_list::SnapshotList;
+use super::producers::Producers;
+use super::split::Splitter;
 use crate::error::LogError;
 use crate::log_dir::SegmentAppend;
-use crate::producer::{ProducerLimits, ProducerTable};
+use crate::producer::ProducerTable;
 use crate::read::{LogReader, Shared};
 use crate::segment::Segments;
-use crate::state::{EpochTable, FileKind, FileName, StartMark};
-
-/// Bytes appended between two producer snapshots. Also the limit for how much a restart after a
-/// crash has to walk, header by header, to restore the producers.
-const SNAPSHOT_BYTES: u64 = 64 * 1024 * 1024;
+use crate::state::{EpochTable, StartMark};
 
 /// The log of one partition. The holder is its only writer; all others use a [`LogReader`].
 #[derive(Debug)]
 pub struct Log {
     pub(crate) shared: Arc<Shared>,
-    pub(crate) options: LogOptions,
-    pub(crate) active: ActiveSegment,
-    pub(crate) producers: ProducerTable,
-    pub(crate) snapshots: Mutex<SnapshotList>,
-    /// Bytes appended since the last producer snapshot.
-    pub(crate) since_snapshot: u64,
-    /// False once the file system has refused to reserve blocks.
-    pub(crate) can_preallocate: bool,
-    /// Appends that had to reserve blocks or create a file themselves, because preparation came too
-    /// late.
-    pub(crate) unprepared_appends: u64,
+    pub(crate) folder: Folder,
+    pub(super) options: LogOptions,
+    pub(super) active: ActiveSegment,
+    pub(super) allocator: Allocator,
+    pub(super) producers: Producers,
+    pub(super) append_times: AppendTimes,
+    pub(super) splitter: Splitter,
     /// The identity of the segment that was active at the last costly check of the invariants.
-    pub(crate) checked_segment: Option<u64>,
-    pub(crate) append_times: AppendTimes,
-    /// The last split of the oldest segment, until its file is shortened.
-    pub(crate) split: Option<PendingSplit>,
-    /// The mark in the folder, if there is one.
-    pub(crate) start_mark: Option<StartMark>,
+    checked_segment: Option<u64>,
 }
 
 impl Log {
+    /// A log of recovered segments, without producers yet.
+    pub(crate) fn new(
+        shared: Arc<Shared>,
+        options: LogOptions,
+        active: ActiveSegment,
+        start_mark: Option<StartMark>,
+    ) -> Self {
+        Self {
+            folder: Folder::new(&shared, start_mark),
+            options,
+            active,
+            allocator: Allocator::new(&shared),
+            producers: Producers::new(&shared),
+            append_times: AppendTimes::default(),
+            splitter: Splitter::new(&shared),
+            checked_segment: None,
+            shared,
+        }
+    }
+
+    /// Call this after `new`. `skipped` has the marks of the damage that earlier starts skipped.
+    pub(crate) fn restore_producers(
+        &mut self,
+        skipped: BTreeSet<Offset>,
+        now: TimestampMs,
+    ) -> io::Result<()> {
+        self.producers.restore(skipped, &mut self.active, &self.options, now)
+    }
+
     /// A view for fetches, the flusher and timers. It stays valid as long as the log is open.
     pub fn reader(&self) -> LogReader {
-        LogReader { shared: Arc::clone(&self.shared) }
+        self.shared.reader()
     }
 
     pub fn partition(&self) -> TopicPartition {
@@ -75,12 +95,21 @@ impl Log {
 
     /// The first offset that can be read.
     pub fn local_start(&self) -> Offset {
-        Offset::new(self.shared.log_start.load(Ordering::Acquire))
+        self.shared.local_start()
     }
 
     /// The offset after the last record.
     pub fn log_end(&self) -> Offset {
         self.shared.ends.log_end()
+    }
+
+    /// The base offset of the active segment.
+    pub(crate) fn active_base(&self) -> Offset {
+        self.active.segment.base_offset()
+    }
+
+    pub(crate) const fn options(&self) -> &LogOptions {
+        &self.options
     }
 
     /// Replaces the settings, effective with the next append.
@@ -89,15 +118,12 @@ impl Log {
     }
 
     pub const fn producers(&self) -> &ProducerTable {
-        &self.producers
+        self.producers.table()
     }
 
     /// Removes producers that have been idle for too long, and returns how many.
     pub fn expire_producers(&mut self, now: TimestampMs) -> usize {
-        let limits = self.producer_limits();
-        let expired = self.producers.expire(now, &limits);
-        self.publish_discarded_producers();
-        expired
+        self.producers.expire(now, &self.options)
     }
 
     /// The number of producers that have expired early since the last call, because of the limit.
@@ -107,14 +133,7 @@ impl Log {
 
     /// Adopts the leader's [`discarded_producers_end`](LogReader::discarded_producers_end).
     pub fn raise_discarded_producers_end(&mut self, to: ProducerId) {
-        self.producers.raise_discarded_end(Some(to));
-        self.publish_discarded_producers();
-    }
-
-    pub(crate) fn publish_discarded_producers(&self) {
-        if let Some(end) = self.producers.discarded_end() {
-            self.shared.discarded_producers_end.store(end.get(), Ordering::Release);
-        }
+        self.producers.raise_discarded_end(to);
     }
 
     /// The leader epochs of the log with their first offsets.
@@ -135,6 +154,119 @@ impl Log {
             last_append: segment.last_append(),
         });
         known.filter(|append| append.last_append != TimestampMs::NONE).collect()
+    }
+
+    /// Closes the active segment and opens the next one at the log end. Does nothing if the active
+    /// segment begins there and is empty.
+    ///
+    /// Never syncs. The flusher does that, and moves the synced end past the roll only after the
+    /// old file, the new file and the folder are synced.
+    pub fn roll(&mut self) -> Result<(), LogError> {
+        if self.active_base() == self.log_end() {
+            return Ok(());
+        }
+        // A new file is a change, too: the clean mark has to be removed before it.
+        self.shared.dir.before_write()?;
+        self.open_next_segment()
+    }
+
+    /// Like [`roll`](Self::roll), but also on a full disk, because the closed segment is about to
+    /// be deleted.
+    pub(super) fn roll_for_deletion(&mut self) -> Result<(), LogError> {
+        if self.active_base() == self.log_end() {
+            return Ok(());
+        }
+        let dir = Arc::clone(&self.shared.dir);
+        dir.before_delete()?;
+        dir.with_reserve(LogError::is_full, || self.open_next_segment())
+    }
+
+    fn open_next_segment(&mut self) -> Result<(), LogError> {
+        let base_offset = self.log_end();
+        let path = self.active.segment.log_path();
+        // The next file first: if the disk is full, nothing has changed yet.
+        let next = self.allocator.create_segment(base_offset, &self.options)?;
+        if let Err(error) = self.active.finish() {
+            // Even on a full disk: the next file would hide any records that were still appended to
+            // this one.
+            self.shared.dir.fail(&format!("cannot close {}: {error}", path.display()));
+        }
+        self.shared.dir.check_online()?;
+        self.producers.close_aborts(&self.active.segment);
+        let mut list = self.shared.segments.load().as_slice().to_vec();
+        list.push(Arc::clone(&next));
+        self.shared.segments.store(Arc::new(Segments::new(list)));
+        self.active = ActiveSegment::new(next, 0);
+        self.producers.snapshot(&self.active);
+        Ok(())
+    }
+
+    /// Closes the active segment of a compacted log when its first batch is old enough, even if
+    /// nothing is appended. Only closed segments are compacted.
+    pub fn roll_for_compaction(&mut self, now: TimestampMs) -> Result<bool, LogError> {
+        let Some(rules) = self.options.compaction else { return Ok(false) };
+        let Some(first) = self.active.first_append else { return Ok(false) };
+        if now.since(first) < rules.lag_ms_half().min(self.options.segment_ms) {
+            return Ok(false);
+        }
+        self.roll().map(|()| true)
+    }
+
+    /// Whether [`LogReader::prepare`] should run now, without the lock
+    /// that guards this log. Returns true once for each need; call it after each append.
+    pub fn wants_preparation(&mut self) -> bool {
+        self.allocator.request_preparation(&mut self.active, &self.options)
+    }
+
+    /// Returns how many appends since the last call had to reserve blocks or create a file
+    /// themselves.
+    pub fn take_unprepared_appends(&mut self) -> u64 {
+        self.allocator.take_unprepared_appends()
+    }
+
+    /// Lowers the times of appends to `now`, which must come from a trusted clock and be read after
+    /// the last append.
+    ///
+    /// Times that a clock has stamped while it was ahead would hold up retention, compaction and
+    /// the expiry of producers until the true time reaches them. Timestamps that producers have
+    /// given stay as they are.
+    pub fn lower_future_times(&mut self, now: TimestampMs) {
+        for segment in self.shared.segments.load().as_slice() {
+            segment.lower_last_append(now);
+        }
+        self.shared.last_append.fetch_min(now.get(), Ordering::AcqRel);
+        self.active.first_append = self.active.first_append.map(|first| first.min(now));
+        self.append_times.lower(now);
+        self.producers.lower_times(now);
+    }
+
+    /// Ends the dispute about one of the [`disputed_batches`](LogReader::disputed_batches). If the
+    /// batch `is_right`, the table takes its epoch, and the batch can be read again. Otherwise it
+    /// is ordinary damage.
+    pub fn end_dispute(&mut self, batch: &BatchHeader, is_right: bool) -> Result<(), LogError> {
+        let reader = self.reader();
+        let segment = reader.segment_of(batch.base_offset);
+        let Some(segment) = segment.filter(|segment| segment.bad().disputed().contains(batch))
+        else {
+            return Ok(());
+        };
+        let offsets = batch.base_offset..batch.next_offset();
+        let corrected =
+            self.epochs().with_epoch(batch.leader_epoch, offsets.clone(), self.log_end());
+        let Some(mut corrected) = corrected.ok().filter(|_| is_right) else {
+            segment.bad().end_dispute(batch, false);
+            return Ok(());
+        };
+        corrected.trim_below(self.local_start());
+        self.shared.epochs.store(Arc::new(corrected));
+        self.shared.epochs_dirty.store(true, Ordering::Release);
+        segment.bad().end_dispute(batch, true);
+        self.reload_after_repair(&offsets)
+    }
+
+    /// Call this when a repair has restored the batches at `offsets`.
+    pub(crate) fn reload_after_repair(&mut self, offsets: &Range<Offset>) -> Result<(), LogError> {
+        self.producers.reload_after_repair(offsets, &mut self.active, &self.options)
     }
 
     /// Checks the invariants; the holder calls it after each change. Takes constant time, except
@@ -182,21 +314,7 @@ impl Log {
             for (old, new) in epochs.entries().iter().zip(epochs.entries().iter().skip(1)) {
                 invariant!(old.epoch < new.epoch && old.start < new.start, "epochs rise", old, new);
             }
-            let mut open: Vec<_> =
-                self.producers.open_transactions().map(|it| it.first_offset).collect();
-            open.sort_unstable();
-            let published: Vec<_> =
-                self.reader().open_transactions().iter().map(|it| it.first_offset).collect();
-            invariant!(open == published, "open transactions are published", open, published);
-            for producer in self.producers.ids() {
-                let last = self.producers.batches(producer).and_then(|(_, batches)| batches.last());
-                // Not the last offset: a start takes it from a header that the disk may have
-                // damaged.
-                let is_below = last.is_none_or(|last| last.base_offset() < log_end);
-                invariant!(is_below, "batches of producers < log end", producer, last, log_end);
-                let marker = self.producers.last_marker(producer).map(|marker| marker.offset);
-                invariant!(marker < Some(log_end), "markers < log end", producer, marker, log_end);
-            }
+            self.producers.check_invariants()?;
         }
         Ok(())
     }
@@ -214,9 +332,7 @@ impl Log {
         let _exclusive = shared.exchange();
         self.active.finish().map_err(|error| self.failed("close", &path, error))?;
         self.shared.preallocation.close(|path| drop(self.shared.partition_dir.fs.remove(path)));
-        if self.since_snapshot > 0 {
-            self.snapshot_producers();
-        }
+        self.producers.snapshot_if_changed(&self.active);
         let reader = self.reader();
         let folder = self.shared.partition_dir.path.clone();
         reader.sync().map_err(|error| self.failed("sync", &folder, error))?;
@@ -227,110 +343,13 @@ impl Log {
         Ok(reader)
     }
 
-    pub(crate) const fn producer_limits(&self) -> ProducerLimits {
-        ProducerLimits {
-            producers_max: self.options.producers_max,
-            expiration_ms: self.options.producer_expiration_ms,
-        }
-    }
-
-    /// Writes the state of the producers to a file named by the log end. If this fails, the next
-    /// start only has to walk more of the log.
-    pub(crate) fn snapshot_producers(&mut self) {
-        let end = self.log_end();
-        self.since_snapshot = 0;
-        if self.producers.first_aborted().is_some() && self.active.position > 0 {
-            // A start finds only the aborts after the snapshot in the batches.
-            self.active.segment.save_aborts(end);
-        }
-        let path = self.path_of(end, FileKind::Snapshot);
-        let fs = &*self.shared.partition_dir.fs;
-        let bytes = self.producers.encode_tagged(self.shared.partition_dir.tag(end).get());
-        drop(fs.remove(&path));
-        let written = fs.create(&path).and_then(|file| file.write_at(0, &[&bytes]));
-        if written.is_err() {
-            drop(fs.remove(&path));
-            self.snapshots.locked().remove(end);
-        } else {
-            self.snapshots.locked().insert(end);
-        }
-        self.remove_old_snapshots();
-    }
-
-    /// Writes a snapshot if enough was appended since the last one.
-    pub(crate) fn snapshot_if_due(&mut self) {
-        if self.since_snapshot >= SNAPSHOT_BYTES {
-            self.snapshot_producers();
-        }
-    }
-
-    pub(super) fn remove_old_snapshots(&self) {
-        let segments = self.shared.segments.load();
-        let begins_segment = |offset: Offset| {
-            let segment = segments.place_of(offset).and_then(|place| segments.get(place));
-            segment.is_some_and(|segment| segment.base_offset() == offset)
-        };
-        let old = self.snapshots.locked().take_old(begins_segment);
-        for offset in old {
-            // An old snapshot that stays does no harm.
-            drop(self.shared.partition_dir.fs.remove(&self.path_of(offset, FileKind::Snapshot)));
-        }
-    }
-
-    /// Removes the snapshots at the offsets that `picks` selects.
-    pub(crate) fn remove_snapshots(&self, picks: impl Fn(Offset) -> bool) -> io::Result<()> {
-        let mut picked =
-            self.shared.snapshot_offsets()?.into_iter().filter(|offset| picks(*offset));
-        let fs = &self.shared.partition_dir.fs;
-        picked.try_for_each(|offset| {
-            self.snapshots.locked().remove(offset);
-            fs.remove(&self.path_of(offset, FileKind::Snapshot))
-        })
-    }
-
-    pub(crate) fn path_of(&self, offset: Offset, kind: FileKind) -> PathBuf {
-        FileName::new(offset, kind).path(&self.shared.partition_dir.path)
-    }
-
     pub(crate) fn store_segments(&self, segments: Segments) {
-        self.snapshots.locked().check_again();
+        self.producers.snapshots().check_again();
         self.shared.segments.store(Arc::new(segments));
     }
 
-    /// Reports a failed file operation to the directory: a full disk makes it read-only, any other
-    /// error takes it offline.
-    pub(crate) fn failed(&self, action: &'static str, path: &Path, error: io::Error) -> LogError {
-        self.shared.dir.failed(&format!("cannot {action} {}", path.display()), &error);
-        LogError::io(action, path, error)
-    }
-
-    /// As [`failed`](Self::failed), for an append.
-    pub(crate) fn append_failed(
-        &self,
-        action: &'static str,
-        path: PathBuf,
-        error: &io::Error,
-    ) -> AppendError {
-        let at = self.log_end();
-        if self.shared.dir.failed(&format!("cannot {action} {}", path.display()), error) {
-            return AppendError::StorageFull { path, at };
-        }
-        AppendError::Offline { path, at, reason: error.to_string() }
-    }
-
-    /// Converts the error of a roll into the error of the append that needed it.
-    pub(crate) fn as_append_error(&self, error: LogError) -> AppendError {
-        let at = self.log_end();
-        match error {
-            LogError::StorageFull { path, .. } => AppendError::StorageFull { path, at },
-            LogError::Refused(refusal) => AppendError::Refused(refusal),
-            LogError::Io { path, source, .. } => {
-                AppendError::Offline { path, at, reason: source.to_string() }
-            }
-            other => {
-                let path = self.active.segment.log_path();
-                AppendError::Offline { path, at, reason: other.to_string() }
-            }
-        }
+    /// See [`Shared::failed`].
+    pub(super) fn failed(&self, action: &'static str, path: &Path, error: io::Error) -> LogError {
+        self.shared.failed(action, path, error)
     }
 }

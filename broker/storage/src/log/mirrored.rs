@@ -1,4 +1,4 @@
-//! Appending the batches of another cluster at their offsets, and sealing the log.
+//! Prepares the batches of another cluster, and seals, for an append at their offsets.
 //!
 //! ```text
 //!     from the source:          |104 105|     |109|            and "fill to 112"
@@ -15,10 +15,9 @@ use thalweg_protocol::batch::{
     offsets_only, patched_head,
 };
 use thalweg_protocol::mirror::GAP_MAX;
-use thalweg_protocol::{LeaderEpoch, Offset, TimestampMs};
+use thalweg_protocol::{LeaderEpoch, Offset};
 
 use super::append_error::AppendError;
-use super::log::Log;
 
 /// Checked batches of another cluster.
 #[derive(Clone, Debug)]
@@ -74,6 +73,36 @@ impl MirroredBatches {
     fn first_offset(&self) -> Offset {
         self.batches.first().map_or(self.end, |batch| batch.header.base_offset)
     }
+
+    /// The batches without gaps that continue a log at `log_end`; `None` if it lacks nothing.
+    pub(super) fn continuing(
+        &self,
+        log_end: Offset,
+        seals_gap: bool,
+        epoch: LeaderEpoch,
+    ) -> Result<Option<Bytes>, AppendError> {
+        let first = self.first_offset();
+        if first < log_end && !self.batches.is_empty() {
+            return Err(AppendError::OutOfOrder { expected: log_end, found: first });
+        }
+        if self.end.since(log_end) > GAP_MAX {
+            return Err(AppendError::TooFar { from: log_end, to: self.end });
+        }
+        if self.end <= log_end {
+            return Ok(None);
+        }
+        let size: usize = self.sizes().map(|(bytes, _)| bytes).sum();
+        let mut gapless = Gapless { bytes: BytesMut::with_capacity(size), end: log_end, epoch };
+        if seals_gap && log_end < first {
+            gapless.push(&control::seal(), 0);
+        }
+        for batch in &self.batches {
+            gapless.fill_to(batch.header.base_offset);
+            gapless.push(batch.bytes(), batch.header.last_offset_delta);
+        }
+        gapless.fill_to(self.end);
+        Ok(Some(gapless.bytes.freeze()))
+    }
 }
 
 /// Batches without gaps, in one leader epoch.
@@ -100,46 +129,9 @@ impl Gapless {
     }
 }
 
-impl Log {
-    /// Appends `batches` at their offsets, and fills the gaps with empty batches. With `seals_gap`,
-    /// a gap at the log end begins with a seal. Only a failure of the disk leaves a part of the
-    /// batches in the log.
-    pub fn append_mirrored(
-        &mut self,
-        batches: &MirroredBatches,
-        seals_gap: bool,
-        epoch: LeaderEpoch,
-        now: TimestampMs,
-    ) -> Result<(), AppendError> {
-        let log_end = self.log_end();
-        let first = batches.first_offset();
-        if first < log_end && !batches.batches.is_empty() {
-            return Err(AppendError::OutOfOrder { expected: log_end, found: first });
-        }
-        if batches.end.since(log_end) > GAP_MAX {
-            return Err(AppendError::TooFar { from: log_end, to: batches.end });
-        }
-        if batches.end <= log_end {
-            return Ok(());
-        }
-        let size: usize = batches.sizes().map(|(bytes, _)| bytes).sum();
-        let mut gapless = Gapless { bytes: BytesMut::with_capacity(size), end: log_end, epoch };
-        if seals_gap && log_end < first {
-            gapless.push(&control::seal(), 0);
-        }
-        for batch in &batches.batches {
-            gapless.fill_to(batch.header.base_offset);
-            gapless.push(batch.bytes(), batch.header.last_offset_delta);
-        }
-        gapless.fill_to(batches.end);
-        self.append_replicated(&gapless.bytes.freeze(), now).map(drop)
-    }
-
-    /// Appends a seal, at which the log forgets all producers. The records of open transactions
-    /// would count as committed, so abort them first.
-    pub fn append_seal(&mut self, epoch: LeaderEpoch, now: TimestampMs) -> Result<(), AppendError> {
-        let mut gapless = Gapless { bytes: BytesMut::new(), end: self.log_end(), epoch };
-        gapless.push(&control::seal(), 0);
-        self.append_replicated(&gapless.bytes.freeze(), now).map(drop)
-    }
+/// The bytes of a seal at `offset`.
+pub(super) fn seal_at(offset: Offset, epoch: LeaderEpoch) -> Bytes {
+    let mut gapless = Gapless { bytes: BytesMut::new(), end: offset, epoch };
+    gapless.push(&control::seal(), 0);
+    gapless.bytes.freeze()
 }

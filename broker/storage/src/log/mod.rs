@@ -1,54 +1,58 @@
-//! The writer of a partition: append, roll, truncate, retention, and preallocation ahead of it.
+//! The writer of a partition.
+//!
+//! Each operation of a [`Log`] orders the steps of the parts below. `recovery/open.rs` opens a log.
+//!
+//! | file | operations |
+//! |---|---|
+//! | `log.rs` | the state and its invariants; rolling and closing |
+//! | `append.rs` | raising the log end |
+//! | `truncate.rs` | lowering the log end, and starting over |
+//! | `deletion.rs` | raising the log start, and freeing the space below it |
+//!
+//! | part | owns |
+//! |---|---|
+//! | `active_segment.rs` | the write position, and when an index entry is due |
+//! | `allocator.rs` | reserving blocks, and creating the files of segments |
+//! | `producers.rs`, `snapshots.rs` | producers and transactions, and their files |
+//! | `folder.rs` | the marks for the next start |
+//! | `append_times.rs`, `split.rs` | retention inside a segment |
 
 mod active_segment;
+mod allocator;
 mod append;
 mod append_error;
 mod append_outcome;
-mod append_replicated;
-mod append_run;
 mod append_times;
 mod checked_batch;
-mod compaction_options;
+mod checks;
 mod comparison;
-mod deleted_producers;
 mod deletion;
-mod future_times;
+mod folder;
 #[expect(clippy::module_inception, reason = "the folder's main value has the folder's name")]
 mod log;
-mod lost_range;
 mod mirrored;
 mod ongoing_truncation;
 mod options;
-mod pending_split;
-mod reclaim;
-mod repetition;
+mod producers;
 mod retention;
 mod roll;
-mod snapshot_list;
+mod snapshots;
 mod split;
-mod start_mark;
 mod start_state;
-mod transactions;
 mod truncate;
 mod truncation_plan;
 
 pub(crate) use active_segment::ActiveSegment;
 pub use append_error::AppendError;
 pub use append_outcome::{AppendOutcome, Appended, AppendedMarker};
-pub(crate) use append_times::AppendTimes;
 pub use checked_batch::CheckedBatch;
-pub use compaction_options::CompactionOptions;
-pub use deletion::DeletedSegments;
+pub use comparison::Repetition;
+pub use deletion::{DeletedSegments, Reclaiming};
 pub use log::Log;
 pub use mirrored::MirroredBatches;
 pub(crate) use ongoing_truncation::TRUNCATION_FILE;
-pub use options::LogOptions;
-pub use reclaim::Reclaiming;
-pub use repetition::Repetition;
-pub use retention::{
-    ActivePolicy, ExpiryReason, RetentionLimits, RetentionState, SegmentAge, expired,
-};
-pub(crate) use snapshot_list::SnapshotList;
+pub use options::{CompactionOptions, LogOptions};
+pub use retention::{ActivePolicy, ExpiryReason, RetentionLimits, RetentionState, expired};
 pub use truncate::{Truncation, truncate_logs};
 
 #[cfg(test)]

@@ -4,8 +4,6 @@
 //! hold: a truncation inside a segment seals it there and continues in a new segment. The next
 //! start removes the rest of the sealed file.
 
-use std::io;
-use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
@@ -17,8 +15,8 @@ use super::truncation_plan::TruncationPlan;
 use crate::error::LogError;
 use crate::fs::is_full;
 use crate::log_dir::LoweredPoints;
-use crate::producer::{AfterTruncation, ProducerTable};
-use crate::segment::{AbortedIndex, PartitionDir, Segment, Segments};
+use crate::producer::ProducerTable;
+use crate::segment::{AbortedIndex, Segment, Segments};
 use crate::state::{CompactionProgress, EpochTable, FileKind, ResetMark};
 
 /// An empty file: the names in the folder may not be on stable storage, because a truncation was
@@ -75,45 +73,45 @@ impl<'a> OngoingTruncation<'a> {
             Some(_) => CompactionProgress { cleaned_end: Offset::ZERO, ..progress },
             None => progress.truncated(log.log_end(), end),
         };
-        log.change_compaction_progress(progress)?;
+        log.folder.change_compaction_progress(progress)?;
         let folder = &log.shared.partition_dir.path;
         let first_changed = if self.plan.is_emptying() { Offset::ZERO } else { end };
         let changed = first_changed..Offset::new(i64::MAX);
         let withdrawn = log.shared.partition_dir.withdraw_rewrite_marks(changed);
         withdrawn.map_err(|error| log.failed("remove marks in", folder, error))?;
-        log.create_mark(&folder.join(TRUNCATION_FILE))?;
+        log.folder.create_mark(&folder.join(TRUNCATION_FILE))?;
         if self.plan.starts_over {
-            log.create_mark(&ResetMark(end).path(folder))?;
+            log.folder.create_mark(&ResetMark(end).path(folder))?;
         }
         if end < log.local_start() {
             // Without the mark of the reset, a start would keep the higher log start.
-            log.sync_folder_now()?;
+            log.folder.sync_now()?;
         }
         let sealed = self.plan.sealed.as_ref().map(|sealed| &sealed.segment);
         for segment in self.obsolete.iter().chain(sealed) {
             let path = segment.path(FileKind::AbortedIndex);
             segment.remove_aborts().map_err(|error| log.failed("remove", &path, error))?;
         }
-        let path = log.path_of(end, FileKind::Snapshot);
+        let path = log.shared.path_of(end, FileKind::Snapshot);
         if let Some(state) = start_state {
-            log.remove_wrong_snapshots(|offset| offset == end)?;
+            log.producers.snapshots().remove_wrong(|offset| offset == end)?;
             // Before the segment exists: if the disk is full, a restart would take the gap before
             // that segment for damage.
-            let written = log.write_snapshot(end, &state.producers);
+            let written = log.producers.snapshots().write_durably(end, &state.producers);
             written.map_err(|error| log.failed("write", &path, error))?;
         }
         let dir = Arc::clone(&log.shared.dir);
         let created = dir.with_reserve(LogError::is_full, || create_at(log, &self.obsolete, end));
         if created.is_err() {
             // The log stays as it is, and may get other batches below this offset.
-            log.remove_wrong_snapshots(|offset| offset > self.old_end)?;
+            log.producers.snapshots().remove_wrong(|offset| offset > self.old_end)?;
         }
         self.active = Some(created?);
-        log.remove_wrong_snapshots(|offset| {
-            offset > end || (start_state.is_some() && offset < end)
-        })?;
+        log.producers
+            .snapshots()
+            .remove_wrong(|offset| offset > end || (start_state.is_some() && offset < end))?;
         if start_state.is_none() && self.plan.is_emptying() {
-            let producers = log.producers_below(end);
+            let producers = log.producers.below(end, &log.options);
             self.producers = Some(producers.map_err(|error| log.failed("read", &path, error))?);
         }
         log.shared.ends.publish(end);
@@ -124,7 +122,7 @@ impl<'a> OngoingTruncation<'a> {
     /// Sync the new end before they are removed.
     pub(super) fn sync_new_end(&mut self) -> Result<(), LogError> {
         if !self.obsolete.is_empty() {
-            self.log.sync_folder_now()?;
+            self.log.folder.sync_now()?;
         }
         if self.plan.starts_over {
             // A power loss may keep any of the old segments. Without the oldest ones, but with
@@ -175,7 +173,7 @@ impl<'a> OngoingTruncation<'a> {
                 }
             }
             if are_changed {
-                log.sync_folder_now()?;
+                log.folder.sync_now()?;
             }
         }
         left().try_for_each(retire)
@@ -184,13 +182,13 @@ impl<'a> OngoingTruncation<'a> {
     pub(super) fn sync_exchange(&mut self) -> Result<(), LogError> {
         let log = &mut *self.log;
         let end = self.plan.end;
-        log.sync_folder_now()?;
+        log.folder.sync_now()?;
         let folder = log.shared.partition_dir.path.clone();
         // If this fails, the next start syncs the folder once more.
         drop(log.shared.partition_dir.fs.remove(&folder.join(TRUNCATION_FILE)));
         if self.plan.is_emptying() {
             // Not earlier: old segments that a crash leaves must keep their old start.
-            let marked = log.mark_start(end);
+            let marked = log.folder.mark_start(end);
             marked.map_err(|error| log.failed("record the log start in", &folder, error))?;
         }
         // Not earlier: this syncs the folder, and the new segment must not become durable together
@@ -198,7 +196,7 @@ impl<'a> OngoingTruncation<'a> {
         if let Some(producers) = &self.producers {
             // On a full disk the log is truncated all the same, and the next snapshot contains the
             // producers, too.
-            log.keep_deleted_producers(end, producers)?;
+            log.producers.snapshots().keep_deleted_producers(end, producers)?;
         }
         Ok(())
     }
@@ -210,7 +208,7 @@ impl<'a> OngoingTruncation<'a> {
         if self.active.is_some() {
             self.log.shared.dir.fail(&format!("a truncation was interrupted: {error}"));
         } else if self.plan.starts_over {
-            self.log.unmark_reset(ResetMark(self.plan.end));
+            self.log.folder.unmark_reset(ResetMark(self.plan.end));
         }
     }
 
@@ -239,27 +237,20 @@ impl<'a> OngoingTruncation<'a> {
         let end = self.plan.end;
         log.append_times.clear();
         if self.plan.is_emptying() {
-            log.split = None;
+            log.splitter.cancel();
         }
-        log.forget_skipped(if self.plan.is_emptying() { Offset::ZERO } else { end });
+        log.shared.skipped.forget_from(if self.plan.is_emptying() { Offset::ZERO } else { end });
         if let Some(state) = self.plan.start_state.take() {
-            log.change_epochs(|epochs| std::mem::take(epochs) != EpochTable::new());
-            log.producers = state.producers;
-            log.since_snapshot = 0;
+            log.shared.change_epochs(|epochs| std::mem::take(epochs) != EpochTable::new());
+            log.producers.start_over(state.producers);
         } else {
             let log_start = log.local_start();
-            log.change_epochs(|epochs| epochs.truncate_to(end) | epochs.trim_below(log_start));
-            let known = self.producers.take().unwrap_or_else(|| log.producers.below(end));
-            if log.producers.truncate_to(end) == AfterTruncation::Rebuild {
-                let folder = log.shared.partition_dir.path.clone();
-                let loaded = log.load_producers(now);
-                loaded.map_err(|error| log.failed("read the producers of", &folder, error))?;
-                // Producers whose batches were deleted are not in the log any more, but still
-                // valid.
-                log.producers.add_missing(known);
-            }
+            log.shared
+                .change_epochs(|epochs| epochs.truncate_to(end) | epochs.trim_below(log_start));
+            let known = self.producers.take().unwrap_or_else(|| log.producers().below(end));
+            log.producers.truncate_to(end, known, &mut log.active, &log.options, now)?;
         }
-        log.publish_producers();
+        log.producers.publish();
         self.disown_sealed_tail()?;
         let log = &mut *self.log;
         if let Some(sealed) = &self.plan.sealed
@@ -269,7 +260,7 @@ impl<'a> OngoingTruncation<'a> {
             index.aborts.retain(|abort| abort.marker_offset < end);
             index.doubts.retain(|doubt| doubt.end <= end);
             shortened.aborted().set(Some(index));
-            log.close_aborts(shortened);
+            log.producers.close_aborts(shortened);
         }
         for segment in self.obsolete.iter().filter(|segment| segment.base_offset() != end) {
             // If this fails, the next start removes the file.
@@ -291,74 +282,10 @@ fn create_at(
     end: Offset,
 ) -> Result<Arc<Segment>, LogError> {
     let Some(same) = obsolete.iter().find(|segment| segment.base_offset() == end) else {
-        return log.create_segment(end);
+        return log.allocator.create_segment(end, &log.options);
     };
     let replaced = same.replace(u64::from(log.options.segment_bytes));
     let segment = replaced.map_err(|error| log.failed("replace", &same.log_path(), error))?;
     log.shared.folder_names.changed();
     Ok(Arc::new(segment))
-}
-
-impl Log {
-    /// Stores the changed epochs if `change` returns true.
-    pub(super) fn change_epochs(&self, change: impl FnOnce(&mut EpochTable) -> bool) {
-        let mut epochs = self.shared.epochs.load().as_ref().clone();
-        if change(&mut epochs) {
-            self.shared.epochs.store(Arc::new(epochs));
-            self.shared.epochs_dirty.store(true, Ordering::Release);
-        }
-    }
-
-    /// Records after the new end were never compacted; a restart must not assume that they were.
-    pub(super) fn change_compaction_progress(
-        &self,
-        to: CompactionProgress,
-    ) -> Result<(), LogError> {
-        let shared = &self.shared;
-        if shared.compaction_progress() != to {
-            let PartitionDir { fs, path, .. } = &*shared.partition_dir;
-            let tag = shared.partition_dir.tag(Offset::ZERO);
-            to.save_by(&**fs, path, tag, |file, format, content| {
-                shared.dir.write_checkpoint(file, format, content)
-            })?;
-            shared.set_compaction_progress(to);
-        }
-        Ok(())
-    }
-
-    /// Removes snapshots that describe other batches than the log will have. If one stayed, a later
-    /// start could load it.
-    fn remove_wrong_snapshots(&self, is_wrong: impl Fn(Offset) -> bool) -> Result<(), LogError> {
-        let folder = &self.shared.partition_dir.path;
-        self.remove_snapshots(is_wrong)
-            .map_err(|error| self.failed("remove snapshots in", folder, error))
-    }
-
-    /// Creates an empty file, unless a truncation that failed has left it.
-    fn create_mark(&self, mark: &Path) -> Result<(), LogError> {
-        let fs = &self.shared.partition_dir.fs;
-        match self.shared.dir.with_reserve(is_full, || fs.create(mark)) {
-            Err(error) if error.kind() != io::ErrorKind::AlreadyExists => {
-                Err(self.failed("create", mark, error))
-            }
-            _ => Ok(()),
-        }
-    }
-
-    /// Call this once the mark of the log start and the epochs on stable storage match the
-    /// segments.
-    pub(crate) fn unmark_reset(&self, reset: ResetMark) {
-        let PartitionDir { fs, path, .. } = &*self.shared.partition_dir;
-        // If this fails, the next start reads the epochs from the batches, and removes the mark.
-        drop(fs.remove(&reset.path(path)));
-    }
-
-    /// Syncs the partition's folder, even if no change of a name was reported.
-    pub(super) fn sync_folder_now(&self) -> Result<(), LogError> {
-        let partition_dir = &self.shared.partition_dir;
-        self.shared.folder_names.changed();
-        let synced =
-            self.shared.folder_names.sync(|| partition_dir.fs.sync_folder(&partition_dir.path));
-        synced.map_err(|error| self.failed("sync", &partition_dir.path, error))
-    }
 }

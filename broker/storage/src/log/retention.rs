@@ -6,25 +6,7 @@
 
 use thalweg_protocol::{Offset, TimestampMs};
 
-/// Inputs of retention, for one segment.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct SegmentAge {
-    /// The offset after its last record.
-    pub end: Offset,
-    pub bytes: u64,
-    /// [`TimestampMs::NONE`] without records.
-    pub largest_timestamp: TimestampMs,
-    /// By the broker's clock.
-    pub last_append: TimestampMs,
-}
-
-impl SegmentAge {
-    /// The time from which the age counts. Records from 2001 that are published today are kept for
-    /// the whole retention time.
-    fn newest(&self) -> TimestampMs {
-        self.largest_timestamp.max(self.last_append)
-    }
-}
+use crate::segment::SegmentAge;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RetentionLimits {

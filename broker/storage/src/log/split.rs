@@ -19,13 +19,11 @@ use std::sync::Arc;
 
 use thalweg_protocol::{Offset, TimestampMs};
 
-use super::log::Log;
-use super::pending_split::PendingSplit;
-use super::reclaim::Reclaiming;
 use super::truncation_plan::SealedAt;
 use crate::error::LogError;
 use crate::fs::{BLOCK_BYTES, File, is_full};
 use crate::index::{ChecksumReader, ListedBatch};
+use crate::read::Shared;
 use crate::segment::{
     Damage, IndexBuilder, LocatedBatch, Lookup, Segment, Segments, Walk, WalkStep, is_intact,
 };
@@ -43,11 +41,55 @@ const INDEXED_BYTES_MIN: u64 = PIECE_BYTES_MAX / 2;
 /// The size of one write.
 const WRITE_BYTES: usize = 1024 * 1024;
 
-impl Log {
+/// The last batches of a segment, in a synced file of their own.
+pub(super) struct Piece {
+    segment: Segment,
+    index: IndexBuilder,
+}
+
+/// A split whose old file still has the bytes of the piece.
+#[derive(Debug)]
+struct PendingSplit {
+    /// The segment before the split, which readers may still hold.
+    former: Arc<Segment>,
+    /// The identity of the shorter segment that has replaced it.
+    shortened: u64,
+}
+
+impl PendingSplit {
+    fn has_readers(&self) -> bool {
+        let slot = self.former.slot();
+        if Arc::strong_count(&self.former) > 1 || Arc::strong_count(slot) > 1 {
+            return true;
+        }
+        // A reader may have opened the file again.
+        slot.close();
+        slot.maps_made().iter().any(|map| map.strong_count() > 0)
+    }
+}
+
+/// The steps of a split. [`Log::reclaim`](super::Log::reclaim) takes them in order.
+#[derive(Debug)]
+pub(super) struct Splitter {
+    shared: Arc<Shared>,
+    /// The last split, until its old file is shortened.
+    pending: Option<PendingSplit>,
+}
+
+impl Splitter {
+    pub(super) fn new(shared: &Arc<Shared>) -> Self {
+        Self { shared: Arc::clone(shared), pending: None }
+    }
+
+    /// Call this when the oldest segment leaves the log: its file need not be shortened.
+    pub(super) fn cancel(&mut self) {
+        self.pending = None;
+    }
+
     /// Shortens the old file of the last split. Returns false if that has to wait.
-    pub(super) fn finish_split(&mut self) -> Result<bool, LogError> {
-        let Some(split) = self.split.take_if(|split| !split.has_readers()) else {
-            return Ok(self.split.is_none());
+    pub(super) fn finish(&mut self) -> Result<bool, LogError> {
+        let Some(split) = self.pending.take_if(|split| !split.has_readers()) else {
+            return Ok(self.pending.is_none());
         };
         let segments = self.shared.segments.load_full();
         // A truncation or a compaction may have replaced the segment.
@@ -60,47 +102,18 @@ impl Log {
                 dir.with_reserve(is_full, || file.set_length(oldest.visible()))?;
                 file.sync().inspect_err(|error| dir.fail(&format!("cannot sync a split: {error}")))
             };
-            shorten().map_err(|error| self.failed("shorten", &oldest.log_path(), error))?;
+            shorten().map_err(|error| self.shared.failed("shorten", &oldest.log_path(), error))?;
         }
         Ok(true)
     }
 
-    /// Moves the last batches of the oldest segment to a new segment, if it has deleted records.
-    pub(super) fn split_oldest(&mut self) -> Result<Reclaiming, LogError> {
-        let shared = Arc::clone(&self.shared);
-        let Ok(_exclusive) = shared.exchange.try_lock() else { return Ok(Reclaiming::Waits) };
-        let segments = shared.segments.load_full();
-        let Some(former) = segments.get(0) else { return Ok(Reclaiming::Done) };
-        let path = former.log_path();
-        let end = segments.end_of(0, self.log_end());
-        let first = self.first_of_piece(former, end);
-        let Some(first) = first.map_err(|error| self.failed("read", &path, error))? else {
-            return Ok(Reclaiming::Done);
-        };
-        shared.dir.before_delete()?;
-        if segments.as_slice().len() == 1 {
-            self.roll_for_deletion()?;
-        }
-        // Neither a replay of the journal nor a torn end may change the old file afterwards.
-        let reader = self.reader();
-        reader.sync().map_err(|error| LogError::io("sync", &path, error))?;
-        let _withdrawal = reader.leave_journal()?;
-        let withdrawn = shared.partition_dir.withdraw_rewrite_marks(former.base_offset()..end);
-        withdrawn.map_err(|error| self.failed("split", &path, error))?;
-        let piece = shared.dir.with_reserve(is_full, || self.write_piece(former, &first, end));
-        let Some(piece) = piece.map_err(|error| self.failed("split", &path, error))? else {
-            return Ok(Reclaiming::Done);
-        };
-        let replaced = self.replace_oldest(former, first.position, piece, end);
-        // The piece has its name, so files and memory no longer agree.
-        replaced
-            .inspect_err(|error| shared.dir.fail(&format!("a split was interrupted: {error}")))?;
-        Ok(Reclaiming::Continues)
-    }
-
     /// The first batch of the next piece of `segment`, which ends at the offset `end`.
-    fn first_of_piece(&self, segment: &Segment, end: Offset) -> io::Result<Option<LocatedBatch>> {
-        let log_start = self.local_start();
+    pub(super) fn first_of_piece(
+        &self,
+        segment: &Segment,
+        end: Offset,
+    ) -> io::Result<Option<LocatedBatch>> {
+        let log_start = self.shared.local_start();
         let bytes = segment.visible();
         let has_both = segment.base_offset() < log_start && log_start < end;
         if !has_both || segment.bad().all().iter().any(|range| range.next_good > log_start) {
@@ -137,20 +150,21 @@ impl Log {
 
     /// Copies the batches from `first` on to a synced file with the name of a segment. Returns
     /// `None`, and leaves no file, if they are damaged.
-    fn write_piece(
+    pub(super) fn write_piece(
         &self,
         former: &Segment,
         first: &LocatedBatch,
         end: Offset,
-    ) -> io::Result<Option<(Segment, IndexBuilder)>> {
+        index_interval_bytes: u32,
+    ) -> io::Result<Option<Piece>> {
         let partition_dir = &self.shared.partition_dir;
         let base_offset = first.header.base_offset;
         let bytes = former.visible() - first.position;
         let piece = Segment::existing(partition_dir, base_offset, bytes, bytes)?;
-        let path = self.path_of(base_offset, FileKind::Log);
+        let path = self.shared.path_of(base_offset, FileKind::Log);
         let fs = &partition_dir.fs;
         let aside = checkpoint::aside(&path);
-        let mut index = IndexBuilder::new(self.options.index_interval_bytes.into());
+        let mut index = IndexBuilder::new(index_interval_bytes.into());
         let written = fs.create(&aside).and_then(|target| {
             let add = |batch: &LocatedBatch| {
                 index.add(&piece, batch);
@@ -166,18 +180,18 @@ impl Log {
             // If this fails, the next start removes the file.
             drop(fs.remove(&aside));
         }
-        Ok(written?.then_some((piece, index)))
+        Ok(written?.then_some(Piece { segment: piece, index }))
     }
 
-    /// Replaces `former` in the list by its first `bytes` and the piece, which ends at `end`.
-    fn replace_oldest(
+    /// The list of segments in which the first `bytes` of `former` and the piece, which ends at
+    /// `end`, replace `former`.
+    pub(super) fn divide(
         &mut self,
         former: &Arc<Segment>,
         bytes: u64,
-        (piece, mut index): (Segment, IndexBuilder),
+        Piece { segment: piece, mut index }: Piece,
         end: Offset,
-    ) -> Result<(), LogError> {
-        self.sync_folder_now()?;
+    ) -> Result<Segments, LogError> {
         let newest = index.newest().map_or(TimestampMs::NONE, |entry| entry.timestamp);
         piece.record_times(newest, former.last_append());
         index.add_time();
@@ -198,7 +212,7 @@ impl Log {
         let shortened = SealedAt { segment: Arc::clone(former), bytes }.with_indexes(shortened);
 
         // An aborted index that cannot be inherited stays unknown, and is rebuilt by a read.
-        let reader = self.reader();
+        let reader = self.shared.reader();
         let middle = piece.base_offset();
         drop(reader.inherit_aborts(&[former], &piece, |it| it.marker_offset >= middle));
         drop(reader.inherit_aborts(&[former], &shortened, |it| it.marker_offset < middle));
@@ -209,14 +223,11 @@ impl Log {
             piece.save_aborts(end);
         }
 
-        self.split =
+        self.pending =
             Some(PendingSplit { former: Arc::clone(former), shortened: shortened.identity() });
         let mut list = self.shared.segments.load().as_slice().to_vec();
         list.splice(..1, [shortened, piece].map(Arc::new));
-        self.store_segments(Segments::new(list));
-        former.discard();
-        self.shared.partition_dir.remove_companions(|base| base == base_offset);
-        Ok(())
+        Ok(Segments::new(list))
     }
 }
 

@@ -1,4 +1,4 @@
-//! Starting over at an offset, with the leader's state for the records below it.
+//! The leader's state for the records below the offset at which a follower starts over.
 //!
 //! A follower that begins at its leader's log start has never seen the earlier batches. Without the
 //! sequence numbers of their producers it would, once it leads, reject valid batches or store
@@ -8,9 +8,8 @@
 
 use bytes::Bytes;
 use thalweg_foundation::defects::{Defect, planted};
-use thalweg_protocol::{Offset, TimestampMs};
+use thalweg_protocol::Offset;
 
-use super::log::Log;
 use crate::error::LogError;
 use crate::producer::ProducerTable;
 use crate::state::CompactionProgress;
@@ -42,29 +41,16 @@ impl StartState {
         let producers = ProducerTable::decode_snapshot(snapshot).map_err(|it| it.to_string())?;
         Ok(Self { producers, removed_tombstones_end: i64::from_be_bytes(*tombstones).max(0) })
     }
-}
 
-impl Log {
-    /// Encodes the state that a follower needs for [`start_over`](Self::start_over) at `at`.
-    pub fn start_state(&self, at: Offset) -> Bytes {
-        let tombstones = self.reader().removed_tombstones_end().get().to_be_bytes();
-        // A batch that cannot be read is reported by the reads of followers.
-        let producers = self.producers_below(at).unwrap_or_else(|_| self.producers.below(at));
+    pub(super) fn encode(producers: &ProducerTable, removed_tombstones_end: Offset) -> Bytes {
+        let tombstones = removed_tombstones_end.get().to_be_bytes();
         let content = [&tombstones[..], &producers.encode_snapshot()].concat();
         checkpoint::encode(&FORMAT, &content).into()
     }
 
-    /// Drops all records and begins again at `at`, with the state that the leader's log returned
-    /// for that offset; an empty `state` means no producers. On return the empty log is on stable
-    /// storage.
-    pub fn start_over(
-        &mut self,
-        at: Offset,
-        state: &[u8],
-        now: TimestampMs,
-    ) -> Result<(), LogError> {
-        let decoded =
-            if state.is_empty() { Ok(StartState::default()) } else { StartState::decode(state) };
+    /// The state with which a log begins at `at`, from the bytes that its leader has sent.
+    pub(super) fn received(at: Offset, state: &[u8]) -> Result<Self, LogError> {
+        let decoded = if state.is_empty() { Ok(Self::default()) } else { Self::decode(state) };
         let mut state = decoded.map_err(|reason| LogError::StartState { at, reason })?;
         if at.get() < state.removed_tombstones_end {
             state.producers.forget_open_transactions(|_| true);
@@ -72,7 +58,6 @@ impl Log {
         if planted(Defect::StartOverWithoutMarkers) {
             state.producers.forget_markers();
         }
-        self.shared.dir.before_delete()?;
-        self.begin_at(at, Some(state), now)
+        Ok(state)
     }
 }

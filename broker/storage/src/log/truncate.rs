@@ -18,6 +18,7 @@
 
 use std::sync::{Arc, Mutex};
 
+use bytes::Bytes;
 use thalweg_foundation::MutexExt;
 use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::{Offset, TimestampMs};
@@ -88,8 +89,31 @@ impl Log {
         self.begin_at(to, start_state, now)
     }
 
+    /// Encodes the state that a follower needs for [`start_over`](Self::start_over) at `at`.
+    pub fn start_state(&self, at: Offset) -> Bytes {
+        let removed_tombstones_end = self.reader().removed_tombstones_end();
+        // A batch that cannot be read is reported by the reads of followers.
+        let producers =
+            self.producers.below(at, &self.options).unwrap_or_else(|_| self.producers().below(at));
+        StartState::encode(&producers, removed_tombstones_end)
+    }
+
+    /// Drops all records and begins again at `at`, with the state that the leader's log returned
+    /// for that offset; an empty `state` means no producers. On return the empty log is on stable
+    /// storage.
+    pub fn start_over(
+        &mut self,
+        at: Offset,
+        state: &[u8],
+        now: TimestampMs,
+    ) -> Result<(), LogError> {
+        let state = StartState::received(at, state)?;
+        self.shared.dir.before_delete()?;
+        self.begin_at(at, Some(state), now)
+    }
+
     /// Drops all records and begins again at `at`. On return the empty log is on stable storage.
-    pub(super) fn begin_at(
+    fn begin_at(
         &mut self,
         at: Offset,
         mut start_state: Option<StartState>,
@@ -99,9 +123,9 @@ impl Log {
             start_state = None;
         }
         if let Some(state) = &mut start_state
-            && state.producers.last_seal() <= self.producers.last_seal()
+            && state.producers.last_seal() <= self.producers().last_seal()
         {
-            state.producers.raise_discarded_end(self.producers.discarded_end());
+            state.producers.raise_discarded_end(self.producers().discarded_end());
         }
         let progress = start_state.as_ref().map(StartState::compaction_progress);
         let plan =
@@ -112,13 +136,31 @@ impl Log {
         // Only now that the old records are gone: with this offset they would pass for a copy that
         // lacks no tombstone.
         if let Some(progress) = progress {
-            self.change_compaction_progress(progress)?;
+            self.folder.change_compaction_progress(progress)?;
         }
         let folder = self.shared.partition_dir.path.clone();
         // There may be no append for hours, and until then the replica counts by its synced end.
         self.reader().sync().map_err(|error| self.failed("sync", &folder, error))?;
-        self.unmark_reset(ResetMark(at));
+        self.folder.unmark_reset(ResetMark(at));
         Ok(())
+    }
+
+    /// Plans the truncation to `to`; `None` if there is nothing to remove.
+    fn plan_truncation(&mut self, to: Offset) -> Result<Option<TruncationPlan>, LogError> {
+        let log_start = self.local_start();
+        let log_end = self.log_end();
+        if to >= log_end {
+            // The log may have a last epoch without records, because they were deleted. Without
+            // this, comparisons with other replicas would name that epoch forever.
+            self.shared.change_epochs(|epochs| epochs.truncate_to(log_end));
+            return Ok(None);
+        }
+        if to < log_start {
+            let action = "truncate";
+            return Err(LogError::OutOfRange { action, offset: to, log_start, log_end });
+        }
+        self.shared.dir.before_delete()?;
+        TruncationPlan::find(&self.shared, to).map(Some)
     }
 
     fn carry_out(&mut self, plan: TruncationPlan, now: TimestampMs) -> Result<Offset, LogError> {

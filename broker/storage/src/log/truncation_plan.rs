@@ -8,9 +8,9 @@ use std::sync::Arc;
 
 use thalweg_protocol::Offset;
 
-use super::log::Log;
 use super::start_state::StartState;
 use crate::error::LogError;
+use crate::read::Shared;
 use crate::segment::{Lookup, Segment};
 
 /// Where and how a log is truncated.
@@ -38,6 +38,38 @@ impl TruncationPlan {
     /// Whether no segment stays.
     pub(super) const fn is_emptying(&self) -> bool {
         self.sealed.is_none() && self.kept == 0
+    }
+
+    /// The plan for a truncation to `to`, which lies within the log.
+    pub(super) fn find(shared: &Shared, to: Offset) -> Result<Self, LogError> {
+        let segments = shared.segments.load();
+        let place = segments.place_of(to).expect("log start and end lie within the segments");
+        let segment = segments.get(place).expect("the place was just found");
+        let path = segment.log_path();
+        let end_offset = segments.end_of(place, shared.log_end());
+        let look = || {
+            let file = segment.file_to_read()?;
+            let find = |at| segment.find(&*file, at, segment.visible(), end_offset);
+            Ok(match find(to)? {
+                Lookup::Batch(found, _) => (found.position, found.header.base_offset),
+                Lookup::End => (segment.visible(), to),
+                // In a damaged range: truncate after the last good batch before it.
+                Lookup::Bad(range) if range.from <= segment.base_offset() => (0, range.from),
+                Lookup::Bad(range) => match find(range.from.plus(-1))? {
+                    Lookup::Batch(found, _) => (found.end(), range.from),
+                    Lookup::End | Lookup::Bad(_) => (0, segment.base_offset()),
+                },
+            })
+        };
+        let (position, end) = look().map_err(|error| shared.failed("read", &path, error))?;
+        let log_start = shared.local_start();
+        if end < log_start {
+            // A deletion moved the log start into this batch, so no readable record is left.
+            return Ok(Self::emptying(log_start));
+        }
+        let segment = Arc::clone(segment);
+        let sealed = (end > segment.base_offset()).then(|| SealedAt { segment, bytes: position });
+        Ok(Self { sealed, kept: place, ..Self::emptying(end) })
     }
 }
 
@@ -68,59 +100,5 @@ impl SealedAt {
         segment.times_mut().truncate(&segment.time_file(), |entry| entry.relative <= last);
         segment.flush_indexes();
         segment
-    }
-}
-
-impl Log {
-    /// Plans the truncation to `to`; `None` if there is nothing to remove.
-    pub(super) fn plan_truncation(
-        &mut self,
-        to: Offset,
-    ) -> Result<Option<TruncationPlan>, LogError> {
-        let log_start = self.local_start();
-        let log_end = self.log_end();
-        if to >= log_end {
-            // The log may have a last epoch without records, because they were deleted. Without
-            // this, comparisons with other replicas would name that epoch forever.
-            self.change_epochs(|epochs| epochs.truncate_to(log_end));
-            return Ok(None);
-        }
-        if to < log_start {
-            let action = "truncate";
-            return Err(LogError::OutOfRange { action, offset: to, log_start, log_end });
-        }
-        self.shared.dir.before_delete()?;
-        self.find_end(to).map(Some)
-    }
-
-    fn find_end(&self, to: Offset) -> Result<TruncationPlan, LogError> {
-        let segments = self.shared.segments.load();
-        let place = segments.place_of(to).expect("log start and end lie within the segments");
-        let segment = segments.get(place).expect("the place was just found");
-        let path = segment.log_path();
-        let end_offset = segments.end_of(place, self.log_end());
-        let look = || {
-            let file = segment.file_to_read()?;
-            let find = |at| segment.find(&*file, at, segment.visible(), end_offset);
-            Ok(match find(to)? {
-                Lookup::Batch(found, _) => (found.position, found.header.base_offset),
-                Lookup::End => (segment.visible(), to),
-                // In a damaged range: truncate after the last good batch before it.
-                Lookup::Bad(range) if range.from <= segment.base_offset() => (0, range.from),
-                Lookup::Bad(range) => match find(range.from.plus(-1))? {
-                    Lookup::Batch(found, _) => (found.end(), range.from),
-                    Lookup::End | Lookup::Bad(_) => (0, segment.base_offset()),
-                },
-            })
-        };
-        let (position, end) = look().map_err(|error| self.failed("read", &path, error))?;
-        let log_start = self.local_start();
-        if end < log_start {
-            // A deletion moved the log start into this batch, so no readable record is left.
-            return Ok(TruncationPlan::emptying(log_start));
-        }
-        let segment = Arc::clone(segment);
-        let sealed = (end > segment.base_offset()).then(|| SealedAt { segment, bytes: position });
-        Ok(TruncationPlan { sealed, kept: place, ..TruncationPlan::emptying(end) })
     }
 }

@@ -2,15 +2,13 @@
 //! mark.
 
 use std::io;
-use std::sync::atomic::Ordering;
 
-use thalweg_foundation::MutexExt;
 use thalweg_foundation::defects::{self, Defect};
 
 use super::error::DirRefusal;
 use super::last_stop::distrust_page_cache;
 use super::open::LogDir;
-use super::shortage::SpaceShortage;
+use super::space::SpaceShortage;
 use super::state::{DirState, FULL, MARKED, OFFLINE};
 use crate::fs::{Resource, Space, is_full};
 use crate::state::checkpoint::CheckpointError;
@@ -54,7 +52,7 @@ impl LogDir {
             if !self.take_free_bytes(bytes)
                 && let Some(free) = free
             {
-                self.refused_bytes.fetch_max(bytes, Ordering::Relaxed);
+                self.space.note_refusal(bytes);
                 self.set_full(free);
             }
         }
@@ -64,8 +62,7 @@ impl LogDir {
     /// Takes `bytes` of the space that the last check found above the minimum. If that is not
     /// enough, takes nothing and returns false.
     pub(crate) fn take_free_bytes(&self, bytes: u64) -> bool {
-        let take = |left: u64| left.checked_sub(bytes);
-        self.free_bytes_left.fetch_update(Ordering::Relaxed, Ordering::Relaxed, take).is_ok()
+        self.space.take(bytes)
     }
 
     /// Call this before records are deleted or truncated. Like
@@ -193,7 +190,7 @@ impl LogDir {
 
     pub(super) fn set_full(&self, free: u64) {
         let free_min = self.options.free_bytes_min;
-        let resume = self.resume_bytes();
+        let resume = self.space.resume_bytes();
         let lacks_inodes = self.lacks_inodes();
         let free = if lacks_inodes { self.free_bytes() } else { free };
         let shortage = SpaceShortage { free, free_min, resume, lacks_inodes };
@@ -203,14 +200,14 @@ impl LogDir {
     /// The size and free space of the disk at the last [check](Self::check_space); `None` if that
     /// failed. Never waits for the disk.
     pub fn last_space(&self) -> Option<Space> {
-        *self.last_space.locked()
+        self.space.last_check()
     }
 
     /// Checks the free space and updates the state. Call this every few seconds. Returns the free
     /// bytes, or `None` if the check failed, which takes the directory offline.
     pub fn check_space(&self) -> Option<u64> {
         let space = self.fs.space(&self.path);
-        *self.last_space.locked() = space.as_ref().ok().copied();
+        self.space.set_last_check(space.as_ref().ok().copied());
         let free = match space {
             Ok(space) => space.free,
             Err(error) => {
@@ -218,17 +215,12 @@ impl LogDir {
                 return None;
             }
         };
-        let left = match self.options.free_bytes_min {
-            // The file system itself reports a full disk.
-            0 => u64::MAX,
-            floor => free.saturating_sub(floor),
-        };
-        self.free_bytes_left.store(left, Ordering::Relaxed);
+        self.space.set_free(free);
         match self.gate.state() {
             DirState::Online if free >= self.options.free_bytes_min => {}
-            DirState::ReadOnly(_) if free > self.resume_bytes() && !self.lacks_inodes() => {
+            DirState::ReadOnly(_) if free > self.space.resume_bytes() && !self.lacks_inodes() => {
                 self.reserve.fill(&*self.fs);
-                self.refused_bytes.store(0, Ordering::Relaxed);
+                self.space.forget_refusals();
                 self.gate.change(&DirState::Online);
             }
             DirState::Online | DirState::ReadOnly(_) => {
@@ -242,12 +234,5 @@ impl LogDir {
             DirState::Offline { .. } => {}
         }
         Some(free)
-    }
-
-    /// Writes resume above this number of free bytes. It is 10 % above the minimum, and leaves
-    /// space for the refused write, so that the state does not flap.
-    fn resume_bytes(&self) -> u64 {
-        let floor = self.options.free_bytes_min;
-        floor.saturating_add(self.refused_bytes.load(Ordering::Relaxed).max(floor / 10))
     }
 }

@@ -9,8 +9,8 @@ use std::sync::atomic::Ordering;
 use thalweg_foundation::MutexExt;
 use thalweg_protocol::{Offset, TimestampMs, TopicPartition};
 
-use super::clean_mark::{CLEAN_FILE, CLEAN_FORMAT};
 use super::error::{DirRefusal, OpenDirError};
+use super::last_stop::{CLEAN_FILE, CLEAN_FORMAT};
 use super::metadata_witness::{
     SYNCED_METADATA_FILE, SYNCED_METADATA_FORMAT, SyncedMetadata, create_lost_file,
 };

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use thalweg_protocol::{BrokerId, ClusterId, ErrorCode, TopicPartition};
 
-use super::shortage::SpaceShortage;
+use super::space::SpaceShortage;
 use crate::fs::is_full;
 use crate::state::checkpoint::{CheckpointError, Damage};
 

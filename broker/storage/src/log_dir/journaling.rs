@@ -100,7 +100,7 @@ impl LogDir {
     /// possible; a failure changes the directory's state. Blocks on the disk. Call this from one
     /// thread.
     pub fn maintain_journal(&self) -> bool {
-        let affordable = self.free_bytes_left.load(Ordering::Relaxed) / FREE_SPACE_FACTOR;
+        let affordable = self.space.bytes_left() / FREE_SPACE_FACTOR;
         self.journal.set_affordable(affordable);
         if self.journal.is_checkpoint_due() {
             return self.store_journal_checkpoint().is_ok();

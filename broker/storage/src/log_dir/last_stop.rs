@@ -20,6 +20,12 @@ use thalweg_protocol::DirectoryId;
 use crate::fs::FileSystem;
 use crate::state::checkpoint::{self, CheckpointFormat};
 
+/// Exists if the last stop was clean.
+pub(super) const CLEAN_FILE: &str = "clean-stop";
+
+pub(super) const CLEAN_FORMAT: CheckpointFormat =
+    CheckpointFormat { tag: *b"STOP", version: 1, bytes_max: 16 };
+
 /// Locked by the process that has the directory open, and never written.
 pub(super) const LOCK_FILE: &str = ".lock";
 
@@ -78,6 +84,12 @@ pub(super) fn trust_page_cache(fs: &dyn FileSystem, dir: &Path, directory: Direc
 /// Call this after a failed read, write or sync: the page cache may differ from what was written.
 pub(super) fn distrust_page_cache(fs: &dyn FileSystem, dir: &Path) {
     drop(fs.remove(&dir.join(FILE)));
+}
+
+/// Whether the directory itself has a valid clean mark.
+pub(super) fn read_clean_mark(fs: &dyn FileSystem, dir: &Path, directory: DirectoryId) -> bool {
+    let mark = checkpoint::read(fs, &dir.join(CLEAN_FILE), &CLEAN_FORMAT);
+    mark.is_ok_and(|mark| mark.is_some_and(|mark| mark.content == directory.as_bytes()))
 }
 
 #[cfg(test)]

@@ -22,23 +22,19 @@
 
 mod admission;
 mod checkpoints;
-mod clean_mark;
 mod error;
 mod folders;
 mod identity;
 mod journaling;
 mod last_stop;
-mod marks;
-mod mending;
+mod membership;
 mod metadata_witness;
 mod open;
-mod peers;
 mod points;
 mod reserve;
 mod rows;
-mod shortage;
+mod space;
 mod state;
-mod strays;
 
 pub use error::{DirRefusal, FolderError, OpenDirError};
 pub use folders::FoundFolders;
@@ -48,7 +44,7 @@ pub use metadata_witness::{LOST_METADATA_FILE, SyncedMetadata};
 pub use open::{LogDir, LogDirOptions};
 pub use points::{LoweredPoints, RecoveryMark, SegmentAppend};
 pub use rows::RowKind;
-pub use shortage::SpaceShortage;
+pub use space::SpaceShortage;
 pub use state::DirState;
 
 #[cfg(test)]

@@ -1,25 +1,26 @@
 //! Opening a log directory, and its basic properties.
 
 use std::collections::BTreeSet;
-use std::fmt;
-use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, OnceLock};
+use std::{fmt, io};
 
 use thalweg_foundation::MutexExt;
 use thalweg_protocol::{BrokerId, DirectoryId, ProducerId, TopicPartition};
 
-use super::clean_mark::{CLEAN_FILE, read_clean_mark};
 use super::error::OpenDirError;
 use super::identity::{self, Identity, Owner, Properties};
-use super::last_stop::{LOCK_FILE, LastStop, find_last_stop, trust_page_cache};
+use super::last_stop::{
+    CLEAN_FILE, LOCK_FILE, LastStop, find_last_stop, read_clean_mark, trust_page_cache,
+};
 use super::metadata_witness::{LOST_METADATA_FILE, MetadataWitness};
 use super::points::Points;
 use super::reserve::{self, Reserve};
 use super::rows::RowKind;
+use super::space::FreeSpace;
 use super::state::Gate;
-use crate::fs::{FileSystem, Map, Space, is_full};
+use crate::fs::{FileSystem, Map, is_full};
 use crate::journal::{
     DAMAGED_JOURNAL_FOLDER, JOURNAL_FOLDER, Journal, JournalFiles, JournalReport, RunJobs,
     one_by_one,
@@ -62,12 +63,7 @@ pub struct LogDir {
     pub(super) restored_strays: Mutex<BTreeSet<TopicPartition>>,
     ignored: Vec<CheckpointError>,
     pub(super) gate: Gate,
-    /// Bytes that logs may still allocate before the free space has to be checked again.
-    pub(super) free_bytes_left: AtomicU64,
-    /// The result of the last check of the free space.
-    pub(super) last_space: Mutex<Option<Space>>,
-    /// The most bytes that a log could not allocate since writes stopped.
-    pub(super) refused_bytes: AtomicU64,
+    pub(super) space: FreeSpace,
     /// Locked while the clean mark is removed or written.
     pub(super) mark: Mutex<()>,
     pub(super) reserve: Reserve,
@@ -162,9 +158,7 @@ impl LogDir {
             last_stop,
             restored_strays: Mutex::default(),
             gate: Gate::new(fs.exists(&path.join(CLEAN_FILE))),
-            free_bytes_left: AtomicU64::new(0),
-            last_space: Mutex::default(),
-            refused_bytes: AtomicU64::new(0),
+            space: FreeSpace::new(options.free_bytes_min),
             properties: Mutex::new(properties),
             id: directory,
             is_new,

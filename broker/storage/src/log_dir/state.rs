@@ -13,7 +13,7 @@ use std::sync::{Arc, Mutex};
 
 use thalweg_foundation::MutexExt;
 
-use super::shortage::SpaceShortage;
+use super::space::SpaceShortage;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum DirState {

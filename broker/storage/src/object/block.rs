@@ -33,6 +33,15 @@ pub struct Block {
     doubts: Vec<Doubt>,
 }
 
+/// Consecutive batches of a block.
+struct Selection {
+    first: BatchHeader,
+    /// Their bytes in the block.
+    range: Range<usize>,
+    /// The offset after the last batch.
+    next: Offset,
+}
+
 impl Block {
     /// Verifies the bytes of one of the trailer's blocks.
     pub fn new(trailer: &Trailer, entry: &BlockEntry, bytes: Bytes) -> Result<Self, Damage> {
@@ -59,20 +68,21 @@ impl Block {
     /// before records whose outcome is unknown.
     pub fn read(&self, read: &BlockRead) -> Result<Read<LogSlice>, ReadError> {
         let is_committed = read.isolation == Isolation::ReadCommitted;
-        let mut selected: Option<(BatchHeader, Range<usize>, Offset)> = None;
+        let mut selected: Option<Selection> = None;
         let mut position = 0;
         let mut rest = &self.bytes[..];
         while let Ok(header) = BatchHeader::decode(rest)
             && let Some(after) = rest.get(header.total_bytes()..)
         {
             let start = position;
-            position = position + header.total_bytes();
+            position += header.total_bytes();
             rest = after;
             if header.last_offset() < read.from {
                 continue;
             }
-            let (first, start) =
-                selected.as_ref().map_or((header, start), |earlier| (earlier.0, earlier.1.start));
+            let (first, start) = selected
+                .as_ref()
+                .map_or((header, start), |earlier| (earlier.first, earlier.range.start));
             let fits =
                 position - start <= read.bytes_max || (read.at_least_one && selected.is_none());
             if !fits || header.last_offset() >= read.below {
@@ -84,9 +94,12 @@ impl Block {
                 }
                 break;
             }
-            selected = Some((first, start..position, header.next_offset()));
+            selected =
+                Some(Selection { first, range: start..position, next: header.next_offset() });
         }
-        let Some((first, range, next)) = selected else { return Ok(Read::empty(read.from)) };
+        let Some(Selection { first, range, next }) = selected else {
+            return Ok(Read::empty(read.from));
+        };
         let aborted =
             overlapping(&self.aborts, read.from..next).filter(|_| is_committed).map(|abort| {
                 AbortedTransaction { producer: abort.producer, first_offset: abort.first_offset }

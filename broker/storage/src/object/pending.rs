@@ -20,16 +20,21 @@ use crate::producer::PendingMarker;
 
 /// The transactions without a marker while an object is built. The outcome is known if an earlier
 /// object has batches of the transaction.
-pub(super) struct Unmarked(BTreeMap<ProducerId, (ProducerEpoch, Option<Marker>)>);
+pub(super) struct Unmarked(BTreeMap<ProducerId, Transaction>);
+
+#[derive(Clone, Copy)]
+struct Transaction {
+    epoch: ProducerEpoch,
+    outcome: Option<Marker>,
+}
 
 impl Unmarked {
     pub(super) fn after(earlier: &[PendingMarker]) -> Self {
         let known = earlier.iter().filter(|marker| **marker != PendingMarker::UNKNOWN_COMMITS);
-        Self(
-            known
-                .map(|pending| (pending.pair.id, (pending.pair.epoch, Some(pending.marker))))
-                .collect(),
-        )
+        let entries = known.map(|&PendingMarker { pair, marker }| {
+            (pair.id, Transaction { epoch: pair.epoch, outcome: Some(marker) })
+        });
+        Self(entries.collect())
     }
 
     pub(super) fn add(&mut self, header: &BatchHeader) {
@@ -40,36 +45,17 @@ impl Unmarked {
             // A seal ends all producers.
             self.0.clear();
         } else if attributes.is_transactional() {
-            self.0.entry(header.producer).or_insert((header.producer_epoch, None));
+            let begun = Transaction { epoch: header.producer_epoch, outcome: None };
+            self.0.entry(header.producer).or_insert(begun);
         }
     }
 
     /// Leaves out the transactions whose outcome is unknown.
     pub(super) fn markers(&self, trailer: &Trailer) -> Vec<PendingMarker> {
-        let markers = self.0.iter().filter_map(|(&id, &(epoch, known))| {
-            let marker = known.or_else(|| trailer.outcome_at_end(id))?;
+        let markers = self.0.iter().filter_map(|(&id, &Transaction { epoch, outcome })| {
+            let marker = outcome.or_else(|| trailer.outcome_at_end(id))?;
             Some(PendingMarker { pair: ProducerPair { id, epoch }, marker })
         });
         markers.collect()
-    }
-}
-
-impl Trailer {
-    /// The producers whose aborted transactions begin before the end of this object, and end after
-    /// it.
-    pub fn aborted_at_end(&self) -> impl Iterator<Item = ProducerId> {
-        let end = self.object.name.end;
-        let open = self.aborts.iter().filter(move |abort| abort.marker_offset >= end);
-        open.map(|abort| abort.producer)
-    }
-
-    /// The outcome of the producer's transaction that has no marker in this object; `None` if it is
-    /// unknown.
-    pub fn outcome_at_end(&self, id: ProducerId) -> Option<Marker> {
-        let end = self.object.name.end;
-        let is_doubted = self.doubts.iter().any(|doubt| doubt.producer == id && doubt.end > end);
-        let is_aborted =
-            self.aborts.iter().any(|abort| abort.producer == id && abort.marker_offset >= end);
-        (!is_doubted).then_some(if is_aborted { Marker::Abort } else { Marker::Commit })
     }
 }

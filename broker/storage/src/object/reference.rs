@@ -4,7 +4,7 @@ use thalweg_protocol::codec::{DecodeError, Reader, Writer};
 use thalweg_protocol::{LeaderEpoch, Offset, TimestampMs};
 
 use super::name::ObjectName;
-use crate::log::SegmentAge;
+use crate::segment::SegmentAge;
 
 /// Enough to read an object's trailer with one request, and to apply retention without a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use bytes::Bytes;
+use thalweg_protocol::batch::control::Marker;
 use thalweg_protocol::codec::{DecodeError, Reader, Writer};
 use thalweg_protocol::{Offset, PartitionIndex, ProducerId, TimestampMs, TopicId, TopicPartition};
 
@@ -124,11 +125,11 @@ impl Trailer {
             let aborts = self
                 .aborts
                 .iter()
-                .map(|abort| (abort.producer, abort.first_offset, abort.marker_offset));
+                .map(|abort| (abort.producer, abort.first_offset..abort.marker_offset));
             encode_spans(writer, aborts);
             encode_spans(
                 writer,
-                self.doubts.iter().map(|doubt| (doubt.producer, doubt.from, doubt.end)),
+                self.doubts.iter().map(|doubt| (doubt.producer, doubt.from..doubt.end)),
             );
         });
         section(LIST, &|writer| self.earlier.encode(writer));
@@ -183,6 +184,24 @@ impl Trailer {
             return Err(Damage::Content("the sections contradict each other".to_owned()));
         }
         Ok(Self { partition, topic_name, object, blocks, keys, aborts, doubts, earlier })
+    }
+
+    /// The producers whose aborted transactions begin before the end of this object, and end after
+    /// it.
+    pub fn aborted_at_end(&self) -> impl Iterator<Item = ProducerId> {
+        let end = self.object.name.end;
+        let open = self.aborts.iter().filter(move |abort| abort.marker_offset >= end);
+        open.map(|abort| abort.producer)
+    }
+
+    /// The outcome of the producer's transaction that has no marker in this object; `None` if it is
+    /// unknown.
+    pub fn outcome_at_end(&self, id: ProducerId) -> Option<Marker> {
+        let end = self.object.name.end;
+        let is_doubted = self.doubts.iter().any(|doubt| doubt.producer == id && doubt.end > end);
+        let is_aborted =
+            self.aborts.iter().any(|abort| abort.producer == id && abort.marker_offset >= end);
+        (!is_doubted).then_some(if is_aborted { Marker::Abort } else { Marker::Commit })
     }
 }
 
@@ -268,11 +287,11 @@ fn decode_blocks(reader: &mut Reader, object: &ObjectRef) -> Result<Vec<BlockEnt
 /// Aborts and doubts both consist of a producer and two offsets.
 fn encode_spans(
     writer: &mut Writer,
-    spans: impl ExactSizeIterator<Item = (ProducerId, Offset, Offset)>,
+    spans: impl ExactSizeIterator<Item = (ProducerId, Range<Offset>)>,
 ) {
     writer.count(spans.len());
-    for (producer, first, second) in spans {
-        for number in [producer.get(), first.get(), second.get()] {
+    for (producer, offsets) in spans {
+        for number in [producer.get(), offsets.start.get(), offsets.end.get()] {
             writer.put(&number.to_be_bytes());
         }
     }

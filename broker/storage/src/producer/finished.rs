@@ -10,7 +10,12 @@ use thalweg_protocol::{Offset, ProducerId, TimestampMs};
 use super::entry::Producer;
 
 /// The time comes first, so that a marker from a clock that was ahead holds no other marker back.
-type Rank = (TimestampMs, Offset, ProducerId);
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Rank {
+    appended: TimestampMs,
+    offset: Offset,
+    id: ProducerId,
+}
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Finished(BTreeSet<Rank>);
@@ -25,7 +30,7 @@ impl Finished {
     }
 
     pub(super) fn longest_idle(&self) -> Option<ProducerId> {
-        self.0.first().map(|(.., id)| *id)
+        self.0.first().map(|rank| rank.id)
     }
 
     /// Call this before the marker or the open transaction of a producer changes.
@@ -44,5 +49,5 @@ impl Finished {
 
 fn rank(id: ProducerId, known: &Producer) -> Option<Rank> {
     let marker = known.marker.filter(|_| known.open.is_none())?;
-    Some((marker.appended, marker.offset, id))
+    Some(Rank { appended: marker.appended, offset: marker.offset, id })
 }

@@ -2,12 +2,7 @@
 //! transactions, for replicas, for scrubs and syncs.
 
 mod aborts;
-mod changes;
-mod checksums;
-mod journaled;
 mod log_slice;
-mod pieces;
-mod prepare;
 #[expect(clippy::module_inception, reason = "the folder's main value has the folder's name")]
 mod read;
 mod reader;
@@ -15,6 +10,7 @@ mod replay;
 mod replica;
 mod scrub;
 mod segment_pin;
+mod skipped;
 mod sync;
 mod time_lookup;
 mod unstable;
@@ -23,7 +19,6 @@ mod verify;
 mod visit;
 mod witnesses;
 
-pub use journaled::sync_by_journal;
 pub use log_slice::LogSlice;
 pub use read::Read;
 pub use reader::LogReader;
@@ -32,6 +27,8 @@ pub(crate) use replay::Replay;
 pub(crate) use replica::is_as_written;
 pub use scrub::{ScrubPosition, ScrubResult};
 pub use segment_pin::SegmentPin;
+pub(crate) use skipped::SkippedMarks;
+pub use sync::sync_by_journal;
 pub use time_lookup::TimedOffset;
 pub(crate) use unstable::Unstable;
 pub(crate) use verify::BatchChecks;

@@ -19,10 +19,9 @@ use thalweg_protocol::batch::{BatchHeader, without_records};
 use thalweg_protocol::{AbortedTransaction, Offset};
 
 use super::log_slice::LogSlice;
-use super::pieces::first_damage_in_pieces;
 use super::reader::LogReader;
 use super::segment_pin::SegmentPin;
-use super::verify::{BatchChecks, has_right_epoch};
+use super::verify::{BatchChecks, first_damage_in_pieces, has_right_epoch};
 use crate::error::ReadError;
 use crate::fs::{self, File, Resident, Salvaging, would_block};
 use crate::log_dir::LogDir;

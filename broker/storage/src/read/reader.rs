@@ -6,20 +6,26 @@
 //! The writer publishes in the order *segment list, visible length, log end*. Readers load in the
 //! opposite order, so that the segments they see contain everything below the log end they see.
 
-use std::collections::BTreeSet;
-use std::path::Path;
+use std::io;
+use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::sync::{Arc, Mutex};
 
 use arc_swap::{ArcSwap, Guard};
 use thalweg_foundation::MutexExt;
+use thalweg_protocol::batch::BatchHeader;
 use thalweg_protocol::{LeaderEpoch, Offset, ProducerId, TopicPartition};
 
+use super::skipped::SkippedMarks;
 use super::unstable::Unstable;
+use crate::error::LogError;
 use crate::log_dir::{LogDir, RecoveryMark};
 use crate::producer::OpenTransaction;
-use crate::segment::{BadRange, PartitionDir, Preallocation, RecentBatches, Segment, Segments};
-use crate::state::{CompactionProgress, EpochEnd, EpochTable};
+use crate::segment::{
+    BadRange, NEXT_SEGMENT_FILE, PartitionDir, Preallocation, PreparedFile, RESERVE_FIRST_BYTES,
+    RecentBatches, Segment, Segments,
+};
+use crate::state::{CompactionProgress, EpochEnd, EpochTable, FileKind, FileName};
 use crate::sync::{FolderNames, LogEnds};
 
 /// State shared by the writer of a log and its readers.
@@ -67,8 +73,8 @@ pub(crate) struct Shared {
     /// See [`ProducerTable::first_aborted`](crate::ProducerTable::first_aborted); the largest
     /// offset if there is none.
     pub(crate) first_aborted: AtomicI64,
-    /// The offsets of the damaged ranges that a replay has skipped; see `recovery/skipped.rs`.
-    pub(crate) skipped: Mutex<BTreeSet<Offset>>,
+    /// The damaged ranges that a replay has skipped.
+    pub(crate) skipped: SkippedMarks,
     /// Locked while compaction replaces files, and by truncations and deletions. Lock order: after
     /// the writer's lock.
     pub(crate) exchange: Mutex<()>,
@@ -96,6 +102,51 @@ impl Shared {
         // can be ignored.
         self.exchange.locked()
     }
+
+    pub(crate) fn reader(self: &Arc<Self>) -> LogReader {
+        LogReader { shared: Arc::clone(self) }
+    }
+
+    pub(crate) fn local_start(&self) -> Offset {
+        Offset::new(self.log_start.load(Ordering::Acquire))
+    }
+
+    pub(crate) fn log_end(&self) -> Offset {
+        self.ends.log_end()
+    }
+
+    pub(crate) fn path_of(&self, offset: Offset, kind: FileKind) -> PathBuf {
+        FileName::new(offset, kind).path(&self.partition_dir.path)
+    }
+
+    /// Reports a failed file operation to the directory: a full disk makes it read-only, any other
+    /// error takes it offline.
+    pub(crate) fn failed(&self, action: &'static str, path: &Path, error: io::Error) -> LogError {
+        self.dir.failed(&format!("cannot {action} {}", path.display()), &error);
+        LogError::io(action, path, error)
+    }
+
+    /// Records the start of a leader epoch with its first batch.
+    pub(crate) fn assign_epoch(&self, header: &BatchHeader) {
+        let epochs = self.epochs.load();
+        if epochs.latest() == Some(header.leader_epoch) {
+            return;
+        }
+        let mut table = epochs.as_ref().clone();
+        let assigned = table.assign(header.leader_epoch, header.base_offset);
+        assert!(assigned.is_ok(), "the epoch was checked before the write");
+        self.epochs.store(table.into());
+        self.epochs_dirty.store(true, Ordering::Release);
+    }
+
+    /// Stores the changed epochs if `change` returns true.
+    pub(crate) fn change_epochs(&self, change: impl FnOnce(&mut EpochTable) -> bool) {
+        let mut epochs = self.epochs.load().as_ref().clone();
+        if change(&mut epochs) {
+            self.epochs.store(Arc::new(epochs));
+            self.epochs_dirty.store(true, Ordering::Release);
+        }
+    }
 }
 
 /// A read-only view of a log. Cheap to clone; never waits for the writer.
@@ -121,7 +172,7 @@ impl LogReader {
     /// The first offset that can be read from this log. Clients of a tiered topic can read earlier
     /// offsets from the store.
     pub fn local_start(&self) -> Offset {
-        Offset::new(self.shared.log_start.load(Ordering::Acquire))
+        self.shared.local_start()
     }
 
     /// The log start for the directory's checkpoint; call it under the checkpoint's lock. `None`
@@ -211,6 +262,18 @@ impl LogReader {
         self.shared.epochs.load().epoch_at(offset)
     }
 
+    /// Everything below this offset was compacted.
+    pub fn cleaned_end(&self) -> Offset {
+        Offset::new(self.shared.cleaned_end.load(Ordering::Acquire))
+    }
+
+    /// Expired tombstones and markers below this offset may have been removed. A replica with
+    /// records that ends below it must start over: it would otherwise keep records whose deletion
+    /// or abort it never saw.
+    pub fn removed_tombstones_end(&self) -> Offset {
+        self.shared.compaction_progress().removed_tombstones_end
+    }
+
     /// Producers below this id may continue at any sequence. A follower needs it, because it may
     /// have copied the log when the batches of these producers were gone.
     pub fn discarded_producers_end(&self) -> ProducerId {
@@ -255,6 +318,37 @@ impl LogReader {
         self.ranges_of(|segment| segment.bad().take_unreported())
     }
 
+    /// The damaged ranges whose batches the state of the producers lacks. Until they are repaired,
+    /// the log may refuse a valid sequence or accept a duplicate. One atomic load in a log that
+    /// never had damage.
+    pub fn skipped_damage(&self) -> Vec<BadRange> {
+        let mut ranges = self.bad_ranges();
+        ranges.retain(|range| self.shared.skipped.has_mark_in(*range));
+        ranges
+    }
+
+    /// The missing records at the start of a log that had no mark. Releases up to 0.3.0 deleted
+    /// segments before they stored the log start, so these records may be deleted or lost. They
+    /// count as damaged until the leader has decided.
+    pub fn unexplained_gap(&self) -> Option<BadRange> {
+        if !self.shared.has_unexplained_gap.load(Ordering::Acquire) {
+            return None;
+        }
+        let segments = self.segments();
+        // A repair replaces the empty segment.
+        segments.get(0).filter(|first| first.visible() == 0)?.bad().containing(self.local_start())
+    }
+
+    /// The batches that are unreadable only because their leader epoch is disputed. Meanwhile the
+    /// table of epochs must not decide which records a replica keeps.
+    pub fn disputed_batches(&self) -> Vec<BatchHeader> {
+        let with_damage = |range: BadRange| {
+            let disputed = self.segment_of(range.from)?.bad().disputed();
+            disputed.into_iter().find(|batch| batch.base_offset == range.from)
+        };
+        self.bad_ranges().into_iter().filter_map(with_damage).collect()
+    }
+
     fn ranges_of(&self, ranges: impl Fn(&Segment) -> Vec<BadRange>) -> Vec<BadRange> {
         let mut found = Vec::new();
         if !self.shared.partition_dir.has_had_damage.load(Ordering::Acquire) {
@@ -292,5 +386,51 @@ impl LogReader {
 
     pub(crate) fn segments(&self) -> Guard<Arc<Segments>> {
         self.shared.segments.load()
+    }
+
+    pub(crate) fn segment_of(&self, offset: Offset) -> Option<Arc<Segment>> {
+        let segments = self.segments();
+        segments.get(segments.place_of(offset)?).cloned()
+    }
+
+    /// Prepares what the writer has requested: see
+    /// [`Log::wants_preparation`](crate::Log::wants_preparation). Errors are left to the append
+    /// that needs the blocks or the file. Waits for the disk.
+    pub fn prepare(&self) {
+        let preallocation = &self.shared.preallocation;
+        let Some(request) = preallocation.take_request() else { return };
+        if let Some(end) = request.reserve_end {
+            let growth = end.saturating_sub(request.segment.reserved_end());
+            // Without enough space, the append decides what happens.
+            if self.shared.dir.take_free_bytes(growth) {
+                drop(request.segment.reserve(end));
+            }
+        }
+        if let Some(map_bytes) = request.next_map_bytes {
+            drop(preallocation.create_next(|| self.create_next(map_bytes, request.reserves)));
+        }
+    }
+
+    /// Creates the next segment's file; `None` while the directory accepts no writes.
+    fn create_next(&self, map_bytes: u64, reserves: bool) -> io::Result<Option<PreparedFile>> {
+        // As before any other change of a folder, the clean mark has to be removed first.
+        if self.shared.dir.before_write().is_err() {
+            return Ok(None);
+        }
+        let partition_dir = &self.shared.partition_dir;
+        let path = partition_dir.path.join(NEXT_SEGMENT_FILE);
+        if partition_dir.fs.exists(&path) {
+            // Left by an attempt that failed half-way.
+            partition_dir.fs.remove(&path)?;
+        }
+        let bytes = usize::try_from(map_bytes).map_err(io::Error::other)?;
+        let slot = partition_dir.files.create(&partition_dir.fs, path, bytes)?;
+        let mut reserved = 0;
+        if reserves && slot.file()?.preallocate(RESERVE_FIRST_BYTES).is_ok() {
+            reserved = RESERVE_FIRST_BYTES;
+        }
+        // The file has no bytes to sync, and a quiet log may not need it for days.
+        slot.unpin();
+        Ok(Some(PreparedFile { slot, reserved }))
     }
 }

@@ -6,6 +6,25 @@
 //!
 //! Invariant: everything below the synced end is on stable storage, including the names of its
 //! files.
+//!
+//! # The journal
+//!
+//! Logs with small tails share one sync in the journal of their directory ([`sync_by_journal`]). A
+//! log leaves the journal before bytes of its segments are replaced.
+//!
+//! # Checksum lists
+//!
+//! The checksum lists of a log are written soon after their batches are synced in place, but
+//! so that a stream of syncs rarely waits for it.
+//!
+//! # Checkpoints
+//!
+//! A flag tells checkpoints which logs have changed, so that they do not visit the others.
+//!
+//! ```text
+//!     log:         change .... set the flag; list the log unless it was set
+//!     checkpoint:  take the list .... clear the flag .... read the offsets
+//! ```
 
 use std::io;
 use std::sync::Arc;
@@ -13,12 +32,19 @@ use std::sync::atomic::Ordering;
 
 use thalweg_foundation::MutexExt;
 use thalweg_foundation::defects::{Defect, planted};
-use thalweg_protocol::Offset;
+use thalweg_protocol::{Offset, TopicPartition};
 
-use super::reader::LogReader;
+use super::reader::{LogReader, Shared};
+use crate::error::LogError;
 use crate::fs::is_full;
+use crate::index::BLOCK_ENTRIES;
+use crate::journal::{JournaledLog, Tail, Withdrawal};
+use crate::log_dir::LogDir;
 use crate::segment::Segment;
 use crate::state::{EPOCH_FILE, checkpoint};
+
+/// Up to this size, each sync writes the list of the active segment: a few sectors are all of it.
+const SMALL_BYTES_MAX: u64 = 256 * 1024;
 
 impl LogReader {
     /// Syncs everything that was appended before the call. Returns the log end at that time, or
@@ -157,4 +183,135 @@ impl LogReader {
             || self.shared.folder_names.are_dirty()
             || self.shared.epochs_dirty.load(Ordering::Acquire)
     }
+
+    /// Makes the log independent of the journal until the result is dropped. Before bytes of a
+    /// segment are replaced, the log's entries must also be [voided](LogDir::void_journal_entries).
+    pub(crate) fn withdraw_from_journal(&self) -> Result<Withdrawal<'_>, LogError> {
+        let journal = self.dir().journal();
+        let withdrawal = journal.withdraw(self.partition());
+        if planted(Defect::WithdrawWithoutSync) {
+            return Ok(withdrawal);
+        }
+        // This log may have been deleted during a compaction. Then the entries belong to a new log
+        // of the same partition.
+        if let Some(write_back) = journal.write_back_of(self.partition()) {
+            write_back.run().map_err(|error| LogError::io("sync", self.folder(), error))?;
+        }
+        Ok(withdrawal)
+    }
+
+    /// Withdraws the log and voids its entries, so that no replay writes to its segments.
+    pub(crate) fn leave_journal(&self) -> Result<Withdrawal<'_>, LogError> {
+        let withdrawal = self.withdraw_from_journal()?;
+        self.dir().void_journal_entries(&[self.partition()])?;
+        Ok(withdrawal)
+    }
+
+    /// Writes the checksums of the synced batches in the active segment. Call it before each
+    /// checkpoint of the recovery point.
+    pub fn save_checksums(&self) {
+        // Load the list before the recovery point, which a truncation lowers before it changes the
+        // list.
+        let segments = self.shared.segments.load_full();
+        segments.active().into_iter().for_each(|active| self.save_checksums_of(active));
+    }
+
+    /// Writes the checksums that should not wait for a checkpoint. Call it after a sync.
+    fn save_due_checksums(&self) {
+        let segments = self.shared.segments.load_full();
+        let Some((active, closed)) = segments.as_slice().split_last() else { return };
+        for segment in closed {
+            self.save_checksums_of(segment);
+        }
+        if active.visible() <= SMALL_BYTES_MAX
+            || active.checksums().unsaved_count() >= BLOCK_ENTRIES
+        {
+            self.save_checksums_of(active);
+        }
+    }
+
+    fn save_checksums_of(&self, segment: &Segment) {
+        if segment.checksums().unsaved_count() > 0 && !self.dir().is_offline() {
+            segment.checksums().save(self.recovery_point());
+        }
+    }
+
+    /// Has the next checkpoint visit this log. A sync calls it itself. The writer calls it after
+    /// it has changed the log or the high watermark.
+    pub fn note_change(&self) {
+        if !self.shared.has_changed.swap(true, Ordering::AcqRel) {
+            self.dir().add_changed_log(self.partition());
+        }
+    }
+
+    /// Call this before the offsets of a changed log are read for a checkpoint.
+    pub fn clear_change(&self) {
+        // An exchange, so that the caller sees each change that still found the flag set.
+        self.shared.has_changed.swap(false, Ordering::AcqRel);
+    }
+}
+
+impl JournaledLog for Shared {
+    fn partition(&self) -> TopicPartition {
+        self.partition
+    }
+
+    /// Changed epochs need no sync: above the recovery point, a start reads them from the batches.
+    fn tail(&self) -> Option<Tail> {
+        // Load the end before the list, and the list before the state of its names.
+        let pending = self.ends.begin_sync();
+        let segments = self.segments.load();
+        let (active, closed) = segments.as_slice().split_last()?;
+        let mut is_plain = active.was_synced()
+            && !self.folder_names.are_dirty()
+            && !closed.iter().any(|segment| segment.is_dirty());
+        if planted(Defect::JournalAfterRoll) {
+            is_plain = true;
+        }
+        let position = active.durable_bytes();
+        let bytes = usize::try_from(active.visible().saturating_sub(position)).ok()?;
+        is_plain.then(|| Tail { segment: Arc::clone(active), position, bytes, pending })
+    }
+
+    fn read_tail(&self, Tail { segment, position, .. }: &Tail, target: &mut [u8]) -> bool {
+        if self.recent.copy(segment, *position, target) {
+            return true;
+        }
+        let read = segment.file().and_then(|file| file.read_nonblocking(*position, target));
+        read.is_ok_and(|bytes| bytes == target.len())
+    }
+
+    fn sync_in_place(self: Arc<Self>) -> io::Result<Offset> {
+        LogReader { shared: self }.sync()
+    }
+}
+
+/// Syncs the first logs of `readers`, which are all in `dir`, with one frame of the journal.
+/// Returns a result for each of these logs: the result of [`LogReader::sync`], or `None` if the log
+/// needs that call. Pass the remaining logs in another call.
+///
+/// After an error nothing is published, and the directory is offline.
+pub fn sync_by_journal<'a>(
+    dir: &LogDir,
+    readers: impl Iterator<Item = &'a LogReader> + Clone,
+) -> io::Result<Vec<Option<Offset>>> {
+    let check_online = || dir.check_online().map_err(io::Error::other);
+    check_online()?;
+    let logs: Vec<_> = readers.clone().map(|it| Arc::clone(&it.shared) as _).collect();
+    let copied = dir.journal().copy(&logs);
+    let tails =
+        copied.inspect_err(|error| dir.fail(&format!("cannot sync the journal: {error}")))?;
+    // If a sync in place has failed meanwhile, the bytes before these tails may be lost.
+    check_online()?;
+    let publish = |(reader, tail): (&LogReader, Option<Tail>)| {
+        let Tail { segment, position, bytes, pending } = tail?;
+        segment.mark_copied(position + bytes as u64);
+        if planted(Defect::JournalRaisesRecoveryPoint) {
+            return Some(reader.shared.ends.finish_sync(pending));
+        }
+        let synced_end = reader.shared.ends.finish_copy(pending);
+        reader.note_change();
+        Some(synced_end)
+    };
+    Ok(readers.zip(tails).map(publish).collect())
 }

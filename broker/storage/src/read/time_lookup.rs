@@ -1,4 +1,4 @@
-//! Finding records by time.
+//! The times in a log: finding records by time, and the ages of its segments.
 //!
 //! The time index gives a batch to start at, headers lead to the right batch, and that batch is
 //! decompressed to find the record. Timestamps need not rise from record to record: the result is
@@ -9,13 +9,17 @@ use std::ops::{ControlFlow, Range};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use thalweg_protocol::batch::{Batch, BatchHeader};
+use thalweg_protocol::batch::{Batch, BatchHeader, TimestampType};
 use thalweg_protocol::{Isolation, LeaderEpoch, Offset, TimestampMs};
 
 use super::reader::LogReader;
 use super::visit::visit;
 use crate::error::ReadError;
-use crate::segment::{LocatedBatch, Lookup, Segment, Segments, total_bytes};
+use crate::segment::{LocatedBatch, Lookup, Segment, SegmentAge, Segments, total_bytes};
+
+/// Timestamps that are ahead by less are usual, and not worth a walk through their segment.
+const PRODUCER_AHEAD_MS_MAX: i64 = 60 * 60 * 1000;
+const LEADER_AHEAD_MS_MAX: i64 = 5_000;
 
 /// A record that was found by its time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -165,6 +169,39 @@ impl LogReader {
         seen.map_err(|error| ReadError::io("search by time", self.folder(), error))?;
         failed.map(|()| best)
     }
+
+    /// The inputs of retention for the records from `from` on. Leaves out empty segments, and the
+    /// earlier batches of the first segment, which are counted in the store. May block on the disk.
+    pub fn ages_from(&self, from: Offset) -> Vec<SegmentAge> {
+        let log_end = self.log_end();
+        let segments = self.shared.segments.load_full();
+        let age = |(place, segment): (usize, &Arc<Segment>)| {
+            let end = Some(segments.end_of(place, log_end)).filter(|end| *end > from)?;
+            let bytes = segment.visible().saturating_sub(bytes_below(segment, from, end));
+            let largest_timestamp = segment.newest_given();
+            let last_append = segment.last_append();
+            (bytes > 0).then_some(SegmentAge { end, bytes, largest_timestamp, last_append })
+        };
+        segments.as_slice().iter().enumerate().filter_map(age).collect()
+    }
+
+    /// The size of the batches from `from` on. May block on the disk.
+    pub fn bytes_from(&self, from: Offset) -> u64 {
+        self.ages_from(from).iter().map(|age| age.bytes).sum()
+    }
+
+    /// Finds the timestamps after `now` that no producer has given; they no longer count for the
+    /// age of their segments. May block on the disk.
+    pub fn examine_future_times(&self, now: TimestampMs, timestamp_type: TimestampType) {
+        let limit = now.plus(match timestamp_type {
+            TimestampType::CreateTime => PRODUCER_AHEAD_MS_MAX,
+            TimestampType::LogAppendTime => LEADER_AHEAD_MS_MAX,
+        });
+        for segment in self.shared.segments.load_full().as_slice() {
+            // After an error the segment keeps its age. Reads and the scrub report the cause.
+            drop(segment.examine_future_times(limit));
+        }
+    }
 }
 
 /// Completes the segment's time index if necessary.
@@ -259,4 +296,14 @@ fn corrupt(segment: &Segment, found: &LocatedBatch) -> ReadError {
         next_good: found.header.next_offset(),
         is_lost: false,
     }
+}
+
+/// The size of the segment's batches below `offset`; 0 if the segment cannot be read there.
+fn bytes_below(segment: &Segment, offset: Offset, end_offset: Offset) -> u64 {
+    if offset <= segment.base_offset() {
+        return 0;
+    }
+    let Ok(file) = segment.file_to_read() else { return 0 };
+    let found = segment.find(&*file, offset, segment.visible(), end_offset);
+    if let Ok(Lookup::Batch(batch, _)) = found { batch.position } else { 0 }
 }

@@ -28,10 +28,9 @@ use thalweg_protocol::batch::BatchHeader;
 use thalweg_protocol::{LeaderEpoch, Offset};
 
 use super::checkpointed_state::CheckpointedState;
-use crate::error::{LogError, ReadError};
-use crate::log::Log;
+use crate::error::ReadError;
 use crate::read::{LogReader, visit};
-use crate::segment::{BadRange, PartitionDir, Segment};
+use crate::segment::PartitionDir;
 use crate::state::{EPOCH_FILE, EpochTable};
 
 /// The most that one misdirected write of a disk replaces.
@@ -89,13 +88,14 @@ impl StoredEpochs {
     /// Compares the epochs of `log` with its batches, among them the `suspects`. Returns whether
     /// the file was wrong.
     pub(super) fn check(&self, log: &LogReader, suspects: Vec<Offset>) -> io::Result<bool> {
-        log.add_first_epochs()?;
+        let evidence = Evidence { log };
+        evidence.add_first_epochs()?;
         if planted(Defect::TrustEpochFile) {
             return Ok(false);
         }
-        let is_wrong = log.judge_epochs(suspects).map_err(io::Error::other)?;
+        let is_wrong = evidence.judge_epochs(suspects).map_err(io::Error::other)?;
         if is_wrong {
-            let epochs = log.epochs_from_batches(log.local_start()..log.log_end())?;
+            let epochs = evidence.epochs_from_batches(log.local_start()..log.log_end())?;
             log.shared.epochs.store(Arc::new(epochs));
         }
         let is_durable = self.is_durable || self.is_emptied(log.log_end());
@@ -133,31 +133,21 @@ fn judge(before: Option<Witness>, epoch: LeaderEpoch, after: Option<Witness>) ->
     }
 }
 
-impl LogReader {
-    /// The batches that are unreadable only because their leader epoch is disputed. Meanwhile the
-    /// table of epochs must not decide which records a replica keeps.
-    pub fn disputed_batches(&self) -> Vec<BatchHeader> {
-        let with_damage = |range: BadRange| {
-            let disputed = self.segment_of(range.from)?.bad().disputed();
-            disputed.into_iter().find(|batch| batch.base_offset == range.from)
-        };
-        self.bad_ranges().into_iter().filter_map(with_damage).collect()
-    }
+/// The batches of a log, as evidence of its epochs.
+struct Evidence<'a> {
+    log: &'a LogReader,
+}
 
-    fn segment_of(&self, offset: Offset) -> Option<Arc<Segment>> {
-        let segments = self.segments();
-        segments.get(segments.place_of(offset)?).cloned()
-    }
-
+impl Evidence<'_> {
     /// Reads the epochs before the first entry from the batches: all epochs if there is no file,
     /// and those of deleted records that a crash has brought back.
     fn add_first_epochs(&self) -> io::Result<()> {
-        let known = self.epochs();
-        let end = known.entries().first().map_or(self.log_end(), |first| first.start);
-        if self.local_start() < end {
-            let mut epochs = self.epochs_from_batches(self.local_start()..end)?;
+        let known = self.log.epochs();
+        let end = known.entries().first().map_or(self.log.log_end(), |first| first.start);
+        if self.log.local_start() < end {
+            let mut epochs = self.epochs_from_batches(self.log.local_start()..end)?;
             epochs.extend(&known);
-            self.shared.epochs.store(Arc::new(epochs));
+            self.log.shared.epochs.store(Arc::new(epochs));
         }
         Ok(())
     }
@@ -173,7 +163,7 @@ impl LogReader {
                 drop(epochs.assign(epoch, base_offset));
             }
         };
-        visit(&self.segments(), offsets.start, self.log_end(), |_, found| {
+        visit(&self.log.segments(), offsets.start, self.log.log_end(), |_, found| {
             if found.header.base_offset >= offsets.end {
                 return ControlFlow::Break(());
             }
@@ -188,8 +178,8 @@ impl LogReader {
     /// Judges the batches at the boundaries of the epochs, and at the `suspects`. Returns true if
     /// the file is damaged. Otherwise the contradicting batches cannot be read from now on.
     fn judge_epochs(&self, mut suspects: Vec<Offset>) -> Result<bool, ReadError> {
-        let epochs = self.epochs();
-        let log_start = self.local_start();
+        let epochs = self.log.epochs();
+        let log_start = self.log.local_start();
         let starts = epochs.entries().iter().map(|entry| entry.start.max(log_start));
         suspects.extend(starts.flat_map(|start| [start.plus(-1), start]));
         suspects.sort_unstable();
@@ -205,7 +195,7 @@ impl LogReader {
             // No epoch begins within a batch.
             let is_split = epochs.epoch_at(batch.base_offset.max(log_start))
                 != epochs.epoch_at(batch.last_offset());
-            let has_valid_checksum = self.has_valid_checksum_at(offset)?;
+            let has_valid_checksum = self.log.has_valid_checksum_at(offset)?;
             if has_valid_checksum && (is_split || verdict == Verdict::FileDamaged) {
                 let Some(run) = self.run_before_damage(batch)? else { return Ok(true) };
                 contradicting.extend(run.into_iter().map(|batch| (batch, false)));
@@ -215,8 +205,8 @@ impl LogReader {
         }
         contradicting.dedup();
         for (batch, is_disputed) in contradicting {
-            self.check_batch(batch.base_offset)?;
-            if let Some(segment) = self.segment_of(batch.base_offset).filter(|_| is_disputed) {
+            self.log.check_batch(batch.base_offset)?;
+            if let Some(segment) = self.log.segment_of(batch.base_offset).filter(|_| is_disputed) {
                 segment.bad().add_dispute(batch);
             }
         }
@@ -229,10 +219,10 @@ impl LogReader {
         let mut run = vec![first];
         let mut last = first;
         let mut bytes = first.total_bytes();
-        while bytes <= SECTOR_BYTES_MAX && last.next_offset() < self.log_end() {
+        while bytes <= SECTOR_BYTES_MAX && last.next_offset() < self.log.log_end() {
             match self.witness(last.next_offset())? {
                 Some((_, Witness { agrees: true, .. })) => break,
-                Some((next, _)) if self.has_valid_checksum_at(next.base_offset)? => last = next,
+                Some((next, _)) if self.log.has_valid_checksum_at(next.base_offset)? => last = next,
                 _ => return Ok(Some(run)),
             }
             run.push(last);
@@ -243,43 +233,17 @@ impl LogReader {
 
     /// The batch that contains `offset`, unless it is deleted or known to be damaged.
     fn witness(&self, offset: Offset) -> Result<Option<(BatchHeader, Witness)>, ReadError> {
-        let epochs = self.epochs();
-        let log_start = self.local_start();
-        if !(log_start..self.log_end()).contains(&offset) {
+        let epochs = self.log.epochs();
+        let log_start = self.log.local_start();
+        if !(log_start..self.log.log_end()).contains(&offset) {
             return Ok(None);
         }
-        Ok(self.batch_at(offset)?.map(|batch| {
+        Ok(self.log.batch_at(offset)?.map(|batch| {
             let epoch = batch.leader_epoch;
             let ends = [batch.base_offset, batch.last_offset()];
             let agrees = ends.iter().all(|end| epochs.epoch_at(log_start.max(*end)) == Some(epoch));
             (batch, Witness { epoch, agrees })
         }))
-    }
-}
-
-impl Log {
-    /// Ends the dispute about one of the [`disputed_batches`](LogReader::disputed_batches). If the
-    /// batch `is_right`, the table takes its epoch, and the batch can be read again. Otherwise it
-    /// is ordinary damage.
-    pub fn end_dispute(&mut self, batch: &BatchHeader, is_right: bool) -> Result<(), LogError> {
-        let reader = self.reader();
-        let segment = reader.segment_of(batch.base_offset);
-        let Some(segment) = segment.filter(|segment| segment.bad().disputed().contains(batch))
-        else {
-            return Ok(());
-        };
-        let offsets = batch.base_offset..batch.next_offset();
-        let corrected =
-            self.epochs().with_epoch(batch.leader_epoch, offsets.clone(), self.log_end());
-        let Some(mut corrected) = corrected.ok().filter(|_| is_right) else {
-            segment.bad().end_dispute(batch, false);
-            return Ok(());
-        };
-        corrected.trim_below(self.local_start());
-        self.shared.epochs.store(Arc::new(corrected));
-        self.shared.epochs_dirty.store(true, Ordering::Release);
-        segment.bad().end_dispute(batch, true);
-        self.reload_after_repair(&offsets)
     }
 }
 

@@ -6,15 +6,13 @@ mod decision;
 mod entry_point;
 mod epochs;
 mod inventory;
-mod many;
 mod open;
+mod opening;
 mod outcome;
-mod rebuild;
 mod recover;
-mod skipped;
 mod start;
 mod tail;
 
 pub use checkpointed_state::CheckpointedState;
-pub use open::WantedLog;
+pub use opening::WantedLog;
 pub use recover::RecoveryReport;

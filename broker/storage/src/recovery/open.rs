@@ -1,43 +1,33 @@
-//! Creating a log, and opening an existing one.
+//! Creates or opens a log, or many logs with a few syncs. The steps are in `opening.rs`.
 //!
-//! Owns the order of steps: check the folder's identity, remove leftovers, recover the segments
-//! (see `recover.rs` and `start.rs`), then epochs and producers. A missing folder is an error and
-//! never created again.
+//! All logs take a step, then one sync of the file system replaces their own syncs (`|`), and only
+//! then they take the next step. So a crash leaves each log as if it had been alone.
+//!
+//! ```text
+//!     create:  folder, temporary file | partition.metadata | first segment |
+//!     open:    tail rewritten | checksums, temporary file of the epochs | epochs |
+//! ```
 
 use std::collections::BTreeMap;
 use std::io;
 use std::path::Path;
-use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex};
 
-use arc_swap::ArcSwap;
-use thalweg_protocol::{Offset, TimestampMs, TopicPartition};
+use thalweg_foundation::MutexExt;
+use thalweg_protocol::{TimestampMs, TopicPartition};
 
 use super::checkpointed_state::CheckpointedState;
-use super::epochs::StoredEpochs;
-use super::inventory::Inventory;
-use super::recover::{DataFile, Recovery, RecoveryReport};
-use super::start::{age_gaps, missing_segment};
+use super::opening::{Opening, WantedLog};
+use super::recover::RecoveryReport;
 use crate::error::LogError;
-use crate::fs::{Syncs, is_full};
-use crate::log::{ActiveSegment, AppendTimes, Log, LogOptions};
+use crate::fs::Syncs;
+use crate::journal::RunJobs;
+use crate::log::{Log, LogOptions};
 use crate::log_dir::{LastStop, LogDir};
-use crate::producer::ProducerTable;
-use crate::read::{Shared, Unstable};
-use crate::segment::{PartitionDir, Preallocation, RecentBatches, Segment, Segments};
-use crate::state::{
-    CompactionProgress, EPOCH_FILE, EpochTable, METADATA_FILE, PartitionMetadata, StartMark,
-    checkpoint,
-};
-use crate::sync::{FolderNames, LogEnds};
+use crate::state::PartitionMetadata;
 
-/// A log to create or to open.
-#[derive(Clone, Debug)]
-pub struct WantedLog {
-    pub dir: Arc<LogDir>,
-    pub partition: TopicPartition,
-    pub options: LogOptions,
-}
+type Job<'a> = dyn Fn(usize) -> io::Result<()> + Sync + 'a;
 
 impl Log {
     /// Creates the folder of a new partition durably, and its first segment.
@@ -67,7 +57,7 @@ impl Log {
     }
 
     /// Records whether an existing log still has all records that were appended to it.
-    pub(super) fn with_completeness(self, report: RecoveryReport) -> (Self, RecoveryReport) {
+    fn with_completeness(self, report: RecoveryReport) -> (Self, RecoveryReport) {
         let dir = &self.shared.dir;
         let is_intact =
             dir.last_stop() != LastStop::Unclean && !dir.was_restored_stray(self.shared.partition);
@@ -93,326 +83,141 @@ impl Log {
             .finish()
     }
 
-    /// Builds a log from recovered segments, without producers yet.
-    fn around(
-        shared: Arc<Shared>,
-        options: LogOptions,
-        checkpointed: &CheckpointedState,
-        start_mark: Option<StartMark>,
+    /// Like [`create`](Self::create) for each log. The results have the same order.
+    pub fn create_many(
+        wanted: &[(WantedLog, PartitionMetadata)],
         now: TimestampMs,
-    ) -> Self {
-        let segments = shared.segments.load();
-        let segment = Arc::clone(segments.active().expect("an open log has a segment"));
-        drop(segments);
-        let position = segment.visible();
-        let mut active = ActiveSegment::new(segment, position);
-        if position > 0 {
-            let base = active.segment.base_offset();
-            let known = checkpointed.last_appends.iter().find(|known| known.base_offset == base);
-            active.first_append = Some(known.map_or(now, |known| known.last_append.min(now)));
+        run_jobs: RunJobs<'_>,
+    ) -> Vec<Result<Self, LogError>> {
+        let steps = Steps::new(wanted.iter().map(|(log, _)| log).collect(), |_| true, run_jobs);
+        let metadata = wanted.iter().map(|(_, metadata)| Ok(metadata)).collect();
+        if !steps.share_syncs() {
+            return steps.take(metadata, |log, metadata, _| {
+                Self::create(&log.dir, log.partition, metadata, log.options.clone(), now)
+            });
         }
-        active.resume();
-        let producers = ProducerTable::new();
-        Self {
-            shared,
-            options,
-            active,
-            producers,
-            snapshots: Mutex::default(),
-            since_snapshot: 0,
-            can_preallocate: true,
-            unprepared_appends: 0,
-            checked_segment: None,
-            append_times: AppendTimes::default(),
-            split: None,
-            start_mark,
-        }
-    }
-}
-
-/// A log between the steps that open it. Each step relies on the syncs of the step before.
-pub(super) struct Opening {
-    log: Log,
-    report: RecoveryReport,
-    inventory: Inventory,
-    stored: StoredEpochs,
-    /// Batches that have another epoch than the file.
-    suspects: Vec<Offset>,
-    /// Whether the epochs wait in their temporary file.
-    has_epochs_aside: bool,
-}
-
-impl Opening {
-    pub(super) fn recover_segments(
-        wanted: &WantedLog,
-        checkpointed: &CheckpointedState,
-        now: TimestampMs,
-        syncs: &Syncs,
-    ) -> Result<Self, LogError> {
-        let WantedLog { ref dir, partition, ref options } = *wanted;
-        let folder = dir.existing_folder(partition)?;
-        check_identity(dir, &folder, partition)?;
-        let fs = Arc::clone(dir.fs());
-        let files = Arc::clone(dir.open_files());
-        let partition_dir = Arc::new(PartitionDir {
-            fs,
-            files,
-            partition,
-            path: folder,
-            deleted: Arc::clone(dir.deleted_files()),
-            troubled: Arc::clone(dir.troubled_logs()),
-            has_had_damage: AtomicBool::new(false),
+        // Steps without syncs need only the CPU, which further threads would take from elections.
+        let on_cores = |count: usize, job: &Job<'_>| run_on_cores(run_jobs, count, job);
+        let share_all = steps.directories.values().all(|(_, syncs)| syncs.are_shared());
+        let steps = if share_all { Steps { run_jobs: &on_cores, ..steps } } else { steps };
+        let begun = steps.take(metadata, |log, metadata, syncs| {
+            Ok(log.dir.begin_folder(log.partition, metadata, syncs)?)
         });
-        let failed = |error| not_recovered(dir, &partition_dir.path, error);
-        let mut inventory = Inventory::take(&partition_dir).map_err(failed)?;
-        let found = inventory.data_files(&partition_dir)?;
-        if found.is_empty() {
-            // No release deletes the last segment of a log, so a gap cannot be an unfinished
-            // deletion.
-            inventory.start.ensure_mark(&partition_dir, checkpointed.log_start).map_err(failed)?;
-        }
-        let start = inventory.start;
-        let stored = StoredEpochs::read(&partition_dir, checkpointed, start.saved_epochs_end());
-        let recovered =
-            recover(&partition_dir, found, &inventory, &stored, options, checkpointed, syncs);
-        let Recovered { segments, log_start, log_end, epochs, suspects, names_synced, mut report } =
-            recovered.map_err(failed)?;
-        note_last_appends(segments.as_slice(), checkpointed, now);
-        age_gaps(segments.as_slice());
-        let tag = partition_dir.tag(Offset::ZERO);
-        let compaction_progress =
-            CompactionProgress::load(&*partition_dir.fs, &partition_dir.path, tag, log_end)
-                .map_err(failed)?;
-        let shared = share(dir, partition, &partition_dir, segments, log_start, log_end, epochs);
-        shared.set_compaction_progress(compaction_progress);
-        if !names_synced {
-            shared.folder_names.changed();
-        }
-        let is_unexplained = report.missing_start.take_if(|_| start.mark.is_none()).is_some();
-        shared.has_unexplained_gap.store(is_unexplained, Ordering::Release);
-        report.bad_ranges.splice(..0, report.missing_start);
-        let log = Log::around(shared, options.clone(), checkpointed, start.mark, now);
-        Ok(Self { log, report, inventory, stored, suspects, has_epochs_aside: false })
+        let states = steps.take(begun, |log, (), syncs| {
+            log.dir.finish_folder(log.partition, syncs)?;
+            Ok(CheckpointedState::NEW)
+        });
+        steps.open(states, now).into_iter().map(|opened| opened.map(|(log, _)| log)).collect()
     }
 
-    /// Restores the epochs and the producers.
-    pub(super) fn restore_state(
-        mut self,
+    /// Like [`open`](Self::open) for each log. The results have the same order.
+    pub fn open_many(
+        wanted: &[WantedLog],
         now: TimestampMs,
-        syncs: &Syncs,
-    ) -> Result<Self, LogError> {
-        let reader = self.log.reader();
-        let failed = |error| not_recovered(reader.dir(), reader.folder(), error);
-        if syncs.are_shared() {
-            reader.save_checksums();
+        run_jobs: RunJobs<'_>,
+    ) -> Vec<Result<(Self, RecoveryReport), LogError>> {
+        let steps = Steps::new(wanted.iter().collect(), |dir| !dir.was_clean(), run_jobs);
+        if !steps.share_syncs() {
+            let open =
+                |log: &WantedLog| Self::open(&log.dir, log.partition, log.options.clone(), now);
+            return run_each(run_jobs, wanted.iter(), open);
         }
-        let suspects = std::mem::take(&mut self.suspects);
-        self.report.has_corrected_epochs = self.stored.check(&reader, suspects).map_err(failed)?;
-        self.report.bad_ranges.extend(reader.take_new_bad_ranges());
-        self.log.resume_skipped(std::mem::take(&mut self.inventory.skipped)).map_err(failed)?;
-        self.log.load_producers(now).map_err(failed)?;
-        self.log.publish_producers();
-        self.log.hold_uncommitted_aborts().map_err(failed)?;
-        if syncs.are_shared() && reader.shared.epochs_dirty.load(Ordering::Acquire) {
-            let path = reader.folder().join(EPOCH_FILE);
-            let text = reader.epochs().encode();
-            let written =
-                checkpoint::write_aside(&**reader.dir().fs(), &path, text.as_bytes(), syncs);
-            self.has_epochs_aside = written.is_ok();
-        }
-        Ok(self)
-    }
-
-    /// Only for shared syncs. After a failure, [`finish`](Self::finish) saves the epochs.
-    pub(super) fn install_epochs(self, syncs: &Syncs) -> Self {
-        let PartitionDir { fs, path, .. } = &*self.log.shared.partition_dir;
-        if self.has_epochs_aside
-            && checkpoint::install_aside(&**fs, &path.join(EPOCH_FILE), syncs).is_ok()
-        {
-            self.log.shared.epochs_dirty.store(false, Ordering::Release);
-        }
-        self
-    }
-
-    pub(super) fn finish(mut self) -> Result<(Log, RecoveryReport), LogError> {
-        let reader = self.log.reader();
-        let failed = |error| not_recovered(reader.dir(), reader.folder(), error);
-        reader.save_epochs().map_err(failed)?;
-        if !reader.shared.has_unexplained_gap.load(Ordering::Acquire) {
-            self.log.mark_start(reader.local_start()).map_err(failed)?;
-        }
-        if let Some(reset) = self.inventory.start.reset {
-            reader.dir().fs().sync_folder(reader.folder()).map_err(failed)?;
-            self.log.unmark_reset(reset);
-        }
-        self.close_files();
-        let Inventory { finished_exchanges, outdated_segments, .. } = self.inventory;
-        Ok((self.log, RecoveryReport { outdated_segments, finished_exchanges, ..self.report }))
-    }
-
-    /// Thousands of quiet partitions must keep no file open.
-    pub(super) fn close_files(&self) {
-        for segment in self.log.shared.segments.load().as_slice() {
-            segment.slot().close();
-        }
+        let state = |log: &WantedLog| Ok(CheckpointedState::from_dir(&log.dir, log.partition));
+        let opened = steps.open(wanted.iter().map(state).collect(), now).into_iter();
+        opened.map(|opened| opened.map(|(log, report)| log.with_completeness(report))).collect()
     }
 }
 
-fn not_recovered(dir: &LogDir, folder: &Path, error: io::Error) -> LogError {
-    // A sync may have failed, so the next start cannot trust what it finds in the page cache.
-    dir.distrust_page_cache();
-    if is_full(&error) {
-        dir.failed("cannot recover a log", &error);
-    }
-    LogError::io("recover the log in", folder, error)
+/// Logs that take their steps together.
+struct Steps<'a> {
+    logs: Vec<&'a WantedLog>,
+    directories: BTreeMap<&'a Path, (&'a LogDir, Syncs)>,
+    run_jobs: RunJobs<'a>,
 }
 
-/// Rejects the folder of another topic.
-fn check_identity(dir: &LogDir, folder: &Path, partition: TopicPartition) -> Result<(), LogError> {
-    let path = folder.join(METADATA_FILE);
-    let bytes = dir
-        .fs()
-        .read_small(&path, PartitionMetadata::BYTES_MAX)
-        .map_err(|error| LogError::io("read", &path, error))?;
-    let reason = match PartitionMetadata::decode(&bytes) {
-        Ok(metadata) if metadata.topic == partition.topic => return Ok(()),
-        Ok(metadata) => format!("the folder belongs to topic {}", metadata.topic),
-        Err(error) => error.to_string(),
-    };
-    Err(LogError::Identity { path, reason })
-}
+impl<'a> Steps<'a> {
+    fn new(
+        logs: Vec<&'a WantedLog>,
+        needs_syncs: impl Fn(&LogDir) -> bool,
+        run_jobs: RunJobs<'a>,
+    ) -> Self {
+        let syncs_of = |dir: &LogDir| {
+            if !needs_syncs(dir) || dir.refusal().is_some() {
+                return Syncs::at_once();
+            }
+            let here = logs.iter().filter(|log| log.dir.path() == dir.path());
+            let folders: Vec<_> = here.map(|log| dir.folder(log.partition)).collect();
+            Syncs::of_many(&**dir.fs(), dir.path(), &folders)
+        };
+        let mut directories = BTreeMap::new();
+        for &log in &logs {
+            directories.entry(log.dir.path()).or_insert_with(|| (&*log.dir, syncs_of(&log.dir)));
+        }
+        Self { logs, directories, run_jobs }
+    }
 
-/// The result of walking the segments.
-struct Recovered {
-    segments: Segments,
-    log_start: Offset,
-    log_end: Offset,
-    epochs: EpochTable,
-    /// Batches that have another epoch than the file.
-    suspects: Vec<Offset>,
-    /// The names in the folder are on stable storage.
-    names_synced: bool,
-    report: RecoveryReport,
-}
+    fn share_syncs(&self) -> bool {
+        self.directories.values().any(|(_, syncs)| syncs.are_shared())
+    }
 
-fn recover(
-    partition_dir: &Arc<PartitionDir>,
-    files: Vec<DataFile>,
-    inventory: &Inventory,
-    stored: &StoredEpochs,
-    options: &LogOptions,
-    checkpointed: &CheckpointedState,
-    syncs: &Syncs,
-) -> io::Result<Recovered> {
-    let map_bytes = u64::from(options.segment_bytes);
-    let start = inventory.start;
-    let answered_start = checkpointed.log_start;
-    let log_start = answered_start.max(start.recorded());
-    let checkpointed = &CheckpointedState { log_start, ..checkpointed.clone() };
-    let mut walk = Recovery::new(partition_dir, files, &stored.table, checkpointed, map_bytes);
-    walk.run(syncs)?;
-    let Recovery { mut segments, log_end, tail_epochs, suspects, mut report, resumes, .. } = walk;
-    let first = segments.first().map_or(log_end, |first| first.base_offset());
-    // The last deletion may be only in the page cache, so a power loss could restore its records.
-    let is_interrupted_deletion = log_start.max(first) > answered_start;
-    let is_made = segments.is_empty() || resumes;
-    if is_made {
-        let first = Segment::create(partition_dir, log_end, map_bytes)?;
-        first.sync_by(syncs)?;
-        segments.push(Arc::new(first));
+    fn open(
+        &self,
+        states: Vec<Result<CheckpointedState, LogError>>,
+        now: TimestampMs,
+    ) -> Vec<Result<(Log, RecoveryReport), LogError>> {
+        let recovered = self.take(states, |log, state, syncs| {
+            Opening::recover_segments(log, &state, now, syncs).inspect(Opening::close_files)
+        });
+        let restored = self.take(recovered, |_, opening, syncs| {
+            opening.restore_state(now, syncs).inspect(Opening::close_files)
+        });
+        let saved = self.take(restored, |_, opening, syncs| Ok(opening.install_epochs(syncs)));
+        self.take(saved, |_, opening, _| opening.finish())
     }
-    // After the loss of the newest files, appends may continue within the offsets of a marked
-    // segment.
-    let active_base = segments.last().map_or(log_end, |active| active.base_offset());
-    if inventory.marked_end > Some(active_base) {
-        partition_dir.withdraw_rewrite_marks(active_base..Offset::new(i64::MAX))?;
-    }
-    let goes_further = log_end > checkpointed.recovery_point || report.truncated_bytes > 0;
-    let syncs_folder =
-        is_made || (!checkpointed.clean && (goes_further || is_interrupted_deletion));
-    if syncs_folder {
-        syncs.run_or_defer(|| partition_dir.fs.sync_folder(&partition_dir.path))?;
-    }
-    // The recovery point covers the names of segments that begin below it. A segment that begins at
-    // the recovery point is empty, so its name can wait for its first sync.
-    let begins_above =
-        segments.last().is_some_and(|last| last.base_offset() >= checkpointed.recovery_point);
-    let names_synced = checkpointed.clean || syncs_folder || !begins_above;
-    report.missing_start = start.gap(log_start, first);
-    let log_start = if let Some(gap) = report.missing_start {
-        segments.insert(0, missing_segment(partition_dir, gap, map_bytes)?);
-        log_start
-    } else {
-        log_start.max(first).min(log_end)
-    };
-    let segments = Segments::new(segments);
-    let mut epochs = stored.continued_by(&tail_epochs, log_end);
-    epochs.trim_below(log_start);
-    if start.reset.is_some() && log_start == log_end {
-        // The reset may have removed the last batches before the earlier ones, whose epoch is then
-        // not the last.
-        epochs = EpochTable::new();
-    }
-    Ok(Recovered { segments, log_start, log_end, epochs, suspects, names_synced, report })
-}
 
-fn note_last_appends(
-    segments: &[Arc<Segment>],
-    checkpointed: &CheckpointedState,
-    now: TimestampMs,
-) {
-    let newest = segments.last().map(|segment| segment.base_offset());
-    let appends = checkpointed.last_appends.iter();
-    let times: BTreeMap<_, _> =
-        appends.map(|known| (known.base_offset, known.last_append)).collect();
-    for segment in segments {
-        let base = segment.base_offset();
-        // If the time is unknown, or a crash may have prevented its update, assume a recent append:
-        // records are then kept longer, never shorter.
-        let grew_since = !checkpointed.clean && newest == Some(base);
-        let known = times.get(&base).copied().unwrap_or(now);
-        let last_append = if grew_since { known.max(now) } else { known };
-        segment.record_times(segment.newest(), last_append);
+    /// Takes a step for each log that has not failed, and makes the step durable.
+    fn take<A: Send, B: Send>(
+        &self,
+        inputs: Vec<Result<A, LogError>>,
+        step: impl Fn(&WantedLog, A, &Syncs) -> Result<B, LogError> + Sync,
+    ) -> Vec<Result<B, LogError>> {
+        let logs = self.logs.iter().map(|log| (*log, &self.directories[log.dir.path()].1));
+        let jobs = logs.clone().zip(inputs);
+        let mut results =
+            run_each(self.run_jobs, jobs, |((log, syncs), input)| step(log, input?, syncs));
+        run_each(self.run_jobs, self.directories.values(), |(dir, syncs)| {
+            dir.complete_syncs(syncs);
+        });
+        for ((log, syncs), result) in logs.zip(&mut results) {
+            if syncs.are_shared()
+                && let Err(offline) = log.dir.check_online()
+            {
+                *result = Err(offline.into());
+            }
+        }
+        results
     }
 }
 
-fn share(
-    dir: &Arc<LogDir>,
-    partition: TopicPartition,
-    partition_dir: &Arc<PartitionDir>,
-    segments: Segments,
-    log_start: Offset,
-    log_end: Offset,
-    epochs: EpochTable,
-) -> Arc<Shared> {
-    let last_append = segments.active().map_or(TimestampMs::NONE, |active| active.last_append());
-    Arc::new(Shared {
-        dir: Arc::clone(dir),
-        partition,
-        partition_dir: Arc::clone(partition_dir),
-        segments: ArcSwap::from_pointee(segments),
-        log_start: AtomicI64::new(log_start.get()),
-        ends: LogEnds::of_synced(log_end),
-        has_changed: AtomicBool::new(false),
-        folder_names: FolderNames::default(),
-        preallocation: Preallocation::default(),
-        recent: RecentBatches::default(),
-        epochs: ArcSwap::from_pointee(epochs),
-        epochs_dirty: AtomicBool::new(false),
-        saving_epochs: Mutex::new(()),
-        was_complete: AtomicBool::new(true),
-        was_truncated: AtomicBool::new(false),
-        has_unexplained_gap: AtomicBool::new(false),
-        syncing: Mutex::new(()),
-        last_append: AtomicI64::new(last_append.get()),
-        pass_end: AtomicI64::new(0),
-        cleaned_end: AtomicI64::new(0),
-        removed_tombstones_end: AtomicI64::new(0),
-        discarded_producers_end: AtomicI64::new(0),
-        unstable: Unstable::default(),
-        may_have_markers: AtomicBool::new(false),
-        first_aborted: AtomicI64::new(i64::MAX),
-        skipped: Mutex::default(),
-        exchange: Mutex::new(()),
-    })
+/// Runs at most one job at a time for each core.
+fn run_on_cores(run_jobs: RunJobs<'_>, count: usize, job: &Job<'_>) -> io::Result<()> {
+    let cores = std::thread::available_parallelism().map_or(1, usize::from);
+    run_jobs(cores.min(count), &|first| (first..count).step_by(cores).try_for_each(job))
+}
+
+/// Passes each input to `job`. The results have the same order.
+fn run_each<A: Send, B: Send>(
+    run_jobs: RunJobs<'_>,
+    inputs: impl Iterator<Item = A>,
+    job: impl Fn(A) -> B + Sync,
+) -> Vec<B> {
+    let inputs: Vec<_> = inputs.map(|input| Mutex::new(Some(input))).collect();
+    let results: Vec<_> = inputs.iter().map(|_| Mutex::new(None)).collect();
+    let ran = run_jobs(inputs.len(), &|index| {
+        let input = inputs[index].locked().take();
+        *results[index].locked() = input.map(&job);
+        Ok(())
+    });
+    ran.expect("no job fails");
+    results.iter().map(|result| result.locked().take().expect("each job has run")).collect()
 }

@@ -1,8 +1,8 @@
-//! The list of a log's segments.
+//! The list of a log's segments, and what retention knows about each.
 
 use std::sync::Arc;
 
-use thalweg_protocol::Offset;
+use thalweg_protocol::{Offset, TimestampMs};
 
 use super::segment::Segment;
 
@@ -51,5 +51,25 @@ impl Segments {
     /// The total size of what readers can see.
     pub(crate) fn bytes(&self) -> u64 {
         self.list.iter().map(|segment| segment.visible()).sum()
+    }
+}
+
+/// Inputs of retention, for one segment.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct SegmentAge {
+    /// The offset after its last record.
+    pub end: Offset,
+    pub bytes: u64,
+    /// [`TimestampMs::NONE`] without records.
+    pub largest_timestamp: TimestampMs,
+    /// By the broker's clock.
+    pub last_append: TimestampMs,
+}
+
+impl SegmentAge {
+    /// The time from which the age counts. Records from 2001 that are published today are kept for
+    /// the whole retention time.
+    pub(crate) fn newest(&self) -> TimestampMs {
+        self.largest_timestamp.max(self.last_append)
     }
 }

@@ -3,7 +3,6 @@
 
 mod aborted;
 mod after_damage;
-mod companions;
 mod deleted;
 mod extent;
 mod find;
@@ -12,11 +11,11 @@ mod given_times;
 mod indexes;
 mod key_progress;
 mod list;
+mod partition_dir;
 mod preallocation;
 mod quarantine;
 mod recent;
 mod reserved;
-mod retire;
 #[expect(clippy::module_inception, reason = "the folder's main value has the folder's name")]
 mod segment;
 mod troubled;
@@ -31,13 +30,15 @@ pub(crate) use after_damage::next_good;
 pub(crate) use deleted::DeletedFiles;
 pub(crate) use find::{IndexBuilder, Lookup};
 pub(crate) use key_progress::{KeyProgress, MergeProgress};
+pub use list::SegmentAge;
 pub(crate) use list::Segments;
+pub(crate) use partition_dir::PartitionDir;
 pub(crate) use preallocation::{NEXT_SEGMENT_FILE, Preallocation, PreparationRequest};
 pub use quarantine::BadRange;
 pub use recent::RecentBudget;
 pub(crate) use recent::{RecentBatches, RecentRead};
 pub(crate) use reserved::{PreparedFile, RESERVE_FIRST_BYTES};
-pub(crate) use segment::{PartitionDir, Segment};
+pub(crate) use segment::Segment;
 pub use troubled::TroubledLogs;
 pub(crate) use walk::{
     Damage, LocatedBatch, Walk, WalkStep, continues, damage_at, is_intact, next_intact, total_bytes,

@@ -206,7 +206,7 @@ impl State {
             let budget = Arc::clone(budget);
             let batch = RecentBatch { position, base, next, bytes, is_old: false, budget };
             position = batch.end();
-            self.bytes = self.bytes + batch.memory_bytes();
+            self.bytes += batch.memory_bytes();
             self.batches.push_back(batch);
         }
         Some(())

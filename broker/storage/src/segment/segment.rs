@@ -19,45 +19,24 @@ use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 use std::sync::{Arc, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 use thalweg_foundation::RwLockExt;
-use thalweg_protocol::{Offset, TimestampMs, TopicPartition};
+use thalweg_protocol::{Offset, TimestampMs};
 
 use super::aborted::AbortedSlot;
-use super::deleted::DeletedFiles;
 use super::extent::Extent;
 use super::freshness::Freshness;
 use super::given_times::GivenTimes;
 use super::key_progress::KeyProgressSlot;
+use super::partition_dir::PartitionDir;
 use super::quarantine::{BadRange, Quarantine};
 use super::reserved::{PreparedFile, ReservedBlocks};
-use super::troubled::TroubledLogs;
 use crate::fs::{File, FileSystem, Map, Syncs};
 use crate::index::{ChecksumFormat, ChecksumList, OffsetEntry, Sparse, TimeEntry};
-use crate::open_files::{OpenFiles, Slot};
-use crate::state::{FileKind, FileName, FileTag};
+use crate::open_files::Slot;
+use crate::state::checkpoint::aside;
+use crate::state::{FileKind, FileName};
 
 /// The identity of the next segment that this process makes.
 static NEXT_IDENTITY: AtomicU64 = AtomicU64::new(1);
-
-/// The folder of one partition, with what is needed to open files in it.
-#[derive(Debug)]
-pub(crate) struct PartitionDir {
-    pub(crate) fs: Arc<dyn FileSystem>,
-    pub(crate) files: Arc<OpenFiles>,
-    pub(crate) partition: TopicPartition,
-    pub(crate) path: PathBuf,
-    pub(crate) deleted: Arc<DeletedFiles>,
-    pub(crate) troubled: Arc<TroubledLogs>,
-    /// Whether damage was found in any segment since the log was opened. Without it no segment has
-    /// to be asked.
-    pub(crate) has_had_damage: AtomicBool,
-}
-
-impl PartitionDir {
-    /// The tag of a file in this folder that has `offset` in its name.
-    pub(crate) fn tag(&self, offset: Offset) -> FileTag {
-        FileTag::of(self.partition, offset)
-    }
-}
 
 /// One segment, shared by its writer and its readers.
 #[derive(Debug)]
@@ -91,7 +70,7 @@ pub(crate) struct Segment {
     /// last entry.
     has_complete_times: AtomicBool,
     /// Set when the segment is out of use. Its files may be deleted.
-    pub(super) retired: AtomicBool,
+    retired: AtomicBool,
 }
 
 impl Segment {
@@ -497,8 +476,84 @@ impl Segment {
         ranges.into_iter().for_each(|range| self.record_damage(range));
         self.bad.take_unreported();
     }
+
+    /// Renames the data file and removes the indexes. Readers keep the file that they have open.
+    pub(crate) fn retire(&self) -> io::Result<()> {
+        self.retired.store(true, Ordering::Release);
+        self.reserved.close();
+        self.slot.rename(&deleted(&self.log_path()))?;
+        self.remove_indexes();
+        self.checksums().remove()?;
+        self.remove_aborts()
+    }
+
+    /// Replaces this segment by an empty one of the same name. Readers keep the old file: its
+    /// descriptor and map stay open while this segment is referenced.
+    pub(crate) fn replace(&self, map_bytes: u64) -> io::Result<Self> {
+        self.slot.pin();
+        let path = self.log_path();
+        let aside = aside(&path);
+        let replace = || {
+            self.slot.file()?;
+            self.slot.map()?;
+            if self.fs().exists(&aside) {
+                self.fs().remove(&aside)?;
+            }
+            drop(self.fs().create(&aside)?);
+            self.fs().rename(&aside, &path)
+        };
+        if let Err(error) = replace() {
+            drop(self.fs().remove(&aside));
+            self.slot.unpin();
+            return Err(error);
+        }
+        self.retired.store(true, Ordering::Release);
+        self.reserved.close();
+        self.remove_indexes();
+        self.checksums().remove()?;
+        let empty = Self::existing(&self.partition_dir, self.base_offset, 0, map_bytes)?;
+        // The new name is not synced yet.
+        empty.mark_dirty(0);
+        Ok(empty)
+    }
+
+    /// Whether the segment is out of use. Errors of its files are then expected, and no failure of
+    /// the disk.
+    pub(crate) fn is_retired(&self) -> bool {
+        self.retired.load(Ordering::Acquire)
+    }
+
+    /// Deletes the retired data file and closes it. Its bytes stay readable for readers that hold
+    /// them.
+    pub(crate) fn remove(&self) -> io::Result<()> {
+        self.close_file();
+        self.fs().remove(&deleted(&self.log_path()))
+    }
+
+    /// Takes the segment out of use without touching its files, because the whole folder is about
+    /// to be deleted.
+    pub(crate) fn discard(&self) {
+        self.retired.store(true, Ordering::Release);
+        self.reserved.close();
+        self.checksums().close();
+        self.close_file();
+    }
+
+    /// Closes the file and counts the space that readers still occupy.
+    fn close_file(&self) {
+        let maps = self.slot.maps_made();
+        self.slot.close();
+        self.partition_dir.deleted.add(self.visible(), maps);
+    }
 }
 
 fn to_usize(bytes: u64) -> io::Result<usize> {
     usize::try_from(bytes).map_err(io::Error::other)
+}
+
+/// The name of a retired data file.
+fn deleted(path: &Path) -> PathBuf {
+    let mut name = path.as_os_str().to_owned();
+    name.push(".deleted");
+    name.into()
 }

@@ -28,7 +28,15 @@ pub(super) struct Content {
 pub(super) struct Flight {
     number: u64,
     length: usize,
-    sectors: Vec<(usize, u64, Vec<u8>)>,
+    sectors: Vec<DirtySector>,
+}
+
+/// A sector as it was when a sync began.
+struct DirtySector {
+    sector: usize,
+    /// The number of the last write to the sector.
+    write: u64,
+    bytes: Vec<u8>,
 }
 
 impl Content {
@@ -80,7 +88,11 @@ impl Content {
         self.flights_begun += 1;
         let sectors = self.dirty.iter();
         let sectors = sectors
-            .map(|(&sector, &write)| (sector, write, sector_of(&self.live, sector).to_vec()))
+            .map(|(&sector, &write)| DirtySector {
+                sector,
+                write,
+                bytes: sector_of(&self.live, sector).to_vec(),
+            })
             .collect();
         Flight { number: self.flights_begun, length: self.live.len(), sectors }
     }
@@ -93,7 +105,7 @@ impl Content {
         }
         self.newest_landed = flight.number;
         self.durable.resize(flight.length, 0);
-        for (sector, write, bytes) in &flight.sectors {
+        for DirtySector { sector, write, bytes } in &flight.sectors {
             lay(&mut self.durable, sector * SECTOR_BYTES, SECTOR_BYTES, bytes);
             if self.dirty.get(sector) == Some(write) {
                 self.dirty.remove(sector);
@@ -103,7 +115,7 @@ impl Content {
 
     /// Completes a failed sync: its pages count as clean from now on, and never reach the disk.
     pub(super) fn lose(&mut self, flight: &Flight, stats: &mut SimStats) {
-        for (sector, write, _) in &flight.sectors {
+        for DirtySector { sector, write, .. } in &flight.sectors {
             if self.dirty.get(sector) == Some(write) {
                 self.dirty.remove(sector);
                 self.lost.insert(*sector);

@@ -54,7 +54,7 @@ fn lost_range_longer_than_one_batch() {
     let mut steps = 0;
     while let Err((_, good)) = read(&fixture, from) {
         from = good;
-        steps = steps + 1;
+        steps += 1;
     }
     assert_eq!((from, steps), (next, 3));
 }

@@ -102,7 +102,7 @@ fn many_logs_are_recovered_durably_with_three_syncs() {
         assert!(report.is_complete);
         let epochs = disk.durable_bytes(&log.reader().folder().join(EPOCH_FILE)).unwrap();
         assert_eq!(epochs, log.epochs().encode().as_bytes());
-        assert!(disk.exists(&log.path_of(Offset::ZERO, FileKind::Checksums)));
+        assert!(disk.exists(&log.shared.path_of(Offset::ZERO, FileKind::Checksums)));
     }
     lose_unsynced(&disk);
     let ends: Vec<_> = open(&start(&disk).unwrap()).iter().map(|(log, _)| log.log_end()).collect();

@@ -124,7 +124,8 @@ fn snapshot_of_truncated_batches_stays_deleted() {
     append(&mut it, one, 0);
     it.reader().sync().unwrap();
     append(&mut it, one, 3);
-    it.log().snapshot_producers();
+    let log = it.log();
+    log.producers.snapshot(&log.active);
     // The snapshot reaches the disk, but the batch does not.
     let snapshot = it.path(6, FileKind::Snapshot);
     it.disk.open(&snapshot).unwrap().sync().unwrap();

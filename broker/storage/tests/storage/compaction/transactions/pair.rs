@@ -74,7 +74,7 @@ impl Pair {
         let writer = self.writers.entry(producer).or_default();
         writer.ended += 1;
         if producer % 2 == 0 {
-            writer.epoch = writer.epoch + 1;
+            writer.epoch += 1;
             writer.sequence = 0;
         }
         let pair =

@@ -1,4 +1,6 @@
-//! Companion files: files that belong to a segment, but that the log itself does not use.
+//! The folder of one partition, and the companion files in it.
+//!
+//! A *companion* belongs to a segment, but the log itself does not use it.
 //!
 //! The key index is such a file. A later release may add others, and then the broker may be
 //! downgraded to this release. A companion is outdated as soon as its segment is deleted, truncated
@@ -7,11 +9,30 @@
 use std::io;
 use std::ops::Range;
 use std::path::PathBuf;
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 
-use thalweg_protocol::Offset;
+use thalweg_protocol::{Offset, TopicPartition};
 
-use super::segment::PartitionDir;
-use crate::state::{FileName, RewriteMark};
+use super::deleted::DeletedFiles;
+use super::troubled::TroubledLogs;
+use crate::fs::FileSystem;
+use crate::open_files::OpenFiles;
+use crate::state::{FileName, FileTag, RewriteMark};
+
+/// The folder of one partition, with what is needed to open files in it.
+#[derive(Debug)]
+pub(crate) struct PartitionDir {
+    pub(crate) fs: Arc<dyn FileSystem>,
+    pub(crate) files: Arc<OpenFiles>,
+    pub(crate) partition: TopicPartition,
+    pub(crate) path: PathBuf,
+    pub(crate) deleted: Arc<DeletedFiles>,
+    pub(crate) troubled: Arc<TroubledLogs>,
+    /// Whether damage was found in any segment since the log was opened. Without it no segment has
+    /// to be asked.
+    pub(crate) has_had_damage: AtomicBool,
+}
 
 impl PartitionDir {
     /// Call this before a segment with any of these offsets is replaced, shortened, split or
@@ -39,5 +60,10 @@ impl PartitionDir {
                 drop(self.fs.remove(path));
             }
         }
+    }
+
+    /// The tag of a file in this folder that has `offset` in its name.
+    pub(crate) fn tag(&self, offset: Offset) -> FileTag {
+        FileTag::of(self.partition, offset)
     }
 }

@@ -1,0 +1,111 @@
+//! The free space of a log directory between two checks, and its lack in the words of all errors
+//! and views of health.
+
+use std::fmt;
+use std::sync::Mutex;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use thalweg_foundation::{MutexExt, readable_size};
+
+use crate::fs::{Resource, Space};
+
+/// Counts the space that logs take, so that a write need not ask the file system.
+pub(super) struct FreeSpace {
+    /// The directory becomes read-only when less is free.
+    free_bytes_min: u64,
+    /// Bytes that logs may still allocate before the free space has to be checked again.
+    free_bytes_left: AtomicU64,
+    /// The result of the last check of the free space.
+    last_space: Mutex<Option<Space>>,
+    /// The most bytes that a log could not allocate since writes stopped.
+    refused_bytes: AtomicU64,
+}
+
+impl FreeSpace {
+    pub(super) fn new(free_bytes_min: u64) -> Self {
+        Self {
+            free_bytes_min,
+            free_bytes_left: AtomicU64::new(0),
+            last_space: Mutex::default(),
+            refused_bytes: AtomicU64::new(0),
+        }
+    }
+
+    pub(super) fn last_check(&self) -> Option<Space> {
+        *self.last_space.locked()
+    }
+
+    pub(super) fn set_last_check(&self, space: Option<Space>) {
+        *self.last_space.locked() = space;
+    }
+
+    /// Lets logs take the part of `free` bytes that lies above the minimum.
+    pub(super) fn set_free(&self, free: u64) {
+        let left = match self.free_bytes_min {
+            // The file system itself reports a full disk.
+            0 => u64::MAX,
+            floor => free.saturating_sub(floor),
+        };
+        self.free_bytes_left.store(left, Ordering::Relaxed);
+    }
+
+    pub(super) fn bytes_left(&self) -> u64 {
+        self.free_bytes_left.load(Ordering::Relaxed)
+    }
+
+    /// Takes nothing and returns false if fewer than `bytes` are left.
+    pub(super) fn take(&self, bytes: u64) -> bool {
+        let take = |left: u64| left.checked_sub(bytes);
+        self.free_bytes_left.fetch_update(Ordering::Relaxed, Ordering::Relaxed, take).is_ok()
+    }
+
+    pub(super) fn note_refusal(&self, bytes: u64) {
+        self.refused_bytes.fetch_max(bytes, Ordering::Relaxed);
+    }
+
+    pub(super) fn forget_refusals(&self) {
+        self.refused_bytes.store(0, Ordering::Relaxed);
+    }
+
+    /// Writes resume above this number of free bytes. It is 10 % above the minimum, and leaves
+    /// space for the refused write, so that the state does not flap.
+    pub(super) fn resume_bytes(&self) -> u64 {
+        let floor = self.free_bytes_min;
+        floor.saturating_add(self.refused_bytes.load(Ordering::Relaxed).max(floor / 10))
+    }
+}
+
+/// Why a log directory accepts no writes, in bytes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct SpaceShortage {
+    /// The free space at the last check.
+    pub free: u64,
+    /// The setting `storage.free_bytes_min`.
+    pub free_min: u64,
+    /// Writes resume when more than this is free.
+    pub resume: u64,
+    /// No file can be created, however many bytes are free.
+    pub lacks_inodes: bool,
+}
+
+impl fmt::Display for SpaceShortage {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let [free, free_min, resume] = [self.free, self.free_min, self.resume].map(readable_size);
+        if self.lacks_inodes {
+            return write!(f, "{free} free, but {}", Resource::Inodes);
+        }
+        if self.free > self.resume {
+            return write!(
+                f,
+                "{free} free, but the file system has refused a write; check its quotas and its \
+                 inodes (`df -i`)"
+            );
+        }
+        write!(
+            f,
+            "only {free} free, and writes resume above {resume} \
+             (storage.free_bytes_min is {free_min}); delete records or other files, or lower \
+             the setting"
+        )
+    }
+}
