@@ -365,7 +365,7 @@ defects! {
     StoreAnySave = "store-any-save",
     /// Respond to a worker before the save of its locks and acknowledgements is stored.
     RespondBeforeSave = "respond-before-save",
-    /// Keep the scanned end of a share partition although its log has lost records below it.
+    /// Keep the scanned end of a queue partition although its log has lost records below it.
     IgnoreLostTail = "ignore-lost-tail",
     /// Forget a key when its list of waiting records is empty, although the list is incomplete.
     DropCursor = "drop-cursor",

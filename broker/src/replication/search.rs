@@ -71,7 +71,10 @@ impl Sources {
             let middle = lost.plus(readable.since(lost) / 2);
             match self.read(middle, options).await {
                 Search::Lost => lost = middle,
-                other => (found, readable) = (other, middle),
+                other => {
+                    found = other;
+                    readable = middle;
+                }
             }
         }
         found

@@ -16,7 +16,7 @@ use std::time::Duration;
 use crate::member::Member;
 use crate::options::GroupContext;
 use crate::partitions::Partitions;
-use crate::state::Group;
+use crate::group::Group;
 
 /// The time without a heartbeat after which other members take a member's partitions, long before
 /// its session ends.

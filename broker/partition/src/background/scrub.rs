@@ -15,7 +15,6 @@ use std::time::Duration;
 
 use metrics::Gauge;
 use thalweg_base::{Clock, Tasks};
-use thalweg_foundation::MutexExt;
 use thalweg_protocol::{Offset, TopicPartition};
 use thalweg_storage::{OtherReplicas, ScrubPosition};
 

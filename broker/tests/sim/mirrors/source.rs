@@ -242,7 +242,7 @@ impl SourceLog {
         history.open.truncate(history.records.len());
         self.histories.push(history);
         self.batches.retain(|batch| batch.header.base_offset.get() < end);
-        self.elections = self.elections + 1;
+        self.elections += 1;
         self.low_watermark = None;
         true
     }

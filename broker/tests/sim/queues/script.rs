@@ -5,7 +5,7 @@ use std::ops::{Deref, DerefMut};
 use std::time::Duration;
 
 use thalweg_broker::cluster::NewTopic;
-use thalweg_broker::coordinator::{self, ShareStep};
+use thalweg_broker::coordinator::{self, QueueStep};
 use thalweg_protocol::PartitionIndex;
 use thalweg_protocol::native::Verdict;
 use thalweg_queues::{Acknowledgement, Fetch, Limits, Request, Response};
@@ -75,7 +75,7 @@ impl DerefMut for QueueScript {
 
 pub fn is_save(message: &Message) -> bool {
     let Some(Body::Shard(coordinator::Request::Queue(call))) = message.body() else { return false };
-    call.steps.iter().any(|(_, step)| matches!(step, ShareStep::Save { .. }))
+    call.steps.iter().any(|(_, step)| matches!(step, QueueStep::Save { .. }))
 }
 
 impl QueueScript {

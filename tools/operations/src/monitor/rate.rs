@@ -102,8 +102,8 @@ pub fn short(number: i64) -> String {
     let mut hundredths = number.unsigned_abs() / 10;
     let mut unit = 0;
     while hundredths >= 100_000 && unit + 1 < UNITS.len() {
-        hundredths = hundredths / 1_000;
-        unit = unit + 1;
+        hundredths /= 1_000;
+        unit += 1;
     }
     let name = UNITS.get(unit).copied().unwrap_or_default();
     match hundredths / 100 {
