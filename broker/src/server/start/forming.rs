@@ -181,7 +181,7 @@ impl WaitingLog {
     /// Whether to log `reason` now. If so, it counts as logged.
     fn is_due(&mut self, reason: &str, now: Monotonic) -> bool {
         if self.reason != reason {
-            self.reason = reason.to_owned();
+            reason.clone_into(&mut self.reason);
             self.since = now;
             self.is_logged = false;
         }
