@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
-use thalweg_protocol::native::{DescribedGroup, DescribedQueue, DescribedQueuePartition};
+use thalweg_protocol::native::{
+    DescribedGroup, DescribedQueue, DescribedQueuePartition, FilteredGroup,
+};
 use thalweg_protocol::{Offset, PartitionIndex, TopicId};
 
 use super::job_states::QueueLimit;
@@ -17,8 +19,7 @@ pub struct GroupDetails {
     pub group: DescribedGroup,
     /// For a queue, the figures of the partitions whose lag is known.
     pub queue: Option<Vec<QueuePartition>>,
-    /// For a queue, the number of its topics that are left out, because the user may not describe
-    /// them.
+    /// The number of its topics that are left out, because the user may not describe them.
     pub hidden_topics: u32,
 }
 
@@ -62,13 +63,18 @@ pub struct QueuePartition {
 }
 
 impl GroupDetails {
-    /// Takes the group's figures from those of a response, if it is a queue.
-    pub(super) fn new(group: DescribedGroup, queues: &[DescribedQueue]) -> Self {
+    /// Takes the group's figures from those of a response.
+    pub(super) fn new(
+        group: DescribedGroup,
+        queues: &[DescribedQueue],
+        filtered: &[FilteredGroup],
+    ) -> Self {
+        let filtered = filtered.iter().find(|filtered| filtered.group == group.group);
         let queue = queues.iter().find(|queue| queue.group == group.group);
         Self {
             group,
             queue: queue.map(|queue| queue.partitions.iter().map(QueuePartition::of).collect()),
-            hidden_topics: queue.map_or(0, |queue| queue.hidden_topics),
+            hidden_topics: filtered.map_or(0, |filtered| filtered.hidden_topics),
         }
     }
 }

@@ -140,7 +140,7 @@ impl Admin {
                     let described = only(answer.groups)?;
                     match described.error {
                         Some(error) => Err(error),
-                        None => Ok(GroupDetails::new(described, &answer.queues)),
+                        None => Ok(GroupDetails::new(described, &answer.queues, &answer.filtered)),
                     }
                 })
                 .await
@@ -182,7 +182,7 @@ impl Admin {
                 answer
                     .groups
                     .into_iter()
-                    .map(|group| GroupDetails::new(group, &answer.queues))
+                    .map(|group| GroupDetails::new(group, &answer.queues, &answer.filtered))
                     .collect()
             });
             let described = futures_util::future::join_all(asked).await.into_iter().flatten();
@@ -198,9 +198,13 @@ impl Admin {
                     match found {
                         Some(found) => Ok(found),
                         None => match self.ask_about(group).await {
-                            Err(AdminError::Refused { code, message, .. }) => Ok(
-                                GroupDetails::new(missing(group, ApiError { code, message }), &[]),
-                            ),
+                            Err(AdminError::Refused { code, message, .. }) => {
+                                Ok(GroupDetails::new(
+                                    missing(group, ApiError { code, message }),
+                                    &[],
+                                    &[],
+                                ))
+                            }
                             other => other,
                         },
                     }

@@ -45,4 +45,6 @@ message! {
 impl Request for AlterUserScramCredentialsRequest {
     const API: ApiKey = ApiKey::AlterUserScramCredentials;
     type Response = AlterUserScramCredentialsResponse;
+    // librdkafka sends one byte after the tagged fields, which Kafka ignores.
+    const EXTRA_BYTES_MAX: usize = 1;
 }

@@ -71,6 +71,16 @@ message! {
         pub groups: Vec<DescribedGroup>,
         /// The figures of those groups that are queues. Their kind is that of a consumer group.
         pub queues: Vec<DescribedQueue> where version >= 1,
+        /// The groups and queues whose descriptions leave out topics.
+        pub filtered: Vec<FilteredGroup> where version >= 2,
+    }
+
+    /// A group or queue with topics that the caller may not describe.
+    pub struct FilteredGroup {
+        /// The group.
+        pub group: String,
+        /// The number of these topics.
+        pub hidden_topics: u32,
     }
 
     /// The figures of one queue.
@@ -79,8 +89,6 @@ message! {
         pub group: String,
         /// The partitions whose lag is known.
         pub partitions: Vec<DescribedQueuePartition>,
-        /// The number of its topics that are left out, because the caller may not describe them.
-        pub hidden_topics: u32 where version >= 2,
     }
 
     /// The unfinished records of a queue in one partition. They add up to its lag.

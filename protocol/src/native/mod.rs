@@ -126,7 +126,8 @@ pub use describe_cluster::{
 };
 pub use describe_groups::{
     DescribeGroupsRequest, DescribeGroupsResponse, DescribedGroup, DescribedMember,
-    DescribedOffset, DescribedQueue, DescribedQueuePartition, DescribedTopicOffsets, QueueLimit,
+    DescribedOffset, DescribedQueue, DescribedQueuePartition, DescribedTopicOffsets, FilteredGroup,
+    QueueLimit,
 };
 pub use describe_moves::{
     BalancerState, DescribeMovesRequest, DescribeMovesResponse, DescribedDrain, DescribedMove,

@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 use thalweg_protocol::codec::{DecodeError, Reader, Writer};
+use thalweg_protocol::kafka::alter_user_scram_credentials::AlterUserScramCredentialsRequest;
 use thalweg_protocol::kafka::api_versions::{ApiVersionsRequest, ApiVersionsResponse};
 use thalweg_protocol::kafka::describe_share_group_offsets::{
     DescribeShareGroupOffsetsRequest, DescribedSharePartition,
@@ -215,4 +216,12 @@ fn private_entries_are_sent_unless_null() {
             assert_eq!(decode(ApiKey::DescribeShareGroupOffsets, version, &bytes), Ok(partition));
         }
     }
+}
+
+#[test]
+fn change_of_users_may_end_with_the_byte_of_librdkafka() {
+    let body = Bytes::from_static(&[2, 2, b'u', 2, 0, 1, 0, 0]);
+    let reader = Reader::new(body).in_version(0).in_flexible(true);
+    let request: AlterUserScramCredentialsRequest = decode_request(reader).unwrap();
+    assert_eq!(request.deletions[0].name, "u");
 }

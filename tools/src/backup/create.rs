@@ -94,6 +94,7 @@ impl CreateArgs {
         // now.
         unfinished_commits.extend(runtime.block_on(await_markers(&admin, self.connect.timeout))?);
         warn(unfinished_commits, &inventory, console);
+        runtime.block_on(self.warn_of_hidden_topics(&admin, console));
 
         let sources = sources(&inventory, former, self.without_remote);
         let log_starts =
@@ -140,6 +141,23 @@ impl CreateArgs {
         summary.print(&format!("copied {} to {folder}", size(progress.bytes())), console)
     }
 
+    async fn warn_of_hidden_topics(&self, admin: &Admin, console: &Console) {
+        // A user who may copy the users sees everything, and a named topic is never left out.
+        if !self.without_users || !self.topics.is_empty() {
+            return;
+        }
+        match count_hidden_topics(admin).await {
+            Ok(0) => {}
+            Ok(hidden) => console.note(&format!(
+                "warning: the backup lacks {} that this user may not describe; that number includes internal topics",
+                count(hidden, "topic")
+            )),
+            Err(error) => console.note(&format!(
+                "warning: the backup has only the topics and groups that this user may see, and there may be others: {error}"
+            )),
+        }
+    }
+
     /// Copies `_schemas` after all other topics. Returns the partitions in the order of the
     /// inventory.
     fn copy_all(
@@ -173,6 +191,14 @@ fn check_cluster(
         "{folder} is a backup of cluster {}, and the brokers belong to cluster {cluster}: name another folder",
         former.cluster
     )))
+}
+
+/// Counts all topics twice, so that a topic that is created or deleted meanwhile is not hidden.
+async fn count_hidden_topics(admin: &Admin) -> Result<usize, AdminError> {
+    let before = admin.describe_cluster().await?.topics;
+    let visible = admin.describe_topics().await?.len();
+    let all = before.min(admin.describe_cluster().await?.topics);
+    Ok((all as usize).saturating_sub(visible))
 }
 
 async fn has_lost_metadata(admin: &Admin) -> Result<bool, AdminError> {

@@ -285,7 +285,7 @@ pub(crate) fn read_password(path: &Path) -> Result<String, Failure> {
     let password = read_secret(path)?;
     if password.trim() != password {
         note(&format!(
-            "warning: the password in {} begins or ends with white space, which counts as part of it",
+            "warning: the password in {} begins or ends with white space, which counts as part of it; kcat may drop it from a file of settings",
             path.display()
         ));
     }

@@ -49,12 +49,19 @@ impl DeleteArgs {
         let is_queue = groups::is_queue(&admin, &self.group).await?;
         if !self.yes {
             // Report a misspelt name before asking for confirmation.
-            let offsets = admin.group_offsets(&self.group).await?.len();
+            let details = admin.describe_group_or_queue(&self.group).await?;
+            let mut offsets = count(groups::committed(&details.group).len(), "offset");
+            if details.hidden_topics > 0 {
+                offsets = format!("{offsets} and {}", hidden_offsets(details.hidden_topics));
+            }
             let noun = if is_queue { "queue" } else { "group" };
-            let what = format!("{noun} {} with its {}", self.group, count(offsets, "offset"));
+            let what = format!("{noun} {} with its {offsets}", self.group);
             confirm(console, &what, kinds.noun(), &self.group)?;
         }
         let done = groups::delete(&admin, &self.group).await?;
+        if let Some(topics) = done.hidden_topics {
+            console.note(&format!("note: this has also deleted {}", hidden_offsets(topics)));
+        }
         if is_queue
             && let Ok(settings) = QueueSettings::find(&admin, &self.group).await
             && settings.changed().next().is_some()
@@ -70,6 +77,10 @@ impl DeleteArgs {
         }
         Ok(console.heading(&format!("deleted {} {}", kinds.noun(), self.group))?)
     }
+}
+
+fn hidden_offsets(topics: u32) -> String {
+    format!("its progress in {} that this user may not describe", count(topics, "topic"))
 }
 
 impl DeleteOffsetsArgs {

@@ -55,6 +55,12 @@ impl DescribeArgs {
             let inspected = groups::inspect(&admin, name).await?;
             if let Some(path) = &self.export {
                 file::export(path, &committed(&inspected.group), console)?;
+                let figures = &inspected.diagnosed;
+                if let Some(note) =
+                    groups::hidden_note(figures.hidden_topics, figures.queue.is_some())
+                {
+                    console.note(&format!("warning: {note}"));
+                }
                 if path == Path::new("-") {
                     continue;
                 }

@@ -67,10 +67,14 @@ impl ListArgs {
             console.table(&table(&listing.items))?;
         } else if listing.gap.is_none() {
             let which = match kinds {
-                _ if !self.statuses.is_empty() => "with this status",
-                _ if !states.is_empty() => "in this state",
-                Kinds::All => "yet; `thalweg consume TOPIC --group NAME` creates one",
-                Kinds::Queues => "yet; `thalweg queue create NAME --topic TOPIC` creates one",
+                _ if !self.statuses.is_empty() => "with this status that you may see",
+                _ if !states.is_empty() => "in this state that you may see",
+                Kinds::All => {
+                    "yet, or none that you may see; `thalweg consume TOPIC --group NAME` creates one"
+                }
+                Kinds::Queues => {
+                    "yet, or none that you may see; `thalweg queue create NAME --topic TOPIC` creates one"
+                }
             };
             console.note(&format!("there are no {}s {which}", kinds.noun()));
         }
@@ -82,8 +86,10 @@ fn table(groups: &[GroupSummary]) -> Table {
     let mut heads = vec!["group", "state", "?kind", "#members", "#lag", "#behind", "status"];
     let has_queues = groups.iter().any(|it| it.queue_findings.is_some());
     if has_queues {
-        heads.extend(["#oldest due", "~note"]);
+        heads.push("#oldest due");
     }
+    let has_notes = has_queues || groups.iter().any(|it| !it.note.is_empty());
+    heads.extend(has_notes.then_some("~note"));
     let mut table = Table::new(&heads);
     for group in groups {
         let mut cells = vec![
@@ -97,8 +103,9 @@ fn table(groups: &[GroupSummary]) -> Table {
         ];
         if has_queues {
             let due_ms = group.queue_findings.and_then(|findings| findings.oldest_due_ms);
-            cells.extend([behind(due_ms.unwrap_or(-1)), group.note.clone()]);
+            cells.push(behind(due_ms.unwrap_or(-1)));
         }
+        cells.extend(has_notes.then(|| group.note.clone()));
         table.row(cells);
     }
     table

@@ -57,7 +57,7 @@ impl ListArgs {
         }
         if summaries.is_empty() {
             console.note(if prefix.is_empty() {
-                "there are no subjects yet; `thalweg schema add SUBJECT FILE` registers a schema"
+                "there are no subjects yet, or none that you may see; `thalweg schema add SUBJECT FILE` registers a schema"
             } else {
                 "no subject begins with this text"
             });

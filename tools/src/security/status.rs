@@ -3,10 +3,12 @@
 
 use clap::Args;
 use serde::Serialize;
-use thalweg_client::{BrokerSecurity, SecurityStatus, TimestampMs};
+use thalweg_broker::base::ProblemKind;
+use thalweg_client::{Admin, AdminError, BrokerSecurity, SecurityStatus, TimestampMs};
 use thalweg_operations::clock::wall_clock;
 use thalweg_operations::failure::{self, Failure};
 use thalweg_operations::timestamp;
+use thalweg_operations::values::printable;
 
 use crate::connect::Connect;
 use crate::console::Console;
@@ -133,13 +135,18 @@ impl<'a> From<&'a SecurityStatus> for Modes<'a> {
 
 impl StatusArgs {
     pub(super) async fn run(self, console: &mut Console) -> Result<(), Failure> {
-        let brokers = self.connect.client()?.admin().security_status().await?;
+        let admin = self.connect.client()?.admin();
+        let brokers = admin.security_status().await?;
         let statuses: Vec<&SecurityStatus> = brokers.iter().flat_map(|it| &it.status).collect();
         let first_error = brokers.iter().find_map(|it| it.status.as_ref().err());
         if let Some(error) = first_error.filter(|_| statuses.is_empty()) {
             return Err(Failure::failed(failure::reason(error)));
         }
-        let advice = advice(&statuses, first_error.is_none(), wall_clock());
+        let mut advice = advice(&statuses, first_error.is_none(), wall_clock());
+        // A check would wait for the silent broker again, of which the advice warns already.
+        if first_error.is_none() {
+            advice.extend(failed_reloads(&admin).await.unwrap_or_default());
+        }
         if console.is_json() {
             let brokers = brokers.iter().map(|answer| BrokerReport {
                 broker: answer.broker.get(),
@@ -163,6 +170,18 @@ impl StatusArgs {
         console.line("")?;
         Ok(advice.iter().try_for_each(|line| console.line(line))?)
     }
+}
+
+/// The changed certificates, secrets and passwords that brokers cannot use.
+async fn failed_reloads(admin: &Admin) -> Result<Vec<String>, AdminError> {
+    let found = admin.survey().await?.problems(None).await?;
+    let failed =
+        found.problems.iter().filter(|problem| problem.code == ProblemKind::ReloadFails.code());
+    Ok(failed
+        .map(|problem| {
+            format!("Correct this before the next restart: {}", printable(&problem.message))
+        })
+        .collect())
 }
 
 fn broker_table(brokers: &[BrokerSecurity]) -> Table {

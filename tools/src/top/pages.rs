@@ -225,7 +225,8 @@ pub(super) fn partitions(topic: &Topic) -> Page {
 
 /// Groups with their lag. The status sorts them by their trouble.
 pub(super) fn groups(figures: &Figures) -> Page {
-    let has_queues = figures.groups.iter().any(|it| it.queue.is_some());
+    let has_findings =
+        figures.groups.iter().any(|group| group.queue.is_some() || group.hidden_topics > 0);
     let mut columns = vec![
         ("group", 0),
         ("status", 0),
@@ -235,7 +236,7 @@ pub(super) fn groups(figures: &Figures) -> Page {
         ("trend/s", 8),
         ("commits/min", 11),
     ];
-    if has_queues {
+    if has_findings {
         columns.extend([("oldest due", 10), ("note", 0)]);
     }
     let mut page = page(&columns);
@@ -251,7 +252,7 @@ pub(super) fn groups(figures: &Figures) -> Page {
             maybe(group.lag_trend, rate(Rate::signed)),
             number(group.commits_per_minute),
         ];
-        if has_queues {
+        if has_findings {
             cells.extend([oldest_due(group.queue_findings), text(&group.note())]);
         }
         Row { name: group.group.clone(), cells }

@@ -22,7 +22,7 @@ impl ListArgs {
             return console.json(&topics);
         }
         if topics.is_empty() {
-            console.note("there are no topics yet; `thalweg topic create NAME` creates one");
+            console.note("there are no topics yet, or none that you may see; `thalweg topic create NAME` creates one");
             return Ok(());
         }
         let has_notes = topics.iter().any(|topic| topic.internal || topic.mirror);

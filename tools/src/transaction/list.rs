@@ -42,9 +42,9 @@ impl ListArgs {
 
     fn nothing_found(&self) -> String {
         match &self.topic {
-            Some(topic) => format!("no transaction is open in topic {topic}"),
-            None if self.all => "there are no transactional ids yet".to_owned(),
-            None => "no transaction is open; --all lists every transactional id".to_owned(),
+            Some(topic) => format!("no transaction is open in topic {topic}, or none that you may see"),
+            None if self.all => "there are no transactional ids yet, or none that you may see".to_owned(),
+            None => "no transaction is open, or none that you may see; --all lists every transactional id".to_owned(),
         }
     }
 }

@@ -152,8 +152,12 @@ impl Translate for native::DescribeGroupsRequest {
                 .iter()
                 .filter_map(|(_, group)| described_queue(group.as_ref().ok()?))
                 .collect();
+            let filtered = described
+                .iter()
+                .filter_map(|(_, group)| filtered_group(group.as_ref().ok()?))
+                .collect();
             let groups = described.into_iter().map(described_group).collect();
-            Reply::new(codes, native::DescribeGroupsResponse { groups, queues })
+            Reply::new(codes, native::DescribeGroupsResponse { groups, queues, filtered })
         })
     }
 }
@@ -357,6 +361,12 @@ fn described_queue(group: &DescribedGroup) -> Option<native::DescribedQueue> {
     (group.kind == GroupKind::Queue).then(|| native::DescribedQueue {
         group: group.group.clone(),
         partitions: group.offsets.iter().filter_map(partition).collect(),
+    })
+}
+
+fn filtered_group(group: &DescribedGroup) -> Option<native::FilteredGroup> {
+    (group.hidden_topics > 0).then(|| native::FilteredGroup {
+        group: group.group.clone(),
         hidden_topics: u32::try_from(group.hidden_topics).unwrap_or(u32::MAX),
     })
 }

@@ -142,11 +142,11 @@ async fn hidden_topics_are_counted_but_not_named() {
     assert_eq!(setup.admin.native(&alter).await.unwrap().topics[0].error, None);
 
     let request = native::DescribeGroupsRequest { groups: vec![QUEUE.to_owned()] };
-    for (shown, hidden) in [(0, 2), (1, 1), (2, 0)] {
+    for (shown, hidden) in [(0, Some(2)), (1, Some(1)), (2, None)] {
         let rights = names[..shown].iter().map(|name| allow(Describe, Topic, name));
         setup.set_acls(rights.chain([allow(Describe, Group, QUEUE)])).await;
         let described = setup.native.native(&request).await.unwrap();
-        assert_eq!(described.queues[0].hidden_topics, hidden);
+        assert_eq!(described.filtered.first().map(|group| group.hidden_topics), hidden);
         let offsets = described.groups[0].offsets.iter();
         assert_eq!(offsets.map(|topic| &topic.name).collect::<Vec<_>>(), names[..shown]);
         let figures = &described.queues[0].partitions;

@@ -17,6 +17,10 @@ pub struct GroupDone {
     pub done: &'static str,
     /// The number of offsets that were committed or deleted.
     pub offsets: usize,
+    /// Only for a deleted group with topics that the user may not describe: their number. Their
+    /// offsets are deleted too, but not counted.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub hidden_topics: Option<u32>,
 }
 
 /// Commits exactly these offsets. The coordinator refuses all of them while the group has members.
@@ -37,15 +41,22 @@ pub fn commit<'a>(
             }
             committed => committed?,
         }
-        Ok(GroupDone { group: group.to_owned(), done: "committed", offsets: offsets.len() })
+        Ok(GroupDone {
+            group: group.to_owned(),
+            done: "committed",
+            offsets: offsets.len(),
+            hidden_topics: None,
+        })
     })
 }
 
 /// Deletes a group without members, and all its offsets.
 pub async fn delete(admin: &Admin, group: &str) -> Result<GroupDone, Failure> {
-    let offsets = admin.group_offsets(group).await?.len();
+    let details = admin.describe_group_or_queue(group).await?;
+    let offsets = committed(&details.group).len();
+    let hidden_topics = Some(details.hidden_topics).filter(|count| *count > 0);
     admin.delete_group(group).await?;
-    Ok(GroupDone { group: group.to_owned(), done: "deleted", offsets })
+    Ok(GroupDone { group: group.to_owned(), done: "deleted", offsets, hidden_topics })
 }
 
 /// A planned deletion of some offsets of a group.
@@ -83,6 +94,11 @@ impl OffsetDeletion {
         for (topic, partitions) in self.topics {
             admin.delete_group_offsets(&self.group, &topic, partitions).await?;
         }
-        Ok(GroupDone { group: self.group, done: "deleted offsets", offsets: self.offsets })
+        Ok(GroupDone {
+            group: self.group,
+            done: "deleted offsets",
+            offsets: self.offsets,
+            hidden_topics: None,
+        })
     }
 }

@@ -99,7 +99,7 @@ pub struct GroupDescription {
     pub queue: Option<QueueRecords>,
     /// Null for other groups.
     pub queue_findings: Option<QueueFindings>,
-    /// The number of a queue's topics that the user may not describe. All figures leave them out.
+    /// The number of its topics that the user may not describe. All figures leave them out.
     pub hidden_topics: u32,
     /// The settings of a queue; null for other groups, and if the user may not read them.
     pub settings: Option<Vec<QueueSetting>>,

@@ -4,7 +4,7 @@ use clap::ValueEnum;
 use futures_util::future::BoxFuture;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use thalweg_client::{Admin, DescribedGroup, GroupState, ListedGroup};
+use thalweg_client::{Admin, DescribedGroup, ErrorCode, GroupState, ListedGroup};
 
 use super::describe::find_causes;
 use super::lag::Lag;
@@ -34,7 +34,7 @@ pub struct GroupSummary {
     pub lag_ms: Option<i64>,
     /// Null for other groups than queues.
     pub queue_findings: Option<QueueFindings>,
-    /// The number of a queue's topics that the user may not describe. All figures leave them out.
+    /// The number of its topics that the user may not describe. All figures leave them out.
     pub hidden_topics: u32,
     /// The findings in a few words.
     #[serde(skip)]
@@ -107,8 +107,15 @@ fn summary(
         lag_ms: lag.and_then(|lag| lag.ms),
         queue_findings: diagnosed.and_then(|it| it.queue_findings),
         hidden_topics: diagnosed.map_or(0, |it| it.hidden_topics),
-        note: diagnosed.map(|it| it.note()).unwrap_or_default(),
+        note: diagnosed.map_or_else(|| missing_note(group), |it| it.note()),
     }
+}
+
+/// The reason why a listed group has no figures.
+fn missing_note(group: &DescribedGroup) -> String {
+    let is_refused =
+        group.error.as_ref().is_some_and(|error| error.code == ErrorCode::NotAuthorized);
+    String::from(if is_refused { "you may not describe it" } else { "not described" })
 }
 
 /// The status with this name, if a list can show it.

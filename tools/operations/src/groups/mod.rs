@@ -25,4 +25,4 @@ pub use position::{moment, offset, shift};
 pub use reset::{ResetPartition, ResetPlan, ResetTarget, plan_reset};
 pub use scope::TopicScope;
 pub use settings::{QueueSetting, QueueSettings};
-pub use show::{Names, kind, listed, owns, state, subscribed};
+pub use show::{Names, hidden_note, kind, listed, owns, state, subscribed};

@@ -7,8 +7,8 @@ use futures_util::future::BoxFuture;
 use schemars::JsonSchema;
 use serde::Serialize;
 use thalweg_client::{
-    Admin, AdminError, DescribedGroup, DescribedMember, ErrorCode, Offset, PartitionIndex,
-    PlannedReset, ResetTo, StartAt,
+    Admin, AdminError, DescribedGroup, DescribedMember, ErrorCode, GroupDetails, Offset,
+    PartitionIndex, PlannedReset, ResetTo, StartAt,
 };
 
 use super::change::commit;
@@ -132,8 +132,12 @@ pub fn plan_reset<'a>(
             details => Some(details?),
         };
         let is_queue = details.as_ref().is_some_and(|it| it.queue.is_some());
-        let described = details.map(|it| it.group);
         let is_file = matches!(target, ResetTarget::Offsets(_));
+        let omission = match &details {
+            Some(details) if scopes.is_empty() && !is_file => check_hidden(details)?,
+            _ => None,
+        };
+        let described = details.map(|it| it.group);
         let wanted = match target {
             ResetTarget::Everywhere(to) => {
                 let selected = selected(admin, group, described.as_ref(), scopes).await?;
@@ -180,8 +184,21 @@ pub fn plan_reset<'a>(
             former,
             is_queue,
         };
-        Ok(Warned { result, warnings: warnings.chain(creation).chain(repetition).collect() })
+        let warnings = warnings.chain(creation).chain(repetition).chain(omission).collect();
+        Ok(Warned { result, warnings })
     })
+}
+
+/// The warning that a reset of the whole group misses hidden topics. Fails if all are hidden.
+fn check_hidden(details: &GroupDetails) -> Result<Option<String>, Failure> {
+    let note = show::hidden_note(details.hidden_topics, details.queue.is_some());
+    if note.is_some() && topics(&details.group).next().is_none() {
+        let group = printable(&details.group.group);
+        let text =
+            format!("this user may not describe any topic of group {group}: nothing was changed");
+        return Err(Failure::new(FailureKind::Refused(ErrorCode::NotAuthorized), text));
+    }
+    Ok(note.map(|note| format!("warning: {note}")))
 }
 
 /// The new position of each partition.

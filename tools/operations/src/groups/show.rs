@@ -6,6 +6,17 @@ use thalweg_client::{
     AssignedTopic, DescribedGroup, DescribedMember, GroupKind, GroupState, GroupSubscription,
 };
 
+use crate::values;
+
+/// The note for a result that covers only the visible topics of a group or queue.
+pub fn hidden_note(hidden_topics: u32, is_queue: bool) -> Option<String> {
+    (hidden_topics > 0).then(|| {
+        let topics = values::count(hidden_topics, "topic");
+        let noun = if is_queue { "queue" } else { "group" };
+        format!("this leaves out {topics} of the {noun} that this user may not describe")
+    })
+}
+
 pub const fn state(state: GroupState) -> &'static str {
     match state {
         GroupState::Empty => "empty",

@@ -42,7 +42,8 @@ pub(super) async fn problems(
 fn incomplete(findings: &[Finding]) -> Option<Problem> {
     let first = findings.first()?;
     if first.name == STATE_TOPIC {
-        return Some(Problem::new(ProblemKind::PartlyChecked, first.message.clone()));
+        let problem = Problem::new(ProblemKind::PartlyChecked, first.message.clone());
+        return Some(problem.with_remedy("try again, as a user who may read that topic"));
     }
     let differences: Vec<_> = findings.iter().filter(|finding| finding.is_difference).collect();
     let count = values::count(differences.len(), "difference");

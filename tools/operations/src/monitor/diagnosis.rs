@@ -149,6 +149,9 @@ impl Diagnosed {
                 "The workers that hold the locks are no members: they are gone, or receive over HTTP. `thalweg queue jobs` \
                  shows when each lock expires. Start workers for the ready records, for example with `thalweg work`.",
             ),
+            Status::HiddenTopics if self.figures.queue.is_none() => {
+                Some("Its figures need the right `describe` on its topics.")
+            }
             Status::HiddenTopics => Some(
                 "A worker with these rights gets no job. It needs the right `read` on the queue's topics.",
             ),
@@ -179,7 +182,7 @@ impl Diagnosed {
         }
     }
 
-    /// The findings of a queue that its advice does not cover, each with its remedy.
+    /// The findings that the advice does not cover, each with its remedy.
     pub fn remarks(&self) -> Vec<String> {
         let is_explained = |limit: QueueLimit| self.advice() == Some(words(limit).remedy);
         let limits = QueueLimit::ALL.iter().copied().filter(|limit| !is_explained(*limit));
@@ -190,11 +193,15 @@ impl Diagnosed {
             .collect();
         remarks.extend(self.queue_findings.unwrap_or_default().remarks());
         if self.hidden_topics > 0 && self.status != Status::HiddenTopics {
-            remarks.push(format!(
-                "The figures leave out {} of the queue that you may not describe. A worker with these rights gets no job \
-                 from there.",
-                values::count(self.hidden_topics, "topic")
-            ));
+            let topics = values::count(self.hidden_topics, "topic");
+            remarks.push(if self.figures.queue.is_some() {
+                format!(
+                    "The figures leave out {topics} of the queue that you may not describe. A worker with these rights gets \
+                     no job from there."
+                )
+            } else {
+                format!("The figures leave out {topics} of the group that you may not describe.")
+            });
         }
         remarks
     }

@@ -38,7 +38,7 @@ pub struct Group {
     /// For a queue, its unfinished records.
     pub queue: Option<QueueRecords>,
     pub queue_findings: Option<QueueFindings>,
-    /// The number of a queue's topics that the user may not describe. All figures leave them out.
+    /// The number of its topics that the user may not describe. All figures leave them out.
     pub hidden_topics: u32,
     /// For a queue with a lag, its coordinator if that has a full disk.
     #[serde(skip)]
@@ -149,7 +149,7 @@ impl Group {
             rebalances: it.rebalances,
             queue: queue.map(Queue::records),
             queue_findings: queue.map(Queue::findings),
-            hidden_topics: queue.map_or(0, |it| it.hidden_topics),
+            hidden_topics: queues.hidden_topics(&it.group),
             full_broker: queue.and_then(|it| it.full_broker).map(BrokerId::get),
             is_copied: offsets().next().is_some()
                 && offsets().all(|offset| offset.leader_epoch == LeaderEpoch::COPIED),
@@ -188,7 +188,7 @@ impl Group {
             .filter(move |partition| partition.queue_findings.is_some_and(has_limit))
     }
 
-    /// The findings of a queue in a few words, for a table; empty if there are none.
+    /// The findings in a few words, for a table; empty if there are none.
     pub fn note(&self) -> String {
         let mut notes = self.queue_findings.unwrap_or_default().notes();
         if self.hidden_topics > 0 {

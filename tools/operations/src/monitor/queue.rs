@@ -67,9 +67,12 @@ impl fmt::Display for QueueRecords {
     }
 }
 
-/// The queues among some described groups.
+/// The queues among some described groups, and the hidden topics of all these groups.
 #[derive(Clone, Debug, Default)]
-pub struct Queues(BTreeMap<String, Queue>);
+pub struct Queues {
+    by_name: BTreeMap<String, Queue>,
+    hidden_topics: BTreeMap<String, u32>,
+}
 
 #[derive(Clone, Debug)]
 pub(super) struct Queue {
@@ -78,35 +81,41 @@ pub(super) struct Queue {
     is_advancing: bool,
     /// The coordinator, if its disk is too full to store locks and acknowledgements.
     pub(super) full_broker: Option<BrokerId>,
-    /// The number of its topics that the user may not describe.
-    pub(super) hidden_topics: u32,
 }
 
 impl Queues {
     /// Separates the descriptions from the figures of those groups that are queues.
     pub(crate) fn split(details: Vec<GroupDetails>) -> (Vec<DescribedGroup>, Self) {
         let mut groups = Vec::new();
-        let mut queues = BTreeMap::new();
+        let mut queues = Self::default();
         for GroupDetails { group, queue, hidden_topics, .. } in details {
             if let Some(figures) = queue {
                 let partitions =
                     figures.iter().map(|entry| ((entry.topic, entry.partition), *entry)).collect();
                 let is_advancing = group.commits_per_minute > 0;
-                let queue = Queue { partitions, is_advancing, full_broker: None, hidden_topics };
-                queues.insert(group.group.clone(), queue);
+                let queue = Queue { partitions, is_advancing, full_broker: None };
+                queues.by_name.insert(group.group.clone(), queue);
+            }
+            if hidden_topics > 0 {
+                queues.hidden_topics.insert(group.group.clone(), hidden_topics);
             }
             groups.push(group);
         }
-        (groups, Self(queues))
+        (groups, queues)
+    }
+
+    /// The number of the group's topics that the user may not describe.
+    pub(super) fn hidden_topics(&self, group: &str) -> u32 {
+        self.hidden_topics.get(group).copied().unwrap_or(0)
     }
 
     pub(super) fn get(&self, group: &str) -> Option<&Queue> {
-        self.0.get(group)
+        self.by_name.get(group)
     }
 
     /// Whether any queue has unfinished records.
     pub(crate) fn have_lag(&self) -> bool {
-        self.0.values().any(Queue::has_lag)
+        self.by_name.values().any(Queue::has_lag)
     }
 
     /// Marks the queues with a lag whose coordinator has a full disk. Sends no request unless one
@@ -115,7 +124,7 @@ impl Queues {
         if brokers.iter().all(|broker| full_directories(broker).next().is_none()) {
             return;
         }
-        for (name, queue) in self.0.iter_mut().filter(|(_, queue)| queue.has_lag()) {
+        for (name, queue) in self.by_name.iter_mut().filter(|(_, queue)| queue.has_lag()) {
             let Ok(coordinator) = admin.find_coordinator(name).await else { continue };
             let Some(broker) = brokers.iter().find(|it| it.id == coordinator.broker) else {
                 continue;

@@ -42,7 +42,7 @@ fn general_sentence(group: &Group, status: Status, culprit: Option<&Followed>) -
             group.limit().and_then(|limit| limit_sentence(group, limit)).unwrap_or_default()
         }
         Status::HiddenTopics => format!(
-            "The queue has {} that you may not describe, so its figures are not known",
+            "The {noun} has {} that you may not describe, so its figures are not known",
             values::count(group.hidden_topics, "topic")
         ),
         Status::IdleLocks => format!(
@@ -54,7 +54,7 @@ fn general_sentence(group: &Group, status: Status, culprit: Option<&Followed>) -
         Status::RecordsDeleted => deleted_sentence(group, culprit),
         Status::BeyondEnd => format!("The {noun}'s offset in {name} is beyond the end of the log"),
         Status::NoLeader => format!("Partition {name} has no leader that answers"),
-        Status::CaughtUp => "The group has read every record".to_owned(),
+        Status::CaughtUp => format!("The group has read every record{}", scope_clause(group)),
         Status::NoMembers => "The group is behind, because it has no members".to_owned(),
         Status::Rebalancing => "The group is rebalancing".to_owned(),
         Status::OpenTransaction => {
@@ -117,8 +117,12 @@ fn queue_sentence(group: &Group, status: Status) -> Option<String> {
 fn caught_up_sentence(group: &Group) -> String {
     let is_paused = group.limit() == Some(QueueLimit::Paused);
     let pause = if is_paused { "is paused, and " } else { "" };
-    let scope = if group.hidden_topics > 0 { " in the topics that you may describe" } else { "" };
+    let scope = scope_clause(group);
     format!("The queue {pause}has no unfinished records{scope}{}", failures_clause(group))
+}
+
+const fn scope_clause(group: &Group) -> &'static str {
+    if group.hidden_topics > 0 { " in the topics that you may describe" } else { "" }
 }
 
 /// Such as `, but it has 37 dead jobs`; empty without dead and lost jobs.

@@ -183,7 +183,9 @@ async fn change(
         }
     }
     let fulfilled = jobs.iter().all(|job| job.fulfilled);
-    Ok(ChangedJobs { group: sources.group.clone(), fulfilled, jobs, notes: Vec::new() })
+    let means_all_topics = choice.key.is_some() && choice.topic.is_none();
+    let notes = sources.hidden_note().filter(|_| means_all_topics).into_iter().collect();
+    Ok(ChangedJobs { group: sources.group.clone(), fulfilled, jobs, notes })
 }
 
 impl JobChoice {

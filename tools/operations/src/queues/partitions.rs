@@ -11,7 +11,7 @@ use tokio::time::{Instant, timeout_at};
 use super::group::require;
 use crate::failure::Failure;
 use crate::failure_kind::FailureKind;
-use crate::values;
+use crate::{groups, values};
 
 /// The most requests to leaders that are in flight together.
 pub(super) const IN_FLIGHT_MAX: usize = 32;
@@ -115,10 +115,7 @@ impl Sources {
     }
 
     pub(super) fn hidden_note(&self) -> Option<String> {
-        (self.hidden_topics > 0).then(|| {
-            let topics = values::count(self.hidden_topics, "topic");
-            format!("this leaves out {topics} of the queue that this user may not describe")
-        })
+        groups::hidden_note(self.hidden_topics, true)
     }
 }
 

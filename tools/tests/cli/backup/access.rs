@@ -64,6 +64,20 @@ fn other_users_back_up_only_what_they_may_read() {
 }
 
 #[test]
+fn backup_warns_of_hidden_topics() {
+    let secured = Secured::start();
+    secured.run("topic create orders").good();
+    secured.run("topic create ledger").good();
+    secured.add("billing", "--read orders");
+    secured.add("most", "--read * --monitor");
+    secured.run("acl add most all --topic ledger --deny").good();
+    for (user, warning) in [("billing", "there may be others"), ("most", "lacks 1 topic")] {
+        let ran = secured.run_as(user, &format!("backup create {user} --without-users")).good();
+        assert!(ran.stderr.contains(warning), "{ran:?}");
+    }
+}
+
+#[test]
 fn queue_is_not_backed_up_without_its_settings() {
     let secured = Secured::start();
     secured.run("topic create orders").good();

@@ -252,4 +252,6 @@ fn daily_work_needs_rights_and_names_hidden_topics() {
         secured.run_as("reader", &format!("queue {line}")).failed(1, &["lacks the right"]);
     }
     secured.run_as("worker", "queue pause mail").failed(1, &["lacks the right"]);
+    let retried = secured.run_as("worker", "queue retry mail --key a").good();
+    assert!(retried.stderr.contains("leaves out 1 topic"), "{retried:?}");
 }

@@ -226,6 +226,8 @@ impl Redrive {
     pub fn finish(self) -> Result<RedriveReport, Failure> {
         let remaining = self.pending_count() + self.still_dead;
         let is_interrupted = self.report.executed && self.sendable().next().is_some();
+        let hidden = self.pending.iter().filter(|(source, _)| !self.sources.all.contains(*source));
+        let hidden_jobs: usize = hidden.map(|(_, entries)| entries.len()).sum();
         let mut report = RedriveReport { remaining, ..self.report };
         if let Some(failure) = failure_of(self.failed) {
             let failure = failure.map_text(|text| format!("cannot redrive the jobs in {text}"));
@@ -263,6 +265,12 @@ impl Redrive {
             ));
         }
         report.conclude();
+        if !report.executed && hidden_jobs > 0 {
+            report.summary.push(format!(
+                "the redrive would fail for {} in topics that this user may not describe, or that are gone",
+                count(hidden_jobs, "job")
+            ));
+        }
         report.note_losses(self.sources.lost_jobs);
         if self.sources.is_paused && report.redriven > 0 {
             report.summary.push("the queue is paused, so the jobs run once it is resumed".into());

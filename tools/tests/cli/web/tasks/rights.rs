@@ -53,6 +53,27 @@ fn pages_apply_the_rights_of_the_user() {
 }
 
 #[test]
+fn group_with_hidden_topics_says_so() {
+    let secured = Secured::start();
+    for topic in ["events", "secret"] {
+        secured.run(&format!("topic create {topic} --partitions 1")).good();
+    }
+    secured.run("group reset audit --topic events --topic secret --to-earliest --execute").good();
+    secured.add("half", "--read events --group audit");
+    secured.run("acl add half delete --group audit").good();
+    for (command, text) in [
+        ("describe audit", "leave out 1 topic of the group"),
+        ("describe audit --export -", "leaves out 1 topic"),
+        ("list", "1 hidden topic"),
+        ("reset audit --to-latest", "leaves out 1 topic"),
+        ("delete audit --yes", "its progress in 1 topic"),
+    ] {
+        let ran = secured.run_as("half", &format!("group {command}")).good();
+        assert!(ran.stdout.contains(text) || ran.stderr.contains(text), "{ran:?}");
+    }
+}
+
+#[test]
 fn queue_with_hidden_topics_says_so() {
     let secured = Secured::start();
     secured.run("queue create mail --topic events --create-topics").good();
