@@ -22,7 +22,7 @@ pub enum IdentityError {
     },
     /// A disk and the metadata belong to different clusters.
     #[error(
-        "a log directory belongs to cluster {found}, the metadata is cluster {expected}'s: take the directory out of `data_dirs`"
+        "a log directory belongs to cluster {found}, the metadata is cluster {expected}'s: take the directory out of `data_dirs`; if `thalweg cluster recover --new-cluster` has left it out, repeat that command with all directories instead"
     )]
     ForeignDirectory {
         /// The cluster of the metadata.

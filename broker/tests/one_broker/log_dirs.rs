@@ -222,3 +222,29 @@ fn partition_folder(fixture: &Fixture) -> std::path::PathBuf {
     let mut paths = entries.map(|entry| entry.unwrap().path());
     paths.find(|path| path.to_string_lossy().ends_with("-0")).unwrap()
 }
+
+#[tokio::test]
+async fn only_replica_on_an_older_disk_is_a_warning() {
+    let mut fixture = Fixture::start();
+    let [second, older] = ["second", "older"].map(|name| fixture.folder.path().join(name));
+    assert!(fixture.stop());
+    fixture.restart_with(|config| config.data_dirs.push(second.clone()));
+    let client = fixture.client();
+    create(&client, "two", 2, &[]).await;
+    let producer = client.producer().build().await.unwrap();
+    for partition in 0..2 {
+        publish(&producer, "two", partition, &numbered("v", 1)).await;
+    }
+    drop((producer, client));
+    assert!(fixture.stop());
+    copy_folder(&second, &older);
+    for (disk, is_older) in [(second, false), (older, true)] {
+        fixture.restart_with(|config| config.data_dirs.push(disk));
+        let survey = fixture.client().admin().survey().await.unwrap();
+        let problems = survey.problems(None).await.unwrap().problems;
+        let warns = problems.iter().any(|problem| problem.code == "broker-restoring");
+        assert_eq!(warns, is_older, "{problems:?}");
+        drop(survey);
+        assert!(fixture.stop());
+    }
+}

@@ -34,7 +34,7 @@ use thalweg_protocol::TopicPartition;
 use thalweg_protocol::batch::{Attributes, BatchHeader, BatchReader, cut_below, offsets_only};
 use tokio::task::JoinHandle;
 
-use super::batches::{advance, contradicts};
+use super::batches::{advance, contradicts, warn_of_lost_ranges};
 use super::folder::Folder;
 use super::journal::{Entry, Journal};
 use super::manifest::{Partition, Segment, Topic};
@@ -125,6 +125,7 @@ impl Run<'_> {
             let kept = self.kept(source, start, end)?.filter(|_| !is_compacted);
             let kept = kept.map(|kept| self.merged(source, kept)).transpose()?.flatten();
             let mut copy = kept.unwrap_or_else(|| Partition::empty(start, leader_epoch));
+            self.warn_of_kept_gaps(source, &copy)?;
             copy.remote_start = source.is_without_remote.then_some(log_start);
             if !is_compacted {
                 self.resume(source, &mut copy, end)?;
@@ -166,6 +167,16 @@ impl Run<'_> {
         }
     }
 
+    fn warn_of_kept_gaps(&self, source: &Source<'_>, kept: &Partition) -> Result<(), Failure> {
+        for segment in kept.segments.iter().filter(|segment| segment.is_gap()) {
+            usable(read_segment(self.folder, source.at(), segment, &mut |batches| {
+                warn_of_lost_ranges(&source.to_string(), kept.log_start, batches, self.progress);
+                Ok(())
+            }))?;
+        }
+        Ok(())
+    }
+
     /// The part of the former run that the log from `start` to `end` continues.
     fn kept(
         &self,
@@ -177,9 +188,10 @@ impl Run<'_> {
         if former.log_end <= start {
             return Ok(None);
         }
+        let last = former.segments.iter().rfind(|file| !file.is_gap() && file.end_offset > start);
         if end < former.log_end
             || self.has_diverged(source, former.last_epoch, former.log_end, end)?
-            || former.segments.last().map_or(Ok(false), |last| self.is_replaced(source, last))?
+            || last.map_or(Ok(false), |last| self.is_replaced(source, last))?
         {
             if self.prunes {
                 return Ok(None);
@@ -271,7 +283,21 @@ impl Run<'_> {
     /// that after a start from an older copy of the data folder, which uses its epochs again.
     fn is_replaced(&self, source: &Source<'_>, segment: &Segment) -> Result<bool, Failure> {
         let at = source.at();
-        if let Some(last) = self.header_at(source, segment.end_offset - 1)?
+        let last = match self.header_at(source, segment.end_offset - 1) {
+            // A batch that waits for its repair must not keep newer records out of the backup. The
+            // copy of a compacted topic needs that batch anyway.
+            Err(failure)
+                if source.described.replicas.len() > 1
+                    && !source.topic.config().cleanup_policy.compacts() =>
+            {
+                let warning = "the backup was compared with the log only by leader epochs";
+                let cause = failure.into_text();
+                self.progress.note(&format!("warning: {source}: {warning}: {cause}"));
+                return Ok(false);
+            }
+            read => read?,
+        };
+        if let Some(last) = last
             && usable(ends_with(self.folder, at, segment, &last))? == Some(true)
         {
             return Ok(false);
@@ -340,7 +366,8 @@ impl Run<'_> {
             let Some(batches) = self.receive(source, &copy, fetch)? else {
                 return Ok(Err(Restart::LogChanged));
             };
-            if let Some(full) = open.take_if(|writer| !writer.has_space_for(&batches)) {
+            let is_lost = BatchHeader::decode(&batches).is_ok_and(|it| it.attributes.is_lost());
+            if let Some(full) = open.take_if(|writer| is_lost || !writer.has_space_for(&batches)) {
                 self.close(at, full, &mut copy, is_resumable)?;
             }
             let added = advance(&mut copy, &batches);
@@ -360,7 +387,11 @@ impl Run<'_> {
             let create = || SegmentWriter::create(self.folder, self.number, at, added.base_offset);
             let mut writer = open.take().map_or_else(create, Ok)?;
             writer.append(&batches, copy.log_end)?;
-            open = Some(writer);
+            if is_lost {
+                self.close(at, writer, &mut copy, false)?;
+            } else {
+                open = Some(writer);
+            }
             self.progress.advance(batches.len())?;
         }
         if let Some(last) = open {

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use clap::Args;
 use clap_complete::ArgValueCandidates;
 use thalweg_broker::base::ProblemKind;
-use thalweg_client::{Admin, AdminError, ClusterId, TopicName};
+use thalweg_client::{Admin, AdminError, CallError, ClusterId, TopicName};
 use thalweg_operations::clock::wall_clock;
 use thalweg_operations::failure::Failure;
 use thalweg_operations::values::{count, size};
@@ -206,6 +206,12 @@ async fn has_lost_metadata(admin: &Admin) -> Result<bool, AdminError> {
     Ok(found.problems.iter().any(|problem| problem.code == ProblemKind::MetadataLost.code()))
 }
 
+/// A backup needs neither the right to check the cluster, nor a release that has the check.
+fn is_check_unavailable(error: &AdminError) -> bool {
+    error.code() == Some(ErrorCode::NotAuthorized)
+        || matches!(error, AdminError::Unreachable { last: CallError::Unsupported { .. }, .. })
+}
+
 /// Refuses to replace settings and groups by outdated ones: a restored broker would delete records
 /// by them.
 fn check_metadata(
@@ -224,8 +230,7 @@ fn check_metadata(
             "warning: the cluster has lost metadata, so this backup may have outdated settings, by which a restored broker \
              deletes records; see `thalweg cluster check`",
         ),
-        // A backup needs no right to describe the cluster.
-        Err(error) if error.code() != Some(ErrorCode::NotAuthorized) => {
+        Err(error) if !is_check_unavailable(&error) => {
             console.note(&format!("warning: the cluster's metadata was not checked: {error}"));
         }
         Ok(false) | Err(_) => {}

@@ -10,6 +10,7 @@ use thalweg_broker::config::{SCHEMA_REGISTRY, TopicConfig, TopicOverrides};
 use thalweg_client::{ClusterId, PartitionIndex, TopicId, TopicName};
 use thalweg_operations::values::printable;
 use thalweg_protocol::TopicPartition;
+use thalweg_protocol::batch::HEADER_BYTES;
 use thalweg_protocol::mirror::MIRROR_FIRST_EPOCH;
 
 /// The format that every release reads.
@@ -318,6 +319,14 @@ impl Partition {
         let follow = |end, next: &Segment| (next.base_offset == end).then_some(next.end_offset);
         let end = self.segments.iter().try_fold(base, follow);
         end == Some(self.log_end) && base >= 0 && (base..=self.log_end).contains(&self.log_start)
+    }
+}
+
+impl Segment {
+    /// Whether the file is one batch without records. A lost range gets such a file, so that an
+    /// update finds the range without reading the other files.
+    pub(super) const fn is_gap(&self) -> bool {
+        self.bytes == HEADER_BYTES as u64
     }
 }
 

@@ -25,7 +25,8 @@ pub(super) fn first_to_merge(partition: &Partition) -> Option<usize> {
     let mut later_bytes = 0;
     for (position, segment) in partition.segments.iter().enumerate().rev() {
         let bytes = segment.bytes.saturating_add(later_bytes);
-        if bytes > MERGED_BYTES_MAX || segment.base_offset < partition.log_start {
+        if bytes > MERGED_BYTES_MAX || segment.base_offset < partition.log_start || segment.is_gap()
+        {
             break;
         }
         if partition.segments.len() - position >= FILES_MIN && segment.bytes <= later_bytes {

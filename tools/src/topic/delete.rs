@@ -5,6 +5,7 @@ use clap_complete::ArgValueCandidates;
 use thalweg_client::{Admin, Offset};
 use thalweg_operations::cluster::FullDisks;
 use thalweg_operations::failure::Failure;
+use thalweg_operations::queues::letter_topic_warnings;
 use thalweg_operations::topics::{self, DeletionPreview, RecordCount};
 use thalweg_operations::values;
 
@@ -51,6 +52,9 @@ impl DeleteArgs {
     pub(super) async fn run(self, console: &mut Console) -> Result<(), Failure> {
         let admin = self.connect.client()?.admin();
         let names = topics::select(&admin, &self.name).await?;
+        for warning in letter_topic_warnings(&admin, &names).await {
+            console.note(&warning);
+        }
         if !self.yes {
             self.confirm(&admin, &names, console).await?;
         }

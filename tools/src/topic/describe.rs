@@ -7,7 +7,8 @@ use thalweg_client::{BrokerId, ConfigSource, DescribedTopic, PartitionIndex};
 use thalweg_operations::failure::Failure;
 use thalweg_operations::remote::{Tiers, is_tiered};
 use thalweg_operations::topics::{
-    MINIMUM, SettingSources, TopicDescription, insync_replicas_min, lagging, placement, trouble,
+    MINIMUM, SettingSources, TopicDescription, damage_warnings, insync_replicas_min, lagging,
+    placement, trouble,
 };
 use thalweg_operations::values;
 
@@ -48,7 +49,12 @@ impl DescribeArgs {
             console.json(&TopicDescription::of(topic, &sources, &tiers))
         } else {
             let lagging = lagging(&admin, &topic).await;
-            describe_table(topic, &sources, &tiers, insync_replicas_min, &lagging, console)
+            describe_table(topic, &sources, &tiers, insync_replicas_min, &lagging, console)?;
+            console.flush()?;
+            for warning in damage_warnings(&admin, &self.name).await {
+                console.note(&warning);
+            }
+            Ok(())
         }
     }
 }

@@ -156,7 +156,8 @@ kinds! {
          of the wrong replica away, and run `thalweg cluster rebuild`";
     /// Records are damaged, and no other replica has them.
     RecordsLost = "records-lost", Problem, ["ThalwegReplicasDamaged", "ThalwegRecordsLost", "ThalwegCorruptReads"],
-        "check the disk, and send the records again if their source still has them; this entry ends when retention or \
+        "check the disk; restore missing segment files while the broker is stopped, or send the records again if their \
+         source still has them; this entry ends when retention or \
          `thalweg topic delete-records` passes the damage";
     /// The last compaction of some logs has failed.
     CompactionFails = "compaction-fails", Warning, ["ThalwegCompactionFailing"],

@@ -27,6 +27,7 @@ pub(crate) fn own_problems(services: &Services, readiness: &Readiness) -> Vec<Ow
     }
     problems.extend(offline_replicas(&image, table));
     problems.extend(open_replicas(table));
+    problems.extend(older_disks(&image, table));
     problems.extend(registry(services, &image));
     problems.extend(compaction(services));
     problems.extend(store(services, &image));
@@ -67,6 +68,30 @@ fn offline_replicas(image: &Image, table: &Table) -> Option<OwnProblem> {
     let noun = if lost.len() == 1 { "replica" } else { "replicas" };
     let summary = format!("{} {noun} offline on broker {}", lost.len(), table.me());
     Some(OwnProblem::new(ProblemKind::ReplicasOffline, summary, &reason).with_partitions(lost))
+}
+
+/// The partitions whose only replica is on an older copy of a disk. After a loss of metadata, the
+/// metadata is the older part.
+fn older_disks(image: &Image, table: &Table) -> Option<OwnProblem> {
+    let me = table.me();
+    let older = &image.broker(me)?.older_copies;
+    if older.is_empty() || table.has_lost_metadata() {
+        return None;
+    }
+    let affected = image.partitions().filter(|(_, entry)| {
+        entry.is_only_copy(me) && entry.replica(me).is_some_and(|it| older.contains(&it.directory))
+    });
+    let affected: Vec<_> =
+        affected.map(|(topic, entry)| TopicPartition::new(topic.id, entry.index)).collect();
+    if affected.is_empty() {
+        return None;
+    }
+    let summary =
+        format!("broker {me} may have lost records, because a disk seems to be an older copy");
+    let problem = OwnProblem::new(ProblemKind::BrokerRestoring, summary, "");
+    let remedy = "bring the newer disk back before clients write, or send the newest records \
+                  again; this entry ends with the broker's next start";
+    Some(OwnProblem { remedy: remedy.to_owned(), ..problem.with_partitions(affected) })
 }
 
 fn new_partitions(image: &Image, table: &Table) -> Option<OwnProblem> {
@@ -116,7 +141,11 @@ fn open_replicas(table: &Table) -> Vec<OwnProblem> {
 
 fn first_damage(partition: &Partition) -> Option<String> {
     let Some(range) = partition.damage().into_iter().next() else {
-        return Some(format!("{partition} differs at offset {}", partition.disputed_offset()?));
+        if let Some(offset) = partition.disputed_offset() {
+            return Some(format!("{partition} differs at offset {offset}"));
+        }
+        let end = partition.marked_loss_end()?;
+        return Some(format!("{partition} has lost records that end before offset {end}"));
     };
     let from = range.from;
     let next_good = range.next_good;

@@ -96,7 +96,8 @@ impl Folders {
             let finding = if report.truncated_bytes > 0 {
                 "the truncated bytes were saved beside it"
             } else {
-                "records are missing or damaged, so check the disk"
+                "records are missing or damaged, so check the disk. If segment files are missing \
+                 and no other replica has them, stop the broker and restore the files"
             };
             tracing::warn!(
                 partition = wanted.name(),

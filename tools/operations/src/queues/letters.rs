@@ -4,6 +4,7 @@
 use std::borrow::Cow;
 use std::cmp::Reverse;
 use std::str::FromStr;
+use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use schemars::JsonSchema;
@@ -83,6 +84,28 @@ pub(super) async fn find_letter_topic(
 ) -> Result<Option<String>, Failure> {
     let settings = QueueSettings::of(admin.group_settings(group).await?);
     Ok(settings.dead_letter_topic().map(|topic| topic.trim().to_owned()))
+}
+
+/// A warning for each visible queue whose dead-letter topic is among the `deleted` topics.
+pub async fn letter_topic_warnings(admin: &Admin, deleted: &[String]) -> Vec<String> {
+    // A coordinator that is down must not hold up a deletion.
+    const SEARCH_MAX: Duration = Duration::from_secs(2);
+    let mut warnings = Vec::new();
+    let search = Box::pin(async {
+        let Ok((_, queues)) = admin.list_groups_and_queues(&[]).await else { return };
+        for queue in queues {
+            if let Ok(Some(topic)) = find_letter_topic(admin, &queue).await
+                && deleted.contains(&topic)
+            {
+                warnings.push(format!(
+                    "warning: topic {topic} takes the dead letters of queue {queue}; without it, \
+                     dead jobs stay unfinished, and hold up their keys"
+                ));
+            }
+        }
+    });
+    _ = tokio::time::timeout(SEARCH_MAX, search).await;
+    warnings
 }
 
 pub(super) async fn letter_topic(admin: &Admin, group: &str) -> Result<String, Failure> {

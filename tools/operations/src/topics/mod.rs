@@ -22,7 +22,7 @@ pub use delete::{
     space_warnings,
 };
 pub use describe::{PartitionDescription, SettingSources, TopicDescription, TopicSetting};
-pub use health::{lagging, out_of_sync, placement, trouble};
+pub use health::{damage_warnings, lagging, out_of_sync, placement, trouble};
 pub use key_order::{moved_keys_note, overtaking_warnings};
 pub use list::{ListedTopic, TopicNames, TopicSummary, is_pattern, list, select};
 pub use loss::{losses, losses_by_defaults};

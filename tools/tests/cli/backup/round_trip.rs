@@ -212,12 +212,18 @@ fn damaged_records_of_the_cluster_are_skipped_on_request() {
     site.run("backup create backup").failed(1, &["events:0: offsets 1 to 1", "--skip-damaged"]);
     assert!(site.segments().is_empty());
     site.run("backup create backup --skip-damaged").good();
-    site.run("backup create backup").good();
-    for line in ["backup verify backup", "backup restore backup --data-dir warned"] {
+    for line in
+        ["backup create backup", "backup verify backup", "backup restore backup --data-dir warned"]
+    {
         let ran = site.run(line).good();
         assert!(ran.stderr.contains("events:0: the backup lacks offsets 1 to 1"), "{ran:?}");
     }
     let copy = site.restored("copy");
     assert_eq!(copy.run(&["consume", "events"]).failed(1, &["damaged"]).stdout, "one\n");
     assert_eq!(copy.run(&["consume", "events", "--from", "2"]).good().stdout, "three\n");
+    let check = copy.run(&["cluster", "check"]).stdout;
+    assert!(check.contains("events:0 has lost records that end before offset 2"), "{check}");
+    thalweg_harness::until_blocking("the description names the damage", || {
+        copy.run(&["topic", "describe", "events"]).good().stderr.contains("damaged records")
+    });
 }

@@ -111,20 +111,17 @@ fn bad_requests_finish_no_record() {
 }
 
 #[test]
-fn fields_in_the_body_are_not_silently_ignored() {
-    let (_folder, broker) = started("--lock 1h", "a:1\n");
+fn delay_and_reason_in_the_body_are_honoured() {
+    let (_folder, broker) = started("--lock 1h --backoff 1h --attempts 9", "a:1\nb:2\n");
     let http = Http::of(&broker);
-    let receipt = take(&http).1;
-    let path = |verdict: &str| format!("/v1/queues/mail/{verdict}?receipt={receipt}");
-    for (verdict, body, text) in [
-        ("release", json!({ "delay": "1h" }), "`delay`"),
-        ("reject", json!({ "reason": "why" }), "`reason`"),
-        ("accept", json!({ "receipts": [receipt], "other": 1 }), "`other`"),
-    ] {
-        http.json("POST", &path(verdict), &body).failed(400, &[text]);
-    }
-    http.post(&path("release"), "text/plain", "delay=1h").failed(400, &["`delay`"]);
-    http.json("POST", &path("renew"), &json!({ "other": 1 })).good();
+    let next = |verdict: &str| format!("/v1/queues/mail/{verdict}?receipt={}", take(&http).1);
+    let reject = next("reject");
+    // With the queue's back-off, the job would not return in time.
+    http.json("POST", &next("release"), &json!({ "delay": "0s" })).good();
+    http.post(&next("release"), "text/plain", "delay=0s").good();
+    http.json("POST", &next("release"), &json!({ "delay": "soon", "receipts": ["x"] })).good();
+    http.json("POST", &reject, &json!({ "reason": "why", "other": 1 })).good();
+    assert_eq!(letters(&broker, 1), ["1 rejected: why"]);
 }
 
 #[test]

@@ -222,8 +222,18 @@ fn job_lost_after_a_redrive_leads_to_its_letter() {
     run(&broker, "topic delete-records jobs --before 1 --yes").good();
     until_blocking("the redrive mentions the loss", || {
         let summary = json_of(&broker, "queue redrive mail --all")["summary"].to_string();
-        summary.contains("1 lost job") && summary.contains("thalweg republish dlq.mail")
+        summary.contains("1 lost job") && summary.contains("republish dlq.mail 0/0 --to jobs")
     });
+}
+
+#[test]
+fn deletion_of_a_dead_letter_topic_warns() {
+    let (_folder, broker) = started("", "");
+    // Without a confirmation, nothing is deleted.
+    until_blocking("the warning names the queue", || {
+        run(&broker, "topic delete dlq.mail").stderr.contains("the dead letters of queue mail")
+    });
+    assert!(!run(&broker, "topic delete jobs --yes").good().stderr.contains("dead letters"));
 }
 
 #[test]

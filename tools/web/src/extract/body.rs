@@ -1,6 +1,5 @@
 //! The body of a request, within bounds of size, memory and time.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use axum::body::{Body, HttpBody};
@@ -9,7 +8,7 @@ use axum::http::StatusCode;
 use axum::http::header::{CONTENT_ENCODING, CONTENT_TYPE};
 use bytes::Bytes;
 use futures_util::StreamExt;
-use serde::de::{DeserializeOwned, IgnoredAny};
+use serde::de::DeserializeOwned;
 use thalweg_operations::{Failure, FailureKind, MemoryBudget, Reservation};
 
 use super::parameters;
@@ -44,13 +43,8 @@ impl RawBody {
         serde_json::from_slice(json_text(&self.bytes)?).map_err(|error| json_refusal(&error))
     }
 
-    /// Whether the body is a JSON object or a form with this field.
-    pub(crate) fn has_field(&self, name: &str) -> bool {
-        if let Ok(fields) = self.json::<BTreeMap<String, Option<IgnoredAny>>>() {
-            return fields.get(name).is_some_and(Option::is_some);
-        }
-        let prefix = format!("{name}=");
-        self.bytes.split(|byte| *byte == b'&').any(|pair| pair.starts_with(prefix.as_bytes()))
+    pub(crate) fn form<T: DeserializeOwned>(&self) -> Result<T, HttpError> {
+        parameters::parse(&self.bytes)
     }
 }
 
@@ -158,6 +152,6 @@ impl<T: DeserializeOwned> FromRequest<Web> for Form<T> {
     type Rejection = HttpError;
 
     async fn from_request(request: Request, web: &Web) -> Result<Self, HttpError> {
-        parameters::parse(&RawBody::from_request(request, web).await?.bytes).map(Self)
+        RawBody::from_request(request, web).await?.form().map(Self)
     }
 }

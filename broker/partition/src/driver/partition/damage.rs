@@ -70,10 +70,14 @@ impl Partition {
         self.damage().iter().any(|range| self.may_repair_at(range.from))
     }
 
+    /// The end of the last known range that a batch of this log marks as lost.
+    pub fn marked_loss_end(&self) -> Option<Offset> {
+        self.repair_state.marked_end().filter(|end| *end > self.reader.local_start())
+    }
+
     /// Whether any unreadable records of this log are known to be on no other replica.
     pub fn has_lost_records(&self) -> bool {
-        let marked_end = self.repair_state.marked_end();
-        marked_end.is_some_and(|end| end > self.reader.local_start())
+        self.marked_loss_end().is_some()
             || self.damage().iter().any(|range| self.repair_state.is_lost(range.from))
     }
 

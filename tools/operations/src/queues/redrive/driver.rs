@@ -5,7 +5,9 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use futures_util::future::join_all;
 use schemars::JsonSchema;
 use serde::Deserialize;
-use thalweg_client::{Admin, Client, ConsumedRecord, JobOutcome, Offset, PartitionRange, TopicId};
+use thalweg_client::{
+    Admin, Client, ConsumedRecord, JobOutcome, Offset, OffsetQuery, PartitionRange, TopicId,
+};
 
 use super::plan::{self, Entry};
 use super::report::{Cause, RedriveReport, StrandedLetters, Stranding};
@@ -69,6 +71,10 @@ pub struct Redrive {
     pending: BTreeMap<Source, VecDeque<Entry>>,
     /// Each letter follows its job's offset, so that several commands keep the order of a key.
     stranded: BTreeMap<Stranding, Vec<(Offset, Place)>>,
+    /// Only asked for if the queue has lost jobs.
+    log_starts: BTreeMap<Source, Offset>,
+    /// The letters of earlier redrives whose jobs may be among the lost jobs, by the jobs' topic.
+    doubtful: BTreeMap<String, Vec<(Offset, Place)>>,
     /// The partitions that have no room for further jobs.
     full: BTreeSet<Source>,
     failed: BTreeMap<Source, Failure>,
@@ -111,7 +117,20 @@ impl Redrive {
             problems: unread.map(|gap| format!("letters were not read in {gap}")).collect(),
             ..RedriveReport::default()
         };
-        Ok(Self::new(sources, letters, report, request.force))
+        let mut redrive = Self::new(sources, letters, report, request.force);
+        if redrive.sources.lost_jobs > 0 {
+            Box::pin(redrive.find_log_starts(&admin)).await;
+        }
+        Ok(redrive)
+    }
+
+    async fn find_log_starts(&mut self, admin: &Admin) {
+        for source in self.pending.keys() {
+            let found = admin.list_offset(&source.topic, source.index(), OffsetQuery::Earliest);
+            // Each further failure could take a whole timeout.
+            let Ok(start) = found.await else { return };
+            self.log_starts.insert(source.clone(), start.offset);
+        }
     }
 
     fn new(sources: Sources, letters: Letters<'_>, report: RedriveReport, is_forced: bool) -> Self {
@@ -120,6 +139,8 @@ impl Redrive {
             is_forced,
             pending: BTreeMap::new(),
             stranded: BTreeMap::new(),
+            log_starts: BTreeMap::new(),
+            doubtful: BTreeMap::new(),
             full: BTreeSet::new(),
             failed: BTreeMap::new(),
             still_dead: 0,
@@ -195,7 +216,7 @@ impl Redrive {
             let Some(entry) = entries.pop_front() else { break };
             match outcome {
                 JobOutcome::Changed => self.report.redriven += 1,
-                JobOutcome::Repeated => self.report.repeated += 1,
+                JobOutcome::Repeated => self.note_repeated(source, &entry),
                 JobOutcome::Unfinished => self.report.unfinished += 1,
                 JobOutcome::Gone => self.strand(source, Cause::Gone, &entry),
                 JobOutcome::Differs => self.strand(source, Cause::Differs, &entry),
@@ -213,6 +234,14 @@ impl Redrive {
             }
         }
         self.pending.insert(source.clone(), entries);
+    }
+
+    fn note_repeated(&mut self, source: &Source, entry: &Entry) {
+        self.report.repeated += 1;
+        let may_be_gone = self.log_starts.get(source).is_none_or(|start| entry.job < *start);
+        if self.sources.lost_jobs > 0 && may_be_gone && entry.has_copy() {
+            self.doubtful.entry(source.topic.clone()).or_default().push((entry.job, entry.letter));
+        }
     }
 
     fn strand(&mut self, source: &Source, cause: Cause, entry: &Entry) {
@@ -255,9 +284,8 @@ impl Redrive {
                 .problems
                 .push(format!("repeat the redrive for {jobs}; no job runs twice by that"));
         }
-        for (stranding, mut letters) in self.stranded {
-            letters.sort_unstable();
-            let letters = letters.iter().map(|(_, letter)| letter.to_string()).collect();
+        for (stranding, letters) in self.stranded {
+            let letters = in_job_order(letters);
             report.stranded.push(StrandedLetters::new(
                 stranding,
                 &report.dead_letter_topic,
@@ -271,7 +299,9 @@ impl Redrive {
                 count(hidden_jobs, "job")
             ));
         }
-        report.note_losses(self.sources.lost_jobs);
+        for (topic, letters) in self.doubtful {
+            report.note_losses(self.sources.lost_jobs, &topic, &in_job_order(letters));
+        }
         if self.sources.is_paused && report.redriven > 0 {
             report.summary.push("the queue is paused, so the jobs run once it is resumed".into());
         }
@@ -291,6 +321,11 @@ impl RedriveRequest {
         }
         self.letters.iter().map(|text| text.parse().map_err(Failure::usage)).collect()
     }
+}
+
+fn in_job_order(mut letters: Vec<(Offset, Place)>) -> Vec<String> {
+    letters.sort_unstable();
+    letters.into_iter().map(|(_, letter)| letter.to_string()).collect()
 }
 
 /// The offsets of the chosen letters, in their order; or those of all letters.

@@ -100,18 +100,20 @@ impl StrandedLetters {
         };
         let message =
             format!("{} cannot be redriven: {why}. {remedy}", count(letters.len(), "letter"));
-        let command = |letters: &[String]| {
-            format!(
-                "thalweg republish {} {} --to {} --as-jobs",
-                shell_word(letter_topic),
-                letters.join(" "),
-                shell_word(&topic)
-            )
-        };
         let republished = letters.chunks(REPUBLISHED_MAX).filter(|_| has_copy && !is_forgotten);
-        let commands = republished.map(command).collect();
+        let commands =
+            republished.map(|chunk| republish_command(letter_topic, chunk, &topic)).collect();
         Self { topic, cause, has_copy, letters, message, commands }
     }
+}
+
+fn republish_command(letter_topic: &str, letters: &[String], topic: &str) -> String {
+    format!(
+        "thalweg republish {} {} --to {} --as-jobs",
+        shell_word(letter_topic),
+        letters.join(" "),
+        shell_word(topic)
+    )
 }
 
 impl RedriveReport {
@@ -134,23 +136,26 @@ impl RedriveReport {
         for (number, which) in others.into_iter().filter(|(number, _)| *number > 0) {
             self.summary.push(format!("left out {} {which}", count(number, "letter")));
         }
+        if self.unfinished > 0 {
+            let doubt = "in a topic that was created again, an unfinished job is not the job of an \
+                         older letter; then repeat the redrive once that job is finished";
+            self.summary.push(doubt.to_owned());
+        }
         if !self.executed && self.remaining > 0 {
             let doubt = "only the redrive itself finds the letters that were redriven before, and the originals that are gone";
             self.summary.push(doubt.to_owned());
         }
     }
 
-    /// The queue only counts its lost jobs, so their letters cannot be named.
-    pub(super) fn note_losses(&mut self, lost_jobs: u64) {
-        if self.repeated > 0 && lost_jobs > 0 {
-            self.summary.push(format!(
-                "the queue has {}, so a job of an earlier redrive may have been deleted before it ran; \
-                 `thalweg queue letters {}` lists the letters, and \
-                 `thalweg republish {} LETTER --to TOPIC --as-jobs` publishes a letter's copy",
-                count(lost_jobs, "lost job"),
-                shell_word(&self.group),
-                shell_word(&self.dead_letter_topic)
-            ));
+    /// The queue only counts its lost jobs, so some jobs of these `letters` may have run.
+    pub(super) fn note_losses(&mut self, lost_jobs: u64, topic: &str, letters: &[String]) {
+        self.summary.push(format!(
+            "the queue has {}, and cannot tell whether the jobs of these letters have run since \
+             their redrive; publish the copies of those that have not:",
+            count(lost_jobs, "lost job")
+        ));
+        for chunk in letters.chunks(REPUBLISHED_MAX) {
+            self.summary.push(republish_command(&self.dead_letter_topic, chunk, topic));
         }
     }
 

@@ -64,6 +64,16 @@ pub(super) struct ReceiptList {
     receipts: Vec<String>,
 }
 
+/// The usable fields of a body that is no [`ReceiptList`]. Such a body never fails a request with a
+/// receipt in its query, because some programs cannot post without a body.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct BodyFields {
+    receipts: Vec<String>,
+    delay: Option<String>,
+    reason: Option<String>,
+}
+
 type Body = Result<RawBody, HttpError>;
 
 /// The worker that acknowledges.
@@ -95,7 +105,7 @@ pub(super) async fn accept(
     Query(query): Query<Receipts>,
     body: Body,
 ) -> Result<Response, HttpError> {
-    let receipts = receipts(query.receipt, body)?;
+    let receipts = read_body(query.receipt, body)?.receipts;
     Decision::plain(Verdict::Accept).send(&sender, &group, &receipts).await
 }
 
@@ -105,7 +115,7 @@ pub(super) async fn renew(
     Query(query): Query<Receipts>,
     body: Body,
 ) -> Result<Response, HttpError> {
-    let receipts = receipts(query.receipt, body)?;
+    let receipts = read_body(query.receipt, body)?.receipts;
     Decision::plain(Verdict::Renew).send(&sender, &group, &receipts).await
 }
 
@@ -115,9 +125,10 @@ pub(super) async fn release(
     Query(Release { receipt, delay, reason }): Query<Release>,
     body: Body,
 ) -> Result<Response, HttpError> {
-    refuse_in_body(&body, &["delay", "reason"])?;
-    let receipts = receipts(receipt, body)?;
+    let BodyFields { receipts, delay: body_delay, reason: body_reason } = read_body(receipt, body)?;
     let delay = delay.map(|text| parsed("delay", &text, values::duration_with_unit)).transpose()?;
+    let delay = delay.or_else(|| values::duration_with_unit(&body_delay?).ok());
+    let reason = reason.or(body_reason);
     Decision { verdict: Verdict::Release, delay, reason }.send(&sender, &group, &receipts).await
 }
 
@@ -127,32 +138,30 @@ pub(super) async fn reject(
     Query(Rejection { receipt, reason }): Query<Rejection>,
     body: Body,
 ) -> Result<Response, HttpError> {
-    refuse_in_body(&body, &["reason"])?;
-    let receipts = receipts(receipt, body)?;
+    let BodyFields { receipts, reason: body_reason, .. } = read_body(receipt, body)?;
+    let reason = reason.or(body_reason);
     Decision { reason, ..Decision::plain(Verdict::Reject) }.send(&sender, &group, &receipts).await
 }
 
-/// Fails if the body has one of these parameters, which would have no effect there.
-fn refuse_in_body(body: &Body, parameters: &[&str]) -> Result<(), HttpError> {
-    for name in parameters {
-        if body.as_ref().is_ok_and(|body| body.has_field(name)) {
-            let message = format!("the body has the unknown field `{name}`; put it into the query");
-            return Err(HttpError::invalid(message));
+/// The fields of the body, with the `receipts` of the query before its own.
+fn read_body(mut receipts: Vec<String>, body: Body) -> Result<BodyFields, HttpError> {
+    let mut fields = BodyFields::default();
+    if receipts.is_empty() {
+        receipts = body?.json::<ReceiptList>()?.receipts;
+    } else if let Ok(body) = body {
+        if let Ok(list) = body.json::<ReceiptList>() {
+            receipts.extend(list.receipts);
+        } else if let Ok(found) = body.json::<BodyFields>().or_else(|_| body.form()) {
+            fields = found;
+            if receipts.len() + fields.receipts.len() <= RECEIPTS_MAX {
+                fields
+                    .receipts
+                    .retain(|text| !receipts.contains(text) && text.parse::<LockReceipt>().is_ok());
+                receipts.append(&mut fields.receipts);
+            }
         }
     }
-    Ok(())
-}
-
-/// The receipts in the query and in the body.
-fn receipts(mut in_query: Vec<String>, body: Body) -> Result<Vec<String>, HttpError> {
-    let is_needed = in_query.is_empty() || body.as_ref().is_ok_and(|it| it.has_field("receipts"));
-    match body.and_then(|body| body.json::<ReceiptList>()) {
-        Ok(list) => in_query.extend(list.receipts),
-        Err(error) if is_needed => return Err(error),
-        // Some programs cannot post without a body.
-        Err(_) => {}
-    }
-    Ok(in_query)
+    Ok(BodyFields { receipts, ..fields })
 }
 
 impl FromRequestParts<Web> for Sender {
