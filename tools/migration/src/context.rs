@@ -46,6 +46,8 @@ pub(crate) struct Figures {
     pub(crate) group_round_at: AtomicI64,
     /// For each promoted topic, the offsets that only the source has.
     pub(crate) left_behind: Mutex<BTreeMap<String, i64>>,
+    /// For each topic, the offsets that any copier has skipped.
+    pub(crate) skipped: Mutex<BTreeMap<String, u64>>,
     /// The result of the last complete audit.
     pub(crate) findings: Mutex<Vec<Finding>>,
 }

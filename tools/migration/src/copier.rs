@@ -110,7 +110,11 @@ impl Copier {
     ) -> Result<T, Failure> {
         let mut fatal = self.context.fatal.subscribe();
         let ended = async { fatal.wait_for(Option::is_some).await.ok().and_then(|it| it.clone()) };
+        let panicked = async { self.tasks.lock().await.join_next().await };
         tokio::select! {
+            Some(Err(error)) = panicked => {
+                Err(Failure::failed(format!("a task of the copier has failed: {error}")))
+            }
             result = work => result,
             reason = ended => Err(Failure::failed(reason.unwrap_or_default())),
         }
@@ -240,8 +244,9 @@ impl Copier {
     /// The state of the mirrors, as this copier sees it now.
     pub fn status(&self) -> MigrationStatus {
         let now = wall_clock();
-        let status =
+        let mut status: MigrationStatus =
             self.context.mirrors.locked().current().map(|mirror| mirror.status(now)).collect();
+        status.include_skipped(&self.context.figures.skipped.locked());
         MigrationStatus { findings: self.context.figures.findings.locked().clone(), ..status }
     }
 

@@ -6,7 +6,7 @@ use std::fmt;
 use futures_util::{StreamExt, stream};
 use thalweg_client::{Admin, DescribedTopic, ErrorCode, LeaderEpoch, NewTopic, TopicId};
 use thalweg_operations::migration::{
-    Change, MigrationState, PROGRESS_GROUP, STATE_TOPIC, mirror_source,
+    Change, MigrationState, PROGRESS_GROUP, STATE_TOPIC, Skipped, mirror_source,
 };
 use thalweg_operations::{Failure, FailureKind};
 use thalweg_protocol::mirror::MIRROR_END_EPOCH;
@@ -264,6 +264,11 @@ impl Inventory {
         }
     }
 
+    /// For each topic, the offsets that the source has deleted before they were copied.
+    pub(crate) fn skipped(&self) -> BTreeMap<String, u64> {
+        Skipped::totals(&self.state, self.targets.iter().map(|(name, (id, _))| (name, *id)))
+    }
+
     pub(crate) fn has_mirrors(&self) -> bool {
         self.targets.keys().any(|name| matches!(self.action(name), Action::Follow(_)))
     }
@@ -292,6 +297,20 @@ impl Inventory {
         }
         Ok(())
     }
+}
+
+/// The number of the target's topics that the user may not describe. A deletion between a count
+/// and a list looks the same, so a difference has to last.
+pub(crate) async fn hidden_targets(admin: &Admin) -> Result<usize, Failure> {
+    let mut hidden = usize::MAX;
+    for _ in 0..3 {
+        let all = usize::try_from(admin.describe_cluster().await?.topics).unwrap_or(usize::MAX);
+        hidden = hidden.min(all.saturating_sub(admin.list_topics().await?.len()));
+        if hidden == 0 {
+            break;
+        }
+    }
+    Ok(hidden)
 }
 
 /// The request that creates the mirror of a topic.

@@ -67,6 +67,13 @@ impl Notes {
         }
     }
 
+    pub(crate) fn warn_of_gap(&self, topic: &str) {
+        self.warn(&format!(
+            "topic {topic}: the source has deleted records before they were copied; \
+             `thalweg migrate status` counts them"
+        ));
+    }
+
     fn warn_once(&self, key: &str, text: &str) {
         let mut printed = self.printed.locked();
         if printed.warnings.len() >= WARNINGS_MAX {

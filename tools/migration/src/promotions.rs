@@ -4,7 +4,7 @@
 use futures_util::future::LocalBoxFuture;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use serde::{Deserialize, Serialize};
-use thalweg_client::{Admin, DescribedTopic, LeaderEpoch, Offset, OffsetQuery, TopicId};
+use thalweg_client::{Admin, DescribedTopic, ErrorCode, LeaderEpoch, Offset, OffsetQuery, TopicId};
 use thalweg_operations::migration::{Change, Entry, MigrationState};
 use thalweg_operations::{Failure, FailureKind};
 
@@ -109,7 +109,7 @@ pub fn forget_promotions<'a>(
 ) -> LocalBoxFuture<'a, Result<(), Failure>> {
     Box::pin(async move {
         let mut state = MigrationState::read(admin).await?;
-        let topics = admin.list_topics().await?;
+        state.require_readable()?;
         let mut changes = Vec::new();
         for name in names {
             let entries: Vec<_> =
@@ -118,8 +118,13 @@ pub fn forget_promotions<'a>(
                 let text = format!("no promotion of topic {name} is recorded");
                 return Err(Failure::new(FailureKind::NotFound, text));
             }
+            // By name, because a list would lack a topic that this user may not see.
+            let present = match admin.describe_topic_metadata(name).await {
+                Err(error) if error.code() == Some(ErrorCode::UnknownTopic) => None,
+                topic => Some(topic?.id),
+            };
             for (source, _, promoted) in entries {
-                if topics.iter().any(|topic| promoted.is_about(topic.id)) {
+                if present.is_some_and(|id| promoted.is_about(id)) {
                     let text = format!(
                         "topic {name} still exists\n  hint: delete it first with `thalweg topic delete`"
                     );

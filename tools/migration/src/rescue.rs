@@ -2,20 +2,26 @@
 //!
 //! Each transaction has some records and the new end of the rescued records. So a rescue that is
 //! killed, repeated or run twice at once appends each record once.
+//!
+//! A failover aborts the open transactions, which the source may commit. Their copied records go
+//! into the first transaction of a partition. The source has ended all of them by then, because its
+//! last stable offset has passed the promotion.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::atomic::AtomicU64;
 
 use futures_util::future::LocalBoxFuture;
 use schemars::JsonSchema;
 use serde::Serialize;
-use thalweg_client::{Admin, Client, Offset, Record, Transaction, TransactionalProducer};
-use thalweg_operations::migration::{Change, STATE_TOPIC};
+use thalweg_client::{
+    Admin, Client, Compression, Offset, Record, Transaction, TransactionalProducer,
+};
+use thalweg_operations::migration::{Change, MigrationState, STATE_TOPIC};
 use thalweg_operations::{Failure, FailureKind};
-use thalweg_protocol::ProducerId;
 use thalweg_protocol::batch::control::{ControlRecord, Marker};
 use thalweg_protocol::batch::{Batch, BatchHeader};
+use thalweg_protocol::{ProducerId, Sequence};
 
 use crate::audit::refresh_findings;
 use crate::inventory::{Inventory, of_source};
@@ -27,6 +33,10 @@ use crate::verify::{Cursor, Logs, Place};
 
 /// A transaction takes batches until they have this size.
 const TRANSACTION_BYTES: usize = 4 << 20;
+/// The most that a producer admits. The topic's own limit applies, too.
+const RECORD_BYTES_MAX: usize = 64 << 20;
+/// The offsets in the first step of the backward search for the beginnings of transactions.
+const SEARCH_OFFSETS_MIN: i64 = 1_024;
 
 #[derive(Debug, Default, Serialize, JsonSchema)]
 pub struct Rescued {
@@ -47,12 +57,22 @@ pub struct RescuedRange {
 }
 
 struct Rescue<'a> {
+    admin: &'a Admin,
     source: &'a Source,
     topic: &'a Topic,
     promoted: PromotedTopic,
     logs: Logs<'a>,
     /// `None` in a dry run.
     producer: Option<TransactionalProducer>,
+    compression: Compression,
+}
+
+/// The source's transactions from an offset on.
+#[derive(Default)]
+struct Transactions {
+    markers: Markers,
+    /// The producers whose first marker commits a transaction that may have begun earlier.
+    spanning: BTreeSet<ProducerId>,
 }
 
 pub fn rescue<'a>(
@@ -64,6 +84,20 @@ pub fn rescue<'a>(
     Box::pin(rescue_topic(admin, source, name, is_dry_run))
 }
 
+/// Fences an earlier rescue, so read the progress only afterwards.
+async fn open_producer(
+    admin: &Admin,
+    topic: &str,
+    compression: Compression,
+) -> Result<TransactionalProducer, Failure> {
+    let builder = Client::from(admin)
+        .producer()
+        .compression(compression)
+        .record_bytes_max(RECORD_BYTES_MAX)
+        .memory_bytes_max(2 * RECORD_BYTES_MAX);
+    Ok(Box::pin(builder.transactional(format!("thalweg-migrate-rescue-{topic}"))).await?)
+}
+
 async fn rescue_topic(
     admin: &Admin,
     source: &Source,
@@ -72,11 +106,10 @@ async fn rescue_topic(
 ) -> Result<Rescued, Failure> {
     let mut producer = None;
     if !is_dry_run {
-        // This fences an earlier rescue, before its progress is read.
-        let id = format!("thalweg-migrate-rescue-{name}");
-        producer = Some(Client::from(admin).producer().transactional(id).await?);
+        producer = Some(open_producer(admin, name, Compression::None).await?);
     }
     let mut inventory = Inventory::take(admin, source).await?;
+    inventory.state.require_readable()?;
     if !is_dry_run {
         inventory.store_promotions(admin).await?;
     }
@@ -87,7 +120,9 @@ async fn rescue_topic(
         ));
     }
     let promoted = inventory.promoted.get(name).filter(|_| inventory.has_promoted_topic(name));
-    let promoted = promoted.ok_or_else(|| conflict("is no promoted topic of this source"))?.clone();
+    let unpromoted = "is no promoted topic of this source\n  hint: if only the source has it, copy \
+                      it with `thalweg migrate --once --topic NAME`, and promote it";
+    let promoted = promoted.ok_or_else(|| conflict(unpromoted))?.clone();
     let topic = inventory.sources.get(name).ok_or_else(|| conflict("is not in the source"))?;
     let ours = admin.describe_topic_metadata(name).await?;
     if ours.partitions.len() < topic.partitions.len() {
@@ -97,7 +132,8 @@ async fn rescue_topic(
     }
     let read_bytes = AtomicU64::new(0);
     let logs = Logs::new(admin, source, &read_bytes);
-    let mut rescue = Rescue { source, topic, promoted, logs, producer };
+    let mut rescue =
+        Rescue { admin, source, topic, promoted, logs, producer, compression: Compression::None };
     let mut rescued = Rescued { topic: name.to_owned(), ..Rescued::default() };
     for (index, place) in Place::all(topic, ours.id).enumerate() {
         rescue.partition(index, place, &mut rescued).await?;
@@ -131,47 +167,125 @@ impl Rescue<'_> {
         if end <= start {
             return Ok(());
         }
-        let markers = self.markers(&mut place, start..high_watermark).await?;
+        let Transactions { markers, mut spanning } =
+            self.transactions(&mut place, start..high_watermark).await?;
+        if start > self.promoted.copied.in_source(self.topic, index) {
+            spanning.clear();
+        }
+        let log_start = self.logs.start(Side::Source, &place).await?;
+        let mut batches = self.aborted_here(&mut place, log_start..start, &mut spanning).await?;
+        let first = batches.first().map_or(start, |batch| batch.header.base_offset);
         let mut cursor = Cursor::new(Side::Source, start, end);
-        let mut range = RescuedRange {
-            partition: place.at.partition.get(),
-            start: start.get(),
-            end: end.get(),
-            records: 0,
-        };
-        let mut position = start;
+        let mut deleted_end = log_start;
+        let mut records = 0;
+        let mut position = first;
         while position < end {
-            let (batches, next) = self.next_batches(&mut place, &mut cursor).await?;
-            let committed = batches.iter().filter(|batch| is_committed(&batch.header, &markers));
-            range.records += self.append(index, committed.collect(), position..next).await?;
+            let (later, next) = self.next_batches(&mut place, &mut cursor).await?;
+            batches.extend(later.into_iter().filter(|batch| is_committed(&batch.header, &markers)));
+            if cursor.start > start {
+                deleted_end = deleted_end.max(cursor.start);
+            }
+            // The log start may lie inside a batch.
+            records += self.append(index, &batches, position.max(deleted_end)..next).await?;
+            batches.clear();
             position = next;
         }
-        if cursor.start > start {
-            let last = cursor.start.plus(-1);
-            rescued
-                .warnings
-                .push(format!("{place}: the source has deleted records up to offset {last}"));
+        let last = deleted_end.plus(-1);
+        let deleted = format!("{place}: the source has deleted records up to offset {last}");
+        if deleted_end > first {
+            rescued.warnings.push(deleted);
+        } else if deleted_end > Offset::ZERO && !spanning.is_empty() {
+            rescued.warnings.push(format!("{deleted}, so a transaction may lack its beginning"));
         }
-        rescued.partitions.push(range);
+        if log_start < end {
+            rescued.partitions.push(RescuedRange {
+                partition: place.at.partition.get(),
+                start: first.max(log_start).get(),
+                end: end.get(),
+                records,
+            });
+        }
         Ok(())
     }
 
-    async fn markers(
+    async fn transactions(
         &mut self,
         place: &mut Place,
         range: Range<Offset>,
-    ) -> Result<Markers, Failure> {
+    ) -> Result<Transactions, Failure> {
         let mut cursor = Cursor::new(Side::Source, range.start, range.end);
-        let mut markers = Markers::new();
+        let mut found = Transactions::default();
+        let mut decided = BTreeSet::new();
         while let Some(batch) = self.logs.next(place, &mut cursor).await? {
-            if batch.header.attributes.is_control()
-                && let Some(record) =
-                    ControlRecord::from_batch(&batch).map_err(Failure::from_error)?
-            {
-                markers.insert((batch.header.producer, batch.header.base_offset), record.marker);
+            let producer = batch.header.producer;
+            if let Some(marker) = marker_of(&batch)? {
+                found.markers.insert((producer, batch.header.base_offset), marker);
+                if decided.insert(producer) && marker == Marker::Commit {
+                    found.spanning.insert(producer);
+                }
+            } else if is_first_of_epoch(&batch.header) {
+                decided.insert(producer);
             }
         }
-        Ok(markers)
+        Ok(found)
+    }
+
+    /// The batches of the transactions that these producers had open at the end of `copied`.
+    /// Searches backwards, and removes each producer whose transaction is complete.
+    async fn aborted_here(
+        &mut self,
+        place: &mut Place,
+        copied: Range<Offset>,
+        producers: &mut BTreeSet<ProducerId>,
+    ) -> Result<Vec<Batch>, Failure> {
+        let mut found: Vec<Batch> = Vec::new();
+        let mut end = copied.end;
+        while end > copied.start && !producers.is_empty() {
+            let length = copied.end.since(end).max(SEARCH_OFFSETS_MIN);
+            let start = end.plus(-length.min(end.since(copied.start)));
+            let mut cursor = Cursor::new(Side::Source, start, end);
+            let mut open: BTreeMap<ProducerId, Vec<Batch>> =
+                producers.iter().map(|producer| (*producer, Vec::new())).collect();
+            end = start;
+            while let Some(batch) = self.logs.next(place, &mut cursor).await? {
+                let header = batch.header;
+                // The next step must not return this batch again.
+                end = end.min(header.base_offset);
+                let Some(batches) = open.get_mut(&header.producer) else { continue };
+                if header.attributes.is_control() || is_first_of_epoch(&header) {
+                    producers.remove(&header.producer);
+                }
+                if header.attributes.is_control() {
+                    batches.clear();
+                } else if header.attributes.is_transactional() && header.next_offset() <= copied.end
+                {
+                    batches.push(batch);
+                }
+            }
+            found.extend(open.into_values().flatten());
+        }
+        found.sort_by_key(|batch| batch.header.base_offset);
+        Ok(found)
+    }
+
+    /// Takes the codec of the largest record, which may fit into the topic only if compressed.
+    async fn compress_like(&mut self, batches: &[Batch]) -> Result<(), Failure> {
+        if self.producer.is_none() {
+            return Ok(());
+        }
+        let largest = batches.iter().max_by_key(|batch| largest_record_bytes(batch));
+        let codec = largest.and_then(|batch| batch.header.attributes.compression().ok());
+        let Some(codec) = codec.filter(|codec| *codec != self.compression) else { return Ok(()) };
+        let name = &self.topic.name;
+        self.producer = Some(open_producer(self.admin, name, codec).await?);
+        self.compression = codec;
+        let state = MigrationState::read(self.admin).await?;
+        let stored: Option<PromotedTopic> = state.get(self.source.cluster_id(), name);
+        if stored.as_ref() == Some(&self.promoted) {
+            return Ok(());
+        }
+        let text = format!("another command has worked on topic {name}; repeat the rescue");
+        Err(Failure::new(FailureKind::Conflict, text))
     }
 
     /// The batches for one transaction, and the offset after them.
@@ -197,9 +311,10 @@ impl Rescue<'_> {
     async fn append(
         &mut self,
         index: usize,
-        batches: Vec<&Batch>,
+        batches: &[Batch],
         offsets: Range<Offset>,
     ) -> Result<u64, Failure> {
+        self.compress_like(batches).await?;
         let mut transaction = match &mut self.producer {
             Some(producer) => Some(producer.begin().await?),
             None => None,
@@ -220,6 +335,30 @@ impl Rescue<'_> {
 }
 
 type Markers = BTreeMap<(ProducerId, Offset), Marker>;
+
+fn marker_of(batch: &Batch) -> Result<Option<Marker>, Failure> {
+    if !batch.header.attributes.is_control() {
+        return Ok(None);
+    }
+    let record = ControlRecord::from_batch(batch).map_err(Failure::from_error)?;
+    Ok(record.map(|record| record.marker))
+}
+
+/// No transaction has records of two epochs of its producer.
+fn is_first_of_epoch(header: &BatchHeader) -> bool {
+    header.base_sequence == Sequence::FIRST
+}
+
+fn largest_record_bytes(batch: &Batch) -> usize {
+    let Ok(records) = batch.records() else { return 0 };
+    let mut bytes_max = 0;
+    for record in records.iter().map_while(Result::ok) {
+        let headers = record.headers.into_iter().map(|header| header.value);
+        let parts = headers.chain([record.key, record.value]).flatten();
+        bytes_max = bytes_max.max(parts.map(<[u8]>::len).sum::<usize>());
+    }
+    bytes_max
+}
 
 /// Compaction removes the batches of an aborted transaction before its marker.
 fn is_committed(header: &BatchHeader, markers: &Markers) -> bool {

@@ -16,6 +16,7 @@ use thalweg_base::config::{
     REGISTRY_TOPIC_SETTINGS, REMOTE_STORAGE_ENABLE, TopicOverrides, TopicSources,
 };
 use thalweg_client::{AdminError, DescribedTopic, ErrorCode};
+use thalweg_protocol::mirror::MIRROR_SETTINGS;
 use thalweg_protocol::native::SCHEMAS_TOPIC;
 
 use crate::source::Setting;
@@ -102,7 +103,9 @@ impl Settings {
             }
             match normal(name, text).filter(|_| !LEFT_OUT.iter().any(|it| name.starts_with(it))) {
                 Some(normal) => drop(settings.copied.insert(name.clone(), normal)),
-                None if *is_own => settings.left_out.push(format!("{name}={text}")),
+                None if *is_own && !MIRROR_SETTINGS.contains(&name.as_str()) => {
+                    settings.left_out.push(format!("{name}={text}"));
+                }
                 None => {}
             }
         }
@@ -272,7 +275,13 @@ mod tests {
 
     #[test]
     fn own_settings_that_are_left_out_are_listed() {
-        let source = ["!confluent.x=1", "!min.insync.replicas=2", "!segment.bytes=1", "other.y=2"];
+        let source = [
+            "!confluent.x=1",
+            "!min.insync.replicas=2",
+            "!segment.bytes=1",
+            "other.y=2",
+            "!mirror.source=a",
+        ];
         let settings = settings("orders", &source, &[]);
         assert_eq!(created(&settings), [""; 0]);
         assert_eq!(

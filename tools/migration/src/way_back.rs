@@ -18,13 +18,13 @@ use futures_util::future::LocalBoxFuture;
 use schemars::JsonSchema;
 use serde::Serialize;
 use thalweg_client::{
-    Admin, Client, Consumer, Isolation, Offset, OffsetQuery, PartitionIndex, StartAt,
+    Admin, Client, Consumer, ErrorCode, Isolation, Offset, OffsetQuery, PartitionIndex, StartAt,
 };
 use thalweg_operations::migration::STATE_TOPIC;
 use thalweg_operations::{Failure, FailureKind, values};
 use thalweg_protocol::{TopicId, TopicPartition};
 
-use crate::inventory::{Action, Inventory, of_source};
+use crate::inventory::{Action, Inventory, Role, hidden_targets, of_source};
 use crate::mirrors::partition;
 use crate::plan::Side;
 use crate::promote::Wanted;
@@ -46,6 +46,20 @@ pub struct Returning {
 impl Returning {
     const fn index(&self) -> PartitionIndex {
         PartitionIndex::new(self.partition)
+    }
+
+    /// The warning for a name that releases of MirrorMaker take for that of an internal topic.
+    pub fn name_warning(&self) -> Option<String> {
+        let topic = &self.topic;
+        let is_internal = topic.starts_with("__")
+            || topic.starts_with('.')
+            || topic.strip_suffix("internal").is_some_and(|rest| rest.ends_with(['.', '-']));
+        is_internal.then(|| {
+            format!(
+                "MirrorMaker may leave out topic {topic} as internal, without a message; then copy \
+                 its new records with a consumer and a producer"
+            )
+        })
     }
 
     fn place(&self) -> String {
@@ -106,6 +120,7 @@ impl<'a> WayBack<'a> {
     ) -> LocalBoxFuture<'a, Result<Self, Failure>> {
         Box::pin(async move {
             let inventory = Inventory::take(admin, source).await?;
+            check_rights(admin, &inventory, &wanted).await?;
             Ok(Self { admin, source, wanted, inventory, read_bytes: AtomicU64::new(0) })
         })
     }
@@ -211,7 +226,7 @@ impl<'a> WayBack<'a> {
         committed: Offset,
     ) -> Result<(Returned, Offset), Failure> {
         let place = returning.place();
-        let mut warnings = Vec::new();
+        let mut warnings: Vec<_> = returning.name_warning().into_iter().collect();
         let mut ours = self.read_ours(&returning, &mut warnings).await?;
         let source_records =
             self.source_end(&returning).await?.since(returning.source_start).max(0);
@@ -343,6 +358,35 @@ impl<'a> WayBack<'a> {
     }
 }
 
+/// Fails unless the user sees all that decides which records go back.
+async fn check_rights(
+    admin: &Admin,
+    inventory: &Inventory,
+    wanted: &Wanted,
+) -> Result<(), Failure> {
+    let refusal = |things: &str| {
+        let text = format!(
+            "you may not see {things} here, so the way back could lose or repeat records\n  hint: \
+             it needs the rights read and describe-configs on all topics"
+        );
+        Failure::new(FailureKind::Refused(ErrorCode::NotAuthorized), text)
+    };
+    inventory.state.require_readable()?;
+    if let hidden @ 1.. = hidden_targets(admin).await? {
+        return Err(refusal(&values::count(hidden, "topic")));
+    }
+    // Without its settings, a mirror looks like a topic that began here.
+    for (name, (_, role)) in &inventory.targets {
+        if *role == Role::Own
+            && wanted.has(name)
+            && admin.describe_topic_metadata(name).await?.configs.is_empty()
+        {
+            return Err(refusal(&format!("the settings of topic {name}")));
+        }
+    }
+    Ok(())
+}
+
 /// The hashes of a record. They leave out the timestamp, which the source may replace.
 #[derive(Clone, Copy, PartialEq, Eq)]
 struct Digest {
@@ -408,7 +452,7 @@ impl<'a> SourceRecords<'a> {
         {
             for record in &batch.records().map_err(Failure::from_error)? {
                 let record = record.map_err(Failure::from_error)?;
-                if record.offset >= self.start {
+                if record.offset >= self.cursor.start {
                     self.count += 1;
                     self.unread.push_back((record.offset, Digest::of(record.key, record.value)));
                 }

@@ -105,6 +105,10 @@ fn print_topics(partitions: &[Returning], console: &mut Console) -> Result<(), F
             "no topic is promoted or written here, so nothing has to go back",
         ));
     }
+    let first_partitions = partitions.iter().filter(|it| it.partition == 0);
+    for warning in first_partitions.filter_map(Returning::name_warning) {
+        console.note(&format!("warning: {warning}"));
+    }
     if console.is_json() {
         return console.json(&TopicList { topics });
     }

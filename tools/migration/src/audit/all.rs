@@ -22,6 +22,7 @@ pub(crate) fn run_audit<'a>(
         let mut audit = Audit { findings: topics::uncopied(inventory, scope), ..Audit::default() };
         let results = [
             topics::find_records_left(&clusters, &mut audit).await,
+            topics::find_hidden(&clusters, &mut audit).await,
             groups::compare(&clusters, &mut audit).await,
             acls::compare(&clusters, &mut audit).await,
         ];

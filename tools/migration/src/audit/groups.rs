@@ -1,16 +1,18 @@
 //! Finds the groups whose offsets no copier will make equal.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 use thalweg_client::{Admin, DescribedGroup, LeaderEpoch, Offset, PartitionIndex};
-use thalweg_operations::migration::{Change, Entry, Finding, MigrationState, Subject};
+use thalweg_operations::migration::{
+    Change, Entry, Finding, MigrationState, PROGRESS_GROUP, Subject,
+};
 use thalweg_operations::{Failure, FailureKind};
 
 use super::result::{Audit, Clusters};
 use crate::inventory::{Action, of_source, source_groups};
 use crate::plan::GroupCommit;
-use crate::source::{Group, GroupOffset};
+use crate::source::{Group, GroupOffset, GroupOffsets};
 
 /// The most groups in one description.
 const DESCRIBED_MAX: usize = 100;
@@ -65,13 +67,21 @@ pub(crate) async fn target_groups(
     if groups.is_empty() {
         return Ok(Vec::new());
     }
+    let mut names = target_names(admin).await?;
+    names.retain(|name| groups.binary_search_by(|it| it.name.cmp(name)).is_ok());
+    describe(admin, &names).await
+}
+
+async fn target_names(admin: &Admin) -> Result<Vec<String>, Failure> {
     let listing = admin.list_groups(&[]).await?;
     if let Some(shard) = listing.missing.first() {
         let text = format!("the target's list of groups is incomplete: {}", shard.error.message);
         return Err(Failure::new(FailureKind::Unavailable, text));
     }
-    let is_theirs = |name: &String| groups.binary_search_by(|it| it.name.cmp(name)).is_ok();
-    let names: Vec<_> = listing.groups.into_iter().map(|it| it.group).filter(is_theirs).collect();
+    Ok(listing.groups.into_iter().map(|it| it.group).collect())
+}
+
+async fn describe(admin: &Admin, names: &[String]) -> Result<Vec<DescribedGroup>, Failure> {
     let mut described = Vec::new();
     for names in names.chunks(DESCRIBED_MAX) {
         described.extend(admin.describe_groups(names).await?);
@@ -84,11 +94,13 @@ pub(super) async fn compare(clusters: &Clusters<'_>, audit: &mut Audit) -> Resul
     if scope.skips_groups() {
         return Ok(());
     }
+    // Ours are read first: a group that has moved by then has made its last commit in the source.
+    let mut names = target_names(admin).await?;
+    names.retain(|name| name != PROGRESS_GROUP && !scope.excludes_group(name));
+    let ours = describe(admin, &names).await?;
+    let mut unlisted: BTreeMap<_, _> = ours.iter().map(|group| (&group.group, group)).collect();
     let mut groups = source_groups(source).await.map_err(|error| of_source(&error))?;
     groups.retain(|group| !scope.excludes_group(&group.name));
-    // Ours are read first: a group that has moved by then has made its last commit in the source.
-    let ours = target_groups(admin, &groups).await?;
-    let ours: BTreeMap<_, _> = ours.iter().map(|group| (&group.group, group)).collect();
     // After our offsets, because a copier removes an entry before it commits another offset.
     let mut state = inventory.state.clone();
     state.refresh(admin).await?;
@@ -96,8 +108,9 @@ pub(super) async fn compare(clusters: &Clusters<'_>, audit: &mut Audit) -> Resul
     let cluster = source.cluster_id();
     for (group, read) in groups.iter().zip(source.group_offsets(&groups).await) {
         let name = &group.name;
+        let ours = unlisted.remove(name);
         let theirs = match read {
-            Ok(read) => read.offsets,
+            Ok(read) => read,
             Err(error) if error.is_retriable() => return Err(of_source(&error)),
             Err(error) => {
                 let message = format!("group {name} is not copied: {error}");
@@ -108,8 +121,8 @@ pub(super) async fn compare(clusters: &Clusters<'_>, audit: &mut Audit) -> Resul
         let stored: MovedGroup = state.get(cluster, name).unwrap_or_default();
         let mut moved = stored.clone();
         let mut equal = BTreeMap::new();
-        let ours = ours.get(name).copied();
-        let findings = theirs.iter().filter_map(|theirs| {
+        audit.findings.extend(ours.and_then(|ours| outdated(ours, &theirs, &actions)));
+        let findings = theirs.offsets.iter().filter_map(|theirs| {
             judge(name, theirs, actions.get(&theirs.topic)?, ours, &mut moved, &mut equal)
         });
         audit.findings.extend(findings.min_by_key(|finding| !finding.is_difference));
@@ -119,7 +132,37 @@ pub(super) async fn compare(clusters: &Clusters<'_>, audit: &mut Audit) -> Resul
             audit.equal_offsets.push(moved.change(cluster, name));
         }
     }
+    for ours in unlisted.into_values() {
+        audit.findings.extend(outdated(ours, &GroupOffsets::default(), &actions));
+    }
     Ok(())
+}
+
+/// The finding about copied offsets in a mirror that the source no longer lists. They are kept,
+/// because they may only have expired or be hidden there.
+fn outdated(
+    ours: &DescribedGroup,
+    theirs: &GroupOffsets,
+    actions: &BTreeMap<String, Action>,
+) -> Option<Finding> {
+    let stable = theirs.offsets.iter().map(|offset| (offset.topic.as_str(), offset.partition));
+    let unstable = theirs.unstable.iter().map(|(topic, partition)| (topic.as_str(), *partition));
+    let listed: BTreeSet<_> = stable.chain(unstable).collect();
+    let topic = ours.offsets.iter().find(|topic| {
+        matches!(actions.get(&topic.name), Some(Action::Follow(_)))
+            && topic.partitions.iter().any(|stored| {
+                stored.leader_epoch == LeaderEpoch::COPIED
+                    && stored.committed != Offset::NONE
+                    && !listed.contains(&(topic.name.as_str(), stored.partition))
+            })
+    })?;
+    let name = &ours.group;
+    let message = format!(
+        "group {name} has copied offsets in topic {} that the source no longer lists; it continues \
+         at them here, unless you run `thalweg group delete-offsets`",
+        topic.name
+    );
+    ours.members.is_empty().then(|| Finding::remark(Subject::Group, name, message))
 }
 
 /// The finding about one offset of the source's group. Updates `moved`, and adds the offset to

@@ -1,14 +1,14 @@
 //! Finds the topics without a mirror, and the records that have reached the source after a
 //! promotion.
 
-use thalweg_operations::migration::{Finding, Subject};
+use thalweg_operations::migration::{Finding, Skipped, Subject};
 use thalweg_operations::{Failure, values};
 
 use super::result::{Audit, Clusters};
 use crate::inventory::{Action, Inventory, of_source};
 use crate::mirrors::partition;
 use crate::options::{Scope, Selection};
-use crate::source::SourceErrorKind;
+use crate::source::{SourceErrorKind, Visibility};
 
 /// The most partitions that a finding names.
 const NAMED_MAX: usize = 5;
@@ -16,7 +16,12 @@ const TOPICS_NAMED_MAX: usize = 20;
 
 pub(super) fn uncopied(inventory: &Inventory, scope: &Scope) -> Vec<Finding> {
     let mut findings = Vec::new();
+    let skipped = inventory.skipped();
     for (name, action) in inventory.audited(scope) {
+        if let Some(offsets) = skipped.get(&name) {
+            let message = format!("topic {name}: {}", Skipped::sentence(*offsets));
+            findings.push(Finding::remark(Subject::Topic, &name, message));
+        }
         let difference = |message| Finding::difference(Subject::Topic, &name, message);
         findings.push(match action {
             Action::Follow(_) => continue,
@@ -49,6 +54,29 @@ pub(super) fn uncopied(inventory: &Inventory, scope: &Scope) -> Vec<Finding> {
         findings.push(Finding::remark(Subject::List, "", message));
     }
     findings
+}
+
+/// Notes that the source's list of topics may be incomplete.
+pub(super) async fn find_hidden(clusters: &Clusters<'_>, audit: &mut Audit) -> Result<(), Failure> {
+    let visibility = clusters.source.visibility().await.map_err(|error| of_source(&error))?;
+    let cause = match visibility {
+        Visibility::Partial => "may not describe all topics".to_owned(),
+        Visibility::Unknown => "may not list the ACLs, which can hide topics and groups".to_owned(),
+        Visibility::AllBut(mut names) => {
+            names.retain(|name| clusters.scope.selection(name) != Selection::Excluded);
+            if names.is_empty() {
+                return Ok(());
+            }
+            names.truncate(TOPICS_NAMED_MAX);
+            format!("may not describe topics such as {}", names.join(", "))
+        }
+    };
+    let message = format!(
+        "the source's user {cause}; hidden topics are neither copied nor compared, so run \
+         `thalweg migrate verify` with an admin's --from-config"
+    );
+    audit.findings.push(Finding::remark(Subject::List, "", message));
+    Ok(())
 }
 
 pub(super) async fn find_records_left(

@@ -18,6 +18,7 @@
 //! compares the overlap again. Batches keep every byte under their checksum.
 
 use std::collections::VecDeque;
+use std::ops::Range;
 
 use bytes::Bytes;
 use thalweg_foundation::defects::{Defect, planted};
@@ -194,6 +195,13 @@ impl Planner {
     /// Whether the source has ever confirmed the overlap to this planner.
     pub fn is_confirmed(&self) -> bool {
         self.freshness.source_end().is_some()
+    }
+
+    /// The offsets that the append in flight passes, because the source has deleted them.
+    pub fn skipping(&self) -> Option<Range<Offset>> {
+        let Some(Sent::Append(piece, _)) = &self.sent else { return None };
+        let start = piece.expected_end;
+        (piece.skipped > 0).then(|| start..start.plus(piece.skipped.cast_signed()))
     }
 
     /// Whether fetches wait until the mirror has taken more of the fetched batches.

@@ -6,7 +6,7 @@ use thalweg_operations::migration::{self, MirrorStatus};
 use thalweg_operations::{Failure, FailureKind};
 use thalweg_protocol::native::SCHEMAS_TOPIC;
 
-use crate::inventory::{Origin, Role};
+use crate::inventory::{Origin, Role, hidden_targets};
 use crate::notes::Notes;
 use crate::options::NamePattern;
 use crate::source::Source;
@@ -55,6 +55,11 @@ async fn choose(
         source.is_none_or(|from| Origin::parse(&mirror.source).cluster == from.cluster_id())
     };
     let all = migration::mirrors(admin).await?;
+    if (wanted.is_all() || !wanted.patterns.is_empty())
+        && hidden_targets(admin).await.is_ok_and(|hidden| hidden > 0)
+    {
+        notes.warn("you may not see all topics here; mirrors among the others are not promoted");
+    }
     for name in &wanted.names {
         match all.iter().find(|it| it.topic == *name) {
             Some(mirror) if is_of_source(mirror) => {}

@@ -7,7 +7,9 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use thalweg_client::Admin;
 use thalweg_operations::Failure;
-use thalweg_operations::migration::{Change, Finding, MigrationState, MirrorStatus, Subject};
+use thalweg_operations::migration::{
+    Change, Finding, MigrationState, MirrorStatus, Skipped, Subject,
+};
 use thalweg_operations::schemas::fault_warnings;
 use thalweg_protocol::native::SCHEMAS_TOPIC;
 
@@ -71,6 +73,7 @@ pub fn promote<'a>(
         let mut promoted = make_writable(admin, mirrors).await?;
         look_again(source, &ready, &mut promoted).await;
         promoted.groups = ready.groups;
+        promoted.warnings.retain(|warning| !ready.warnings.contains(warning));
         promoted.warnings.extend(ready.warnings);
         promoted.loss = promoted.loss.or(ready.loss);
         let stored = audit_again(admin, source, &topics, options, &mut promoted).await;
@@ -143,6 +146,10 @@ async fn make_writable(admin: &Admin, mirrors: &[MirrorStatus]) -> Result<Promot
         return Ok(promoted);
     }
     promoted.warnings.push(SEAL_WARNING.to_owned());
+    for mirror in mirrors.iter().filter(|mirror| mirror.skipped_records > 0) {
+        let sentence = Skipped::sentence(mirror.skipped_records);
+        promoted.warnings.push(format!("topic {}: {sentence}", mirror.topic));
+    }
     let (schemas, others): (Vec<_>, Vec<_>) =
         mirrors.iter().partition(|it| it.topic == SCHEMAS_TOPIC);
     for mirrors in [others, schemas].into_iter().filter(|it| !it.is_empty()) {

@@ -15,7 +15,7 @@ use tokio::task::JoinSet;
 use tokio::time::sleep;
 
 use super::lanes::{EndedFetch, LaneKey, Lanes, WaitingFetch};
-use super::target::{self, Outcome, Single};
+use super::target::{self, Gap, Outcome, Single};
 use crate::context::Context;
 use crate::mirrors::{Head, MirrorPartition, Mirrors, Slot};
 use crate::plan::{FetchId, SourceAnswer, SourceRequest, TargetRequest};
@@ -61,6 +61,8 @@ pub(super) struct Requests {
     turns: Arc<Semaphore>,
     /// The unsent appends by leader, so that a broker that hangs delays only its own appends.
     appends: BTreeMap<BrokerId, Vec<(Slot, MirrorAppend)>>,
+    /// The gaps that those appends pass.
+    gaps: BTreeMap<BrokerId, Vec<Gap>>,
     lookups: Vec<Lookup>,
 }
 
@@ -71,6 +73,7 @@ impl Requests {
             tasks: JoinSet::new(),
             turns: Arc::new(Semaphore::new(SINGLES_MAX)),
             appends: BTreeMap::new(),
+            gaps: BTreeMap::new(),
             lookups: Vec::new(),
             context,
         }
@@ -93,6 +96,10 @@ impl Requests {
         now: TimestampMs,
     ) {
         if let Some(request) = partition.planner.poll_target(now) {
+            if let Some(offsets) = partition.planner.skipping() {
+                let gap = Gap { topic: head.name.clone(), at: slot.at, offsets };
+                self.gaps.entry(partition.our_leader).or_default().push(gap);
+            }
             self.ask_target(slot, head, partition.our_leader, request);
         }
         let Some(leader) = partition.source_leader.broker else {
@@ -187,8 +194,9 @@ impl Requests {
     /// Sends the collected requests, apart from the fetches whose lanes are not free.
     pub(super) fn send(&mut self, mirrors: &mut Mirrors, now: TimestampMs) {
         self.move_quiet_partitions(mirrors, now);
-        for appends in std::mem::take(&mut self.appends).into_values() {
-            let appended = target::append(self.context.admin.clone(), appends);
+        for (leader, appends) in std::mem::take(&mut self.appends) {
+            let gaps = self.gaps.remove(&leader).unwrap_or_default();
+            let appended = target::append(Arc::clone(&self.context), gaps, appends);
             self.tasks.spawn(async { Event::Target(appended.await) });
         }
         for fetch in self.lanes.begin(mirrors) {

@@ -1,14 +1,18 @@
 //! The requests of planners to the mirrors, as calls of our client.
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use thalweg_client::{
     Admin, AdminError, BatchPosition, ErrorCode, LeaderEpoch, MirrorAppend, MirrorEnds,
     MirrorError, Offset, Retry, StoredBatches, TopicName,
 };
+use thalweg_operations::migration::{MigrationState, Skipped};
 use thalweg_operations::{Failure, failure};
+use thalweg_protocol::TopicPartition;
 use tokio::sync::Semaphore;
 
+use crate::context::Context;
 use crate::mirrors::Slot;
 use crate::plan::TargetAnswer;
 
@@ -32,11 +36,43 @@ pub(super) enum Single {
     Delete(Offset),
 }
 
+/// Offsets that the source has deleted before they were copied.
+pub(super) struct Gap {
+    pub(super) topic: TopicName,
+    pub(super) at: TopicPartition,
+    pub(super) offsets: Range<Offset>,
+}
+
+async fn store_gaps(context: &Context, gaps: &[Gap]) -> Result<(), Failure> {
+    if gaps.is_empty() {
+        return Ok(());
+    }
+    let mut state = MigrationState::read(&context.admin).await?;
+    let mut changes = Vec::new();
+    for gap in gaps {
+        context.notes.warn_of_gap(gap.topic.as_str());
+        changes.push(Skipped::change(&state, context.source.cluster_id(), gap.at, &gap.offsets));
+    }
+    state.store(&context.admin, changes).await
+}
+
+/// Stores the gaps first, because a mirror that has passed a gap shows no sign of it.
 pub(super) async fn append(
-    admin: Admin,
+    context: Arc<Context>,
+    gaps: Vec<Gap>,
     appends: Vec<(Slot, MirrorAppend)>,
 ) -> Vec<(Slot, Outcome)> {
     let (slots, appends): (Vec<_>, Vec<_>) = appends.into_iter().unzip();
+    match store_gaps(&context, &gaps).await {
+        Ok(()) => {}
+        Err(cause) if cause.kind().is_retriable() => {
+            let text = cause.into_text();
+            return slots.into_iter().map(|slot| (slot, Outcome::Failed(text.clone()))).collect();
+        }
+        // A copier that waited for a right would lose still more records.
+        Err(cause) => context.notes.warn(&cause.into_text()),
+    }
+    let admin = &context.admin;
     let outcome = |result| match result {
         Ok(ends) => Outcome::Appended(ends),
         Err(MirrorError::UnexpectedEnd { .. }) => Outcome::Overtaken,

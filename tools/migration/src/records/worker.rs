@@ -18,6 +18,7 @@ use std::time::Duration;
 use thalweg_foundation::MutexExt;
 use thalweg_operations::clock::wall_clock;
 use thalweg_protocol::{BrokerId, TimestampMs};
+use tokio::task::{JoinError, JoinSet};
 use tokio::time::{MissedTickBehavior, interval};
 
 use super::lanes::{EndedFetch, SentFetch};
@@ -49,8 +50,8 @@ pub(crate) async fn copy_records(context: Arc<Context>) {
             _ = ticks.tick() => Ok(Event::Tick),
             Some(joined) = worker.requests.tasks.join_next() => joined,
         };
-        match event {
-            Ok(event) => worker.step(&mut context.mirrors.locked(), event, wall_clock()),
+        match event.and_then(|event| with_ready(event, &mut worker.requests.tasks)) {
+            Ok(events) => worker.step(&mut context.mirrors.locked(), events, wall_clock()),
             Err(error) => {
                 return context.end(format!("a request of the copier has failed: {error}"));
             }
@@ -58,11 +59,20 @@ pub(crate) async fn copy_records(context: Arc<Context>) {
     }
 }
 
+/// This event and all others that are ready. Fails for a task without an event, because its
+/// planners would wait for ever.
+fn with_ready(first: Event, tasks: &mut JoinSet<Event>) -> Result<Vec<Event>, JoinError> {
+    let mut events = vec![first];
+    while let Some(joined) = tasks.try_join_next() {
+        events.push(joined?);
+    }
+    Ok(events)
+}
+
 impl Worker {
-    /// Handles this event and all others that are ready, so that their requests are sent together.
-    fn step(&mut self, mirrors: &mut Mirrors, event: Event, now: TimestampMs) {
-        self.handle(mirrors, event, now);
-        while let Some(Ok(event)) = self.requests.tasks.try_join_next() {
+    /// Handles all events first, so that their requests are sent together.
+    fn step(&mut self, mirrors: &mut Mirrors, events: Vec<Event>, now: TimestampMs) {
+        for event in events {
             self.handle(mirrors, event, now);
         }
         self.requests.send(mirrors, now);
@@ -231,5 +241,21 @@ fn doubt_leader(mirrors: &mut Mirrors, leader: BrokerId) {
         if partition.source_leader.broker == Some(leader) && partition.planner.is_following() {
             partition.planner.doubt_source();
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn failed_task_behind_another_event_is_noticed() {
+        let mut tasks = JoinSet::new();
+        let task = tasks.spawn(std::future::pending::<Event>());
+        task.abort();
+        while !task.is_finished() {
+            tokio::task::yield_now().await;
+        }
+        assert!(with_ready(Event::Tick, &mut tasks).is_err());
     }
 }

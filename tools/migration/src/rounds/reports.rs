@@ -177,10 +177,7 @@ impl TopicHistory {
             notes.note(&format!("topic {name} is copied again"));
         }
         if status.skipped_records > 0 {
-            notes.warn(&format!(
-                "topic {name}: the source has deleted records before they were copied; \
-                 `thalweg migrate status` counts them"
-            ));
+            notes.warn_of_gap(name.as_str());
         }
     }
 }

@@ -85,6 +85,7 @@ impl TopicRound {
     /// Works on the topics of the inventory. The failure of one topic does not hold up the others.
     pub(crate) async fn work(&mut self, is_whole: bool) -> Result<(), Failure> {
         let context = Arc::clone(&self.context);
+        *context.figures.skipped.locked() = self.inventory.skipped();
         let Agenda { due, needs_reports } = self.choose(is_whole);
         let reports =
             if needs_reports { migration::reports(&context.admin).await? } else { Reports::new() };

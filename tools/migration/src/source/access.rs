@@ -1,5 +1,7 @@
 //! The ACLs and the quotas of the source.
 
+use std::collections::BTreeSet;
+
 use thalweg_protocol::access::{
     Acl, Operation, Pattern, PatternKind, Permission, Quota, QuotaEntity, QuotaKey, QuotaName,
     ResourceKind,
@@ -11,10 +13,25 @@ use thalweg_protocol::kafka::describe_client_quotas::{
 };
 
 use super::brokers::Brokers;
-use super::error::{SourceError, check};
+use super::error::{SourceError, SourceErrorKind, check};
+use super::topics::Leaders;
 
 /// Matches every value of a field in a filter of ACLs.
 const ANY: i8 = 1;
+
+/// A name that only a right to all topics covers.
+const UNUSED_TOPIC: &str = "0-thalweg-migrate-checks-its-rights";
+
+/// The topics that the source shows to the user.
+#[derive(Clone, Debug)]
+pub(crate) enum Visibility {
+    /// With the hidden names, and the hidden prefixes followed by `*`.
+    AllBut(Vec<String>),
+    /// The user has rights only to certain topics.
+    Partial,
+    /// The user has a right to all topics, but cannot see the denials.
+    Unknown,
+}
 
 /// The entries of the source, divided by whether Thalweg can store them.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -56,6 +73,43 @@ pub(super) async fn acls(brokers: &Brokers) -> Result<Described<Acl>, SourceErro
     }
     let resources = response.resources.iter();
     Ok(Described::divide(resources.flat_map(|on| on.acls.iter().map(move |entry| acl(on, entry)))))
+}
+
+/// Asks for an unused name, and for the unlisted names in ACLs. The source refuses a forbidden name
+/// whether the topic exists or not.
+pub(super) async fn visibility(
+    brokers: &Brokers,
+    leaders: &Leaders,
+) -> Result<Visibility, SourceError> {
+    let listed = match acls(brokers).await {
+        Ok(listed) => Some(listed.items),
+        Err(error) if error.is_retriable() => return Err(error),
+        Err(error) => (error.kind != SourceErrorKind::Denied).then(Vec::new),
+    };
+    let mut patterns = BTreeSet::new();
+    for Acl { pattern, .. } in listed.as_deref().unwrap_or_default() {
+        if pattern.resource == ResourceKind::Topic
+            && pattern.name != "*"
+            && !leaders.has(&pattern.name)
+        {
+            patterns.insert(pattern);
+        }
+    }
+    let mut names: Vec<_> = patterns.iter().map(|pattern| pattern.name.clone()).collect();
+    names.push(UNUSED_TOPIC.to_owned());
+    let mut denied = Vec::new();
+    for answer in leaders.describe(brokers, &names).await? {
+        denied.push(answer.is_err_and(|error| error.kind == SourceErrorKind::Denied));
+    }
+    if denied.pop() == Some(true) {
+        return Ok(Visibility::Partial);
+    }
+    let hidden = patterns.into_iter().zip(denied).filter(|(_, is_denied)| *is_denied);
+    let hidden = hidden.map(|(pattern, _)| {
+        let star = if pattern.kind == PatternKind::Prefixed { "*" } else { "" };
+        format!("{}{star}", pattern.name)
+    });
+    Ok(if listed.is_some() { Visibility::AllBut(hidden.collect()) } else { Visibility::Unknown })
 }
 
 fn acl(resource: &AclResource, entry: &AclDescription) -> Result<Acl, String> {

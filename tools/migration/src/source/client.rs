@@ -3,14 +3,17 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
+use std::time::Duration;
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use futures_util::future::BoxFuture;
 use thalweg_protocol::access::{Acl, Quota};
 use thalweg_protocol::{BrokerId, ClusterId, Offset, PartitionIndex};
+use tokio::sync::Mutex;
+use tokio::time::Instant;
 
-use super::access::{self, Described};
+use super::access::{self, Described, Visibility};
 use super::brokers::Brokers;
 use super::error::SourceError;
 use super::fetcher::Fetcher;
@@ -22,6 +25,9 @@ use super::settings::{self, Setting};
 use super::topics::{Leaders, Topic};
 use super::views::BrokerView;
 
+/// The source logs each denial, so the user's rights are rarely checked again.
+const VISIBILITY_AGE_MAX: Duration = Duration::from_mins(10);
+
 /// A cluster with Kafka's protocol. Cheap to clone.
 ///
 /// Methods that take a list return a result for each entry, in the same order. All of them can be
@@ -30,6 +36,7 @@ use super::views::BrokerView;
 pub struct Source {
     brokers: Arc<Brokers>,
     leaders: Arc<Leaders>,
+    visibility: Arc<Mutex<Option<(Instant, Visibility)>>>,
 }
 
 impl Source {
@@ -37,7 +44,7 @@ impl Source {
     pub fn connect(options: SourceOptions) -> BoxFuture<'static, Result<Self, SourceError>> {
         Box::pin(async move {
             let brokers = Arc::new(Brokers::connect(options).await?);
-            Ok(Self { brokers, leaders: Arc::default() })
+            Ok(Self { brokers, leaders: Arc::default(), visibility: Arc::default() })
         })
     }
 
@@ -54,6 +61,21 @@ impl Source {
     /// All topics that the user may describe, sorted by name.
     pub async fn topics(&self) -> Result<Vec<Topic>, SourceError> {
         self.leaders.describe_all(&self.brokers).await
+    }
+
+    /// Whether [`Self::topics`] is complete.
+    pub(crate) fn visibility(&self) -> BoxFuture<'_, Result<Visibility, SourceError>> {
+        Box::pin(async move {
+            let mut known = self.visibility.lock().await;
+            if let Some((checked_at, visibility)) = &*known
+                && checked_at.elapsed() < VISIBILITY_AGE_MAX
+            {
+                return Ok(visibility.clone());
+            }
+            let visibility = access::visibility(&self.brokers, &self.leaders).await?;
+            *known = Some((Instant::now(), visibility.clone()));
+            Ok(visibility)
+        })
     }
 
     /// Unlike [`Self::topics`], tells a missing topic from a hidden topic.

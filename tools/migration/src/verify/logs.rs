@@ -91,7 +91,7 @@ impl<'a> Logs<'a> {
         Self { admin, source, fetchers: BTreeMap::new(), read_bytes }
     }
 
-    pub(super) async fn start(&self, side: Side, place: &Place) -> Result<Offset, Failure> {
+    pub(crate) async fn start(&self, side: Side, place: &Place) -> Result<Offset, Failure> {
         self.offset(side, place, Boundary::Start, OffsetQuery::Earliest).await
     }
 

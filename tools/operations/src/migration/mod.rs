@@ -2,11 +2,13 @@
 
 mod findings;
 mod report;
+mod skipped;
 mod state;
 mod status;
 
 pub use findings::{Finding, Findings, Subject};
 pub use report::{CopyState, PROGRESS_GROUP, Report, Reported, reports};
+pub use skipped::Skipped;
 pub use state::{Change, Entry, MigrationState, STATE_TOPIC};
 pub(crate) use status::status_at;
 pub use status::{

@@ -177,6 +177,18 @@ impl MigrationState {
         self.is_hidden
     }
 
+    /// For commands that would take a hidden state for an empty state.
+    pub fn require_readable(&self) -> Result<(), Failure> {
+        if !self.is_hidden {
+            return Ok(());
+        }
+        let text = format!(
+            "you may not read topic {STATE_TOPIC}, which records the promotions\n  hint: an admin \
+             allows that with `thalweg user grant NAME --read {STATE_TOPIC}`"
+        );
+        Err(Failure::new(FailureKind::Refused(ErrorCode::NotAuthorized), text))
+    }
+
     pub fn get<E: Entry>(&self, source: &str, name: &str) -> Option<E> {
         E::deserialize(self.entries.get(&key::<E>(source, name))?).ok()
     }

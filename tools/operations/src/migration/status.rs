@@ -12,6 +12,7 @@ use thalweg_protocol::mirror::MIRROR_SOURCE;
 
 use super::findings::{Finding, Findings, Subject};
 use super::report::{CopyState, Reported, reports, reports_at};
+use super::skipped::Skipped;
 use super::state::{Entry, MigrationState, STATE_TOPIC};
 use crate::clock::wall_clock;
 use crate::sorting::sort_by;
@@ -110,10 +111,7 @@ impl MirrorStatus {
 
     /// One sentence for each thing that the mirror lacks, or that needs somebody to act.
     pub fn remarks(&self) -> Vec<String> {
-        let skipped = (self.skipped_records > 0).then(|| {
-            let offsets = values::count(self.skipped_records, "offset");
-            format!("the source has deleted {offsets} before they were copied")
-        });
+        let skipped = (self.skipped_records > 0).then(|| Skipped::sentence(self.skipped_records));
         let groups = self.groups_in_both.iter().map(|group| {
             format!(
                 "group {group} commits in both clusters; stop its consumers in one of them, and \
@@ -121,6 +119,16 @@ impl MirrorStatus {
             )
         });
         self.problem.clone().into_iter().chain(skipped).chain(groups).collect()
+    }
+}
+
+impl MigrationStatus {
+    /// Raises the reported numbers to the [`Skipped::totals`].
+    pub fn include_skipped(&mut self, totals: &BTreeMap<String, u64>) {
+        for mirror in &mut self.topics {
+            let stored = totals.get(&mirror.topic).copied().unwrap_or(0);
+            mirror.skipped_records = mirror.skipped_records.max(stored);
+        }
     }
 }
 
@@ -142,8 +150,12 @@ pub fn mirror_source(topic: &DescribedTopic) -> Option<&str> {
 /// The state of the named mirrors. Without names, that of all mirrors, and the findings.
 pub async fn status(admin: &Admin, names: &[String]) -> Result<MigrationStatus, Failure> {
     let mut status = status_at(admin, names, wall_clock()).await?;
+    let state = MigrationState::read(admin).await?;
+    let topics = admin.list_topics().await?;
+    let ids = topics.iter().map(|topic| (&topic.name, topic.id));
+    status.include_skipped(&Skipped::totals(&state, ids));
     if names.is_empty() {
-        status.findings = findings(admin).await?;
+        status.findings = findings_in(admin, &state).await?;
     }
     Ok(status)
 }
@@ -157,6 +169,10 @@ pub async fn mirrors(admin: &Admin) -> Result<Vec<MirrorStatus>, Failure> {
 /// which have no mirror.
 pub async fn findings(admin: &Admin) -> Result<Vec<Finding>, Failure> {
     let state = MigrationState::read(admin).await?;
+    findings_in(admin, &state).await
+}
+
+async fn findings_in(admin: &Admin, state: &MigrationState) -> Result<Vec<Finding>, Failure> {
     if state.is_hidden() {
         let message = format!(
             "the things that are not copied are not listed, because you may not read topic {STATE_TOPIC}; an admin allows that \

@@ -128,3 +128,31 @@ fn right_that_is_revoked_between_two_copiers_is_removed() {
     target.run(&copy).good();
     target.run(&format!("migrate verify {FROM}")).failed(1, &["has revoked", "wide"]);
 }
+
+#[test]
+#[ignore = "slow: runs two secured brokers"]
+fn hidden_topics_are_not_taken_for_absent() {
+    let (source, target) = start();
+    source.run("topic create secret -p 1").good();
+    source.add("narrow", "");
+    source.run("acl add narrow read describe-configs --topic orders").good();
+    source.add("denied", "--monitor --read *");
+    source.run("acl add denied all --topic secret --deny").good();
+    for (user, note) in [("narrow", "may not describe all topics"), ("denied", "such as secret")] {
+        let password = std::fs::read_to_string(source.path(&format!("{user}.password"))).unwrap();
+        log_in(&source, &target, user, password.trim());
+        for command in ["--once", "verify"] {
+            let ran = target.run(&format!("migrate {command} --skip acls,quotas {FROM}")).good();
+            assert!(ran.stdout.contains(note), "{ran:?}");
+        }
+    }
+
+    target.run("migrate promote orders --force --yes").good();
+    target.add("watcher", "--monitor");
+    target.run_as("watcher", "migrate forget orders").failed(1, &["may not read topic"]);
+    target.add("operator", "--monitor --read *");
+    let check = "migrate back check --from-config source.properties";
+    target.run_as("operator", check).good();
+    target.run("acl add operator all --topic orders --deny").good();
+    target.run_as("operator", check).failed(1, &["may not see 1 topic"]);
+}

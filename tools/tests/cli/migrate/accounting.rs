@@ -122,3 +122,39 @@ fn mirror_that_is_created_during_a_promotion_is_named() {
     promotion.process.signal(Signal::CONT).unwrap();
     promotion.await_note("topic late has got its mirror meanwhile");
 }
+
+#[test]
+#[ignore = "slow: a promotion watches the source for 3 s"]
+fn offsets_that_a_promotion_skips_stay_named() {
+    let pair = with_orders();
+    run(&pair.source, "topic create users -p 1").good();
+    produce(&pair.source, "users", "0\n1\n2\n").good();
+    pair.migrate("--once").good();
+    for topic in ["orders", "users"] {
+        produce(&pair.source, topic, "3\n4\n").good();
+        produce(&pair.source, topic, "5\n").good();
+        run(&pair.source, &format!("topic delete-records {topic} --before 5 --yes")).good();
+    }
+    let losses =
+        ["orders", "users"].map(|topic| format!("{topic}: the source has deleted 2 offsets"));
+    pair.migrate("promote orders --yes").failed(0, &[losses[0].as_str()]);
+    for ran in [pair.migrate("--once"), pair.migrate("verify"), run(&pair.target, "migrate status")]
+    {
+        let output = ran.good().stdout;
+        assert!(losses.iter().all(|loss| output.contains(loss)), "{output}");
+    }
+    assert_eq!(json(&pair.target, "migrate status users")["topics"][0]["skipped_records"], 2);
+}
+
+#[test]
+fn offsets_that_the_source_has_deleted_are_named() {
+    let pair = with_orders();
+    reset(&pair.source, "billing", "orders", 2);
+    let note = "group billing has copied offsets in topic orders";
+    assert!(!pair.migrate("--once").good().stdout.contains(note));
+    run(&pair.source, "group delete billing --yes").good();
+    for command in ["--once", "verify"] {
+        assert!(pair.migrate(command).good().stdout.contains(note), "{command}");
+    }
+    assert_eq!(committed(&pair.target, "billing"), Some(2));
+}

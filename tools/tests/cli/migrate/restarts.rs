@@ -1,7 +1,11 @@
 //! The choices of copiers and the promotions are stored in the target, so they outlast every
 //! process.
 
+use std::time::Duration;
+
 use serde_json::json;
+use thalweg_client::{Client, Record};
+use thalweg_harness::until_blocking;
 
 use super::{check_fields, json, produce, run, setting, with_orders};
 
@@ -75,4 +79,53 @@ fn records_of_a_forgotten_producer_are_named_and_rescued_once() {
     assert_eq!(late(target), late(source));
     pair.migrate("verify").good();
     assert_eq!(json(target, "migrate status")["findings"], json!([]));
+}
+
+#[test]
+fn rescue_takes_large_records_and_no_deleted_records() {
+    let pair = with_orders();
+    let source = &pair.source;
+    run(source, "topic alter orders -c max.message.bytes=1200000 --yes").good();
+    pair.migrate("--once").good();
+    run(&pair.target, "migrate promote orders --force --yes").good();
+    produce(source, "orders", "deleted\nkept\n").good();
+    run(source, "topic delete-records orders --before 4 --yes").good();
+    pair.migrate("rescue orders --yes").failed(0, &["deleted records up to offset 3"]);
+    assert_eq!(run(&pair.target, "consume orders").good().stdout, "0\n1\n2\nkept\n");
+    for (codec, bytes) in [("none", 1_100_000), ("zstd", 1_300_000)] {
+        produce(source, &format!("orders --compression {codec}"), &"y".repeat(bytes)).good();
+        let rescued = pair.migrate("rescue orders --yes --output json").good().json();
+        assert_eq!(rescued["partitions"][0]["records"], 1, "{codec}");
+    }
+}
+
+#[test]
+fn transaction_that_a_failover_aborts_is_rescued_whole() {
+    let pair = with_orders();
+    let runtime = thalweg_harness::runtime();
+    let _entered = runtime.enter();
+    let client = Client::builder().bootstrap(&pair.source.address).build().unwrap();
+    let builder = client.producer().transaction_timeout(Duration::from_mins(10));
+    let mut producer = runtime.block_on(builder.transactional("shop")).unwrap();
+    let record = |value: &'static str| Record::to("orders").value(value);
+    let mut earlier = runtime.block_on(producer.begin()).unwrap();
+    runtime.block_on(earlier.send(record("earlier"))).unwrap();
+    runtime.block_on(earlier.commit()).unwrap();
+    let mut open = runtime.block_on(producer.begin()).unwrap();
+    runtime.block_on(open.send(record("copied"))).unwrap();
+    runtime.block_on(open.flush()).unwrap();
+    // The search for the transaction's beginning takes several steps.
+    let plain = "plain\n".repeat(1_500);
+    produce(&pair.source, "orders", &plain).good();
+    pair.migrate("--once").good();
+    run(&pair.target, "migrate promote orders --force --yes").good();
+    runtime.block_on(open.send(record("late"))).unwrap();
+    runtime.block_on(open.commit()).unwrap();
+    let read = || run(&pair.target, "consume orders").good().stdout.replace(&plain, "");
+    until_blocking("the transaction is rescued", || {
+        pair.migrate("rescue orders --yes").good();
+        read().contains("late")
+    });
+    pair.migrate("rescue orders --yes").good();
+    assert_eq!(read(), "0\n1\n2\nearlier\ncopied\nlate\n");
 }

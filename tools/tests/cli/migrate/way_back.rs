@@ -78,3 +78,10 @@ fn compacted_source_must_have_the_last_values() {
     write(&pair.source, "a:3\n");
     pair.migrate("back check").failed(0, &["only the last values"]);
 }
+
+#[test]
+fn topic_that_mirror_maker_leaves_out_is_named() {
+    let pair = with_orders();
+    run(&pair.target, "topic create state-internal -p 1").good();
+    pair.migrate("back topics").failed(0, &["may leave out topic state-internal"]);
+}
