@@ -21,6 +21,8 @@ pub(crate) enum Hiding {
     Expired,
     /// The store lacks their objects.
     Missing,
+    /// The store lacks their objects, and the next leader may delete them on its disk.
+    Dropped,
     /// The store has their objects, but the continued head does not list them.
     Abandoned,
 }
@@ -32,6 +34,7 @@ impl Hiding {
             Self::Deleted => "deleted",
             Self::Expired => "expired",
             Self::Missing => "missing",
+            Self::Dropped => "dropped",
             Self::Abandoned => "abandoned",
         }
     }
@@ -48,9 +51,9 @@ pub(crate) struct HiddenRange {
 /// A tiered partition as it will be after the attachment.
 #[derive(Clone, Debug)]
 pub(crate) struct Continued {
-    topic: TopicName,
-    at: TopicPartition,
-    head: Head,
+    pub(crate) topic: TopicName,
+    pub(crate) at: TopicPartition,
+    pub(super) head: Head,
     retention: RetentionLimits,
 }
 
@@ -72,7 +75,7 @@ impl Continued {
         all
     }
 
-    fn hides(&self, offsets: Range<Offset>, cause: Hiding) -> Option<HiddenRange> {
+    pub(super) fn hides(&self, offsets: Range<Offset>, cause: Hiding) -> Option<HiddenRange> {
         let topic = self.topic.clone();
         (!offsets.is_empty()).then_some(HiddenRange { topic, partition: self.at, offsets, cause })
     }

@@ -134,6 +134,7 @@ impl<B: Fn(BuildOrder) -> F, F: Future<Output = Result<BuiltObject, String>>> Me
         match self.objects.store().get(key, Part::Suffix(1)).await {
             Err(error) if error.cause == Cause::Missing => Ok(()),
             Err(error) => Err(error.to_string()),
+            Ok(content) if content.object_bytes == 0 => Ok(()),
             Ok(_) => Err(format!(
                 "/{key} is damaged, and the disk lacks its first records; restore the object from a copy, or move it out of the store"
             )),

@@ -24,6 +24,7 @@ mod led;
 mod log_starts;
 mod mending;
 pub(crate) mod remote_reads;
+mod replaced;
 mod report;
 mod schemas;
 mod sweep;
@@ -35,13 +36,14 @@ mod uploads;
 pub use catalogs::{CatalogStep, CatalogWriter, newest_catalog, store_catalog};
 pub(crate) use catalogs::{names_in, read_catalog};
 pub(crate) use driver::{
-    SchemaSource, TieringOptions, copy_schemas, mend_store, retain, survey, sweep_store, upload,
-    write_catalogs,
+    SchemaSource, TieringOptions, copy_schemas, mend_store, recheck_damage, retain, survey,
+    sweep_store, upload, write_catalogs,
 };
 pub(crate) use hidden::{Continued, HiddenRange, Hiding, abandoned_ranges};
 pub use led::{Led, led_partitions};
 pub use log_starts::{LogStarts, RetentionFacts, RetentionRound};
 pub use mending::{Mended, Mending};
+pub(crate) use replaced::OwnCopy;
 pub(crate) use report::{StoreState, TieringReport};
 pub use schemas::SchemasConfirmation;
 pub(crate) use schemas::{StoredSchemas, schemas_key};

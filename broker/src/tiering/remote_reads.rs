@@ -37,8 +37,8 @@
 //!   block is loaded. After an unclean election, an open compares the epochs of the scanned batches
 //!   in the store (`broker/queues/src/epochs.rs`), backwards in steps that double and halve.
 //!
-//! The table of leader epochs begins at the local start. So a consumer whose position is below it
-//! is never told of a truncation.
+//! The table of leader epochs begins at the local start. So the end of an older epoch from before
+//! an unclean election is searched in the store: see [`check_history`] and [`stored_epoch_end`].
 
 use std::future::poll_fn;
 use std::task::{Poll, Waker};
@@ -46,12 +46,14 @@ use std::time::Duration;
 
 use thalweg_protocol::batch::{AbortFilter, BatchHeader};
 use thalweg_protocol::{Isolation, LeaderEpoch, Offset};
-use thalweg_storage::RemotePiece;
 use thalweg_storage::object::BlockRead;
+use thalweg_storage::{EpochEnd, RemotePiece};
 use thalweg_tiering::{Cache, CacheRead, Chain, Purpose, RemoteSearch};
 use tokio::time::{Instant, timeout_at};
 
-use crate::partition::{Fetched, Found, OffsetQuery, Partition, PartitionError, Search};
+use crate::partition::{
+    Fetched, Found, OffsetQuery, Partition, PartitionError, ReadRequest, Search,
+};
 
 /// The time for the lookups of one request. Later responses of its connection wait, too.
 const LOOKUP_MAX: Duration = Duration::from_secs(10);
@@ -91,6 +93,63 @@ pub(crate) async fn fill_waiting(
         filled => Poll::Ready(filled),
     })
     .await
+}
+
+/// Fails if the store shows that the reader's last record was truncated. Returns false while the
+/// search runs, whose end wakes the waker.
+pub(crate) fn check_history(
+    cache: Option<&Cache>,
+    partition: &Partition,
+    request: &ReadRequest,
+    waker: impl FnOnce() -> Waker,
+) -> Result<bool, PartitionError> {
+    let ReadRequest { last_epoch, leader_epoch, offset, .. } = *request;
+    match poll_epoch_end(cache, partition, last_epoch, leader_epoch, waker)? {
+        Poll::Ready(Some(EpochEnd { epoch, end })) if epoch < last_epoch || end < offset => {
+            Err(PartitionError::Truncated { name: partition.to_string(), epoch, end })
+        }
+        found => Ok(found.is_ready()),
+    }
+}
+
+/// The end of the epoch `wanted`; `None` if the answer from the disk holds. `began` is the time of
+/// the request.
+pub(crate) async fn stored_epoch_end(
+    cache: Option<&Cache>,
+    partition: &Partition,
+    wanted: LeaderEpoch,
+    began: Instant,
+) -> Result<Option<EpochEnd>, PartitionError> {
+    let search = poll_fn(|context| {
+        poll_epoch_end(cache, partition, wanted, LeaderEpoch::UNCHECKED, || context.waker().clone())
+    });
+    let found = timeout_at(began + LOOKUP_MAX, search).await.map_err(|_| late(partition))?;
+    partition.check_leads(LeaderEpoch::UNCHECKED)?;
+    found
+}
+
+/// Gives `None` if the disk has the answer, or if this replica does not lead in `leader_epoch`.
+fn poll_epoch_end(
+    cache: Option<&Cache>,
+    partition: &Partition,
+    wanted: LeaderEpoch,
+    leader_epoch: LeaderEpoch,
+    waker: impl FnOnce() -> Waker,
+) -> Poll<Result<Option<EpochEnd>, PartitionError>> {
+    if let Some(head) = partition.head_with_end_of(wanted)
+        && let Some(chain) = Chain::of(partition.at(), &head)
+        && let Ok(current) = partition.check_leads(leader_epoch)
+    {
+        let found = require(cache, partition)?.poll_epoch_end(&chain, current, wanted, &waker());
+        return found.map_ok(Some).map_err(|error| {
+            unavailable(partition, format!("a request to it has failed: {error}"))
+        });
+    }
+    Poll::Ready(Ok(None))
+}
+
+fn late(partition: &Partition) -> PartitionError {
+    unavailable(partition, format!("it has not answered in {LOOKUP_MAX:?}; try again"))
 }
 
 fn require<'a>(
@@ -139,9 +198,7 @@ pub(crate) async fn find_offset(
             cache.offset_at_time(&chain, leader_epoch, time, consumer).await
         }
     };
-    let late =
-        |_| unavailable(partition, format!("it has not answered in {LOOKUP_MAX:?}; try again"));
-    let remote = timeout_at(began + LOOKUP_MAX, lookup).await.map_err(late)?;
+    let remote = timeout_at(began + LOOKUP_MAX, lookup).await.map_err(|_| late(partition))?;
     let remote =
         remote.map_err(|error| PartitionError::Read { name: partition.to_string(), error })?;
     // The store has the older records, so it wins among equals.

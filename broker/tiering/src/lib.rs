@@ -24,7 +24,8 @@ mod tests;
 pub use backend::{Backend, OpenError, StoreOptions};
 pub use cache::{Cache, CacheRead, Purpose};
 pub use objects::{
-    Chain, Depth, Objects, Oldest, RemoteError, RemoteSearch, is_loss_mark, loss_mark, object_names,
+    Chain, Depth, KnownDamage, Objects, Oldest, RemoteError, RemoteSearch, is_loss_mark, loss_mark,
+    object_names, object_sizes,
 };
 pub use store::{
     Cause, Condition, Content, Listed, Listing, Operation, Part, Patience, Reply, Store,

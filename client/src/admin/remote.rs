@@ -118,6 +118,8 @@ pub struct RemoteStatus {
     /// Nothing is deleted in the store until this time, because of the last take-over. It may have
     /// passed.
     pub hold_end: Option<TimestampMs>,
+    /// The number of tiered topics on which the user lacks `describe` or `describe-configs`.
+    pub hidden_topics: u32,
     /// The tiered partitions that have a leader, by topic and partition.
     pub partitions: Vec<PartitionTiers>,
 }
@@ -239,7 +241,7 @@ pub struct HiddenOffsets {
     pub offsets: Range<Offset>,
     /// `deleted` if the catalog has deleted records of this cluster; `expired` if their retention
     /// has passed; `missing` if the store lacks their objects; `abandoned` if only a catalog that
-    /// is not adopted lists them.
+    /// is not adopted lists them; `dropped` if the store lacks them, and the disks may lose them.
     pub cause: String,
 }
 
@@ -437,6 +439,7 @@ impl RemoteStatus {
         self.brokers.push(BrokerStore { broker, url, state, problem, newest_catalog });
         self.awaiting_topics = self.awaiting_topics.max(answer.awaiting_topics);
         self.hold_end = self.hold_end.max(answer.hold_end);
+        self.hidden_topics = self.hidden_topics.max(answer.hidden_topics);
         let catalogs = self.catalog.take().into_iter().chain(answer.own_catalog.map(catalog));
         self.catalog = catalogs.max_by(|one, other| one.name.cmp(&other.name));
         let sweep = answer.sweep.map(|sweep| RemoteSweep {

@@ -60,7 +60,7 @@ message! {
         pub start: Offset,
         /// The offset after the last.
         pub end: Offset,
-        /// `deleted`, `expired`, `missing` or `abandoned`.
+        /// `deleted`, `expired`, `missing`, `dropped` or `abandoned`.
         pub cause: String,
     }
 

@@ -33,6 +33,8 @@ message! {
         pub sweep: Option<DescribedSweep>,
         /// From the controller: until then nothing is deleted after the last take-over.
         pub hold_end: Option<TimestampMs> where version >= 1,
+        /// The tiered topics on which the user lacks `describe` or `describe-configs`.
+        pub hidden_topics: u32 where version >= 1,
     }
 
     /// A catalog.

@@ -28,11 +28,11 @@ impl StatusArgs {
         }
         console.table(&brokers(&status))?;
         console.line("")?;
-        if status.topics.is_empty() {
-            console.line("no topic is tiered; a topic needs remote.storage.enable=true")?;
-        } else {
+        if !status.topics.is_empty() {
             console.table(&topics(&status))?;
             console.line("")?;
+        } else if status.hidden_topics == 0 {
+            console.line("no topic is tiered; a topic needs remote.storage.enable=true")?;
         }
         if let Some(catalog) = &status.catalog {
             console.line(&format!("catalog: written {} ago", age(catalog.age_ms)))?;
@@ -45,7 +45,7 @@ impl StatusArgs {
             // A hold of seven days must not begin as six days.
             let left = if left > HOUR_MS { left.next_multiple_of(HOUR_MS) } else { left };
             console.line(&format!(
-                "hold: after the take-over, no object is deleted for another {}",
+                "hold: after the take-over, no object is deleted for another {}, except this cluster's outdated catalogs and schemas",
                 age(left)
             ))?;
         }

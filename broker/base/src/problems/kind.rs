@@ -184,9 +184,9 @@ kinds! {
     /// A broker cannot write to the store.
     UploadsFail = "uploads-fail", Warning, ["ThalwegUploadsBehind", "ThalwegCatalogsFail"],
         "the disks keep the records meanwhile; check that the brokers may write to the store, and that it has space";
-    /// The last sweep has found that objects are missing.
+    /// A sweep, a read or a verification has found that objects are missing or damaged.
     ObjectsMissing = "objects-missing", Warning, ["ThalwegObjectsDamaged"],
-        "remove any expiry rule of the bucket; `thalweg remote verify` names the objects";
+        "remove any expiry rule of the bucket; `thalweg remote verify --records` names the objects";
     /// The last sweep could not delete all needless objects.
     SweepFails = "sweep-fails", Warning, ["ThalwegSweepsFail"],
         "deleted records stay in the store meanwhile; check that the brokers may delete there, and any retention policy of the \

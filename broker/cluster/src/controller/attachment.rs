@@ -83,6 +83,14 @@ fields! {
     }
 }
 
+impl Attachment {
+    /// The losses that need `discard_local`, each with its remedy.
+    pub fn losses(&self, order: &AttachOrder) -> Vec<String> {
+        let skipped = skipped_in_words(&self.skipped).filter(|_| order.take_over);
+        replaced_in_words(&self.replaced).into_iter().chain(skipped).collect()
+    }
+}
+
 pub(crate) fn attach(
     image: &Image,
     order: &AttachOrder,
@@ -107,9 +115,9 @@ pub(crate) fn attach(
         check_is_newer(claim, newest)?;
         attachment.replaced = replaced_ranges(image, catalog.image());
         adopt(&mut plan, catalog, rules, &mut attachment)?;
-        if !order.discard_local {
-            check_none_is_replaced(&attachment.replaced)?;
-            check_none_is_skipped(&attachment.skipped, order)?;
+        let losses = attachment.losses(order);
+        if !order.discard_local && !losses.is_empty() {
+            return Err(Refusal::Attach { reason: losses.join(". Also, ") });
         }
     }
     if attachment.is_changed {
@@ -176,17 +184,15 @@ fn check_options(image: &Image, order: &AttachOrder, ownership: Ownership) -> Re
 }
 
 /// The deletion may have been the tidying after a drill.
-fn check_none_is_skipped(skipped: &[TopicName], order: &AttachOrder) -> Result<(), Refusal> {
-    let Some((first, others)) = skipped.split_first().filter(|_| order.take_over) else {
-        return Ok(());
-    };
+fn skipped_in_words(skipped: &[TopicName]) -> Option<String> {
+    let (first, others) = skipped.split_first()?;
     let more =
         if others.is_empty() { String::new() } else { format!(" and {} more", others.len()) };
     let reason = format!(
         "this cluster has deleted topic {first}{more}, which the store still has, and cannot bring a deleted topic back. Take \
          the store over with a new cluster, or go on without it with --discard-local; the store then keeps its objects"
     );
-    Err(Refusal::Attach { reason })
+    Some(reason)
 }
 
 /// Keeps the tiered partitions from getting leaders until the store is attached, because the store
@@ -237,9 +243,9 @@ fn check_is_newer(claim: &StoreClaim, newest: CatalogName) -> Result<(), Refusal
     Err(Refusal::Attach { reason })
 }
 
-fn check_none_is_replaced(replaced: &[ReplacedRange]) -> Result<(), Refusal> {
+fn replaced_in_words(replaced: &[ReplacedRange]) -> Option<String> {
     if replaced.is_empty() {
-        return Ok(());
+        return None;
     }
     let name = |range: &ReplacedRange| {
         format!("{}:{} from offset {}", range.topic, range.partition, range.start)
@@ -257,7 +263,7 @@ fn check_none_is_replaced(replaced: &[ReplacedRange]) -> Result<(), Refusal> {
          mistake, use --ignore-catalog instead",
         named.join(", ")
     );
-    Err(Refusal::Attach { reason })
+    Some(reason)
 }
 
 fn skip_epochs(topic: &Topic, catalogs: &[Catalog], draft: &mut PartitionDraft<'_>) {

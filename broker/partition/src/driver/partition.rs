@@ -23,7 +23,7 @@ mod replication;
 pub(crate) mod truncation;
 
 use std::fmt;
-use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI32, AtomicI64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, TryLockError};
 use std::time::Duration;
 
@@ -110,6 +110,8 @@ pub struct Partition {
     repair_state: RepairState,
     /// Written by effects of `replica`, read without a lock.
     high_watermark: AtomicI64,
+    /// The epoch of the last unclean election, as of the last leadership of this replica.
+    unclean_epoch: AtomicI32,
     role: PublishedRole,
     /// From the same image as the epoch in which this broker leads.
     mirror: PublishedMirrorState,
@@ -155,6 +157,7 @@ impl Partition {
             resumed_sequences: Mutex::default(),
             repair_state,
             high_watermark: AtomicI64::new(high_watermark.get()),
+            unclean_epoch: AtomicI32::new(LeaderEpoch::UNCHECKED.get()),
             role: PublishedRole::new(),
             mirror,
             head: PublishedHead::new(),

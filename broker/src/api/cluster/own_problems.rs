@@ -193,9 +193,17 @@ fn store(services: &Services, image: &Image) -> Vec<OwnProblem> {
         let summary = format!("broker {me} cannot store missing or damaged objects again");
         problems.push(OwnProblem::new(ProblemKind::ObjectsMissing, summary, error));
     }
+    let damaged = services.cache.as_ref().map(|cache| cache.objects().known_damage().partitions());
+    if let Some(damaged) = damaged.filter(|partitions| !partitions.is_empty()) {
+        let summary = format!("broker {me} has found damaged or missing objects in the store");
+        problems.push(
+            OwnProblem::new(ProblemKind::ObjectsMissing, summary, "").with_partitions(damaged),
+        );
+    }
     if let Some(missing @ 1..) = report.sweep.as_ref().map(|(_, sweep)| sweep.missing_objects) {
-        let summary =
-            format!("the last sweep of broker {me} has missed {missing} of the store's objects");
+        let summary = format!(
+            "the last sweep of broker {me} has missed at least {missing} of the store's objects"
+        );
         problems.push(OwnProblem::new(ProblemKind::ObjectsMissing, summary, ""));
     }
     if let Some(reason) =

@@ -149,6 +149,12 @@ impl Attempt {
         let remote = Cell::new(self.remote);
         let fetched = table.ask(item.partition, |partition| {
             let slot = self.watched.watch(partition);
+            if !remote_reads::check_history(self.cache.as_ref(), partition, &wanted, || {
+                slot.waker()
+            })? {
+                remote.set(remote.get().max(Remote::Loading));
+                return reading(partition, &only_offsets(partition, wanted));
+            }
             // A follower does not notify its readers of all changes that end its service.
             let leads = partition.leads_in(LeaderEpoch::FIRST);
             let read = |wanted: &ReadRequest| -> Result<Option<Fetched>, PartitionError> {
@@ -251,6 +257,17 @@ impl Link {
 const fn position(request: &Request, item: &Item) -> Position {
     let Item { offset, leader_epoch, last_epoch, preferred_replica, .. } = *item;
     Position { offset, leader_epoch, last_epoch, isolation: request.isolation, preferred_replica }
+}
+
+/// A read that returns no records, and does not judge the position of the reader.
+fn only_offsets(partition: &Partition, wanted: ReadRequest) -> ReadRequest {
+    ReadRequest {
+        last_epoch: LeaderEpoch::UNCHECKED,
+        offset: partition.high_watermark(),
+        bytes_max: 0,
+        at_least_one: false,
+        ..wanted
+    }
 }
 
 /// Whether the partition has no records for the item.

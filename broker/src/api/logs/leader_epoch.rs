@@ -1,9 +1,13 @@
 //! Finds the end of a leader epoch.
 
+use std::sync::Arc;
+
 use thalweg_protocol::{LeaderEpoch, Offset, TopicPartition};
+use tokio::time::Instant;
 
 use crate::api::in_pool::answer_all;
-use crate::api::{Call, Checked, Failure, Guard, Operation, Started, Verdict};
+use crate::api::{Call, Checked, Failure, Guard, Operation, Services, Started, Verdict};
+use crate::tiering::remote_reads;
 
 #[derive(Debug)]
 pub(crate) struct Request {
@@ -41,8 +45,33 @@ impl Call for Request {
         ))
     }
 
-    /// Reads only the epochs that each log keeps in memory.
     fn begin(self, Checked { services, .. }: Checked<Self>) -> Started<Response> {
+        if services.cache.is_none() {
+            return self.answer_from_logs(services);
+        }
+        let epochs: Vec<_> = self.items.iter().map(|item| item.wanted).collect();
+        let local = self.answer_from_logs(Arc::clone(&services));
+        Started::pending(async move {
+            let began = Instant::now();
+            let cache = services.cache.as_ref();
+            let mut response = local.response().await?;
+            for ((at, found), wanted) in response.items.iter_mut().zip(epochs) {
+                let partition = services.table.get(*at).ok().filter(|_| found.is_ok());
+                let Some(partition) = partition else { continue };
+                match remote_reads::stored_epoch_end(cache, &partition, wanted, began).await {
+                    Ok(None) => {}
+                    Ok(Some(stored)) => *found = Ok(Some((stored.epoch, stored.end))),
+                    Err(error) => *found = Err(error.into()),
+                }
+            }
+            Ok(response)
+        })
+    }
+}
+
+impl Request {
+    /// Reads only the epochs that each log keeps in memory.
+    fn answer_from_logs(self, services: Arc<Services>) -> Started<Response> {
         answer_all(services, self.items.len(), move |services| {
             let find = |item: &Item| {
                 Ok(services.table.ask(item.partition, |partition| {

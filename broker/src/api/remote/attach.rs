@@ -1,15 +1,16 @@
 //! Reads the catalog and the schemas, finds the records that would be hidden, and has the
 //! controller continue the tiered topics.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures_util::{FutureExt, StreamExt, stream};
+use futures_util::{StreamExt, stream};
 use thalweg_protocol::native::{
     AttachRemoteRequest, AttachRemoteResponse, HiddenRecords, ReplacedRecords,
 };
 use thalweg_storage::object::PendingMarker;
-use thalweg_tiering::{Cause, Chain, Objects, Part, Store};
+use thalweg_tiering::{Cause, Chain, Objects, Part, Store, StoreError};
 use tokio::time::{Instant, timeout_at};
 
 use super::schemas::{Restoration, restore_schemas};
@@ -19,9 +20,10 @@ use crate::api::native_fields::{count, millis};
 use crate::api::{Call, Checked, Failure, Guard, Permit, Services, Started, Verdict};
 use crate::cluster::request::AttachStore;
 use crate::cluster::{
-    AttachOrder, Attachment, Catalog, CatalogName, KnownCatalog, Refusal, WITNESSES_SINCE,
+    AttachOrder, Attachment, Catalog, CatalogName, KnownCatalog, Refusal, ReplacedRange,
+    WITNESSES_SINCE,
 };
-use crate::tiering::{Continued, HiddenRange, Hiding, abandoned_ranges, newest_catalog};
+use crate::tiering::{Continued, HiddenRange, Hiding, OwnCopy, abandoned_ranges, newest_catalog};
 
 /// The partitions whose objects are listed at a time.
 const PARTITIONS_AT_ONCE: usize = 16;
@@ -36,6 +38,9 @@ const RETENTION_WARNING: &str = "the catalog does not tell the default retention
     retention.ms keep all records; set it with `thalweg topic alter`";
 
 const SLOW_SEARCH: &str = "the search for unfinished transactions in its last objects takes too long; allow a longer --timeout";
+
+const TAKES_WRITES: &str = "this cluster has no records that the catalog replaces, but it accepts writes at the catalog's \
+    offsets. Stop its producers, and confirm that with --discard-local";
 
 impl Call for AttachRemoteRequest {
     type Response = AttachRemoteResponse;
@@ -120,7 +125,10 @@ struct Attach<'a> {
 
 impl Attach<'_> {
     async fn run(&self, mut order: AttachOrder) -> Result<AttachRemoteResponse, Failure> {
-        let plan = self.ask_controller(order.clone(), true).await?;
+        // One refusal must name all losses, and the controller knows only some of them.
+        let discard_local = order.discard_local || !order.ignore_catalog;
+        let lenient = AttachOrder { discard_local, ..order.clone() };
+        let mut plan = self.ask_controller(lenient, true).await?;
         if !plan.is_changed {
             return Ok(response(plan, Vec::new()));
         }
@@ -138,19 +146,10 @@ impl Attach<'_> {
             )
         };
         let continued = Continued::all(&adopted.clone().unwrap_or_else(own), &image);
-        let mut hidden = Vec::new();
+        let losses = Box::pin(self.check_losses(&order, &continued, &mut plan));
+        let mut hidden = in_time(self.timeout, losses).await?;
         let mut restoration = Restoration::default();
         if let Some(catalog) = &adopted {
-            let table = &self.services.table;
-            let checks: Vec<_> = continued
-                .iter()
-                .map(|partition| partition.own_records(&image, table, self.objects, now))
-                .collect();
-            let checks = stream::iter(checks).buffered(PARTITIONS_AT_ONCE).collect::<Vec<_>>();
-            hidden.extend(in_time(self.timeout, checks.map(Ok)).await?.into_iter().flatten());
-            if !order.discard_local {
-                check_none_is_deleted(&hidden)?;
-            }
             let store = &**self.objects.store();
             let restore =
                 restore_schemas(self.services, store, catalog, self.validate_only, self.timeout);
@@ -177,14 +176,83 @@ impl Attach<'_> {
         hidden.retain(|range| order.take_over || range.cause != Hiding::Abandoned);
         let hold = self.services.config.tiering.take_over_hold_ms.duration();
         let hold_ms = if order.take_over { millis(hold) } else { 0 };
-        let attachment =
-            if self.validate_only { plan } else { self.ask_controller(order, false).await? };
+        if !self.validate_only {
+            let attached = self.ask_controller(order, false).await?;
+            plan = Attachment { replaced: plan.replaced, ..attached };
+        }
         Ok(AttachRemoteResponse {
             restored_schemas: count(versions),
             hold_ms,
             warnings,
-            ..response(attachment, hidden)
+            ..response(plan, hidden)
         })
+    }
+
+    /// Corrects the replaced ranges of the plan, and returns the other records that this cluster
+    /// loses. Refuses all losses together, unless the order accepts them.
+    async fn check_losses(
+        &self,
+        order: &AttachOrder,
+        continued: &[Continued],
+        plan: &mut Attachment,
+    ) -> Result<Vec<HiddenRange>, Failure> {
+        let needs_consent = !plan.replaced.is_empty();
+        let mut planned: BTreeMap<_, _> = std::mem::take(&mut plan.replaced)
+            .into_iter()
+            .map(|range| ((range.topic.clone(), range.partition), range))
+            .collect();
+        let mut checks = Vec::new();
+        for partition in continued {
+            let estimate = planned.remove(&(partition.topic.clone(), partition.at.partition));
+            checks.push(self.find_losses(partition, estimate, plan.is_adopted));
+        }
+        let mut checks = stream::iter(checks).buffered(PARTITIONS_AT_ONCE);
+        let mut hidden = Vec::new();
+        while let Some(found) = checks.next().await {
+            let (replaced, others) = found.map_err(|error| store_failed(&error))?;
+            plan.replaced.extend(replaced);
+            hidden.extend(others);
+        }
+        plan.replaced.extend(planned.into_values());
+        join_ranges(&mut hidden);
+        let mut losses = plan.losses(order);
+        losses.extend(hidden_in_words(&hidden));
+        if losses.is_empty() && needs_consent {
+            losses.push(TAKES_WRITES.to_owned());
+        }
+        if order.discard_local || losses.is_empty() {
+            return Ok(hidden);
+        }
+        Err(Refusal::Attach { reason: losses.join(". Also, ") }.into())
+    }
+
+    async fn find_losses(
+        &self,
+        continued: &Continued,
+        mut replaced: Option<ReplacedRange>,
+        is_adopted: bool,
+    ) -> Result<(Option<ReplacedRange>, Vec<HiddenRange>), StoreError> {
+        let image = self.services.metadata.image();
+        let table = &self.services.table;
+        let mut hidden = Vec::new();
+        if is_adopted {
+            let now = self.services.clock.wall();
+            hidden.extend(continued.own_records(&image, table, self.objects, now).await);
+        }
+        let Some(copy) = OwnCopy::of(continued, &image, table, self.objects) else {
+            return Ok((replaced, hidden));
+        };
+        hidden.extend(copy.dropped().await?);
+        if is_adopted {
+            let estimate = replaced.map(|range| range.start..range.end);
+            replaced = copy.replaced(estimate).await?.map(|offsets| ReplacedRange {
+                topic: continued.topic.clone(),
+                partition: continued.at.partition,
+                start: offsets.start,
+                end: offsets.end,
+            });
+        }
+        Ok((replaced, hidden))
     }
 
     async fn ask_controller(
@@ -266,11 +334,25 @@ fn check_no_marker_is_dropped(order: &AttachOrder) -> Result<Option<String>, Ref
     Ok(may_exist.then(|| format!("the objects may end within transactions; {remedy}")))
 }
 
-fn check_none_is_deleted(hidden: &[HiddenRange]) -> Result<(), Refusal> {
-    let deleted: Vec<_> = hidden.iter().filter(|range| range.cause == Hiding::Deleted).collect();
-    if deleted.is_empty() {
-        return Ok(());
-    }
+/// The losses among the hidden ranges, each with its remedy.
+fn hidden_in_words(hidden: &[HiddenRange]) -> Vec<String> {
+    let deleted = name_ranges(hidden, Hiding::Deleted).map(|named| {
+        format!(
+            "its catalog has deleted records that this cluster still has, although their retention has not passed: {named}. To \
+             read them, restore the backup --without-tiering into another cluster. Accept their loss with --discard-local"
+        )
+    });
+    let dropped = name_ranges(hidden, Hiding::Dropped).map(|named| {
+        format!(
+            "it lacks records whose last copy the attach may delete on this cluster's disks: {named}. Put their objects back. \
+             Or save the records, copy the data folders, and accept the loss with --discard-local"
+        )
+    });
+    deleted.into_iter().chain(dropped).collect()
+}
+
+fn name_ranges(hidden: &[HiddenRange], cause: Hiding) -> Option<String> {
+    let ranges: Vec<_> = hidden.iter().filter(|range| range.cause == cause).collect();
     let name = |HiddenRange { topic, partition, offsets, .. }: &&HiddenRange| {
         format!(
             "{topic}:{} from offset {} to {}",
@@ -279,25 +361,14 @@ fn check_none_is_deleted(hidden: &[HiddenRange]) -> Result<(), Refusal> {
             offsets.end.plus(-1)
         )
     };
-    let mut named: Vec<_> = deleted.iter().take(NAMED_MAX).map(name).collect();
-    if let more @ 1.. = deleted.len() - named.len() {
+    let mut named: Vec<_> = ranges.iter().take(NAMED_MAX).map(name).collect();
+    if let more @ 1.. = ranges.len() - named.len() {
         named.push(format!("and {more} more, which --discard-local --dry-run lists"));
     }
-    let reason = format!(
-        "its catalog has deleted records that this cluster still has, although their retention has not passed: {}. To read \
-         them, restore the backup --without-tiering into another cluster. Accept their loss with --discard-local",
-        named.join(", ")
-    );
-    Err(Refusal::Attach { reason })
+    (!named.is_empty()).then(|| named.join(", "))
 }
 
-fn response(attachment: Attachment, mut hidden: Vec<HiddenRange>) -> AttachRemoteResponse {
-    let replaced = attachment.replaced.into_iter().map(|range| ReplacedRecords {
-        topic: range.topic.to_string(),
-        partition: range.partition,
-        start: range.start,
-        end: range.end,
-    });
+fn join_ranges(hidden: &mut Vec<HiddenRange>) {
     hidden.sort_by_key(|range| (range.topic.clone(), range.partition, range.offsets.start));
     // The newest catalog and the names of the objects may show the same range.
     hidden.dedup_by(|next, kept| {
@@ -308,6 +379,16 @@ fn response(attachment: Attachment, mut hidden: Vec<HiddenRange>) -> AttachRemot
         }
         overlaps
     });
+}
+
+fn response(attachment: Attachment, mut hidden: Vec<HiddenRange>) -> AttachRemoteResponse {
+    let replaced = attachment.replaced.into_iter().map(|range| ReplacedRecords {
+        topic: range.topic.to_string(),
+        partition: range.partition,
+        start: range.start,
+        end: range.end,
+    });
+    join_ranges(&mut hidden);
     let hidden = hidden.into_iter().map(|range| HiddenRecords {
         topic: range.topic.to_string(),
         partition: range.partition.partition,

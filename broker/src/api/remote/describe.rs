@@ -19,6 +19,9 @@ use crate::cluster::{StoreProblem, Topic};
 use crate::partition::Partition;
 use crate::tiering::{StoreState, TieringReport};
 
+const DAMAGED: &str =
+    "objects in the store are damaged or missing; `thalweg remote verify --records` names them";
+
 impl Call for DescribeRemoteRequest {
     type Response = DescribeRemoteResponse;
 
@@ -26,8 +29,16 @@ impl Call for DescribeRemoteRequest {
         guard.whole(Operation::Describe, Resource::Cluster)
     }
 
-    fn begin(self, Checked { services, .. }: Checked<Self>) -> Started<Self::Response> {
+    fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<Self::Response> {
         let image = services.metadata.image();
+        let view = Guard::new(&services, &context).view();
+        let hidden = image.tiered_topics().filter(|topic| {
+            let allows = |operation| view.allows(operation, Resource::Topic(topic.name.as_str()));
+            !(allows(Operation::Describe) && allows(Operation::DescribeConfigs))
+        });
+        let hidden_topics = native_fields::count(hidden.count());
+        let damage = services.cache.as_ref().map(|cache| cache.objects().known_damage());
+        let is_damaged = damage.is_some_and(|damage| !damage.partitions().is_empty());
         let report = services.tiering.locked();
         let url = services.config.tiering.url.as_ref().map(|url| url.0.clone());
         let state = if url.is_some() {
@@ -45,7 +56,8 @@ impl Call for DescribeRemoteRequest {
                 .check_error
                 .clone()
                 .or(explained)
-                .or_else(|| report.write_error().or(report.mending_error.as_ref()).cloned()),
+                .or_else(|| report.write_error().or(report.mending_error.as_ref()).cloned())
+                .or_else(|| is_damaged.then(|| DAMAGED.to_owned())),
             newest_catalog: report.newest_catalog.map(|name| name.to_string()),
             own_catalog: claim.written.map(described),
             awaiting_topics: native_fields::count(claim.awaiting.len()),
@@ -58,6 +70,7 @@ impl Call for DescribeRemoteRequest {
                 spared_objects: sweep.spared_objects,
             }),
             hold_end: report.hold_end,
+            hidden_topics,
         }))
     }
 }

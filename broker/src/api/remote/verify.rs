@@ -3,11 +3,9 @@
 //!
 //! If the disk still has damaged records, the leader keeps them, and stores them again.
 
-use std::sync::Arc;
-
 use thalweg_protocol::native::{DamagedObject, VerifyRemoteRequest, VerifyRemoteResponse};
 use thalweg_protocol::{LeaderEpoch, TopicPartition};
-use thalweg_tiering::{Chain, Depth, Objects, RemoteError};
+use thalweg_tiering::{Chain, Depth, RemoteError};
 use tokio::time::Instant;
 
 use super::store::{in_time, objects, step_end, store_failed};
@@ -33,18 +31,21 @@ impl Call for VerifyRemoteRequest {
             let Some(chain) = chain.filter(|it| self.from < it.last.name.end) else {
                 return Ok(response);
             };
-            // Without the cache of trailers, which would hide damage.
-            let objects = Objects::new(Arc::clone(objects(&services)?.store()), 0);
+            let objects = objects(&services)?.uncached_view();
             let chain = Chain { log_start: chain.log_start.max(self.from), ..chain };
             let depth = if self.records { Depth::Records } else { Depth::Trailer };
             let deadline = step_end(timeout);
             let oldest = match objects.oldest(&chain).await {
                 Ok(oldest) => oldest.objects,
                 // The objects that only a damaged list names cannot be reached.
-                Err(error) => return add_damage(response, error),
+                Err(error) => {
+                    objects.known_damage().note(at, &error);
+                    return add_damage(response, error);
+                }
             };
             for object in oldest {
                 if let Err(error) = objects.verify(at, chain.log_start, &object, depth).await {
+                    objects.known_damage().note(at, &error);
                     response = add_damage(response, error)?;
                 }
                 response.objects += 1;

@@ -3,6 +3,7 @@
 
 mod backlog_sizes;
 mod controller;
+mod damage;
 mod directory_reads;
 mod mender;
 mod options;
@@ -14,6 +15,7 @@ mod uploader;
 #[cfg(test)]
 pub(super) use backlog_sizes::BacklogSizes;
 pub(crate) use controller::{sweep_store, write_catalogs};
+pub(crate) use damage::recheck_damage;
 pub(crate) use mender::mend_store;
 pub(crate) use options::TieringOptions;
 pub(crate) use retention::retain;

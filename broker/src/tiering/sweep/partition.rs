@@ -3,7 +3,7 @@
 //! A listing of a long history takes a request for each 1,000 objects. So between two listings, the
 //! lists of the last sweep's head name the objects that have expired since.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use thalweg_foundation::defects::{Defect, planted};
 use thalweg_foundation::invariant;
@@ -11,7 +11,7 @@ use thalweg_foundation::invariants::Violation;
 use thalweg_protocol::{LeaderEpoch, Offset, TopicPartition};
 use thalweg_storage::Head;
 use thalweg_storage::object::{ObjectName, ObjectRef};
-use thalweg_tiering::{Chain, Objects, RemoteError, StoreError, is_loss_mark, object_names};
+use thalweg_tiering::{Chain, Objects, RemoteError, StoreError, is_loss_mark, object_sizes};
 
 use crate::cluster::Catalog;
 
@@ -72,7 +72,8 @@ pub(super) async fn examine(
         let examined = Some(Examined { head, sweeps: last.sweeps + 1, ..last });
         return Ok(Findings { needless, examined, ..Findings::default() });
     }
-    let mut names = object_names(&**objects.store(), at).await?;
+    let sizes = object_sizes(&**objects.store(), at).await?;
+    let mut names: Vec<_> = sizes.keys().copied().collect();
     let listed = names.len();
     names.retain(|name| is_decided(name, epoch, &head));
     let mut findings = Findings::default();
@@ -81,6 +82,16 @@ pub(super) async fn examine(
             |name: &ObjectName| name.end > head.log_start && name.first < head.remote_end;
         let inside = names.extract_if(.., |name| is_inside(name)).collect();
         findings = compare(objects, &chain, &inside).await;
+        if findings.missing_objects == 0 {
+            match count_wrong_sizes(&objects.uncached_view(), &chain, &sizes).await {
+                Ok(0) => {}
+                // An object that no list has may be the last copy of their records.
+                Ok(missing_objects) => {
+                    findings = Findings { missing_objects, ..Findings::default() }
+                }
+                Err(error) => findings = skipped(&chain, &error),
+            }
+        }
     }
     findings.needless.extend(names);
     let is_complete = findings.missing_objects == 0 && findings.problem.is_none();
@@ -118,10 +129,27 @@ async fn compare(objects: &Objects, chain: &Chain, inside: &BTreeSet<ObjectName>
         listed => (listed, None),
     };
     let found = async { compare_lists(objects, chain, inside, &listed?, damage).await };
-    found.await.unwrap_or_else(|error| {
-        let problem = Some(format!("partition {} is skipped: {error}", chain.partition));
-        Findings { problem, ..Findings::default() }
-    })
+    found.await.unwrap_or_else(|error| skipped(chain, &error))
+}
+
+fn skipped(chain: &Chain, error: &RemoteError) -> Findings {
+    let problem = Some(format!("partition {} is skipped: {error}", chain.partition));
+    Findings { problem, ..Findings::default() }
+}
+
+/// A truncated or overwritten object counts as missing.
+async fn count_wrong_sizes(
+    objects: &Objects,
+    chain: &Chain,
+    sizes: &BTreeMap<ObjectName, u64>,
+) -> Result<u64, RemoteError> {
+    let mut count = 0;
+    for object in objects.all_with_holes(chain).await? {
+        if let Some(bytes) = sizes.get(&object.name) {
+            count += u64::from(objects.has_wrong_size(chain, &object, *bytes).await?);
+        }
+    }
+    Ok(count)
 }
 
 /// After `damage` of a list, the objects in `listed` were partly found by their names, so no other
@@ -134,10 +162,15 @@ async fn compare_lists(
     damage: Option<RemoteError>,
 ) -> Result<Findings, RemoteError> {
     let names: BTreeSet<_> = listed.iter().map(|object| object.name).collect();
-    let mut missing_objects = names.difference(inside).count() as u64;
+    let mut missing: BTreeSet<_> = names.difference(inside).copied().collect();
     for mark in inside.difference(&names).filter(|name| is_loss_mark(name)) {
-        missing_objects += u64::from(objects.confirms_loss(chain, mark).await?);
+        // An object may have several marks.
+        let marked = names.iter().find(|name| name.end >= mark.end).copied().unwrap_or(*mark);
+        if !missing.contains(&marked) && objects.confirms_loss(chain, mark).await? {
+            missing.insert(marked);
+        }
     }
+    let missing_objects = missing.len() as u64;
     let mut findings = Findings { missing_objects, ..Findings::default() };
     match damage {
         _ if missing_objects > 0 => {}

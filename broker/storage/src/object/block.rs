@@ -141,6 +141,11 @@ impl Block {
         Ok(best)
     }
 
+    /// The headers of the batches from the batch that contains `from` on.
+    pub fn headers_from(&self, from: Offset) -> impl Iterator<Item = BatchHeader> {
+        self.batches_from(from).map(|batch| batch.header)
+    }
+
     fn batches_from(&self, from: Offset) -> impl Iterator<Item = Batch> {
         let batches = BatchReader::new(self.bytes.clone()).map_while(Result::ok);
         batches.filter(move |batch| batch.header.last_offset() >= from)

@@ -5,7 +5,7 @@ use thalweg_harness::until_async;
 use thalweg_protocol::Offset;
 use thalweg_test::internal::one_broker::{create, within};
 
-use super::setup::{OLD, Site};
+use super::setup::{OLD, Site, fetch, size, topic};
 
 async fn send(producer: &Producer, topic: &str, records: &[(&str, i64)]) {
     let mut receipts = Vec::new();
@@ -96,4 +96,31 @@ async fn lag_counts_remote_records_but_no_trailing_marker() {
         })
         .await;
     }
+}
+
+#[tokio::test]
+async fn truncation_below_the_local_start_is_reported() {
+    let mut site = Site::with_folder(1).await;
+    send(&site.producer().await, OLD, &[("old", 1); 2]).await;
+    site.saved(2).await;
+    let epoch = site.client.admin().describe_tiers(OLD).await.unwrap()[0].leader_epoch;
+    site.replace_cluster().await;
+    send(&site.producer().await, OLD, &[("new", 1); 3]).await;
+    site.evict(5).await;
+
+    // Only the first consumer has read no record that the former cluster has taken with it.
+    for (position, resume) in [(2, -1), (3, 2), (5, 2), (9, 2)] {
+        let mut request = fetch(vec![topic(OLD, [(0, position)])], 1 << 20);
+        request.topics[0].partitions[0].last_fetched_epoch = epoch;
+        let end = until_async("the fetch has a result", async || {
+            let response = within(site.connect().await.try_kafka(12, &request)).await;
+            let fetched = response.unwrap().responses.remove(0).partitions.remove(0);
+            let end = fetched.diverging_epoch.end_offset.get();
+            (size(&fetched) > 0 || end >= 0).then_some(end)
+        })
+        .await;
+        assert_eq!(end, resume, "position {position}");
+    }
+    let found = site.client.admin().epoch_end(OLD, 0, epoch).await.unwrap().unwrap();
+    assert_eq!(found.end.get(), 2);
 }

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use tempfile::TempDir;
 use thalweg_broker::base::{ByteSize, Millis};
 use thalweg_broker::config::{BrokerConfig, Text};
-use thalweg_client::{AlterTopic, Client, Compression, Producer};
+use thalweg_client::{AlterTopic, AttachRemote, Client, Compression, Producer};
 use thalweg_harness::raw::Connection;
 use thalweg_harness::s3::{BUCKET, CREDENTIALS, S3Mock};
 use thalweg_harness::{Metrics, until_async};
@@ -61,6 +61,15 @@ impl Site {
         self.fixture.restart_with(|config| configure(config, &self.folder, self.mock.as_ref()));
         self.client = self.fixture.client();
         until_async("the broker leads", async || self.try_list(OLD, -1).await.is_ok()).await;
+    }
+
+    /// Has a new cluster take the store over, which elects its leaders uncleanly.
+    pub async fn replace_cluster(&mut self) {
+        self.fixture.stop();
+        self.fixture =
+            Fixture::start_with(|config| configure(config, &self.folder, self.mock.as_ref()));
+        self.client = self.fixture.client();
+        self.client.admin().attach_remote(AttachRemote::new().take_over(true)).await.unwrap();
     }
 
     pub const fn mock(&self) -> &S3Mock {

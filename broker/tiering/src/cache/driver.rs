@@ -17,10 +17,11 @@ use thalweg_foundation::invariants::Violation;
 use thalweg_metrics::{StoreMetrics, amount};
 use thalweg_protocol::{Isolation, LeaderEpoch, Offset, TimestampMs};
 use thalweg_storage::object::{Block, BlockEntry, BlockRead, Trailer, partition_folder};
-use thalweg_storage::{LogSlice, Read, ReadError, TimedOffset};
+use thalweg_storage::{EpochEnd, LogSlice, Read, ReadError, TimedOffset};
 use tokio::time::{Instant, sleep};
 
 use super::early_trailers::EarlyTrailers;
+use super::epoch_ends::EpochEnds;
 use super::ledger::{
     CHARGE_MIN, Claim, Ledger, Lookup, Position, Purpose, REQUEST_BYTES_MAX, RequestAhead, Stage,
 };
@@ -83,6 +84,7 @@ struct Shared {
     client: StoreClient,
     objects: Objects,
     early_trailers: EarlyTrailers,
+    epoch_ends: EpochEnds,
     began: Instant,
     state: Checked<State>,
     run_bytes_max: u64,
@@ -116,6 +118,7 @@ impl Cache {
         let objects = Objects::new(Arc::new(client.clone()), trailer_bytes);
         let shared = Shared {
             early_trailers: EarlyTrailers::new(client.clone(), objects.clone()),
+            epoch_ends: EpochEnds::new(client.clone(), objects.clone()),
             objects,
             client,
             run_bytes_max,
@@ -158,6 +161,18 @@ impl Cache {
             shared.client.spawn(Arc::clone(shared).read_ahead(demand, next, window));
         }
         read.map(Some)
+    }
+
+    /// The largest leader epoch that is not above `wanted`, and its end, which must lie within the
+    /// chain. The search outlives the caller, and wakes `waker`.
+    pub fn poll_epoch_end(
+        &self,
+        chain: &Chain,
+        leader_epoch: LeaderEpoch,
+        wanted: LeaderEpoch,
+        waker: &Waker,
+    ) -> Poll<Result<EpochEnd, StoreError>> {
+        self.shared.epoch_ends.poll(chain, leader_epoch, wanted, waker)
     }
 
     /// The largest timestamp in the block of `offset`. Never waits: the time is unknown until the
@@ -402,7 +417,7 @@ impl Shared {
         let now = self.now();
         let positions = position.at(entry.offsets.start)..position.at(entry.offsets.end);
         if let Err(error) = &block {
-            self.report(error);
+            self.report(position, error);
         } else if demand.purpose == Purpose::Queue {
             self.count(|metrics| metrics.queue_read_bytes.increment(entry.bytes()));
         }
@@ -416,12 +431,13 @@ impl Shared {
     }
 
     fn fail(&self, positions: Range<Position>, error: &RemoteError) {
-        self.report(error);
+        self.report(positions.start, error);
         let wakers = self.state.locked().misses.resolve(positions, Some(error), self.now());
         wakers.into_iter().for_each(Waker::wake);
     }
 
-    fn report(&self, error: &RemoteError) {
+    fn report(&self, position: Position, error: &RemoteError) {
+        self.objects.known_damage().note(position.partition, error);
         if matches!(error, RemoteError::Damaged { .. }) {
             self.count(|metrics| metrics.damaged_reads.increment(1));
             tracing::error!("{error}");

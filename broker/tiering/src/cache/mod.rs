@@ -9,6 +9,7 @@
 
 mod driver;
 mod early_trailers;
+mod epoch_ends;
 mod ledger;
 mod misses;
 

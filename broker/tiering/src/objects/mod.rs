@@ -6,6 +6,7 @@
 //! The loads of lists, trailers and blocks return boxed futures, so that the packages above do not
 //! compile them again.
 
+mod damage;
 mod error;
 mod loader;
 mod names;
@@ -15,8 +16,9 @@ mod search;
 mod times;
 mod walk;
 
+pub use damage::KnownDamage;
 pub use error::RemoteError;
-pub use names::{is_loss_mark, loss_mark, object_names};
+pub use names::{is_loss_mark, loss_mark, object_names, object_sizes};
 pub(crate) use queries::check_range;
 pub use queries::{Depth, Objects, Oldest};
 pub use search::RemoteSearch;

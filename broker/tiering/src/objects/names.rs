@@ -5,6 +5,8 @@
 //! later leader has an object at its offsets, and if the seams of the head admit it. Across an
 //! attachment without a seam, as by release 0.3.0, it counts only if it fits exactly.
 
+use std::collections::BTreeMap;
+
 use thalweg_protocol::mirror::EPOCHS_SKIPPED;
 use thalweg_protocol::{Offset, TopicPartition};
 use thalweg_storage::object::{FOOTER_BYTES, ObjectName, Seams, Trailer, partition_folder};
@@ -15,7 +17,7 @@ use crate::store::{Cause, Part, Store, StoreError};
 const LOSS_MARK: u64 = u64::MAX;
 
 /// The name of a *loss mark*: a note beside an object that was stored again without its records
-/// below `end`. The names alone would otherwise hide that loss.
+/// below `end`, or that is damaged there. The names alone would otherwise hide that loss.
 pub const fn loss_mark(object: ObjectName, end: Offset) -> ObjectName {
     ObjectName { end, random: LOSS_MARK, ..object }
 }
@@ -29,8 +31,19 @@ pub async fn object_names(
     store: &dyn Store,
     partition: TopicPartition,
 ) -> Result<Vec<ObjectName>, StoreError> {
+    Ok(object_sizes(store, partition).await?.into_keys().collect())
+}
+
+/// Like [`object_names`], with the size of each object.
+pub async fn object_sizes(
+    store: &dyn Store,
+    partition: TopicPartition,
+) -> Result<BTreeMap<ObjectName, u64>, StoreError> {
     let listing = store.list(&partition_folder(partition)).await?;
-    Ok(listing.objects.iter().filter_map(|listed| ObjectName::parse(&listed.name)).collect())
+    let objects = listing.objects.iter();
+    Ok(objects
+        .filter_map(|listed| Some((ObjectName::parse(&listed.name)?, listed.bytes)))
+        .collect())
 }
 
 /// The last intact object before `successor`. The offsets between the two have no intact object.

@@ -5,12 +5,13 @@ use std::sync::Arc;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use thalweg_foundation::invariants::Violation;
-use thalweg_protocol::{Isolation, Offset, TimestampMs, TopicPartition};
+use thalweg_protocol::{Isolation, LeaderEpoch, Offset, TimestampMs, TopicPartition};
 use thalweg_storage::object::{
     Block, BlockEntry, BlockRead, BuiltObject, ObjectList, ObjectName, ObjectRef, Trailer,
 };
-use thalweg_storage::{LogSlice, Read, ReadError, TimedOffset};
+use thalweg_storage::{EpochEnd, LogSlice, Read, ReadError, TimedOffset};
 
+use super::damage::KnownDamage;
 use super::error::RemoteError;
 use super::loader::{Loader, load, load_trailer};
 use super::names::predecessor;
@@ -22,6 +23,7 @@ use crate::store::{Cause, Condition, Part, Store, StoreError};
 #[derive(Clone, Debug)]
 pub struct Objects {
     loader: Arc<Loader>,
+    damage: Arc<KnownDamage>,
 }
 
 /// The inputs of retention.
@@ -51,7 +53,17 @@ pub enum Depth {
 
 impl Objects {
     pub fn new(store: Arc<dyn Store>, trailer_bytes_max: usize) -> Self {
-        Self { loader: Arc::new(Loader::new(store, trailer_bytes_max)) }
+        Self { loader: Arc::new(Loader::new(store, trailer_bytes_max)), damage: Arc::default() }
+    }
+
+    /// The same objects without the cache of trailers, which would hide damage.
+    #[must_use]
+    pub fn uncached_view(&self) -> Self {
+        Self { damage: Arc::clone(&self.damage), ..Self::new(Arc::clone(self.store()), 0) }
+    }
+
+    pub fn known_damage(&self) -> &KnownDamage {
+        &self.damage
     }
 
     pub fn store(&self) -> &Arc<dyn Store> {
@@ -117,12 +129,65 @@ impl Objects {
         mark: &ObjectName,
     ) -> Result<bool, RemoteError> {
         let last = mark.end.plus(-1);
-        let object = Walk::new(&self.loader, chain, last).next().await?;
-        let Some(object) = object.filter(|_| chain.contains(last)) else { return Ok(false) };
-        match self.verify(chain.partition, last, &object, Depth::Trailer).await {
+        if !chain.contains(last) {
+            return Ok(false);
+        }
+        match self.uncached_view().block_with(chain, last).await {
+            Ok(_) | Err(RemoteError::Lost { .. }) => Ok(false),
+            Err(RemoteError::Damaged { .. }) => Ok(true),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Whether an object of which a listing shows `bytes` is truncated or overwritten. An object
+    /// that was stored again may have another size than its list has, so its trailer decides.
+    pub async fn has_wrong_size(
+        &self,
+        chain: &Chain,
+        object: &ObjectRef,
+        bytes: u64,
+    ) -> Result<bool, RemoteError> {
+        if bytes == object.bytes {
+            return Ok(false);
+        }
+        match self.verify(chain.partition, chain.log_start, object, Depth::Trailer).await {
             Err(RemoteError::Damaged { .. }) => Ok(true),
             verified => verified.map(|()| false),
         }
+    }
+
+    /// The largest leader epoch that is not above `wanted`, and its end. Unreadable records count
+    /// as records of `wanted`, so damage never passes as a truncation.
+    pub(crate) async fn epoch_end(
+        &self,
+        chain: &Chain,
+        wanted: LeaderEpoch,
+    ) -> Result<EpochEnd, StoreError> {
+        let mut found = EpochEnd { epoch: wanted, end: chain.log_start };
+        let mut later = chain.last.name.end;
+        while found.end < later {
+            let middle = found.end.plus((later.get() - found.end.get()) / 2);
+            let block = match self.block_with(chain, middle).await {
+                Ok(block) => block,
+                Err(RemoteError::Store(error)) => return Err(error),
+                Err(RemoteError::Damaged { offsets, .. } | RemoteError::Lost { offsets, .. }) => {
+                    found = EpochEnd { epoch: wanted, end: offsets.end.max(middle.next()) };
+                    continue;
+                }
+            };
+            for header in block.headers_from(found.end) {
+                if header.leader_epoch > wanted {
+                    later = later.min(header.base_offset);
+                    break;
+                }
+                found = EpochEnd { epoch: header.leader_epoch, end: header.next_offset() };
+            }
+            if (found.end..later).contains(&middle) {
+                // No batch has this offset.
+                found.end = middle.next();
+            }
+        }
+        Ok(found)
     }
 
     /// Reads the trailer from the store, never from a cache.
@@ -248,15 +313,16 @@ impl Objects {
     /// Loads a block for this read alone. Brokers use the [`Cache`](crate::Cache).
     pub async fn read(&self, chain: &Chain, read: &BlockRead) -> Result<Read<LogSlice>, ReadError> {
         check_range(chain, read.from)?;
-        let block = async {
-            let trailer = self.find(chain, read.from).await?;
-            let entry = trailer
-                .blocks_from(read.from)
-                .first()
-                .ok_or_else(|| RemoteError::lost(&trailer))?;
-            self.block(&trailer, entry).await
-        };
-        block.await.map_err(|error| error.into_read_error(read.from))?.read(read)
+        let block = self.block_with(chain, read.from).await;
+        block.map_err(|error| error.into_read_error(read.from))?.read(read)
+    }
+
+    /// Loads the block with `offset`, which the chain must contain.
+    pub async fn block_with(&self, chain: &Chain, offset: Offset) -> Result<Block, RemoteError> {
+        let trailer = self.find(chain, offset).await?;
+        let entry =
+            trailer.blocks_from(offset).first().ok_or_else(|| RemoteError::lost(&trailer))?;
+        self.block(&trailer, entry).await
     }
 
     pub fn block<'a>(

@@ -28,7 +28,7 @@ impl Chain {
         Some(Self { partition, log_start: head.log_start, last: head.last?, seams: head.seams })
     }
 
-    pub(crate) fn contains(&self, offset: Offset) -> bool {
+    pub fn contains(&self, offset: Offset) -> bool {
         (self.log_start..self.last.name.end).contains(&offset)
     }
 }

@@ -67,7 +67,8 @@ pub struct HiddenRecords {
     pub start: i64,
     pub end: i64,
     /// `deleted` by the catalog, `expired`, `missing` in the store, or `abandoned`: the store has
-    /// objects that the continued catalog does not list.
+    /// objects that the continued catalog does not list. `dropped` offsets are missing in the
+    /// store, and the attachment may delete them on the disks.
     pub cause: String,
 }
 
@@ -78,7 +79,10 @@ impl HiddenRecords {
             "deleted" => format!("This cluster loses {offsets}, which the catalog has deleted."),
             "expired" => format!("Retention has passed for {offsets}."),
             "missing" => {
-                format!("The store lacks {offsets}; only what a disk still has is stored again.")
+                format!("The store lacks {offsets}; only what the disks keep is stored again.")
+            }
+            "dropped" => {
+                format!("The disks may lose the last copy of {offsets}, which the store lacks.")
             }
             "abandoned" => {
                 format!(

@@ -8,7 +8,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use thalweg_client::{Admin, DescribedTopic, PartitionTiers, RemoteStatus, TimestampMs};
 
-use super::tiers::{is_on, is_tiered};
+use super::tiers::{hidden_note, is_on, is_tiered};
 use crate::clock::wall_clock;
 use crate::{Failure, values};
 
@@ -25,6 +25,8 @@ pub struct StoreStatus {
     pub hold_ms: Option<u64>,
     /// The tiered topics that the user may describe.
     pub topics: Vec<TieredTopic>,
+    /// The number of other tiered topics.
+    pub hidden_topics: u32,
     /// Everything that needs attention, each with its remedy.
     pub problems: Vec<String>,
     /// Harmless reasons why records wait or objects stay, and reminders.
@@ -106,10 +108,11 @@ impl StoreStatus {
             }),
             hold_ms: remote.hold_end.map(|end| age_ms(now, end)).filter(|left| *left > 0),
             topics: Vec::new(),
+            hidden_topics: remote.hidden_topics,
             problems: Vec::new(),
-            notes: Vec::new(),
+            notes: Vec::from_iter(hidden_note(remote.hidden_topics)),
         };
-        status.judge_brokers(remote, !topics.is_empty());
+        status.judge_brokers(remote, !topics.is_empty() || remote.hidden_topics > 0);
         status.judge_sweep(remote);
         for topic in topics {
             let first = remote.partitions.partition_point(|it| it.topic < topic.name);
@@ -161,7 +164,7 @@ impl StoreStatus {
         );
         if sweep.missing_objects > 0 {
             self.problems.push(format!(
-                "the store lacks {}: remove any expiry rule of the bucket; `thalweg remote verify` names the objects",
+                "the store lacks at least {}: remove any expiry rule of the bucket; `thalweg remote verify --records` names the objects",
                 values::count(sweep.missing_objects, "object"),
             ));
         }

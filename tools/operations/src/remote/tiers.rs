@@ -70,6 +70,14 @@ pub(super) fn is_on(topic: &DescribedTopic, key: &str) -> bool {
     topic.configs.iter().any(|config| config.key == key && config.value == "true")
 }
 
+/// The sentence for tiered topics that the user may not see.
+pub(super) fn hidden_note(hidden_topics: u32) -> Option<String> {
+    (hidden_topics > 0).then(|| {
+        let topics = values::count(hidden_topics, "tiered topic");
+        format!("this leaves out {topics} on which you lack the right describe or describe-configs")
+    })
+}
+
 /// Names a range as `offsets 10 to 19 of events:0`.
 pub(super) fn offsets_of(topic: &str, partition: i32, offsets: Range<i64>) -> String {
     let partition = values::partitions([(topic, partition)]);

@@ -8,7 +8,7 @@ use serde::Serialize;
 use thalweg_client::{Admin, AdminError, CallError, DescribedTopic, Offset, PartitionTiers};
 
 use super::catalogs::catalogs;
-use super::tiers::{is_tiered, offsets_of};
+use super::tiers::{hidden_note, is_tiered, offsets_of};
 use crate::sorting::sort_by_key;
 use crate::{Failure, FailureKind, values};
 
@@ -26,6 +26,8 @@ pub struct Verification {
     pub damaged: Vec<DamagedObject>,
     /// The partitions that were not checked, because no leader has answered.
     pub unchecked: Vec<UncheckedPartition>,
+    /// The number of tiered topics that were not checked, because the user may not see them.
+    pub hidden_topics: u32,
     /// The number of catalogs that were checked; `None` without a store, or with older brokers.
     pub catalogs: Option<usize>,
     /// The damaged catalogs and copies of the schemas, each with its remedy.
@@ -69,10 +71,9 @@ pub async fn verify(
     records: bool,
     progress: impl Fn(VerifyProgress),
 ) -> Result<Verification, Failure> {
-    let topics = tiered_topics(admin, topic).await?;
-    let mut led = match topic {
-        Some(name) => admin.describe_tiers(name).await?,
-        None => admin.remote_status().await?.partitions,
+    let Scope { topics, mut led, hidden_topics } = match topic {
+        Some(name) => Scope::of_topic(admin, name).await?,
+        None => Scope::of_cluster(admin).await?,
     };
     // A topic may have been created since the list of topics.
     led.retain(|tiers| topics.binary_search_by(|topic| topic.name.cmp(&tiers.topic)).is_ok());
@@ -81,7 +82,11 @@ pub async fn verify(
     let checks = led.iter().map(|partition| verify_partition(admin, partition, records, &advance));
     let parts: Vec<_> = stream::iter(checks).buffer_unordered(PARTITIONS_MAX).try_collect().await?;
 
-    let mut all = Verification { unchecked: unchecked(&topics, &led), ..Verification::default() };
+    let mut all = Verification {
+        unchecked: unchecked(&topics, &led),
+        hidden_topics,
+        ..Verification::default()
+    };
     for part in parts {
         all.partitions += 1;
         all.objects += part.objects;
@@ -99,7 +104,8 @@ pub async fn verify(
         Err(_) if topics.is_empty() => {}
         Err(error) => return Err(error.into()),
     }
-    all.ok = all.damaged.is_empty() && all.unchecked.is_empty() && all.catalog_problems.is_empty();
+    let is_complete = all.unchecked.is_empty() && hidden_topics == 0;
+    all.ok = is_complete && all.damaged.is_empty() && all.catalog_problems.is_empty();
     Ok(all)
 }
 
@@ -134,23 +140,44 @@ impl Verification {
                 values::partitions(partitions),
             ));
         }
+        findings.extend(hidden_note(self.hidden_topics));
         findings
     }
 }
 
-/// Sorted by name.
-async fn tiered_topics(admin: &Admin, name: Option<&str>) -> Result<Vec<DescribedTopic>, Failure> {
-    let mut topics = match name {
-        Some(name) => vec![admin.describe_topic_metadata(name).await?],
-        None => admin.describe_topics().await?,
-    };
-    topics.retain(is_tiered);
-    if let Some(name) = name.filter(|_| topics.is_empty()) {
-        let text =
-            format!("topic {name} is not tiered; `thalweg remote status` lists the tiered topics");
-        return Err(Failure::new(FailureKind::Conflict, text));
+/// The topics to check, with the reports of their leaders.
+struct Scope {
+    /// Sorted by name.
+    topics: Vec<DescribedTopic>,
+    led: Vec<PartitionTiers>,
+    hidden_topics: u32,
+}
+
+impl Scope {
+    async fn of_cluster(admin: &Admin) -> Result<Self, Failure> {
+        let mut topics = admin.describe_topics().await?;
+        topics.retain(is_tiered);
+        let status = admin.remote_status().await?;
+        Ok(Self { topics, led: status.partitions, hidden_topics: status.hidden_topics })
     }
-    Ok(topics)
+
+    /// A user who may not see the settings learns from the leaders that the topic is tiered.
+    async fn of_topic(admin: &Admin, name: &str) -> Result<Self, Failure> {
+        let topic = admin.describe_topic_metadata(name).await?;
+        let led = admin.describe_tiers(name).await?;
+        if is_tiered(&topic) || led.iter().any(|tiers| tiers.remote_end.is_some()) {
+            return Ok(Self { topics: vec![topic], led, hidden_topics: 0 });
+        }
+        let doubt = if topic.configs.is_empty() {
+            ", or you lack the right describe-configs on it"
+        } else {
+            ""
+        };
+        let text = format!(
+            "topic {name} is not tiered{doubt}; `thalweg remote status` lists the tiered topics"
+        );
+        Err(Failure::new(FailureKind::Conflict, text))
+    }
 }
 
 fn unchecked(topics: &[DescribedTopic], led: &[PartitionTiers]) -> Vec<UncheckedPartition> {

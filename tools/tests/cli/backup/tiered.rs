@@ -264,7 +264,7 @@ fn attach_loses_no_acknowledged_record_unasked() {
     // Both clusters of a drill use offset 4.
     copy.run_with(&["produce", "events"], b"drill\n").good();
     append("five\n", 5);
-    line(&copy, "remote attach --yes").failed(1, &["events:0 from offset 0", "--discard-local"]);
+    line(&copy, "remote attach --yes").failed(1, &["events:0 from offset 4", "--discard-local"]);
     assert_eq!(consume(), "one\ntwo\nthree\nfour\ndrill\n");
     line(&copy, "remote attach --yes --discard-local").good();
     assert_eq!(consume(), "one\ntwo\nthree\nfour\nfive\n");

@@ -1,8 +1,67 @@
 //! `remote attach`, with two clusters that share a store.
 
 use serde_json::json;
+use thalweg_harness::{Broker, copy_folder, thalweg, until_blocking};
 
 use super::{CREATE, Site, await_status, check_fields, children, json, produce, run, store};
+
+/// Starts a new cluster from a data folder.
+fn recover(site: &Site, name: &str) -> Broker {
+    let words = ["cluster", "recover", "--new-cluster", "--yes", "--data-dir"];
+    thalweg_harness::run(thalweg().args(words).arg(site.path(name)), b"").good();
+    site.broker(name)
+}
+
+/// A broker may still open its logs, and then names wider ranges.
+fn await_refusal(broker: &Broker, texts: &[&str]) {
+    until_blocking("the refusal names the losses", || {
+        let ran = run(broker, "remote attach --take-over --dry-run");
+        texts.iter().all(|text| ran.stderr.contains(text)).then_some(()).ok_or(ran)
+    });
+    run(broker, "remote attach --take-over --yes").failed(1, texts);
+}
+
+#[test]
+fn attach_keeps_the_last_copy_of_a_record() {
+    let site = Site::new();
+    let mut original = site.broker("original");
+    run(&original, CREATE).good();
+    store(&original, "one");
+    store(&original, "two");
+    assert_eq!(original.stop(), 0);
+    copy_folder(&site.path("original"), &site.path("older"));
+    let mut original = site.broker("original");
+    store(&original, "three");
+    original.kill();
+
+    let older = recover(&site, "older");
+    let first = site.objects().remove(0);
+    let refusal = ["last copy", "history:0 from offset 0 to 0"];
+    std::fs::write(&first, b"").unwrap();
+    await_refusal(&older, &refusal);
+    std::fs::remove_file(&first).unwrap();
+    await_refusal(&older, &refusal);
+}
+
+#[test]
+fn refusal_names_all_losses_of_a_recovered_drill() {
+    let site = Site::new();
+    let original = site.broker("original");
+    run(&original, CREATE).good();
+    store(&original, "one");
+    store(&original, "two");
+    let mut drill = site.broker("drill");
+    run(&drill, "remote attach --yes").good();
+    store(&original, "three");
+    await_refusal(&drill, &["has no records that the catalog replaces"]);
+
+    produce(&drill, "only in the drill");
+    assert_eq!(drill.stop(), 0);
+    run(&original, "topic delete-records history --before 1 --yes").good();
+    store(&original, "four");
+    let losses = ["acknowledged, in history:0 from offset 2", "history:0 from offset 0 to 0"];
+    await_refusal(&recover(&site, "drill"), &losses);
+}
 
 #[test]
 fn second_cluster_takes_over_only_when_told() {
@@ -35,10 +94,10 @@ fn second_cluster_takes_over_only_when_told() {
     await_status(&original, "give each cluster its own prefix");
     produce(&original, "only on the disk");
     run(&original, "remote attach --yes")
-        .failed(1, &["history:0 from offset 0", "--ignore-catalog"]);
+        .failed(1, &["history:0 from offset 1", "--ignore-catalog"]);
     let plan = json(&original, "remote attach --discard-local --dry-run");
     check_fields("remote attach", &plan);
-    let warning = "may lose its own records at offsets 0 to 1 of history:0";
+    let warning = "may lose its own records at offset 1 of history:0";
     run(&original, "remote attach --discard-local").failed(2, &[warning]);
     let kept = json(&original, "remote attach --ignore-catalog --dry-run");
     assert_eq!((&kept["adopted"], &kept["replaced"]), (&json!(false), &json!([])));

@@ -6,7 +6,8 @@ use serde_json::{Value, json};
 use thalweg_harness::http::Http;
 use thalweg_harness::until_blocking;
 
-use super::{CREATE, Site, await_status, check_fields, json, produce, run, store};
+use super::{CREATE, Site, await_status, await_warning, check_fields, json, produce, run, store};
+use crate::cli::access::Secured;
 
 #[test]
 fn commands_http_and_console_show_the_tiers() {
@@ -109,4 +110,70 @@ fn verify_finds_damaged_and_missing_objects() {
     run(&broker, "topic create plain").good();
     run(&broker, "remote verify plain").failed(1, &["topic plain is not tiered"]);
     run(&broker, "remote verify missing").failed(1, &["thalweg topic list"]);
+}
+
+#[test]
+fn sweep_has_an_emptied_object_stored_again() {
+    let site = Site::new();
+    let url = format!("tiering.url=file://{}", site.path("store").display());
+    let broker = site.broker_with("data", &[&url, "tiering.sweep_delay_ms=10ms"]);
+    run(&broker, CREATE).good();
+    store(&broker, "one");
+    store(&broker, "two");
+    let first = site.objects().remove(0);
+    fs::write(&first, b"").unwrap();
+    until_blocking("the object is back", || fs::metadata(&first).unwrap().len() > 0);
+    until_blocking("it is intact", || run(&broker, "remote verify --records").code == 0);
+}
+
+#[test]
+fn known_damage_is_reported_until_it_is_repaired() {
+    let site = Site::new();
+    let url = format!("tiering.url=file://{}", site.path("store").display());
+    let mut broker = site.broker_with("data", &[&url, "storage.retention_check_interval_ms=100ms"]);
+    run(&broker, &format!("{CREATE} --config local.retention.ms=1")).good();
+    store(&broker, "needle");
+    until_blocking("the record leaves the disk", || {
+        json(&broker, "topic describe history")["partitions"][0]["local_start"] == 1
+    });
+    let object = site.objects().remove(0);
+    let intact = fs::read(&object).unwrap();
+    let mut bytes = intact.clone();
+    bytes[intact.windows(6).position(|it| it == b"needle").unwrap()] ^= 1;
+    fs::write(&object, bytes).unwrap();
+    run(&broker, "consume history").failed(1, &[]);
+    await_warning(&broker, "objects-missing");
+    await_status(&broker, "are damaged or missing");
+    until_blocking("the damage has a mark", || {
+        site.objects().iter().any(|path| path.to_string_lossy().ends_with(&u64::MAX.to_string()))
+    });
+
+    assert_eq!(broker.stop(), 0);
+    let broker = site.broker_with("data", &[&url, "tiering.sweep_delay_ms=200ms"]);
+    await_status(&broker, "lacks at least 1 object");
+    run(&broker, "remote verify --records").failed(1, &[]);
+    await_status(&broker, "are damaged or missing");
+    fs::write(&object, intact).unwrap();
+    until_blocking("all is in order", || json(&broker, "remote status")["problems"] == json!([]));
+}
+
+#[test]
+fn hidden_topics_do_not_pass_as_verified() {
+    let site = Site::new();
+    let url = format!("tiering.url=file://{}", site.path("store").display());
+    let settings = [url.as_str(), "tls.mode=required", "access.mode=enforce"];
+    let secured = Secured::start_with(&settings.map(str::to_owned));
+    secured.run(CREATE).good();
+    secured.add("operator", "--read other");
+    secured.run("acl add operator describe,alter --cluster").good();
+    let note = "leaves out 1 tiered topic";
+    let status = secured.run_as("operator", "remote status").good().stdout;
+    assert!(status.contains(note) && !status.contains("no topic is tiered"), "{status}");
+
+    secured.run("acl add operator read --topic history").good();
+    let verified = secured.run_as("operator", "remote verify").failed(1, &[]).stdout;
+    assert!(verified.contains(note), "{verified}");
+    until_blocking("the named topic is checked", || {
+        secured.run_as("operator", "remote verify history").code == 0
+    });
 }

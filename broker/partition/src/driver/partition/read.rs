@@ -5,6 +5,7 @@
 //! reader and the published high watermark.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use thalweg_foundation::defects::{Defect, planted};
 use thalweg_metrics::TopicMetrics;
@@ -268,6 +269,19 @@ impl Partition {
             }
             _ => Ok(()),
         }
+    }
+
+    /// The head, if an unclean election may have truncated `epoch`, and only the objects can tell
+    /// where it ends. The table of epochs begins at the local start.
+    pub fn head_with_end_of(&self, epoch: LeaderEpoch) -> Option<Head> {
+        let unclean_epoch = LeaderEpoch::new(self.unclean_epoch.load(Ordering::Acquire));
+        if !(LeaderEpoch::FIRST..unclean_epoch).contains(&epoch) || self.is_foreign(epoch) {
+            return None;
+        }
+        let head = self.head().filter(|head| head.log_start < self.reader.local_start())?;
+        let is_on_disk = self.reader.epochs().entries().first().is_some_and(|it| it.epoch <= epoch);
+        let reaches_remote_end = (LeaderEpoch::FIRST..=epoch).contains(&head.last?.last_epoch);
+        (!is_on_disk && !reaches_remote_end).then_some(head)
     }
 
     /// Whether the reader's last record is a committed record of this leader. Most partitions of a

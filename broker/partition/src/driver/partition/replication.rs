@@ -7,6 +7,7 @@
 //! A replica that drops records first lowers the high watermark, then its checkpoint, then the log
 //! end. Otherwise a restart could treat records as committed that another leader has replaced.
 
+use std::ops::Range;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, PoisonError};
 
@@ -37,6 +38,7 @@ impl Partition {
         now: Monotonic,
     ) -> Result<(), PartitionError> {
         let mut log = self.lock_log_for_role()?;
+        self.unclean_epoch.fetch_max(leadership.unclean_epoch.get(), Ordering::AcqRel);
         if let Some(head) = self.head()
             && !self.leads_in(leadership.epoch)
             && !self.follows_in(leadership.epoch)
@@ -76,6 +78,23 @@ impl Partition {
         Ok(())
     }
 
+    /// Whether this log would keep its records if it won an unclean election with this head.
+    pub fn keeps_records_under(&self, head: &Head) -> bool {
+        let offsets = self.reader.local_start()..self.reader.log_end();
+        align(head, self.elected_log(head, offsets, true)) == Alignment::Keep
+    }
+
+    fn elected_log(&self, head: &Head, offsets: Range<Offset>, is_suspect: bool) -> ElectedLog {
+        let reader = &self.reader;
+        let last = head.remote_end.plus(-1);
+        ElectedLog {
+            log_end: offsets.end,
+            is_suspect,
+            epoch_below_remote_end: reader.epoch_at(last).filter(|_| offsets.contains(&last)),
+            has_transactions: reader.may_have_markers() || !reader.open_transactions().is_empty(),
+        }
+    }
+
     /// Makes the log of a new leader agree with the store. After an error the replica has no role.
     fn align_with(
         &self,
@@ -83,15 +102,10 @@ impl Partition {
         unclean_epoch: LeaderEpoch,
         log: &mut Log,
     ) -> Result<(), PartitionError> {
-        let reader = &self.reader;
         let remote_end = head.remote_end;
-        let has_last = (log.local_start()..log.log_end()).contains(&remote_end.plus(-1));
-        let elected = ElectedLog {
-            log_end: log.log_end(),
-            is_suspect: reader.latest_epoch().unwrap_or(LeaderEpoch::UNCHECKED) < unclean_epoch,
-            epoch_below_remote_end: reader.epoch_at(remote_end.plus(-1)).filter(|_| has_last),
-            has_transactions: reader.may_have_markers() || !reader.open_transactions().is_empty(),
-        };
+        let is_suspect =
+            self.reader.latest_epoch().unwrap_or(LeaderEpoch::UNCHECKED) < unclean_epoch;
+        let elected = self.elected_log(head, log.local_start()..log.log_end(), is_suspect);
         let alignment = align(head, elected);
         if alignment == Alignment::Keep {
             return Ok(());

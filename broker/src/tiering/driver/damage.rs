@@ -1,0 +1,77 @@
+//! Follows up the damage that reads and verifications have found in the store.
+//!
+//! The broker reports such damage until the records are readable again, or deleted. A damaged
+//! object also gets a loss mark, by which the sweeps find it after a restart.
+
+use std::collections::BTreeSet;
+use std::ops::Range;
+
+use thalweg_protocol::{Offset, TopicPartition};
+use thalweg_storage::object::ObjectName;
+use thalweg_tiering::{Cause, Chain, Condition, Objects, Part, RemoteError, StoreError, loss_mark};
+
+use super::options::TieringOptions;
+use crate::cluster::Ownership;
+use crate::tiering::catalogs::find_ownership;
+
+const DAMAGE_NOTE: &str = "The object with the offsets of this name is damaged there.\n";
+
+/// Runs until it is cancelled.
+pub(crate) async fn recheck_damage(options: TieringOptions) {
+    let Some(objects) = options.objects.as_ref().map(Objects::uncached_view) else { return };
+    let mut marked = BTreeSet::new();
+    loop {
+        tokio::time::sleep(options.config.tiering.interval_ms.duration()).await;
+        let known = objects.known_damage().all();
+        marked.retain(|damage| known.contains(damage));
+        // One range that is still damaged is enough to report its partition.
+        let mut confirmed = None;
+        for (at, offset) in known {
+            let is_marked = marked.contains(&(at, offset));
+            if is_marked && confirmed == Some(at) {
+                continue;
+            }
+            let head = options.metadata.image().tiering().head(at);
+            let chain = head.and_then(|head| Chain::of(at, &head));
+            let error = match chain.filter(|chain| chain.contains(offset)) {
+                Some(chain) => objects.block_with(&chain, offset).await.err(),
+                None => None,
+            };
+            match error {
+                None | Some(RemoteError::Lost { .. }) => objects.known_damage().forget(at, offset),
+                Some(RemoteError::Store(_)) => {}
+                Some(RemoteError::Damaged { key, offsets, .. }) => {
+                    confirmed = Some(at);
+                    if !is_marked && mark(&options, &objects, at, &key, offsets).await.is_ok() {
+                        marked.insert((at, offset));
+                    }
+                }
+            }
+        }
+    }
+}
+
+/// A missing object needs no mark, and neither do records that the disk can store again.
+async fn mark(
+    options: &TieringOptions,
+    objects: &Objects,
+    at: TopicPartition,
+    key: &str,
+    offsets: Range<Offset>,
+) -> Result<(), StoreError> {
+    let is_on_disk = options.table.get(at).is_ok_and(|partition| {
+        partition.reader().local_start() <= offsets.start && !partition.is_damaged()
+    });
+    let name = key.rsplit('/').next().and_then(ObjectName::parse);
+    let Some(name) = name.filter(|_| !is_on_disk) else { return Ok(()) };
+    let store = &**objects.store();
+    if let Err(error) = store.get(key, Part::Suffix(1)).await {
+        return if error.cause == Cause::Missing { Ok(()) } else { Err(error) };
+    }
+    let (_, ownership) = find_ownership(store, &|| options.metadata.image()).await?;
+    if ownership == Ownership::Owner {
+        let note = loss_mark(ObjectName { first: offsets.start, ..name }, offsets.end);
+        store.put(&note.key(at), DAMAGE_NOTE.into(), Condition::Always).await?;
+    }
+    Ok(())
+}

@@ -1,0 +1,199 @@
+//! Finds the records that the disks lose when a leader agrees with the store after an attachment.
+//!
+//! Heads alone cannot tell that, so this broker's replica is compared with the objects. The
+//! replicas of other brokers cannot be read here, and count as having all records that they may
+//! have.
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use thalweg_protocol::Offset;
+use thalweg_protocol::batch::BatchHeader;
+use thalweg_storage::object::Seams;
+use thalweg_storage::{Head, LogReader};
+use thalweg_tiering::{Cause, Chain, Objects, RemoteError, StoreError, is_loss_mark, object_sizes};
+
+use super::hidden::{Continued, HiddenRange, Hiding};
+use crate::base::run_blocking;
+use crate::cluster::Image;
+use crate::partition::{Partition, Table};
+
+/// This cluster's copy of a partition that has objects after the attachment.
+pub(crate) struct OwnCopy<'a> {
+    continued: &'a Continued,
+    chain: Chain,
+    objects: Objects,
+    /// The head before the attachment.
+    head: Option<Head>,
+    replica: Option<Arc<Partition>>,
+    /// Whether `replica` is the only replica.
+    is_sole: bool,
+}
+
+impl<'a> OwnCopy<'a> {
+    pub(crate) fn of(
+        continued: &'a Continued,
+        image: &Image,
+        table: &Table,
+        objects: &Objects,
+    ) -> Option<Self> {
+        let replica = table.get(continued.at).ok();
+        let is_sole = image.partition(continued.at)?.replicas.len() == 1 && replica.is_some();
+        let head = image.tiering().head(continued.at);
+        let objects = objects.uncached_view();
+        Some(Self { continued, chain: continued.chain()?, objects, head, replica, is_sole })
+    }
+
+    /// The offsets that the store lacks, and that the next leader may delete on its disk.
+    pub(crate) async fn dropped(&self) -> Result<Vec<HiddenRange>, StoreError> {
+        let held = match &self.replica {
+            Some(replica) if replica.keeps_records_under(&self.continued.head) => {
+                return Ok(Vec::new());
+            }
+            Some(replica) if self.is_sole => self.overlap(replica.reader()),
+            _ => self.chain.log_start..self.chain.last.name.end,
+        };
+        if held.is_empty() {
+            return Ok(Vec::new());
+        }
+        let lacking = match self.lacking(&Chain { log_start: held.start, ..self.chain }).await {
+            Ok(lacking) => lacking,
+            Err(RemoteError::Store(error)) if error.cause != Cause::NoCatalog => return Err(error),
+            Err(_) => vec![held.clone()],
+        };
+        let within =
+            lacking.into_iter().map(|hole| hole.start.max(held.start)..hole.end.min(held.end));
+        Ok(within.filter_map(|offsets| self.continued.hides(offsets, Hiding::Dropped)).collect())
+    }
+
+    async fn lacking(&self, chain: &Chain) -> Result<Vec<Range<Offset>>, RemoteError> {
+        let sizes = object_sizes(&**self.objects.store(), chain.partition).await?;
+        let mut lacking = Vec::new();
+        for object in self.objects.all_with_holes(chain).await? {
+            let is_lacking = match sizes.get(&object.name) {
+                Some(bytes) if !object.is_lost() => {
+                    self.objects.has_wrong_size(chain, &object, *bytes).await?
+                }
+                _ => true,
+            };
+            lacking.extend(is_lacking.then_some(object.name.first..object.name.end));
+        }
+        for name in sizes.keys() {
+            if is_loss_mark(name) && self.objects.confirms_loss(chain, name).await? {
+                lacking.push(name.first..name.end);
+            }
+        }
+        Ok(lacking)
+    }
+
+    /// The offsets at which an adopted catalog may replace records. `planned` is the controller's
+    /// estimate from the heads.
+    pub(crate) async fn replaced(
+        &self,
+        planned: Option<Range<Offset>>,
+    ) -> Result<Option<Range<Offset>>, StoreError> {
+        let own_last = self.head.and_then(|head| head.last);
+        if own_last == Some(self.chain.last) {
+            return Ok(planned);
+        }
+        let estimate = planned.as_ref().map(|offsets| offsets.start);
+        let is_abandoned = own_last.is_some_and(|last| !self.chain.seams.admit(&last.name));
+        let unproven = match self.shared_end().await? {
+            Some(_) if self.is_sole => None,
+            Some(shared_end) => estimate.or(self.fork()).map(|start| start.max(shared_end)),
+            None => estimate.or(self.fork().filter(|_| is_abandoned || !self.is_sole)),
+        };
+        let differing = self.first_difference().await?;
+        let start = differing.into_iter().chain(unproven).min();
+        let end = planned.map_or(self.chain.last.name.end, |offsets| offsets.end);
+        Ok(start.map(|start| start..end).filter(|offsets| !offsets.is_empty()))
+    }
+
+    /// The end of this cluster's objects, if the catalog continues all of them.
+    async fn shared_end(&self) -> Result<Option<Offset>, StoreError> {
+        let Some(last) = self.head.and_then(|head| head.last) else {
+            return Ok(Some(Offset::ZERO));
+        };
+        let offset = last.name.end.plus(-1);
+        if !self.chain.contains(offset) {
+            return Ok(None);
+        }
+        let trailer = readable(self.objects.find(&self.chain, offset).await)?;
+        Ok(trailer.filter(|trailer| trailer.object.name == last.name).map(|_| last.name.end))
+    }
+
+    /// The first offset after an attachment that only one of the two histories has.
+    fn fork(&self) -> Option<Offset> {
+        let both = [self.head.map_or(Seams::NONE, |head| head.seams), self.chain.seams];
+        let all = both.iter().flat_map(Seams::all);
+        let unshared =
+            all.filter(|seam| !both.iter().all(|seams| seams.all().any(|it| it == *seam)));
+        unshared.map(|seam| seam.end).min()
+    }
+
+    /// The offset from which the replica has other records than the store. Two histories never
+    /// meet again, so equal last batches prove that there is no such offset.
+    async fn first_difference(&self) -> Result<Option<Offset>, StoreError> {
+        let Some(replica) = &self.replica else { return Ok(None) };
+        let overlap = self.overlap(replica.reader());
+        let mut equal_end = overlap.start;
+        let mut first = overlap.end.plus(-1);
+        if overlap.is_empty() || !self.differs_at(replica, first).await? {
+            return Ok(None);
+        }
+        while equal_end < first {
+            let middle = equal_end.plus((first.get() - equal_end.get()) / 2);
+            if self.differs_at(replica, middle).await? {
+                first = middle;
+            } else {
+                equal_end = middle.next();
+            }
+        }
+        let reader = replica.reader().clone();
+        Ok(run_blocking(move || has_records_from(&reader, first)).await.then_some(first))
+    }
+
+    /// Batches that cannot be compared differ, unless the replica keeps its records anyway.
+    async fn differs_at(&self, replica: &Partition, offset: Offset) -> Result<bool, StoreError> {
+        let reader = replica.reader().clone();
+        let own = run_blocking(move || reader.batch_at(offset).ok().flatten()).await;
+        let block = readable(self.objects.block_with(&self.chain, offset).await)?;
+        let stored = block.as_ref().and_then(|block| block.headers_from(offset).next());
+        Ok(match own.zip(stored) {
+            Some((own, stored)) => contradicts(&own, &stored),
+            None => !replica.keeps_records_under(&self.continued.head),
+        })
+    }
+
+    /// The offsets that both the disk and the chain have.
+    fn overlap(&self, reader: &LogReader) -> Range<Offset> {
+        let start = reader.local_start().max(self.chain.log_start);
+        start..reader.log_end().min(self.chain.last.name.end)
+    }
+}
+
+/// A start from an older copy of a disk uses its epochs again, so the checksums count, too.
+fn contradicts(own: &BatchHeader, stored: &BatchHeader) -> bool {
+    own.leader_epoch != stored.leader_epoch || (own.record_count > 0 && own.crc != stored.crc)
+}
+
+/// Markers are no records: a restore appends them to abort the open transactions.
+fn has_records_from(reader: &LogReader, mut offset: Offset) -> bool {
+    while offset < reader.log_end() {
+        match reader.batch_at(offset) {
+            Ok(Some(batch)) if batch.record_count == 0 || batch.attributes.is_control() => {
+                offset = batch.next_offset().max(offset.next());
+            }
+            _ => return true,
+        }
+    }
+    false
+}
+
+/// Turns damage into `None`.
+fn readable<T>(loaded: Result<T, RemoteError>) -> Result<Option<T>, StoreError> {
+    match loaded {
+        Err(RemoteError::Store(error)) => Err(error),
+        loaded => Ok(loaded.ok()),
+    }
+}
