@@ -273,7 +273,12 @@ impl Registry {
 
     /// The number of ids, versions, settings and records that `GET /faults` reports.
     pub fn fault_count(&self) -> usize {
-        self.faults.count() + self.spellings.unfinished().len()
+        self.faults.count() + self.spellings.unfinished().len() + usize::from(self.is_importing())
+    }
+
+    /// Whether the whole registry has the mode `IMPORT`, as a killed import leaves it.
+    pub(crate) fn is_importing(&self) -> bool {
+        self.mode(&Subject::new("")) == Mode::Import
     }
 
     /// Whether the replay needs [`compare_schemas`](crate::compare_schemas) to be complete.

@@ -3,7 +3,7 @@
 //! A cell that has two readings is refused. The JSON is then encoded like any other, which checks
 //! ranges, symbols and missing fields.
 //!
-//! These cells have two readings: `1,234`; `1.234` for an integer, or if the separator is no comma;
+//! These cells have two readings: `1,234`; `1.234` for an integer, or if a decimal comma is likely;
 //! `01/02/2030`; a bare number that would be a date from 2052 on, or a timestamp within three years
 //! of 1970, as the day numbers of spreadsheets would. Other numbers count in the unit of their Avro
 //! field.
@@ -119,8 +119,7 @@ impl Columns {
     }
 
     pub(crate) fn has_numbers(&self, heading: &str) -> bool {
-        let first = self.column(self.field(heading)).and_then(|column| column.kinds.first());
-        matches!(first, Some(CellKind::Number | CellKind::Integer))
+        self.column(self.field(heading)).is_some_and(Column::has_numbers)
     }
 
     /// An object with the members in the order of the cells. A cell without a field stays text.
@@ -146,6 +145,10 @@ impl Columns {
 }
 
 impl Column {
+    pub(crate) fn has_numbers(&self) -> bool {
+        matches!(self.kinds.first(), Some(CellKind::Number | CellKind::Integer))
+    }
+
     pub(crate) fn has_text(&self) -> bool {
         self.kinds.contains(&CellKind::Text)
     }

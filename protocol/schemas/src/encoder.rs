@@ -5,7 +5,7 @@ use std::sync::OnceLock;
 
 use crate::avro::{AvroEncoder, AvroSchema};
 use crate::budget::Budget;
-use crate::cells::{CellTypes, Columns, Notation};
+use crate::cells::{CellTypes, Column, Columns, Notation};
 use crate::compiler::on_compiler_thread;
 use crate::error::short;
 use crate::framing::{self, PAYLOAD_BYTES_MAX, SchemaId};
@@ -15,6 +15,7 @@ use crate::origin::Origin;
 use crate::output::Output;
 use crate::protobuf::{ProtobufEncoder, ProtobufSchema};
 use crate::source::{SchemaFormat, Source};
+use crate::times::check_times;
 use crate::value::Json;
 
 /// The JSON of a payload is larger than the payload, by its names and by Base64.
@@ -65,7 +66,7 @@ impl Encoder {
         Ok(framing::join(id, &self.format.payload(json, self.message.as_deref(), None)?))
     }
 
-    /// Like [`Self::encode`], but fails unless the value keeps its type, its branches and its raw
+    /// Like [`Self::encode`], but fails unless the value keeps its type, branches, times and raw
     /// fields. Only a type that the schema lacks is replaced by the chosen message.
     pub fn encode_printed(
         &self,
@@ -80,14 +81,16 @@ impl Encoder {
         if !matches!(self.format, Format::Json { .. }) {
             origin.check_bytes(json, &payload)?;
         }
-        if !origin.raw_fields.is_empty() {
+        if !origin.raw_fields.is_empty() || !origin.times.is_empty() {
             let mut output = Output::for_payload(&payload);
             match &self.format {
                 Format::Avro(encoder) => encoder.0.decode(&payload, &mut output)?,
                 Format::Protobuf(encoder) => encoder.schema.decode(&payload, &mut output)?,
                 Format::Json { .. } => {}
             }
-            origin.check_raw_fields(&output.finish().1)?;
+            let (_, encoded) = output.finish();
+            origin.check_raw_fields(&encoded)?;
+            check_times(&origin.times, &encoded.times)?;
         }
         Ok(framing::join(id, &payload))
     }
@@ -133,6 +136,11 @@ impl Encoder {
     /// Whether the cells below this heading may be read as numbers.
     pub fn has_numbers(&self, heading: &str) -> bool {
         self.cell_types().rows.iter().any(|columns| columns.has_numbers(heading))
+    }
+
+    /// Whether a cell that is a whole key may be read as a number.
+    pub fn is_number(&self) -> bool {
+        self.cell_types().whole.as_ref().is_some_and(Column::has_numbers)
     }
 
     fn cell_types(&self) -> &CellTypes {

@@ -34,6 +34,7 @@ mod schema;
 mod source;
 #[cfg(test)]
 mod tests;
+mod times;
 mod value;
 mod walk;
 

@@ -7,7 +7,7 @@
 //! another type although the schema has the record's own, or if a value fits several branches and
 //! the record names none. It is also refused if it was not decoded, if a raw field would get
 //! another value, or if a field has changed between `bytes` and `string`, which a search in the
-//! stored bytes shows.
+//! stored bytes shows. A date or time must not get another logical type.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
@@ -36,6 +36,7 @@ pub struct Origin {
     #[serde(rename = "type")]
     pub(crate) type_name: Option<String>,
     pub(crate) branches: BTreeMap<String, String>,
+    pub(crate) times: BTreeMap<String, String>,
     pub(crate) raw_fields: Vec<String>,
     /// The reason why the bytes were not decoded.
     pub error: Option<String>,

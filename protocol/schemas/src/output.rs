@@ -14,6 +14,7 @@
 //! - a Protobuf field with another encoding, or with a type from a missing import, as a number or
 //!   in Base64. A field that the schema lacks is also named by its number.
 
+use std::collections::BTreeMap;
 use std::fmt::{Display, Write as _};
 
 use base64::Engine as _;
@@ -22,6 +23,7 @@ use serde::Serialize;
 
 use crate::error::cause;
 use crate::path::Path;
+use crate::times::Times;
 
 /// Names and default values come from the schema, so a few bytes can stand for a lot of text. The
 /// text may have the base size plus a multiple of the payload, up to the maximum.
@@ -46,6 +48,8 @@ pub struct Annotations {
     pub type_name: Option<String>,
     /// The values of the Avro unions that have several types besides `null`.
     pub branches: Vec<Branch>,
+    /// The logical types of Avro's dates and times by their paths, in which `[*]` is any item.
+    pub times: BTreeMap<String, String>,
     /// The paths of the values that do not fit their type, and so are shown raw.
     pub raw_fields: Vec<String>,
     /// The JSON of a whole Avro decimal if it is also valid with a length, as Apicurio writes it.
@@ -80,6 +84,7 @@ pub(crate) struct Output {
     /// For each open object or array, the length of its path.
     levels: Vec<usize>,
     annotations: Annotations,
+    times: Times,
     branch_bytes: usize,
     raw_field_bytes: usize,
 }
@@ -91,7 +96,7 @@ impl Output {
     }
 
     pub(crate) fn finish(self) -> (String, Annotations) {
-        (self.text, self.annotations)
+        (self.text, Annotations { times: self.times.types, ..self.annotations })
     }
 
     /// Writes text that is JSON already, such as an integer.
@@ -223,6 +228,11 @@ impl Output {
             self.branch_bytes += path.len() + name.len();
             self.annotations.branches.push(Branch { path, type_name: name.to_owned(), is_record });
         }
+    }
+
+    /// Notes the logical type of the next value, which is a date or a time.
+    pub(crate) fn name_time(&mut self, name: &str) {
+        self.times.note(self.path.as_str(), name);
     }
 
     pub(crate) fn note_other_reading(&mut self, json: Option<String>) {

@@ -44,6 +44,13 @@ pub fn exact(bytes: Option<&[u8]>) -> Option<String> {
     bytes.filter(|bytes| str::from_utf8(bytes).is_err()).map(|bytes| STANDARD.encode(bytes))
 }
 
+/// The CRC-32 of a decoded key or value, which shows a later edit.
+pub(crate) fn text_crc(text: &str) -> u32 {
+    let mut crc = flate2::Crc::new();
+    crc.update(text.as_bytes());
+    crc.sum()
+}
+
 /// Whether a character commands a terminal, ends a line, reorders the text around it, or cannot be
 /// seen.
 pub fn is_invisible(character: char) -> bool {

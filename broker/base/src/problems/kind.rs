@@ -170,7 +170,7 @@ kinds! {
     /// The leader of `_schemas` cannot read it, so calls of the schema registry fail.
     RegistryNotLoaded = "registry-not-loaded", Problem, ["ThalwegRegistryNotLoaded"],
         "calls of the registry fail until _schemas is repaired from another replica, or restored from a backup";
-    /// `_schemas` has faults from another registry, such as an id with two schemas.
+    /// `_schemas` has faults, such as an id with two schemas, or an unfinished import.
     RegistryFaults = "registry-faults", Warning, ["ThalwegRegistryFaults"],
         "`thalweg schema list` names each fault, with its remedy";
 

@@ -30,6 +30,7 @@ pub(crate) fn faults(request: &Request<'_>) -> Result<Response, Error> {
         .chain(missing_references(registry))
         .chain(unfinished_deletions(registry))
         .chain(unsupported_settings(registry))
+        .chain(import_mode(registry))
         .chain(skipped_records(registry));
     let is_shown = |fault: &Fault<'_>| match fault.subject {
         Some(subject) => request.may_read(subject),
@@ -101,6 +102,17 @@ fn unsupported_settings(registry: &Registry) -> impl Iterator<Item = Fault<'_>> 
             "{scope} has the setting {name}, which has no effect here; set it to null with PUT /config"
         );
         Some(Fault { kind: "unsupported-setting", subject: Some(scope), id: None, message })
+    })
+}
+
+fn import_mode(registry: &Registry) -> Option<Fault<'_>> {
+    let message = "the registry is in the mode IMPORT, and refuses the new schemas of producers; \
+                   once the import is complete, run `thalweg schema set --mode readwrite`";
+    registry.is_importing().then(|| Fault {
+        kind: "import-mode",
+        subject: None,
+        id: None,
+        message: message.to_owned(),
     })
 }
 

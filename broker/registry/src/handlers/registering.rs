@@ -77,8 +77,13 @@ fn needs_new_id(request: &Request<'_>, found: &Version) -> bool {
 fn add(request: &Request<'_>, mut submitted: Submitted<'_>) -> Result<Decision, Error> {
     let subject = &request.subject;
     if request.writable_mode()? == Mode::Import {
-        let message =
-            format!("{subject} is in the mode IMPORT, in which a new version needs an id");
+        let is_inherited =
+            request.registry.is_importing() && request.registry.own_mode(subject).is_none();
+        let owner = if is_inherited { "the registry".to_owned() } else { subject.to_string() };
+        let message = format!(
+            "{owner} is in the mode IMPORT, in which a new version needs an id; after the import, \
+             set its mode to readwrite with `thalweg schema set`"
+        );
         return Err(Code::NotPermitted.because(message));
     }
     if submitted.id.is_some() {

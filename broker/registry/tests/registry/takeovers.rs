@@ -104,6 +104,9 @@ fn lost_versions_are_named_until_they_are_imported() {
     assert_faults(&mut site, &["overwritten-version", "missing-reference"]);
     site.ok("PUT /mode?force=true", json!({ "mode": "IMPORT" }));
     site.register("order", with(with_id(1, &["first"]), json!({ "version": 1 })));
+    assert_faults(&mut site, &["import-mode"]);
+    site.refused("POST /subjects/n/versions", avro(&[]), 42205, "the registry is in the mode");
+    site.ok("PUT /mode", json!({ "mode": "READWRITE" }));
     assert_faults(&mut site, &[]);
 }
 

@@ -18,6 +18,18 @@ const DECIMAL_BYTES_MAX: usize = 512;
 /// A decimal with a larger scale is written with an exponent.
 const SCALE_PLAIN_MAX: i64 = 100;
 
+const TIME_TYPES: [(&str, TimeUnit); 9] = [
+    ("date", TimeUnit::Days),
+    ("time-millis", TimeUnit::OfDay { nanos: 1_000_000 }),
+    ("time-micros", TimeUnit::OfDay { nanos: 1_000 }),
+    ("timestamp-millis", TimeUnit::SinceEpoch { nanos: 1_000_000 }),
+    ("timestamp-micros", TimeUnit::SinceEpoch { nanos: 1_000 }),
+    ("timestamp-nanos", TimeUnit::SinceEpoch { nanos: 1 }),
+    ("local-timestamp-millis", TimeUnit::Local { nanos: 1_000_000 }),
+    ("local-timestamp-micros", TimeUnit::Local { nanos: 1_000 }),
+    ("local-timestamp-nanos", TimeUnit::Local { nanos: 1 }),
+];
+
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Logical {
     None,
@@ -119,15 +131,14 @@ impl Logical {
 
 /// The unit of an integer that stands for a date or a time.
 pub(super) fn time_unit(schema: &Value) -> Option<TimeUnit> {
-    Some(match schema["logicalType"].as_str()?.trim_start_matches("local-") {
-        "date" => TimeUnit::Days,
-        "time-millis" => TimeUnit::OfDay { nanos: 1_000_000 },
-        "time-micros" => TimeUnit::OfDay { nanos: 1_000 },
-        "timestamp-millis" => TimeUnit::SinceEpoch { nanos: 1_000_000 },
-        "timestamp-micros" => TimeUnit::SinceEpoch { nanos: 1_000 },
-        "timestamp-nanos" => TimeUnit::SinceEpoch { nanos: 1 },
-        _ => return None,
-    })
+    let name = schema["logicalType"].as_str()?;
+    let find = |name: &str| TIME_TYPES.iter().find(|entry| entry.0 == name).map(|entry| entry.1);
+    find(name).or_else(|| find(name.trim_start_matches("local-")))
+}
+
+/// The inverse of [`time_unit`].
+pub(super) fn time_name(unit: TimeUnit) -> Option<&'static str> {
+    TIME_TYPES.iter().find(|entry| entry.1 == unit).map(|entry| entry.0)
 }
 
 /// The digits of a number at this scale; `None` if the number would be rounded, or is too large.

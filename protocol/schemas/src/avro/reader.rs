@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 
 use super::binary::Input;
 use super::layout::{Layout, Record, Type, TypeId};
+use super::logical::time_name;
 use crate::output::Output;
 
 pub(super) struct Reader<'a> {
@@ -24,7 +25,7 @@ impl Reader<'_> {
                 [byte @ (0 | 1)] => self.output.literal(byte == 1),
                 [other] => self.raw_number(other.into()),
             },
-            Type::Int | Type::Long => self.output.literal(self.input.long()?),
+            Type::Int | Type::Long => self.integer(id),
             Type::Float => self.output.float(f32::from_le_bytes(self.input.array()?)),
             Type::Double => self.output.float(f64::from_le_bytes(self.input.array()?)),
             Type::String => self.output.text(self.input.bytes()?),
@@ -42,6 +43,13 @@ impl Reader<'_> {
             Type::Union(branches) => self.union(branches),
             Type::Record(record) => self.record(record),
         }
+    }
+
+    fn integer(&mut self, id: TypeId) -> Result<(), String> {
+        if let Some(name) = self.layout.time_units.get(&id).copied().and_then(time_name) {
+            self.output.name_time(name);
+        }
+        self.output.literal(self.input.long()?)
     }
 
     fn raw_number(&mut self, number: i64) -> Result<(), String> {

@@ -14,6 +14,13 @@ pub enum DecimalMark {
     Comma,
 }
 
+impl DecimalMark {
+    /// Whether the cell is a number with this mark.
+    pub fn fits(self, cell: &str) -> bool {
+        read(cell.trim(), self).is_some()
+    }
+}
+
 impl FromStr for DecimalMark {
     type Err = String;
 

@@ -26,6 +26,10 @@ pub(crate) enum TimeUnit {
     SinceEpoch {
         nanos: u32,
     },
+    /// Since 1970, on the clock of an unknown time zone.
+    Local {
+        nanos: u32,
+    },
     /// Protobuf's `Timestamp`.
     Message,
 }
@@ -47,10 +51,15 @@ impl TimeUnit {
             _ => (parse(cell), "a time such as 2030-01-31 12:30:00"),
         };
         let ms = ms.ok_or_else(|| expected(example, cell))?;
+        if matches!(self, Self::Days | Self::Local { .. }) && has_offset(cell) {
+            return Err(expected(example, cell) + ", whose offset the field cannot keep");
+        }
         let nanos = i128::from(ms) * NANOS_PER_MS + nanos_below_ms(cell).unwrap_or_default();
         let unit = match self {
             Self::Days => NANOS_PER_DAY,
-            Self::OfDay { nanos } | Self::SinceEpoch { nanos } => nanos.into(),
+            Self::OfDay { nanos } | Self::SinceEpoch { nanos } | Self::Local { nanos } => {
+                nanos.into()
+            }
             Self::Message => {
                 let seconds = nanos.div_euclid(NANOS_PER_SECOND);
                 let nanos = nanos.rem_euclid(NANOS_PER_SECOND);
@@ -69,13 +78,21 @@ impl TimeUnit {
         match self {
             Self::Days => number < PLAUSIBLE_DAYS_MAX,
             Self::OfDay { nanos } => (0..NANOS_PER_DAY).contains(&(number * i128::from(nanos))),
-            Self::SinceEpoch { nanos } => {
+            Self::SinceEpoch { nanos } | Self::Local { nanos } => {
                 let distance = number.abs() * i128::from(nanos);
                 number == 0 || (PLAUSIBLE_NANOS_MIN..PLAUSIBLE_NANOS_MAX).contains(&distance)
             }
             Self::Message => false,
         }
     }
+}
+
+/// Whether a valid time has an offset other than zero.
+fn has_offset(cell: &str) -> bool {
+    let rest = cell.get("2030-01-".len()..).unwrap_or_default();
+    rest.split(['+', '-'])
+        .nth(1)
+        .is_some_and(|offset| offset.contains(|it| matches!(it, '1'..='9')))
 }
 
 /// The fourth to ninth digit of the fraction of the seconds.

@@ -44,6 +44,7 @@ fn cells_are_read_as_spreadsheets_save_them() {
         (json!({"type": "array", "items": "int"}), "[1, 2]", "[1,2]"),
         (time("date"), "1970-01-02|1", "1"),
         (time("timestamp-micros"), "1970-01-02 00:00:00.00025", "86400000250"),
+        (time("local-timestamp-millis"), "1970-01-02|1970-01-02 00:00+00:00", "86400000"),
     ] {
         for text in texts.split('|') {
             assert_eq!(cell(&kind, text, None).as_deref(), Ok(expected), "{text:?}");
@@ -66,6 +67,8 @@ fn doubtful_cells_are_refused() {
         (time("date"), "45000|20300131|01/02/2030", "such as 2030-01-31"),
         (time("timestamp-millis"), "45000|1700000000", "such as 2030-01-31"),
         (time("timestamp-millis"), "1970-01-02 00:00:00.0001", "more precise"),
+        (time("local-timestamp-millis"), "1970-01-02 12:00:00+01:00", "whose offset"),
+        (time("date"), "1970-01-02 19:00:00-05:00", "whose offset"),
     ] {
         for text in texts.split('|') {
             assert_contains(&cell(&kind, text, None).unwrap_err(), reason);

@@ -28,6 +28,7 @@ fn convert(
     let origin = Origin {
         type_name: annotations.type_name,
         branches: annotations.branches.into_iter().map(|it| (it.path, it.type_name)).collect(),
+        times: annotations.times,
         raw_fields: annotations.raw_fields,
         stored: payload.to_vec(),
         ..Origin::default()
@@ -230,4 +231,22 @@ fn changed_field_is_found_at_the_end_of_a_large_value() {
     payload.extend(b"\x12\x04Anna");
     let changed = convert(&schema("bytes"), &schema("string"), None, &payload);
     assert_contains(&changed.unwrap_err(), "at .b: the field has changed between bytes");
+}
+
+#[test]
+fn time_keeps_its_logical_type() {
+    let time = |name: &str| json!({"type": "long", "logicalType": name});
+    let list = |name: &str| {
+        let items = [record("A", &time("timestamp-micros")), record("B", &time(name))];
+        avro(&json!({"type": "array", "items": items}))
+    };
+    let from = list("timestamp-millis");
+    for (payload, path) in [(vec![2, 2, 8, 0], ".[*].a"), (vec![4, 0, 8, 2, 8, 0], ".[1].a")] {
+        assert_eq!(copy(&from, &payload).unwrap(), payload);
+        for name in ["timestamp-micros", "local-timestamp-millis", "time-micros", "date"] {
+            let error = convert(&from, &list(name), None, &payload).unwrap_err();
+            assert_contains(&error, &format!("at {path}: a timestamp-millis would be read as"));
+        }
+    }
+    assert_eq!(convert(&avro(&time("date")), &avro(&json!("long")), None, &[8]).unwrap(), [8]);
 }

@@ -171,6 +171,10 @@ impl Encoders {
         self.value.as_ref().is_some_and(|value| value.encoder.has_numbers(heading))
     }
 
+    pub(super) fn has_numeric_keys(&self) -> bool {
+        self.key.as_ref().is_some_and(|key| key.encoder.is_number())
+    }
+
     /// Leaves a missing key or value missing. Removes a header with another schema, which readers
     /// would prefer.
     pub fn apply(&self, draft: &mut Draft<'_>, spellings: &Spellings) -> Result<(), String> {

@@ -54,7 +54,7 @@ impl FieldPath {
     pub(super) fn column(&self, row: &RawValue) -> Result<Self, String> {
         let wanted = self.names.join(".");
         let cells = fields(row).unwrap_or_default();
-        let similar = || cells.keys().find(|name| name.to_lowercase() == wanted.to_lowercase());
+        let similar = || cells.keys().find(|name| self.is_column(name));
         match cells.get_key_value(&wanted).map(|(name, _)| name).or_else(similar) {
             Some(name) => Ok(Self { names: vec![name.clone()] }),
             None => Err(format!(
@@ -62,6 +62,10 @@ impl FieldPath {
                 listed(cells.keys())
             )),
         }
+    }
+
+    pub(super) fn is_column(&self, heading: &str) -> bool {
+        heading.to_lowercase() == self.names.join(".").to_lowercase()
     }
 
     /// The field as a record key; `None` for null. A number keeps its original digits.

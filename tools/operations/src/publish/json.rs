@@ -6,12 +6,14 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
+use serde_json::Value;
 use serde_json::value::RawValue;
 use thalweg_client::TimestampMs;
-use thalweg_schemas::Origin;
+use thalweg_schemas::{Origin, schema_id};
 
 use super::draft::{Draft, Header};
 use super::encoding::{Encoders, Spelling, Spellings};
+use crate::values::text_crc;
 use crate::{text, timestamp};
 
 /// The fields of a record. The topic is accepted but ignored, and the partition is read only on
@@ -44,6 +46,78 @@ struct Printed<'a> {
     value_schema: Option<&'a RawValue>,
 }
 
+impl Printed<'_> {
+    /// Fails if the exact bytes would replace a text that was edited, as for a redaction.
+    fn check_edits(&self, encoders: &Encoders) -> Result<(), String> {
+        if self.encoding == Some(Encoding::Base64) {
+            return Ok(());
+        }
+        if self.key_schema.is_none() || !encoders.encodes_keys() {
+            self.check_part("key", self.key, self.key_base64.as_deref(), self.key_schema)?;
+        }
+        if self.value_schema.is_none() || !encoders.encodes_values() {
+            let exact = self.value_base64.as_deref();
+            self.check_part("value", Some(self.value), exact, self.value_schema)?;
+        }
+        self.check_headers()
+    }
+
+    fn check_part(
+        &self,
+        part: &str,
+        shown: Option<&RawValue>,
+        exact: Option<&str>,
+        schema: Option<&RawValue>,
+    ) -> Result<(), String> {
+        let Some(exact) = exact else { return Ok(()) };
+        let shown = shown.map(text).transpose()?.flatten().unwrap_or_default();
+        let schema = schema.and_then(|schema| serde_json::from_str::<Value>(schema.get()).ok());
+        if let Some(schema) = schema.filter(|schema| schema["error"].is_null()) {
+            // Earlier releases print no checksum.
+            if schema["text_crc"].as_u64().is_none_or(|crc| crc == u64::from(text_crc(&shown))) {
+                return Ok(());
+            }
+            return Err(format!(
+                "its {part} was edited, but {part}_base64 has the original; encode the edit with \
+                 `--{part}-schema`, or remove {part}_base64 to publish it as text"
+            ));
+        }
+        let stored = bytes(part, exact)?;
+        // A line that `consume` has not printed may have any placeholder.
+        let is_printed = self.offset.is_some() || shown.contains(char::REPLACEMENT_CHARACTER);
+        let may_be_decoded =
+            schema_id(&stored).is_some() && serde_json::from_str::<IgnoredAny>(&shown).is_ok();
+        if is_printed && !may_be_decoded && shown != String::from_utf8_lossy(&stored) {
+            return Err(disagreement(part));
+        }
+        Ok(())
+    }
+
+    fn check_headers(&self) -> Result<(), String> {
+        let is_printed = self.offset.is_some() || !self.headers.is_empty();
+        let Some(exact) = self.headers_base64.as_ref().filter(|_| is_printed) else {
+            return Ok(());
+        };
+        if exact.len() != self.headers.len() {
+            return Err(disagreement("headers"));
+        }
+        for ((name, value), (shown_name, shown)) in exact.iter().zip(&self.headers) {
+            let stored = value.as_deref().map(|value| bytes("header", value)).transpose()?;
+            let is_placeholder =
+                self.offset.is_none() && shown.as_deref().is_none_or(str::is_empty);
+            let is_equal = stored.as_deref().map(String::from_utf8_lossy) == *shown;
+            if name != shown_name || !(is_equal || is_placeholder) {
+                return Err(disagreement("headers"));
+            }
+        }
+        Ok(())
+    }
+}
+
+fn disagreement(part: &str) -> String {
+    format!("its {part} and {part}_base64 disagree; edit both alike, or remove {part}_base64")
+}
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "snake_case")]
 enum Encoding {
@@ -72,6 +146,7 @@ pub(super) fn record<'a>(
     let printed: Printed<'_> = serde_json::from_slice(line).map_err(|error| {
         explain(unfinished(line, &error).unwrap_or_else(|| problem(line, &error)))
     })?;
+    printed.check_edits(encoders)?;
     let timestamp = printed.timestamp.map(|time| moment(time.get(), printed.offset.is_some()));
     let timestamp = timestamp.transpose()?.flatten();
     let is_base64 = printed.encoding == Some(Encoding::Base64);
@@ -270,6 +345,12 @@ mod tests {
             (r#"{"vale":"a","value":"b"}"#, "unknown field `vale`"),
             (r#"{"value":"a","key_base64":"?"}"#, "its key is no base64"),
             (r#"{"value":"a","timestamp":"soon"}"#, "its timestamp is"),
+            (r#"{"offset":1,"value":null,"value_base64":"/w=="}"#, "value_base64 disagree"),
+            (r#"{"value":"","key":"a\ufffd","key_base64":"/w=="}"#, "key_base64 disagree"),
+            (
+                r#"{"value":"","headers":[["h","x"]],"headers_base64":[["h","/w=="]]}"#,
+                "headers_base64 disagree",
+            ),
         ] {
             let error = record(line.as_bytes(), &Encoders::default()).unwrap_err();
             assert!(error.contains(expected), "{line}: {error}");

@@ -133,7 +133,11 @@ impl Shape {
     pub fn table<R: BufRead>(&self, input: R) -> io::Result<Table<R>> {
         let mut table = Table::open(input, &self.csv)?;
         if self.csv.decimal_mark.is_none() {
-            table.doubt_decimal_points(&self.encoders);
+            table.doubt_decimal_points(|heading| {
+                let is_key =
+                    matches!(&self.key, KeySource::Field(field) if field.is_column(heading));
+                self.encoders.has_numbers(heading) || (is_key && self.encoders.has_numeric_keys())
+            });
         }
         Ok(table)
     }

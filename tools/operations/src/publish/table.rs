@@ -12,9 +12,8 @@ use std::fmt;
 use std::io::{self, BufRead};
 
 use serde::de::{Deserializer as _, MapAccess, Visitor};
-use thalweg_schemas::ambiguity;
+use thalweg_schemas::{DecimalMark, ambiguity};
 
-use super::encoding::Encoders;
 use crate::text::{CsvOptions, Row, Rows, invalid};
 use crate::{timestamp, values};
 
@@ -47,6 +46,10 @@ pub struct Table<R> {
     has_rows: bool,
     /// The columns of numbers in which a point may group digits.
     doubtful_columns: Vec<usize>,
+    /// The line of the first cell with two readings, and the explanation.
+    first_ambiguity: Option<(u64, String)>,
+    /// The first line with a number that only a decimal comma explains.
+    comma_line: Option<u64>,
     /// The warnings about rows that were given, each only for the first row that it applies to.
     given: BTreeSet<&'static str>,
     warnings: Vec<String>,
@@ -78,18 +81,41 @@ impl<R: BufRead> Table<R> {
             heading_line,
             has_rows: false,
             doubtful_columns: Vec::new(),
+            first_ambiguity: None,
+            comma_line: None,
             given: BTreeSet::new(),
             warnings,
         })
     }
 
-    /// Refuses numbers such as `1.234` unless commas separate the cells: countries with a decimal
-    /// comma use other separators.
-    pub(super) fn doubt_decimal_points(&mut self, encoders: &Encoders) {
-        if self.rows.separator() != ',' {
-            let has_numbers = |index: &usize| encoders.has_numbers(&self.names[*index]);
-            self.doubtful_columns = (0..self.names.len()).filter(has_numbers).collect();
+    /// Selects the columns of numbers by their names, if no option gives their decimal mark.
+    pub(super) fn doubt_decimal_points(&mut self, has_numbers: impl Fn(&str) -> bool) {
+        let indexes = 0..self.names.len();
+        self.doubtful_columns = indexes.filter(|index| has_numbers(&self.names[*index])).collect();
+    }
+
+    /// Refuses numbers such as `1.234` if any number has a decimal comma, or unless commas separate
+    /// the cells: countries with a decimal comma mostly use other separators.
+    fn check_decimal_marks(&mut self, row: &Row) -> io::Result<()> {
+        for index in &self.doubtful_columns {
+            let cell = &row.cells[*index];
+            if !DecimalMark::Point.fits(cell) && DecimalMark::Comma.fits(cell) {
+                self.comma_line = self.comma_line.or(Some(row.line));
+            } else if self.first_ambiguity.is_none() {
+                let name = &self.names[*index];
+                self.first_ambiguity =
+                    ambiguity(cell).map(|reason| (row.line, format!("column {name:?}: {reason}")));
+            }
         }
+        let Some((line, reason)) = &self.first_ambiguity else { return Ok(()) };
+        if self.rows.separator() != ',' {
+            return Err(invalid(*line, reason));
+        }
+        let Some(comma_line) = self.comma_line else { return Ok(()) };
+        let problem = format!(
+            "line {comma_line} needs a decimal comma, so line {line} is in doubt: {reason}"
+        );
+        Err(invalid(row.line, &problem))
     }
 
     /// The next row; `None` at the end.
@@ -102,14 +128,7 @@ impl<R: BufRead> Table<R> {
             }
             self.check(&row)
                 .map_err(|problem| invalid(line, &format!("{problem}{LAYOUT_HINT}")))?;
-            for index in &self.doubtful_columns {
-                if let Some(reason) = ambiguity(&row.cells[*index]) {
-                    return Err(invalid(
-                        line,
-                        &format!("column {:?}: {reason}", self.names[*index]),
-                    ));
-                }
-            }
+            self.check_decimal_marks(&row)?;
             if is_total(&row) {
                 self.warn_once(line, "seems to hold totals, and becomes a record, too");
             }

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use thalweg_client::ConsumedRecord;
 use thalweg_schemas::{Annotations, Decoded, DecodedRecord, Decoder, SchemaFormat, SchemaKey};
 
-use crate::values::exact;
+use crate::values::{exact, text_crc};
 
 /// The conversion of the bytes of keys, values and headers to text.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, JsonSchema, clap::ValueEnum)]
@@ -85,6 +85,9 @@ struct RecordSchema {
     /// By their paths, the types of the values whose Avro union has several types besides `null`.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     branches: BTreeMap<String, String>,
+    /// By their paths, the logical types of Avro's dates and times; `[*]` is any item.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    times: BTreeMap<String, String>,
     /// The paths of the values that do not fit their type, and so are shown raw.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     raw_fields: Vec<String>,
@@ -92,11 +95,14 @@ struct RecordSchema {
     /// both readings.
     #[serde(skip_serializing_if = "Option::is_none")]
     other_reading: Option<String>,
+    /// The CRC-32 of the decoded text, by which `produce` notices an edit.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    text_crc: Option<u32>,
 }
 
 impl From<&Decoded> for RecordSchema {
     fn from(decoded: &Decoded) -> Self {
-        let Annotations { type_name, branches, raw_fields, other_reading } =
+        let Annotations { type_name, branches, times, raw_fields, other_reading } =
             decoded.annotations.clone();
         let (id, guid) = match decoded.schema {
             SchemaKey::Id(id) => (id.get(), None),
@@ -109,8 +115,10 @@ impl From<&Decoded> for RecordSchema {
             error: decoded.json.as_ref().err().map(ToString::to_string),
             type_name,
             branches: branches.into_iter().map(|branch| (branch.path, branch.type_name)).collect(),
+            times,
             raw_fields,
             other_reading,
+            text_crc: decoded.json.as_deref().ok().map(text_crc),
         }
     }
 }

@@ -168,8 +168,12 @@ async fn ask(
     }
     let path =
         format!("/compatibility/subjects/{}/versions?verbose=true", escaped(&schema.subject));
-    let response: Compatibility =
+    let mut response: Compatibility =
         registry.send("POST", &path, document).await.map_err(|error| about(schema, error))?;
+    let latest = VersionName::new(&schema.subject, None);
+    if response.is_compatible && matches!(registry.version(&latest, false).await, Ok(None)) {
+        response.messages.push("the subject is new, so nothing was compared".to_owned());
+    }
     Ok((response.is_compatible, response.messages))
 }
 

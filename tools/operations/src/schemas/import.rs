@@ -25,11 +25,15 @@ use super::comparison::{is_descriptor, other_part, targets};
 use super::listing::Versions;
 use super::modes::TargetModes;
 use super::snapshot::{Config, LEVEL, Snapshot};
+use crate::values::count;
 use crate::{Failure, FailureKind};
 
 /// `NONE` is Apicurio's default, so its users may not have chosen it.
 const UNCHECKED_WARNING: &str = "the registry now has the source's level NONE, and checks no new version; \
     `thalweg schema set --compatibility backward` changes that";
+
+/// The most subjects that a warning names.
+const NAMED_MAX: usize = 20;
 
 const REPLACE: &str = "delete it here permanently, and import again";
 
@@ -145,6 +149,7 @@ impl Import {
                 Err(reason) => self.report_conflict(original, &reason),
             }
         }
+        self.report.warnings.extend(surplus_warnings(&source, &target));
         Ok(self.report)
     }
 
@@ -257,6 +262,38 @@ impl Import {
         }
         Ok(())
     }
+}
+
+/// Names the live versions that only the target has. They stay, because they may have been
+/// registered here, or the source may hide them from this user.
+fn surplus_warnings(source: &Snapshot, target: &Snapshot) -> Vec<String> {
+    let known: BTreeSet<_> = source.versions.keys().chain(source.unreadable.keys()).collect();
+    let subjects: BTreeSet<_> = known.iter().map(|name| name.subject.as_str()).collect();
+    let mut warnings = Vec::new();
+    let mut own = BTreeSet::new();
+    for name in target.versions.keys() {
+        if known.contains(name) || target.deleted.contains(name) {
+            continue;
+        }
+        if subjects.contains(name.subject.as_str()) {
+            warnings.push(format!(
+                "{name} exists only here, so the latest versions may differ; if the source has \
+                 withdrawn it, run `thalweg schema delete {name}`"
+            ));
+        } else {
+            own.insert(name.subject.as_str());
+        }
+    }
+    if !own.is_empty() {
+        let named: Vec<_> = own.iter().copied().take(NAMED_MAX).collect();
+        warnings.push(format!(
+            "the source lacks {} of this registry, such as {}; `thalweg schema delete` removes a \
+             subject that the source has withdrawn",
+            count(own.len(), "subject"),
+            named.join(", ")
+        ));
+    }
+    warnings
 }
 
 fn id_in_context(version: &Version) -> (String, u32) {

@@ -15,6 +15,7 @@ fn subject_evolves_within_its_level() {
         site.run("schema check orders-value note.avsc").good().stdout,
         "orders-value: compatible\n"
     );
+    assert!(site.run("schema check orders total.avsc").good().stdout.contains("subject is new"));
     let refused = site.run("schema check orders-value total.avsc").failed(1, &["would refuse"]);
     assert!(
         refused.stdout.contains("incompatible") && refused.stdout.contains("total"),

@@ -81,3 +81,38 @@ fn cells_of_a_spreadsheet_get_the_types_of_their_fields() {
     ];
     assert_eq!(stored.lines().collect::<Vec<_>>(), expected);
 }
+
+#[test]
+fn decimal_comma_puts_the_points_of_a_table_in_doubt() {
+    let site = Site::start();
+    site.run("topic create orders -p 1").good();
+    site.add("row", &order(&[required_total()])).good();
+    site.add("number", r#""double""#).good();
+    for options in ["--value-schema row", "--key-schema number -k total"] {
+        for rows in ["1,\"1.234,50\"\n2,2.500\n", "1,2.500\n2,\"1,5\"\n"] {
+            let table = format!("id,total\n{rows}");
+            site.run_with(&format!("produce orders --format csv {options}"), &table)
+                .failed(1, &["line 3", "2.500", "--csv-decimal-mark"]);
+        }
+    }
+}
+
+#[test]
+fn copy_neither_drops_an_edit_nor_changes_a_time() {
+    let site = Site::start();
+    site.run("topic create orders copy -p 1").good();
+    for unit in ["millis", "micros"] {
+        let time = json!({"type": "long", "logicalType": format!("timestamp-{unit}")});
+        site.add(unit, &order(&[json!({"name": "at", "type": time})])).good();
+    }
+    site.run_with("produce orders --value-schema millis", r#"{"id":1,"at":5}"#).good();
+    let mut line = site.json("consume orders");
+    let encode = "produce copy --format json --value-schema micros";
+    site.run_with(encode, &line.to_string()).failed(1, &["a timestamp-millis would be read as"]);
+
+    line["value"] = json!(r#"{"id":1,"at":5000}"#);
+    line["value_schema"]["times"][".at"] = json!("timestamp-micros");
+    site.run_with("produce copy --format json", &line.to_string()).failed(1, &["was edited"]);
+    site.run_with(encode, &line.to_string()).good();
+    assert_eq!(site.json("consume copy")["value"], line["value"]);
+}

@@ -229,3 +229,15 @@ fn descriptor_passes_the_check_as_its_text() {
     }
     assert!(target.run("schema show a --raw").good().stdout.contains("message M"));
 }
+
+#[test]
+fn versions_that_the_source_has_withdrawn_are_named() {
+    let source = Site::with_orders();
+    let target = Site::with_orders();
+    target.add("orders-value", &order(&[optional_note()])).good();
+    target.add("gone", CUSTOMER).good();
+    import(&source, &target).failed(0, &["orders-value@2 exists only here", "such as gone"]);
+    target.run("schema delete orders-value@2 --yes").good();
+    target.run("schema delete gone --yes").good();
+    assert_eq!(import(&source, &target).good().json()["warnings"], json!([]));
+}

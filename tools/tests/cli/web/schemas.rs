@@ -80,9 +80,12 @@ fn consume_prints_json_and_keeps_the_bytes() {
     let ran = setup.decoding("consume orders --format json").good();
     let records = ran.json_lines();
     assert_eq!(records[0]["value"], first);
-    let schema = json!({"id": 1, "format": "avro", "error": null, "type": "Order"});
+    let crc = 2_167_647_317_u32;
+    let schema =
+        json!({"id": 1, "format": "avro", "error": null, "type": "Order", "text_crc": crc});
     assert_eq!(records[0]["value_schema"], schema);
-    assert_eq!(records[0]["key_schema"], json!({"id": 2, "format": "avro", "error": null}));
+    let schema = json!({"id": 2, "format": "avro", "error": null, "text_crc": 2_548_152_340_u32});
+    assert_eq!(records[0]["key_schema"], schema);
     assert!(records[2]["value_schema"]["error"].as_str().unwrap().contains("404"));
     assert_eq!(Http::of(&setup.broker).get("/v1/topics/orders/records").json_lines(), records);
 

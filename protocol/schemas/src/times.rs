@@ -1,0 +1,82 @@
+//! The logical types of Avro's dates and times, which JSON shows as bare numbers.
+//!
+//! The items of an array share one entry, such as `.items[*].at`. Only an item with another type
+//! than the first has an entry with its own path.
+
+use std::collections::BTreeMap;
+
+use crate::error::short;
+
+/// At this size, the list ends with the entry [`UNLISTED`].
+const BYTES_MAX: usize = 256 * 1024;
+const UNLISTED: &str = "*";
+
+/// A longer path counts towards the size at each use, which bounds the time for a value.
+const SHORT_PATH_BYTES_MAX: usize = 256;
+
+/// The names of logical types by their paths.
+type Types = BTreeMap<String, String>;
+
+#[derive(Default)]
+pub(crate) struct Times {
+    pub(crate) types: Types,
+    bytes: usize,
+}
+
+impl Times {
+    pub(crate) fn note(&mut self, path: &str, name: &str) {
+        if self.bytes >= BYTES_MAX {
+            return;
+        }
+        let shared = without_indexes(path);
+        let first = self.types.get(&shared);
+        if first.is_some_and(|first| first == name) && path.len() <= SHORT_PATH_BYTES_MAX {
+            return;
+        }
+        let key = if first.is_none() { shared } else { path.to_owned() };
+        self.bytes += key.len() + name.len();
+        self.types.insert(key, name.to_owned());
+        if self.bytes >= BYTES_MAX {
+            self.types.insert(UNLISTED.to_owned(), "unlisted".to_owned());
+        }
+    }
+}
+
+/// Fails if a number would stand for another time. A plain number may become a time, and back.
+pub(crate) fn check_times(printed: &Types, encoded: &Types) -> Result<(), String> {
+    if printed.is_empty() || encoded.is_empty() {
+        return Ok(());
+    }
+    if printed.contains_key(UNLISTED) || encoded.contains_key(UNLISTED) {
+        return Err("the line has too many times; compare their units, and remove \"times\"".into());
+    }
+    for path in printed.keys().chain(encoded.keys()) {
+        if let (Some(old), Some(new)) = (type_at(printed, path), type_at(encoded, path))
+            && old != new
+        {
+            return Err(format!(
+                "at {}: a {} would be read as a {new}; convert the number, and name its new type \
+                 in the line's \"times\"",
+                short(path),
+                short(old)
+            ));
+        }
+    }
+    Ok(())
+}
+
+fn type_at<'a>(types: &'a Types, path: &str) -> Option<&'a str> {
+    types.get(path).or_else(|| types.get(&without_indexes(path))).map(String::as_str)
+}
+
+fn without_indexes(path: &str) -> String {
+    let mut shared = String::with_capacity(path.len());
+    for part in path.split_inclusive('[') {
+        let rest = part.trim_start_matches(|char: char| char.is_ascii_digit());
+        if rest.len() < part.len() {
+            shared.push('*');
+        }
+        shared.push_str(rest);
+    }
+    shared
+}
