@@ -101,7 +101,7 @@ failover: ## how long writes stop when a leader is killed, paused or cut off: ma
 	$(TEST) --test tools -- --include-ignored --nocapture writes_stop_briefly
 
 standby-kills: ## a standby of three brokers follows while brokers and copiers are killed, and takes over: make standby-kills N=10
-	N=$(or $(N),10) $(TEST) --test tools -- --include-ignored --nocapture standby::
+	N=$(or $(N),10) $(TEST) --test tools -- --include-ignored --nocapture cluster::standby::
 
 registry-kills: ## rival schemas are registered at three brokers while their leader is killed: make registry-kills N=20
 	N=$(or $(N),20) $(TEST) --test tools -- --include-ignored --nocapture registry::registrations
