@@ -1,4 +1,10 @@
-//! The offsets with which MirrorMaker takes promoted topics back to their source.
+//! Undoes a migration: finds the offsets from which Kafka's MirrorMaker copies new records back to
+//! the old cluster, checks its copies, and translates the offsets of groups.
+//!
+//! The *source* (`theirs`) is still the old cluster, although records now flow to it; *here*
+//! (`ours`) is Thalweg. A topic was *promoted* when it changed from a read-only mirror to a
+//! writable topic. *Rescued* records reached the source after that, and were appended here by
+//! `migrate rescue`.
 //!
 //! ```text
 //!     here:        |-- copied --| seal | a | b | aborted | c |
@@ -248,7 +254,8 @@ impl<'a> WayBack<'a> {
         }
         if missing > 0 && theirs.has_gaps() {
             missing = self.differing_keys(&returning, source_records).await?;
-            // Each record has taken at least one offset.
+            // A match may be a later record with the same content. Each record that the group has
+            // read takes at least one offset in the source, so this bound skips no unread record.
             position = position.min(returning.source_start.plus(read));
             warnings.push(format!(
                 "the source has removed records of {place}, so only the last values of the keys are compared, and groups may repeat records"
@@ -461,7 +468,8 @@ impl<'a> SourceRecords<'a> {
         Ok(self.unread.pop_front())
     }
 
-    /// Whether the source has removed records. Valid once a record was not found.
+    /// Whether the source has removed records. Valid only after a read to the end, as when `find`
+    /// has found nothing.
     fn has_gaps(&self) -> bool {
         self.count < self.cursor.end.since(self.start)
     }

@@ -16,6 +16,8 @@ pub struct Integer {
 /// by accident, and their control characters give them away.
 pub fn text(bytes: &[u8]) -> Option<&str> {
     let is_odd = |byte: &u8| byte.is_ascii_control() && !b"\t\n\r\x1b".contains(byte);
+    // Four or eight bytes may be an integer, so each of them is checked. Otherwise the first byte
+    // decides.
     let checked = if matches!(bytes.len(), 4 | 8) { bytes.len() } else { 1 };
     str::from_utf8(bytes).ok().filter(|_| !bytes.iter().take(checked).any(is_odd))
 }

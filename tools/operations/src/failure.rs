@@ -141,8 +141,9 @@ const NO_CONTROLLER: &str = "only that broker changes topics and elects leaders:
 pub const NO_MAJORITY: &str = "start the voters that are down, or mend the network to them; only if their \
      disks are lost, let a remaining broker take over: see `thalweg cluster recover --help`";
 
-/// Advice after a timeout. A broker that has answered is running.
-const fn silence(last: &CallError) -> &'static str {
+/// Advice after a timeout, by the error of the last attempt. Suggests starting a broker only if
+/// none has answered.
+const fn hint_after_timeout(last: &CallError) -> &'static str {
     match last {
         CallError::NoController { .. } => NO_CONTROLLER,
         CallError::NoMajority { .. } => NO_MAJORITY,
@@ -236,7 +237,7 @@ pub fn trying_on(error: ConsumeError) -> String {
 fn unreachable(last: &CallError, waited_ms: u64) -> Failure {
     let tried = values::span(Duration::from_millis(waited_ms));
     let text = format!("{} (tried for {tried})", reason(last));
-    Failure::with_hint(FailureKind::of_call(last), &text, Some(silence(last)))
+    Failure::with_hint(FailureKind::of_call(last), &text, Some(hint_after_timeout(last)))
 }
 
 /// Advice for an error code.

@@ -5,6 +5,9 @@
 //!
 //! The cache holds 1,000 schemas with 16 MiB of text, and a failure for 10 s. With the cluster's
 //! registry, each login has a cache, and an id counts for each of its topics.
+//!
+//! It also counts *wrong guesses*: requests for keys that seemed to begin with a schema id, but
+//! were binary data such as integers. The decoder stops asking after a few.
 
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;

@@ -1,15 +1,16 @@
-//! Decodes keys and values, and fetches their schemas when they first occur.
+//! Decodes keys and values to JSON, and fetches their schemas when they first occur.
 //!
-//! A schema with its references must arrive within 10 s. References are also followed to
-//! soft-deleted versions.
+//! A record names a schema in a header, or by Confluent's *framing*: a zero byte and a four-byte id
+//! before the payload. A schema with its references must arrive within 10 s. References are also
+//! followed to soft-deleted versions.
 //!
-//! A 64-bit integer from 16,777,216 on resembles the framing. So a key of eight bytes, or with an
-//! id of at least that number, counts as binary unless it fits its schema exactly. Such a key
-//! causes no warning. With the cluster's registry, the same holds for the values that are shown.
+//! A 64-bit integer from 16,777,216 on resembles the framing. So decoding a key of eight bytes, or
+//! with an id of at least that number, is a *guess*: the key counts as binary, without a warning,
+//! unless it fits its schema exactly. With the cluster's registry, the same holds for values,
+//! except in a search.
 //!
-//! If the registry has had no schema for three such keys, it is not asked about similar keys of
-//! that topic for ten seconds. A search allows 100 such requests; beyond them it is incomplete, and
-//! says so.
+//! After three wrong guesses, the registry is not asked about similar keys of that topic for ten
+//! seconds. A search allows 100 wrong guesses; beyond them it is incomplete, and says so.
 
 use std::fmt;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -32,8 +33,7 @@ use crate::remote::{OptionsError, RegistryOptions};
 /// The longest wait for a schema with all its references.
 const FETCH_MAX: Duration = Duration::from_secs(10);
 
-/// The most requests within the lifetime of a failure for keys of one kind that turn out to have no
-/// schema.
+/// The most wrong guesses about similar keys that may cause a request within ten seconds.
 const WRONG_GUESSES_MAX: usize = 3;
 
 /// The same for a search, which is incomplete if it leaves a key untried.
@@ -202,6 +202,8 @@ impl Decoder {
         self.guess(Part::Key, key, value).await
     }
 
+    /// Decodes bytes that may resemble the framing by chance; `None` if they count as binary. For a
+    /// key, `value` is the value of its record.
     async fn guess(&self, part: Part, bytes: &[u8], value: Option<&[u8]>) -> Option<Decoded> {
         if !may_be_coincidence(bytes) {
             return self.decode_part(part, bytes).await;
@@ -219,8 +221,8 @@ impl Decoder {
         };
         let must_know = self.is_search && !id.is_unlikely();
         let guesses_max = if must_know { SEARCH_WRONG_GUESSES_MAX } else { WRONG_GUESSES_MAX };
-        let is_guess = shared.cached(&named).is_none();
-        if is_guess && shared.cache().wrong_guesses(&kind, Instant::now()) >= guesses_max {
+        let needs_request = shared.cached(&named).is_none();
+        if needs_request && shared.cache().wrong_guesses(&kind, Instant::now()) >= guesses_max {
             let json = Err(DecodeError::NotTried { schema });
             let annotations = Annotations::default();
             return must_know.then_some(Decoded { schema, format: None, json, annotations });
@@ -233,7 +235,7 @@ impl Decoder {
             // Without the registry, nothing shows that the key is an integer.
             Err(error) => matches!(error, DecodeError::Unavailable { .. }),
         };
-        if is_guess && !has_schema {
+        if needs_request && !has_schema {
             shared.cache().insert_wrong_guess(kind, Instant::now());
         }
         has_schema.then_some(decoded)
@@ -271,6 +273,8 @@ impl Decoder {
         }
     }
 
+    /// Treats bytes whose schema the cluster's registry lacks as bytes without a schema. Only a
+    /// search keeps the error, because it may miss a hit.
     fn reported(&self, decoded: Decoded) -> Option<Decoded> {
         let is_foreign = matches!(decoded.json, Err(DecodeError::NotRegistered { .. }));
         (self.is_search || !is_foreign).then_some(decoded)

@@ -1,4 +1,6 @@
 //! Checks that the batches of a fetch continue the copy of a partition, and finds lost ranges.
+//!
+//! A *lost range* is a batch without records that stands for offsets whose records were damaged.
 
 use bytes::Bytes;
 use thalweg_protocol::batch::{BatchHeader, BatchReader};
@@ -33,6 +35,7 @@ pub(super) fn advance(copy: &mut Partition, batches: &Bytes) -> Result<Added, St
         copy.last_epoch = header.leader_epoch.get();
         copy.leader_epoch = copy.leader_epoch.max(copy.last_epoch);
         added.has_lost_range |= header.attributes.is_lost();
+        // A batch spans `last_offset_delta + 1` offsets, and is written with a record for each.
         added.is_compacted |=
             header.record_count <= header.last_offset_delta && !header.attributes.is_lost();
     }

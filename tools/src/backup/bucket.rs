@@ -1,5 +1,6 @@
-//! A backup below a URL. A store has no locks and cannot append, so conditional writes exclude
-//! other runs, and each line of the journal is an object.
+//! A backup in an object store. A store has no locks and cannot append. So conditional writes keep
+//! two *runs* (executions of `backup create`) apart, and each line of the *journal*, which lists
+//! the complete files of unfinished runs, is an object.
 //!
 //! 1. A run *claims* the next number: it adds that number to the manifest's file, if the file is
 //!    still the version that it read.
@@ -46,7 +47,8 @@ pub(super) struct Bucket {
     last_run: u32,
     /// The highest number that any run had claimed by then.
     last_claim: u32,
-    /// Holds while the manifest's file is as it was then.
+    /// The condition for writing the claim: the manifest's file has not changed since it was
+    /// opened.
     unchanged: Condition,
     own: OnceLock<OwnClaim>,
 }
@@ -146,8 +148,9 @@ impl Bucket {
             Err(error) if error.cause == Cause::Conflict => {}
             stored => return stored.map(drop).map_err(failure),
         }
-        // The copy of the partition has begun again. The file may change only if no later run can
-        // have found it in the journal.
+        // This run has written the file before, and has begun the copy of its partition again. A
+        // later run could adopt the old file from the journal. So remove its line first, and
+        // overwrite the file only if no later run has begun.
         self.requests.all([self.requests.store.delete(&journal_key(name))])?;
         self.check_claim()?;
         self.requests.put(name, bytes, Condition::Always).map(drop).map_err(failure)

@@ -1,5 +1,9 @@
 //! Copies one partition into a backup: the batches that the former run lacks, or the whole log.
 //!
+//! A *run* is one execution of `backup create`. The *former* run is the last complete run, whose
+//! manifest this run replaces. `Run::copy` keeps the former files that still match the log, adds
+//! those of unfinished runs, and fetches the rest.
+//!
 //! ```text
 //!     cluster:           40 41 42 43 44 45 46 47 48 | 49 50
 //!                        ^ log start                  ^ high watermark
@@ -121,11 +125,11 @@ impl Run<'_> {
             let start = self.first_to_copy(source, log_start)?;
             let end = self.find(source, OffsetQuery::Latest)?;
             let leader_epoch = source.described.leader_epoch.get();
-            self.warn_of_gap(source, log_start);
+            self.warn_of_uncopied_deletion(source, log_start);
             let kept = self.kept(source, start, end)?.filter(|_| !is_compacted);
             let kept = kept.map(|kept| self.merged(source, kept)).transpose()?.flatten();
             let mut copy = kept.unwrap_or_else(|| Partition::empty(start, leader_epoch));
-            self.warn_of_kept_gaps(source, &copy)?;
+            self.warn_of_kept_lost_ranges(source, &copy)?;
             copy.remote_start = source.is_without_remote.then_some(log_start);
             if !is_compacted {
                 self.resume(source, &mut copy, end)?;
@@ -157,7 +161,7 @@ impl Run<'_> {
         Ok(self.runtime.block_on(self.admin.local_start(topic, partition))?.get().max(log_start))
     }
 
-    fn warn_of_gap(&self, source: &Source<'_>, log_start: i64) {
+    fn warn_of_uncopied_deletion(&self, source: &Source<'_>, log_start: i64) {
         if let Some(former) = source.former.filter(|former| former.log_end < log_start) {
             self.progress.note(&format!(
                 "warning: {source}: offsets {} to {} were deleted before any run could copy them",
@@ -167,7 +171,7 @@ impl Run<'_> {
         }
     }
 
-    fn warn_of_kept_gaps(&self, source: &Source<'_>, kept: &Partition) -> Result<(), Failure> {
+    fn warn_of_kept_lost_ranges(&self, source: &Source<'_>, kept: &Partition) -> Result<(), Failure> {
         for segment in kept.segments.iter().filter(|segment| segment.is_gap()) {
             usable(read_segment(self.folder, source.at(), segment, &mut |batches| {
                 warn_of_lost_ranges(&source.to_string(), kept.log_start, batches, self.progress);
@@ -177,7 +181,8 @@ impl Run<'_> {
         Ok(())
     }
 
-    /// The part of the former run that the log from `start` to `end` continues.
+    /// The part of the former run that the log from `start` to `end` continues; `None` if the copy
+    /// must begin anew. Fails if the cluster has lost records of the backup, unless the run prunes.
     fn kept(
         &self,
         source: &Source<'_>,
@@ -461,8 +466,8 @@ impl Run<'_> {
     }
 }
 
-/// Fails if a check says nothing about its file, so that an outage of the store does not cause a
-/// new copy of everything.
+/// `None` if the file is missing or damaged. Any other error ends the run, so that an outage of the
+/// store does not cause a new copy of everything.
 fn usable<T>(read: Result<T, FileError>) -> Result<Option<T>, Failure> {
     read.map(Some).or_else(|error| error.damage().map(|_| None))
 }

@@ -1,4 +1,8 @@
 //! `thalweg backup create`: makes a backup of a running cluster, or brings a backup up to date.
+//!
+//! Each execution is a *run*, and `former` is the manifest of the last complete run. A run reads
+//! groups and settings (the *inventory*), checks that the backup would lose nothing, copies the
+//! partitions, and replaces the manifest last.
 
 use std::collections::BTreeMap;
 
@@ -193,7 +197,8 @@ fn check_cluster(
     )))
 }
 
-/// Counts all topics twice, so that a topic that is created or deleted meanwhile is not hidden.
+/// The number of topics that this user may not describe. Takes the lower of two totals, so that a
+/// topic that is created or deleted meanwhile does not count as hidden.
 async fn count_hidden_topics(admin: &Admin) -> Result<usize, AdminError> {
     let before = admin.describe_cluster().await?.topics;
     let visible = admin.describe_topics().await?.len();
@@ -212,8 +217,9 @@ fn is_check_unavailable(error: &AdminError) -> bool {
         || matches!(error, AdminError::Unreachable { last: CallError::Unsupported { .. }, .. })
 }
 
-/// Refuses to replace settings and groups by outdated ones: a restored broker would delete records
-/// by them.
+/// Refuses to update a backup from a cluster that has lost metadata: its settings and groups may be
+/// outdated, and a restored broker would delete records by those settings. A first backup only gets
+/// a warning.
 fn check_metadata(
     is_lost: Result<bool, AdminError>,
     is_update: bool,

@@ -2,6 +2,9 @@
 //!
 //! Only the owner can read the files: they hold records without their ACLs, and the keys of
 //! passwords.
+//!
+//! A *run* is one execution of `backup create`, and writes into a subfolder of its own. The
+//! *journal* lists the complete files of unfinished runs, so that the next run can reuse them.
 
 use std::collections::HashSet;
 use std::fs::{self, DirBuilder, File, OpenOptions, TryLockError};
@@ -77,7 +80,8 @@ impl Disk {
         let manifest = if has_file { read_manifest(path)? } else { None };
         let disk =
             Self { path: path.to_owned(), last_run: last_run(manifest.as_ref()), _lock: lock };
-        // Only the runs before the first manifest leave files without it, and they have a journal.
+        // Folders of runs without a manifest are normal only while the first backup is unfinished,
+        // and then there is a journal.
         if !has_file && !disk.journal().exists() && !disk.named(is_run)?.is_empty() {
             let path = path.display();
             return Err(Failure::failed(format!(

@@ -1,5 +1,9 @@
 //! Asks a cluster for everything that a backup holds besides records: groups, topics, settings,
 //! users, ACLs and quotas.
+//!
+//! A queue finishes its jobs in any order. So besides its start offset in each partition, the
+//! backup needs its *entries*: the state of the jobs after that offset, which the coordinator
+//! exports.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -58,14 +62,14 @@ impl Inventory {
         for GroupDetails { group, queue, .. } in described {
             let name = group.group.clone();
             let exported = exports.remove(&name).unwrap_or_default();
-            let is_missing = |partition: &QueuePartition| {
+            let lacks_entries = |partition: &QueuePartition| {
                 let export = exported.get(&(partition.topic, partition.partition));
                 let has_entries = export.is_some_and(|it| it.entries.is_some());
                 copied.contains_key(&partition.topic)
                     && partition.end > start_of(&group, partition)
                     && !has_entries
             };
-            if queue.iter().flatten().any(is_missing) {
+            if queue.iter().flatten().any(lacks_entries) {
                 inexact_queues.push(name.clone());
             }
             let offsets = offsets(group, &exported, &copied);
@@ -324,7 +328,8 @@ fn offsets(
                 topic: TopicName::clone(name),
                 partition: commit.partition.get(),
                 offset: offset.get(),
-                // A restored offset no longer follows the source of a mirror.
+                // An epoch below -1 marks an offset as copied from the source of a mirror. A
+                // restored offset no longer follows that source, and so loses the mark.
                 leader_epoch: epoch.max(-1),
                 metadata: commit.metadata,
                 commit_time: commit.commit_time.get(),

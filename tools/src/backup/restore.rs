@@ -167,7 +167,8 @@ fn restored(topic: &Topic) -> RestoredTopic {
     }
 }
 
-/// The entries of a queue, cut at the ends of the logs in the backup.
+/// The state of a queue's jobs in each partition, in the form in which a coordinator stores it.
+/// Leaves out the jobs beyond the ends of the logs in the backup.
 fn saves(manifest: &Manifest, queue: &Group) -> Result<Vec<(TopicPartition, Save)>, Failure> {
     let mut saves = Vec::new();
     for offset in &queue.offsets {

@@ -24,7 +24,8 @@ pub(crate) struct VerifyArgs {
 impl VerifyArgs {
     pub(super) fn run(self, console: &mut Console) -> Result<(), Failure> {
         let (folder, manifest) = self.location.open_to_read()?;
-        // First, because each run removes the former file.
+        // Read the file with users and ACLs first: an update of the backup that ends meanwhile
+        // removes it.
         let access = folder.read_access(&manifest);
         let progress = Progress::new(manifest.bytes(), console);
         let segments: Vec<_> = manifest.segments().collect();

@@ -1,4 +1,7 @@
 //! Executes a workload: warm-up, measurement, and the check of the records.
+//!
+//! A `Phase` is the result of the measured part. For `--verify`, writers link their records into
+//! hash *chains*, one for each writer and partition, which a final read compares.
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
@@ -146,7 +149,8 @@ impl Runner<'_> {
             let is_empty = read.records == 0;
             all.add(read);
             all.time = started.elapsed();
-            // `preload` wrote exactly `--records`; an existing topic may have fewer.
+            // With `--records`, one pass is enough: `preload` wrote exactly that number, and an
+            // existing topic with fewer records is not read twice.
             if is_empty || self.plan.limit.records != u64::MAX || all.time >= self.plan.limit.time {
                 return Ok(all);
             }

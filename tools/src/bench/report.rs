@@ -1,4 +1,7 @@
 //! The result of a run, printed as a table or as JSON.
+//!
+//! A *control* is comparable work on this machine without a broker. Fields of the type `Retired`
+//! are always null, and remain only because earlier releases printed them.
 
 use std::collections::BTreeMap;
 

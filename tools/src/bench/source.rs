@@ -1,4 +1,8 @@
 //! Creates the records of a writer: payload, partition and stamp.
+//!
+//! A *stamp* overwrites the start of a value with its writer, its time of sending and a hash. The
+//! hashes of one writer in one partition form a *chain*, by which readers find missing or changed
+//! records.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -35,7 +35,8 @@ const RECORDS_AT_ONCE: u64 = 64;
 
 const WARM_UP: Duration = Duration::from_millis(500);
 
-/// The aim for a small transaction, in single synced writes.
+/// The target for the latency of a small transaction, as a multiple of that of a single synced
+/// write.
 const WRITES_MAX: f64 = 4.0;
 
 /// The aim for the share of the throughput that the commits cost, in percent.

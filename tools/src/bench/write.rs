@@ -1,4 +1,9 @@
-//! Writers: at full speed, at a fixed rate, or one record at a time, until the limit.
+//! The producers of a benchmark. Each sends at full speed, at a fixed rate, or one record at a
+//! time, until its limit of records or time.
+//!
+//! Only some records, the *samples*, have their latency measured. If the run has readers or is
+//! verified, each value begins with a *stamp*. It has the time of sending, or zero in a record that
+//! is no sample, and links the record into the hash *chain* of its writer and partition.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -214,6 +219,8 @@ impl Writer {
             }
             // A random distance, so that samples are taken at all positions in a batch.
             next_sample = tally.sent + fastrand::u64(0..2 * self.sample_every);
+            // Count the records up to the next sample in advance, so that they need no atomic
+            // operation.
             self.sent.fetch_add(next_sample - tally.sent + 1, Ordering::Relaxed);
             tokio::task::yield_now().await;
         }
@@ -338,7 +345,8 @@ impl Writer {
         }
     }
 
-    /// The start of this phase as a time in stamps.
+    /// The time from `base` until `started`. Adding it turns a time within the warm-up or the
+    /// measurement into the time of a stamp.
     fn stamps_from(&self, started: Started) -> Duration {
         self.base.elapsed().saturating_sub(started.elapsed())
     }

@@ -70,7 +70,9 @@ impl Leaders {
         Ok(names.iter().map(learn).collect())
     }
 
-    /// Without an id, lower epochs may be those of a new topic with this name.
+    /// Replaces each outdated leader in `topic` by the leader with the highest epoch seen so far.
+    /// Skips a topic without an id, whose lower epochs may be those of a new topic with the same
+    /// name.
     fn keep_newest(&self, topic: &mut Topic) {
         let Some(id) = topic.id else { return };
         let mut newest = self.newest.locked();

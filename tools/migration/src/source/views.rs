@@ -1,4 +1,6 @@
-//! The metadata of single brokers, which differs if one of them has lost its controller.
+//! The partitions as each single broker of the source cluster describes them, and the choice of the
+//! most recent description. A broker that has lost its controller still responds, with outdated
+//! leaders.
 
 use std::collections::BTreeMap;
 
@@ -90,8 +92,8 @@ pub(super) fn most_recent(responses: &[(Address, MetadataResponse)]) -> Option<u
         let (address, response) = &responses[*index];
         let outdated = epochs(response).filter(|(key, epoch)| *epoch < highest[key]).count();
         let omissions = lists.iter().filter(|list| !list.values().any(|other| other == address));
-        // An address that no broker advertises stands for any broker, so it counts only if all
-        // lists agree.
+        // An address that no broker advertises, such as a load balancer's, may lead to any broker.
+        // Its absence from the lists counts against it only if they name different brokers.
         let is_alias = !lists.iter().flat_map(BTreeMap::values).any(|other| other == address);
         let have_same_brokers = lists.iter().all(|list| list.keys().eq(lists[0].keys()));
         (outdated, if is_alias && have_same_brokers { 0 } else { omissions.count() })

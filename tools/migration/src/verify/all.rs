@@ -1,8 +1,10 @@
-//! `verify`: compares topics, records, keys, groups and ACLs, and names the first difference.
+//! `thalweg migrate verify`: compares the topics, records, keys, groups and ACLs of the source
+//! cluster (`theirs`) with their copies in the target (`ours`), and names the first difference.
 //!
-//! It begins with the audit, and ends there if a finding is a difference. It waits up to two
-//! minutes for the successor of a lost broker. In compacted topics, it reads both logs once more
-//! for each 750,000 keys, or up to twice as often.
+//! It begins with the *audit*, which lists everything in the source that is neither copied nor
+//! excluded, and ends there if a finding is a difference. It waits up to two minutes for the
+//! successor of a lost broker. In compacted topics, it reads both logs once more for each 750,000
+//! keys, or up to twice as often.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -262,11 +264,12 @@ impl Verification<'_> {
             let partitions =
                 ours.offsets.iter().filter(|it| it.name == *topic).flat_map(|it| &it.partitions);
             let found = partitions.into_iter().find(|it| it.partition == *partition);
-            // The audit has judged these offsets.
-            let is_own = found.is_some_and(|ours| {
+            // An offset without the copier's mark was committed by a consumer in the target. The
+            // audit has compared such offsets already.
+            let is_committed_here = found.is_some_and(|ours| {
                 ours.committed != Offset::NONE && ours.leader_epoch != LeaderEpoch::COPIED
             });
-            if is_own || !ours.members.is_empty() {
+            if is_committed_here || !ours.members.is_empty() {
                 has_moved = true;
                 continue;
             }

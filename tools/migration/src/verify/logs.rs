@@ -1,4 +1,8 @@
-//! Reads one partition from either cluster, batch by batch.
+//! Reads one partition batch by batch, from either *side* of a migration: the source cluster, or
+//! the mirror in Thalweg.
+//!
+//! A read skips records that were deleted meanwhile. It repeats transient failures until `PATIENCE`
+//! has passed, and responses without progress `ATTEMPTS_MAX` times.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -55,7 +59,7 @@ impl fmt::Display for Place {
 #[derive(Debug)]
 pub(crate) struct Cursor {
     side: Side,
-    /// The log start rises above this only if a read finds its records deleted.
+    /// The first offset of the range. Rises to the log start if a read finds its records deleted.
     pub(crate) start: Offset,
     pub(crate) end: Offset,
     position: Offset,
@@ -156,6 +160,8 @@ impl<'a> Logs<'a> {
                 Loaded::Again(cause) => {
                     let has_time =
                         failing_since.get_or_insert_with(Instant::now).elapsed() < PATIENCE;
+                    // Time limits these failures, not their number: only the deadline uses up the
+                    // attempts.
                     attempts = if has_time { 0 } else { ATTEMPTS_MAX };
                     cause
                 }

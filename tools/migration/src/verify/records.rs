@@ -1,4 +1,6 @@
-//! Compares the records of each offset that both sides still have.
+//! Compares the records of a partition in the source (`theirs`) and in its mirror (`ours`), offset
+//! by offset. A record that only the mirror has is no difference: the source may have removed it
+//! since.
 
 use std::collections::VecDeque;
 use std::ops::Range;
@@ -13,6 +15,7 @@ use crate::plan::{Side, digests};
 /// The records of one side that are not compared yet.
 struct Pending {
     cursor: Cursor,
+    /// The offset and the hash of each record.
     records: VecDeque<(Offset, u64)>,
 }
 

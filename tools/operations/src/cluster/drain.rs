@@ -1,4 +1,4 @@
-//! Checks whether a drain can finish.
+//! Checks whether a *drain*, which moves all replicas away from a broker, can finish.
 //!
 //! The controller accepts a drain if enough brokers remain, and lets it wait for space. This check
 //! also places the replicas on the disks as they are now, by the balancer's limit.
@@ -74,6 +74,7 @@ async fn writable(admin: &Admin, broker: &DescribedBroker) -> u64 {
     online.map(|directory| directory.free_bytes.saturating_sub(reserve)).sum()
 }
 
+/// The bytes that the balancer may still add to a broker whose replicas have `log_bytes`.
 fn room_for_replicas(log_bytes: u64, writable_bytes: u64) -> u64 {
     let capacity = log_bytes.saturating_add(writable_bytes);
     (capacity / 100 * u64::from(DISK_FULL_PERCENT)).saturating_sub(log_bytes)

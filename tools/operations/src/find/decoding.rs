@@ -1,9 +1,10 @@
-//! Tests the keys and values that have a schema.
+//! The part of a search that tests keys and values with a schema.
 //!
 //! Brokers know no schemas. They test all other keys and values, and send those that name a schema
-//! here.
+//! here, where they are decoded to JSON.
 //!
-//! A raw field is searched as it is shown, and a text also in the stored bytes of its record.
+//! A field that does not fit its type is *raw*, and may appear in the JSON as Base64. So a key or
+//! value with a raw field also matches if its stored bytes do.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -79,6 +80,8 @@ impl DecodingFilter {
     }
 }
 
+/// Whether one key or value matches. `bytes_match` is the result for its stored bytes, and `test`
+/// gives the result for its JSON.
 fn judge(
     decoded: Option<Decoded>,
     bytes_match: bool,
@@ -101,13 +104,13 @@ fn matches_key(filter: &RecordFilter, json: &str) -> bool {
     let parsed = serde_json::from_str::<Value>(json).unwrap_or_default();
     let only_field =
         parsed.as_object().filter(|it| it.len() == 1).and_then(|it| it.values().next());
-    let typed = filter.key.as_deref().and_then(|key| serde_json::from_slice::<Value>(key).ok());
+    let wanted_json = filter.key.as_deref().and_then(|key| serde_json::from_slice::<Value>(key).ok());
     matches(json)
         || match only_field.unwrap_or(&parsed) {
             Value::String(content) => matches(content),
             other => matches(&other.to_string()),
         }
-        || (filter.key_part.is_none() && parsed.is_object() && typed == Some(parsed))
+        || (filter.key_part.is_none() && parsed.is_object() && wanted_json == Some(parsed))
 }
 
 #[cfg(test)]

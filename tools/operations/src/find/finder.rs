@@ -7,6 +7,10 @@
 //! The cursor `0:1500,2-7` stands for partition 0 below offset 1500, and all of partitions 2 to 7.
 //! A printed cursor ends with `@` and the id of its topic, and is refused for another topic. It
 //! leaves out the damaged, deleted and held-back ranges that were reported already.
+//!
+//! Brokers compare only stored bytes. Keys and values that are *framed*, which means that they name
+//! a schema, are decoded and compared here by a `DecodingFilter`. Without a registry, the summary
+//! warns that hits may be missing.
 
 use std::sync::Arc;
 
@@ -70,7 +74,8 @@ impl Finder {
                     if let Some(text) = request.key_text()
                         && has_framed_keys(client.clone(), request.clone()).await != Some(false)
                     {
-                        // Scan instead of using the index. The refinement compares the whole key.
+                        // The key index knows only stored bytes, and would miss framed keys. So the
+                        // brokers scan for the text, and `decoding` compares the whole key.
                         filter.key = None;
                         filter = filter.key_contains(text);
                     }

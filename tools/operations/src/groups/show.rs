@@ -61,8 +61,8 @@ impl Names {
     }
 }
 
-/// Keeps the start of the id's random part. The ids of Kafka's classic members have the client's
-/// name before a UUID.
+/// Shortens an id after `SHORT_CHARS` characters of its random part. The ids of Kafka's classic
+/// members have the client's name before a UUID, and keep that name.
 fn short(id: &str) -> &str {
     const UUID_PARTS: [usize; 5] = [12, 4, 4, 4, 8];
     const UUID_BYTES: usize = 36;

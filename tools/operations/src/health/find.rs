@@ -1,5 +1,8 @@
 //! Collects the list of problems: the brokers' check first, so that its entries keep their places,
 //! and then the client's view.
+//!
+//! A *survey* is the description of the cluster that this client has collected from all brokers. It
+//! calls a broker *silent* if that broker has not answered.
 
 use std::time::Duration;
 
@@ -39,7 +42,7 @@ pub fn find(survey: &ClusterSurvey) -> BoxFuture<'_, Health> {
         let mut is_unsupported = false;
         match checked {
             Ok(Ok(checked)) => {
-                problems.extend(checked.problems.into_iter().map(completed));
+                problems.extend(checked.problems.into_iter().map(with_remedy_and_broker));
                 let of_mirrors =
                     ask("the mirrors", mirrors::problems(survey, checked.mirrors)).await;
                 problems.extend(entries(of_mirrors));
@@ -79,7 +82,7 @@ pub fn find(survey: &ClusterSurvey) -> BoxFuture<'_, Health> {
 /// problems do not count.
 pub async fn before_stop(survey: &ClusterSurvey, stop: BrokerId) -> Result<Health, AdminError> {
     let checked = survey.problems(Some(stop)).await?;
-    let mut problems: Vec<_> = checked.problems.into_iter().map(completed).collect();
+    let mut problems: Vec<_> = checked.problems.into_iter().map(with_remedy_and_broker).collect();
     for state in broker_states(survey) {
         replace(&mut problems, state);
     }
@@ -108,7 +111,7 @@ fn not_checked(reason: &str) -> Problem {
 }
 
 /// Adds the remedy and the broker, which older brokers do not report.
-fn completed(reported: ClusterProblem) -> Problem {
+fn with_remedy_and_broker(reported: ClusterProblem) -> Problem {
     let ClusterProblem { code, is_warning, broker, message, remedy, topics, .. } = reported;
     let Some(remedy) = remedy else {
         let remedy = ProblemKind::from_code(&code).map(ProblemKind::remedy).unwrap_or_default();
@@ -120,8 +123,9 @@ fn completed(reported: ClusterProblem) -> Problem {
     Problem { code, is_warning, broker, message, remedy, topics }
 }
 
-/// The brokers' own words tell a full disk from a disk that hangs, and a fenced broker from one
-/// that is down.
+/// A problem for each broker that is not online. These replace the entries of the brokers' check,
+/// because the survey tells a full disk from a disk that hangs, and a fenced broker from one that
+/// is down.
 fn broker_states(survey: &ClusterSurvey) -> Vec<Problem> {
     let brokers = survey.cluster.brokers.iter();
     brokers

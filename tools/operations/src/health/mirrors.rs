@@ -1,5 +1,6 @@
-//! Finds the mirrors that nobody copies, that have stopped, or that are far behind, and the things
-//! without a mirror.
+//! Finds the problems of *mirrors*, the topics that `thalweg migrate` copies from another cluster:
+//! nobody copies them, they have stopped, or they are far behind. Also reports the things in that
+//! cluster that are not copied at all.
 
 use thalweg_base::{Problem, ProblemKind};
 use thalweg_client::{ClusterSurvey, TimestampMs};
@@ -41,6 +42,7 @@ pub(super) async fn problems(
 
 fn incomplete(findings: &[Finding]) -> Option<Problem> {
     let first = findings.first()?;
+    // A user who may not read the stored findings gets a single finding with this name instead.
     if first.name == STATE_TOPIC {
         let problem = Problem::new(ProblemKind::PartlyChecked, first.message.clone());
         return Some(problem.with_remedy("try again, as a user who may read that topic"));

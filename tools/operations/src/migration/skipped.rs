@@ -1,7 +1,8 @@
-//! The offsets that the source has deleted before they were copied.
+//! Counts the offsets that the source of a migration has deleted before they were copied.
 //!
-//! They are stored before a mirror passes them. A report would not do: a promotion or a killed
-//! copier makes none, and a second copier overwrites it.
+//! The count is stored in the `MigrationState` before the copy continues behind the gap. The
+//! periodic reports of `thalweg migrate` would not do: a killed process or a promotion writes no
+//! report, and a second process overwrites it.
 
 use std::collections::BTreeMap;
 use std::ops::Range;

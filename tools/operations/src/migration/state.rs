@@ -1,5 +1,6 @@
-//! The facts of migrations that must outlast every process. They are the records of a compacted
-//! topic in the target.
+//! A small key-value store for the facts of migrations that must outlast every process, such as
+//! which topics were made writable. Its entries are the records of a compacted topic in the
+//! *target*, the cluster that is migrated to.
 //!
 //! A [`MigrationState`] is only a cache of that topic, so each task may have its own.
 
@@ -20,7 +21,8 @@ use crate::{Failure, FailureKind};
 /// The topic is created with its first entry.
 pub const STATE_TOPIC: &str = "__thalweg_migration";
 
-/// Longer than the transaction of a killed rescue can stay open.
+/// A read waits for open transactions. This is longer than a killed `thalweg migrate rescue`, which
+/// writes to the topic, can leave its transaction open.
 const READ_TIME_MAX: Duration = Duration::from_secs(90);
 
 const PAUSE: Duration = Duration::from_millis(100);

@@ -1,5 +1,10 @@
 //! The state of each mirror, for `thalweg migrate status`, the copier's own display and the
 //! console.
+//!
+//! A *mirror* is a read-only copy of a topic in another cluster, its *source*, until it is
+//! *promoted* to a writable topic. The *copier* (`thalweg migrate`) fills it, and stores a report
+//! about each partition. *Findings* name the things in the source that are neither copied nor
+//! excluded.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -58,7 +63,8 @@ impl MirrorStatus {
     /// Sums up the reports about the partitions of a topic.
     pub fn of(topic: &str, source: &str, partitions: usize, reported: &[Reported]) -> Self {
         let reports = || reported.iter().map(|it| &it.report);
-        // An unchanged report is renewed only for one partition.
+        // While nothing changes, a copier renews the report of only one partition. So the newest
+        // report counts.
         let report_age_ms = reported.iter().map(|it| it.age_ms).min();
         let silence_ms = report_age_ms.filter(|age_ms| *age_ms > REPORT_AGE_MS_MAX);
         let mut state = reports().map(|it| it.state).max().unwrap_or(CopyState::Unattended);
@@ -165,8 +171,8 @@ pub async fn mirrors(admin: &Admin) -> Result<Vec<MirrorStatus>, Failure> {
     Ok(status_at(admin, &[], wall_clock()).await?.topics)
 }
 
-/// The stored findings about all sources, except those whose promoted topics are all deleted, and
-/// which have no mirror.
+/// The stored findings, except those of migrations that have ended. A migration has ended if it has
+/// promoted topics, all of them are deleted, and its source has no mirror left.
 pub async fn findings(admin: &Admin) -> Result<Vec<Finding>, Failure> {
     let state = MigrationState::read(admin).await?;
     findings_in(admin, &state).await

@@ -1,4 +1,7 @@
 //! The figures of one consumer group or queue: its members, and its position in each partition.
+//!
+//! Combines the coordinator's description with the states of a queue's jobs (`Queues`), the open
+//! transactions (`Holds`), and the rates from earlier samples (`History`).
 
 use std::time::Duration;
 
@@ -273,7 +276,8 @@ impl Followed {
         self.queue_findings.map_or(0, |it| it.limited_records)
     }
 
-    /// Whether a member could have read on for too long.
+    /// Whether the group has made no progress here for `STALLED_MS_MIN`, although it has a member
+    /// and records to read.
     pub(super) fn is_stalled(&self) -> bool {
         self.stalled_ms >= Some(STALLED_MS_MIN)
     }

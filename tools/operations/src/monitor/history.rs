@@ -1,4 +1,6 @@
-//! Keeps the counters of the last seconds, to compute rates.
+//! Keeps the counters of the last samples, to compute rates, the trend of each group's lag, and how
+//! long a group has been *stalled* in a partition: it has a member and records to read, but its
+//! committed offset stands still.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -42,8 +44,7 @@ struct Position {
     committed: i64,
     high_watermark: i64,
     lag_records: i64,
-    /// The first of the consecutive samples with this committed offset in which a member could have
-    /// read on.
+    /// The time of the first sample of the current stall.
     stalled_since: Option<Duration>,
 }
 
@@ -104,7 +105,7 @@ impl History {
                 let unmoved =
                     former.and_then(|it| it.get(&key)).filter(|it| it.committed == committed);
                 let since = unmoved.and_then(|it| it.stalled_since).unwrap_or(at);
-                let is_waiting = match queue {
+                let could_advance = match queue {
                     None => offset.lag_records > 0 && !offset.owner.is_empty(),
                     // Workers own no partition, so a finished record anywhere shows that they work.
                     Some(queue) => {
@@ -117,7 +118,7 @@ impl History {
                     committed,
                     high_watermark: offset.high_watermark.get(),
                     lag_records: offset.lag_records,
-                    stalled_since: is_waiting.then_some(since),
+                    stalled_since: could_advance.then_some(since),
                 };
                 positions.insert(key, position);
             }

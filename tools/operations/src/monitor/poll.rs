@@ -1,5 +1,8 @@
 //! Requests the figures from the brokers at regular intervals, with a deadline for each round of
 //! requests.
+//!
+//! A broker is *silent* if it does not answer this client, and *sick* if it runs, but other brokers
+//! take over its duties.
 
 use std::time::Duration;
 

@@ -130,8 +130,8 @@ impl Queues {
                 continue;
             };
             let full = full_directories(broker).count();
-            // No description names the directory of a shard, so with several disks only a
-            // standstill tells.
+            // It is not known which disk stores the queue's state. So if only some disks are full,
+            // the queue counts as stopped only if it finishes no records.
             let is_stopped = full > 0 && (full == broker.directories.len() || !queue.is_advancing);
             queue.full_broker = is_stopped.then_some(broker.id);
         }

@@ -1,5 +1,9 @@
-//! The trouble of a queue that the states of its unfinished records do not show, with its words and
+//! Sums up the problems of a queue that its lag does not show, and puts them into words with
 //! remedies.
+//!
+//! A job is *dead* if it was rejected, skipped or out of attempts, and *lost* if retention deleted
+//! it unfinished. A *limit* is anything that keeps a leader from delivering: a bound on locks or
+//! memory, but also a pause, damage, or a store that does not respond.
 
 use std::iter::Sum;
 

@@ -1,4 +1,5 @@
-//! Turns the results of rounds into figures.
+//! Keeps the figures that `thalweg top` and the console show, and updates them with the result of
+//! each *round* of requests to the brokers.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -93,6 +94,8 @@ impl Monitor {
             |group| Diagnosed::of(Group::of(group, &self.queues, &self.holds, &self.history));
         let groups = self.groups.iter().map(diagnosed).collect();
         self.figures = Arc::new(Figures::of(&sample, groups, &self.brokers, &self.history));
+        // The check runs apart from the samples. A passed check is outdated if newer figures show
+        // trouble.
         self.health.take_if(|health| health.passes() && self.figures.show_trouble());
         self.sampled_at = Some(sample.at);
         self.silence = None;

@@ -87,8 +87,8 @@ impl Timeline {
         self.push(now_ms, current, is_unknown, bytes_max);
     }
 
-    /// A metric without a current value is dropped, unless `is_unknown`: its topic or group is
-    /// deleted, or now forbidden.
+    /// Appends one sample. A metric that `current` lacks is dropped, because its topic or group is
+    /// deleted or now forbidden. If it only `is_unknown` for the moment, it stays, with a gap.
     fn push(
         &mut self,
         now_ms: i64,

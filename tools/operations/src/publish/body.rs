@@ -1,4 +1,7 @@
 //! Input that is in memory as a whole, and its division into records.
+//!
+//! A *part* is the input of one record: a line, a row of CSV, or the whole body. The user's options
+//! (`Shape`) parse a part into a record (`Draft`).
 
 use std::borrow::Cow;
 use std::io;
@@ -93,8 +96,8 @@ impl Body {
         let is_blank = part.trim_ascii().is_empty();
         match self.content {
             Content::Json if is_blank && self.has_lines => return Ok(None),
-            // The shape parses such lines anyway, but only a line can be the beginning of a longer
-            // value.
+            // Lines that the shape parses as JSON need no second check. A whole body is always
+            // checked here, because the shape's errors would give advice about lines.
             Content::Json if !(shape.is_json() && self.has_lines) => {
                 serde_json::from_slice::<&RawValue>(part).map_err(|error| {
                     let unfinished = json::unfinished(part, &error).filter(|_| self.has_lines);

@@ -16,7 +16,7 @@ const SAMPLE_BYTES: usize = 64 * 1024;
 /// The ends of file names and media types that stand for CSV.
 const CSV_LABELS: [&str; 4] = ["csv", "tsv", "-separated-values", "ms-excel"];
 
-const SILENCE: &str = "`--format bytes` turns this warning off";
+const HOW_TO_SILENCE: &str = "`--format bytes` turns this warning off";
 
 /// The warning for input of which each line becomes a record. `label` is its file name or media
 /// type.
@@ -41,7 +41,7 @@ pub fn doubt_about_lines(label: &str, first_lines: &[u8]) -> Option<String> {
     } else {
         return None;
     };
-    Some(format!("{doubt}; {SILENCE}"))
+    Some(format!("{doubt}; {HOW_TO_SILENCE}"))
 }
 
 /// The warning for a body that becomes one record. `is_json` says that it is known to be one JSON
@@ -71,7 +71,7 @@ pub(super) fn doubt_about_body(media_type: &str, body: &[u8], is_json: bool) -> 
         return None;
     };
     Some(format!(
-        "the body seems to hold {content}, but is stored as one record; {remedy}; {SILENCE}"
+        "the body seems to hold {content}, but is stored as one record; {remedy}; {HOW_TO_SILENCE}"
     ))
 }
 

@@ -3,6 +3,9 @@
 //! A missing key or value stays missing. A version whose id has two schemas is refused;
 //! `thalweg schema add` registers its schema with a new id. If the topic's readers would look up
 //! the id in another context, the command and the API warn, and the console refuses.
+//!
+//! A *context* is a group of the registry's subjects that counts its own ids. A record carries only
+//! the id, so its readers choose the context by its topic.
 
 use std::borrow::Cow;
 use std::collections::VecDeque;
@@ -234,8 +237,8 @@ impl VersionEncoder {
     }
 
     /// Keys from options and fields have no quotation marks, so a key that does not fit as JSON is
-    /// tried as a string. That would change the type of a key that has had a schema, also in a
-    /// header.
+    /// tried as a string. A key that has had a schema, also in a header, gets no second try, which
+    /// would change its type.
     fn encode_key(
         &self,
         key: &[u8],

@@ -1,4 +1,9 @@
 //! Parses records in the form in which `consume --format json` prints them.
+//!
+//! A key, a value or the headers may appear twice in a line: *shown* as text or decoded JSON, and
+//! *exact* in a field such as `value_base64`. The exact bytes are published, so a line whose shown
+//! form was edited is refused. A line with an `offset` counts as *printed* by `consume`, and is
+//! checked more strictly than a line that somebody has written.
 
 use std::borrow::Cow;
 
@@ -128,8 +133,8 @@ enum Encoding {
 pub(super) const LIST_HINT: &str =
     "; expected one value on each line (JSON Lines): convert the array with `jq -c '.[]' FILE`";
 
-/// Parses a line. A part that was decoded keeps its bytes, unless it has an encoder, which needs
-/// its JSON.
+/// Parses a line. A key or value that was decoded with a schema gets its exact bytes back. If it is
+/// to be encoded anew, it stays JSON instead, and `Spellings` names its former schema.
 pub(super) fn record<'a>(
     line: &'a [u8],
     encoders: &Encoders,

@@ -32,6 +32,8 @@ pub async fn missing_schema(
     ))
 }
 
+/// The id of the first schema among the `stored` keys or values, if `new` is present and has no
+/// schema.
 fn lacking<'a>(new: Option<&[u8]>, stored: impl Iterator<Item = &'a [u8]>) -> Option<SchemaId> {
     new.filter(|bytes| schema_id(bytes).is_none())?;
     stored.filter(|bytes| !may_be_coincidence(bytes)).find_map(schema_id)

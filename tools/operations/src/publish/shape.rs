@@ -1,4 +1,8 @@
 //! Converts a line to a record with key, value, timestamp, headers and partition.
+//!
+//! A `Shape` holds the user's options. `Shape::draft` parses a line into a `Draft`, and encodes its
+//! key and value if schemas are named. `Shape::record` adds the topic, the partition and the common
+//! headers.
 
 use std::borrow::Cow;
 use std::io::{self, BufRead};

@@ -51,7 +51,7 @@ pub struct Table<R> {
     /// The first line with a number that only a decimal comma explains.
     comma_line: Option<u64>,
     /// The warnings about rows that were given, each only for the first row that it applies to.
-    given: BTreeSet<&'static str>,
+    given_warnings: BTreeSet<&'static str>,
     warnings: Vec<String>,
 }
 
@@ -83,19 +83,21 @@ impl<R: BufRead> Table<R> {
             doubtful_columns: Vec::new(),
             first_ambiguity: None,
             comma_line: None,
-            given: BTreeSet::new(),
+            given_warnings: BTreeSet::new(),
             warnings,
         })
     }
 
-    /// Selects the columns of numbers by their names, if no option gives their decimal mark.
+    /// Chooses the columns that `check_decimal_marks` checks: those whose names pass `has_numbers`.
+    /// For input whose decimal mark no option gives.
     pub(super) fn doubt_decimal_points(&mut self, has_numbers: impl Fn(&str) -> bool) {
         let indexes = 0..self.names.len();
         self.doubtful_columns = indexes.filter(|index| has_numbers(&self.names[*index])).collect();
     }
 
-    /// Refuses numbers such as `1.234` if any number has a decimal comma, or unless commas separate
-    /// the cells: countries with a decimal comma mostly use other separators.
+    /// A cell such as `1.234` is a fraction, or a thousand with grouped digits. It is accepted only
+    /// if commas separate the cells and no number has a decimal comma: countries with a decimal
+    /// comma mostly use other separators.
     fn check_decimal_marks(&mut self, row: &Row) -> io::Result<()> {
         for index in &self.doubtful_columns {
             let cell = &row.cells[*index];
@@ -152,7 +154,7 @@ impl<R: BufRead> Table<R> {
     }
 
     fn warn_once(&mut self, line: u64, warning: &'static str) {
-        if self.given.insert(warning) {
+        if self.given_warnings.insert(warning) {
             self.warnings.push(format!("line {line} {warning}"));
         }
     }

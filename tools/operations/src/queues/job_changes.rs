@@ -212,8 +212,8 @@ impl JobChoice {
         self.jobs.iter().map(|job| JobPosition::parse(job, topic).map_err(Failure::usage)).collect()
     }
 
-    /// Never guesses: a key may have jobs in several topics or partitions, and without key order
-    /// many jobs.
+    /// The job of this key that waits for no other job. Fails unless exactly one job can be meant:
+    /// a key may have jobs in several topics or partitions, and without key order many jobs.
     async fn first_of_key(
         &self,
         client: &Client,

@@ -1,5 +1,8 @@
 //! Reads the dead letters of a queue. Several queues may share a dead-letter topic, and anybody may
 //! write to it.
+//!
+//! A *letter* is the record that a queue writes there when it gives up a job. Its headers name the
+//! queue and the job's position.
 
 use std::borrow::Cow;
 use std::cmp::Reverse;
@@ -23,7 +26,8 @@ use crate::groups::QueueSettings;
 use crate::read::{Gap, Place, ReadRequest, Reason};
 use crate::values;
 
-/// The ends of the message of a letter that lacks its record, although the queue copies records.
+/// The broker ends a letter's error message with one of these notes if it could not copy the job's
+/// key and value.
 const NOT_COPIED: [&str; 3] = [
     "(the record is too large to copy)",
     "(the record is no longer in its topic)",

@@ -35,7 +35,8 @@ pub(super) async fn missing_topics(
     Ok(missing)
 }
 
-/// Refuses a topic that would take no letter: its dead records would hold up their keys.
+/// The dead-letter topic to create; `None` if it exists. Refuses a topic that would take no letter,
+/// because dead jobs would then hold up their keys.
 pub(super) async fn missing_dead_letter_topic(
     admin: &Admin,
     name: &str,

@@ -1,8 +1,10 @@
-//! A page of records from one edge of a range, ordered by timestamp.
+//! Reads a page: the N newest or oldest records of a range, merged from all partitions by
+//! timestamp.
 //!
-//! For N records, reads a window of N offsets at the edge of each partition. Compaction and
-//! transactions leave fewer records there; then it reads those partitions again with a larger
-//! window whose further records may still belong to the page.
+//! Reads a *window* of N offsets at that edge of each partition, and offers its records to a
+//! `Selection`, which keeps the best N. Compaction and transactions leave fewer records than
+//! offsets. So a partition whose further records may still belong to the page is read again, with a
+//! larger window.
 
 use std::collections::BTreeMap;
 
@@ -19,7 +21,7 @@ use crate::sorting::sort_by_key;
 use crate::{Failure, Reservation};
 
 /// Factor by which a window grows if it contained too few records.
-const REACH_FACTOR: i64 = 8;
+const WINDOW_FACTOR: i64 = 8;
 
 /// The least share of a partition in a fetch.
 const PARTITION_BYTES_MIN: usize = 32 * 1024;
@@ -95,18 +97,18 @@ pub(super) async fn select(
     let mut next: BTreeMap<_, _> =
         unread(ranges).map(|range| (range.partition, edge(range, direction))).collect();
     let mut open = candidates(ranges, direction, count);
-    let mut reach = i64::try_from(count).unwrap_or(i64::MAX);
+    let mut width = i64::try_from(count).unwrap_or(i64::MAX);
     let mut read_whole = Vec::new();
     while !open.is_empty() && !reading.selection.is_cut() {
         reading
-            .read(&open.iter().map(|it| window(it, direction, reach)).collect::<Vec<_>>())
+            .read(&open.iter().map(|it| window(it, direction, width)).collect::<Vec<_>>())
             .await?;
         open.retain(|range| {
-            let is_whole = range.offsets.end.since(range.offsets.start) <= reach;
+            let is_whole = range.offsets.end.since(range.offsets.start) <= width;
             read_whole.extend(is_whole.then_some(range.partition));
             !is_whole && reading.selection.needs_more(range.partition)
         });
-        reach = reach.saturating_mul(REACH_FACTOR);
+        width = width.saturating_mul(WINDOW_FACTOR);
     }
     let Reading { selection, damaged, .. } = reading;
     for partition in read_whole.into_iter().filter(|it| !selection.has_displaced(*it)) {
@@ -137,8 +139,8 @@ const fn edge(range: &PartitionRange, direction: Direction) -> Offset {
     }
 }
 
-/// The partitions that may have records of the page. From a time, these are only the `count` whose
-/// first records are oldest.
+/// The partitions that may have records of the page. If reading goes forward from a time, these are
+/// only the `count` partitions whose first records are oldest.
 fn candidates(
     ranges: &[PartitionRange],
     direction: Direction,
@@ -152,14 +154,14 @@ fn candidates(
     candidates
 }
 
-/// The `reach` offsets at the edge of the range.
-fn window(range: &PartitionRange, direction: Direction, reach: i64) -> PartitionRange {
+/// The part of the range at its edge, with at most `width` offsets.
+fn window(range: &PartitionRange, direction: Direction, width: i64) -> PartitionRange {
     let mut window = range.clone();
     let offsets = &mut window.offsets;
-    let reach = reach.min(offsets.end.since(offsets.start));
+    let width = width.min(offsets.end.since(offsets.start));
     match direction {
-        Direction::Older => offsets.start = offsets.end.plus(-reach),
-        Direction::Newer => offsets.end = offsets.start.plus(reach),
+        Direction::Older => offsets.start = offsets.end.plus(-width),
+        Direction::Newer => offsets.end = offsets.start.plus(width),
     }
     window
 }

@@ -1,6 +1,8 @@
-//! Keeps the newest or the oldest records of several partitions, within a bound on memory.
+//! Keeps the `count` newest or oldest records of several partitions, within a bound on memory.
 //!
-//! Never reads. In each queue, the record that is the first to give way stands in front.
+//! The caller reads the records, adds them, and *finishes* each partition at its end, which merges
+//! its candidates into the result. A record that is dropped for a better record or for lack of
+//! memory is *displaced*. In each queue, the next record to be displaced stands in front.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 

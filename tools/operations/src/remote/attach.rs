@@ -1,4 +1,9 @@
 //! Attaches the store after a loss of metadata, or to a new cluster, and says what that changes.
+//!
+//! The *store* has the older records of tiered topics as objects, and *catalogs*: copies of the
+//! topics' metadata. To *attach* it is to continue the topics from a catalog. After a *take-over*
+//! the cluster also writes to the store, but deletes nothing there during the *hold*. The brokers
+//! do the work; this file sends the request, and puts its effect into JSON and words.
 
 use std::time::Duration;
 

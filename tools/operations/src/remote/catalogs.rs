@@ -1,4 +1,5 @@
-//! Lists the catalogs in the store, and verifies each of them.
+//! Lists the *catalogs*, the copies of the tiered topics' metadata in their store, and explains the
+//! damage that the broker has found in them.
 
 use schemars::JsonSchema;
 use serde::Serialize;

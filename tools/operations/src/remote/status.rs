@@ -1,5 +1,9 @@
-//! The state of the store: each broker's view, the catalog, the sweep, and each topic's bytes and
-//! backlog.
+//! `thalweg remote status`: the state of the *store*, the bucket or folder with the older records
+//! of tiered topics. Sums up the reports of all brokers, and derives problems and notes from them.
+//!
+//! A *catalog* is the copy of the topics' metadata in the store. The *sweep* deletes the objects
+//! that no catalog needs. It pauses for a while, the *hold*, after a cluster has taken a store
+//! over.
 
 use std::collections::BTreeMap;
 
@@ -212,8 +216,8 @@ impl StoreStatus {
         });
     }
 
-    /// Each error names an object of its own, and a store that is down fails them all. So one error
-    /// stands for the others.
+    /// Reports the uploads that fail, and those that wait for a transaction. Quotes only the first
+    /// error: if the store is down, all errors differ only in the object that they name.
     fn judge_uploads(&mut self, remote: &RemoteStatus) {
         let failing = || remote.partitions.iter().filter(|it| it.problem.is_some());
         if let Some(problem) = failing().find_map(|it| it.problem.as_deref()) {

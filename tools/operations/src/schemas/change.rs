@@ -1,4 +1,5 @@
-//! Sets levels, policies and modes, and deletes subjects and versions.
+//! Changes the settings of the schema registry or of one subject, and deletes subjects and
+//! versions. A subject inherits the registry's settings unless it has its *own*.
 
 use std::fmt;
 
@@ -205,7 +206,8 @@ pub fn set<'a>(
     Box::pin(async move {
         let before = settings(registry, subject).await?;
         let mode = changes.mode;
-        // A read-only subject refuses a level.
+        // A read-only subject refuses changes of its settings. So set that mode last, and any other
+        // mode first.
         let (mode_before, mode_after) =
             if mode == Some(Mode::Readonly) { (None, mode) } else { (mode, None) };
         set_mode(registry, subject, mode_before, force).await?;

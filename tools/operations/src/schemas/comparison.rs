@@ -1,4 +1,4 @@
-//! Compares a version of a source with its copy.
+//! Compares a schema version of an imported registry with its copy in the cluster's registry.
 
 use serde_json::Value;
 use thalweg_schemas::{Reference, SchemaFormat, Version, VersionName};
@@ -18,7 +18,8 @@ pub(super) fn other_part(original: &Version, copy: &Version) -> Option<&'static 
     parts.into_iter().find_map(|(part, differs)| differs.then_some(part))
 }
 
-/// The versions that a version refers to, with the names that a list of subjects has.
+/// The versions that a version refers to, named as in a list of subjects: with the prefix of their
+/// context, except for the default context `:.:`.
 pub(super) fn targets(version: &Version) -> Vec<VersionName> {
     let listed = |reference: &Reference| {
         let VersionName { subject, version } = reference.target().seen_from(&version.subject);

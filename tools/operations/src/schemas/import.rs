@@ -1,6 +1,11 @@
 //! Copies another registry into the cluster's, with its ids, versions, soft deletions, levels and
 //! modes.
 //!
+//! The other registry is the *source*, the cluster's the *target*. A *level* is a rule of
+//! compatibility, such as `BACKWARD`. A *mode* says which writes are allowed; only `IMPORT` accepts
+//! given ids. Both are set for a *scope*: the registry, a context (a group of subjects), or a
+//! subject.
+//!
 //! Everything is read before anything is written. Each step looks at the target first, so an import
 //! can be repeated. A version that the target refuses is reported, and so are those that refer to
 //! it: the target may have another schema under that name. At the end, both registries are read
@@ -58,8 +63,8 @@ pub struct Import {
     source: Snapshot,
     /// The ids that the target has, each with the prefix of its context.
     ids: BTreeSet<(String, u32)>,
-    /// The versions that the target may spell differently: descriptors, and schemas that it has
-    /// found equal to that of their id.
+    /// The versions whose texts are not compared, because the target may spell them differently:
+    /// compiled Protobuf files, and schemas whose id it had already, with an equivalent text.
     respelled: BTreeSet<VersionName>,
     /// The versions that have a conflict in the report.
     reported: BTreeSet<VersionName>,
@@ -114,7 +119,8 @@ impl Import {
         Ok(())
     }
 
-    /// Gives the target the former modes back that the source has not replaced.
+    /// Restores the modes that the target had before the import, except where a mode of the source
+    /// was copied.
     pub async fn finish(&mut self, target: &Registry) -> Result<(), Failure> {
         let way_out = "`thalweg schema set --mode readwrite` lets producers register schemas";
         self.target_modes.restore(target).await.map_err(|failure| {

@@ -70,6 +70,7 @@ pub(super) async fn versions(
                 Err(RegistryError::Unreachable(_) | RegistryError::Refused { status: 422, .. })
                     if limit > 1 =>
                 {
+                    // The response may have been too large.
                     limit /= 16;
                     continue;
                 }

@@ -1,4 +1,8 @@
-//! The modes that an import changes in its target, and gives back at its end.
+//! Switches the cluster's registry to the mode `IMPORT`, in which it accepts schemas with given
+//! ids, and restores the former modes when the import ends.
+//!
+//! A *scope* is a subject, or a context (a group of subjects). Its own mode would override the
+//! registry's, so it is *lifted*: removed for the time of the import.
 
 use std::collections::BTreeMap;
 
@@ -29,6 +33,8 @@ impl TargetModes {
         if self.of_registry.is_none() {
             self.of_registry = Some(settings(target, None).await?.mode);
             force(target, None, "IMPORT").await.map_err(|failure| {
+                // After a refusal there is nothing to restore. Without a response, the change may
+                // have been made.
                 if failure.kind() != FailureKind::Unavailable {
                     self.of_registry = None;
                 }

@@ -1,7 +1,12 @@
-//! Reads everything that an import copies.
+//! Reads the versions, settings and modes of a schema registry, for an import from another registry
+//! (the *source*) into the cluster's (the *target*).
 //!
 //! The versions of a source come from two lists, its subjects and its schemas, because either may
 //! be incomplete.
+//!
+//! Settings belong to a *scope*: the whole registry, a context (a group of subjects), or a subject.
+//! The *level* is the setting for compatibility, and the *mode* says which writes are allowed. A
+//! scope's *own* values are those that it does not inherit.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,7 +22,7 @@ use crate::Failure;
 /// The number of subjects that are read at a time.
 const SUBJECTS_AT_ONCE: usize = 8;
 
-/// The name of the level in a response. A request has another.
+/// The key of the level in a response. In a request, it is `compatibility`.
 pub(super) const LEVEL: &str = "compatibilityLevel";
 
 pub(super) type Config = Map<String, Value>;
@@ -110,14 +115,14 @@ impl Snapshot {
             }
             mode => self.registry_mode = mode?,
         }
-        // The same holds for this scope.
+        // Some registries lack the scope `GLOBAL`, and refuse that question with any status, too.
         let mut global = match own_config(source, Some(GLOBAL)).await {
             Err(RegistryError::Refused { .. }) => Config::new(),
             config => config?.unwrap_or_default(),
         };
         let of_registry = own_config(source, None).await?.unwrap_or_default();
-        // The copy of an inherited level would hide a later level of the registry from the
-        // contexts.
+        // An equal level is taken as inherited. If it were copied, a later change of the registry's
+        // level would not reach the contexts.
         if global.get(LEVEL) == of_registry.get(LEVEL) {
             global.remove(LEVEL);
         }
@@ -168,8 +173,9 @@ impl Snapshot {
         self.configs.extend(config.map(|config| (Some(scope.to_owned()), config)));
     }
 
-    /// Some registries show the default or an override as the mode of each subject. Here it would
-    /// override a later mode of the registry.
+    /// Leaves out a mode that only repeats the inherited default or override, as some registries
+    /// report it for each subject. In the target, such a copy would override a later mode of the
+    /// registry.
     fn add_mode(&mut self, scope: &str, mode: Option<String>) {
         let inherited = self.modes.get(split_context(scope).0).or(self.registry_mode.as_ref());
         let mode = mode.filter(|mode| {
@@ -249,8 +255,8 @@ async fn own_config(
     offered(get(source, &setting_path("config", scope)).await)
 }
 
-/// Here a context inherits the level of the registry. If it does not at the source, its level
-/// becomes its own.
+/// The settings to copy for a context. In the target, a context inherits the registry's level. So
+/// if another level applies to it at the source, that level is copied as its own.
 async fn context_config(
     source: &Registry,
     context: &str,

@@ -1,4 +1,8 @@
-//! Guesses the encoding of text that is neither UTF-8 nor marked.
+//! Guesses the encoding of text that is not UTF-8 and has no byte-order mark, so that an error can
+//! say how to convert it.
+//!
+//! UTF-16 is recognised by decoding the bytes in both orders: real text stays mostly within one
+//! script, while other data scatters over many.
 
 use std::collections::BTreeSet;
 
@@ -104,8 +108,9 @@ impl Characters {
         Some(found)
     }
 
-    /// Whether other bytes would hardly give these characters. Pairs of ASCII letters are
-    /// ideographs, too.
+    /// Whether the characters are too uniform to be chance. `is_utf8` says that the same bytes are
+    /// valid UTF-8; that rules out ideographs, because pairs of ASCII letters decode to ideographs,
+    /// too.
     fn are_text(&self, is_utf8: bool) -> bool {
         let most = self.ideographs.max(self.syllables);
         let fewest = self.ideographs.min(self.syllables);

@@ -42,9 +42,9 @@ pub fn before(text: &str) -> Result<Offset, String> {
     }
 }
 
-/// The new start of one partition, or of each partition: its end if it is shorter than `before`. An
-/// offset that no partition has is a mistake, which must not delete everything. `Offset::NONE`, for
-/// the ends, stays as it is.
+/// The new log start of the named partition, or of each partition. In the second case, a partition
+/// that ends below `before` is emptied. If all end below it, the call fails, so that a mistyped
+/// offset does not delete everything. `Offset::NONE` stands for the ends, and is passed on.
 pub async fn plan_deletion(
     admin: &Admin,
     topic: &str,

@@ -43,7 +43,7 @@ pub async fn lagging(admin: &Admin, topic: &DescribedTopic) -> Vec<(PartitionInd
     lagging
 }
 
-/// The replicas that a partition had before its move, if it has one.
+/// The replicas of a partition, without those that a move is adding.
 fn settled(partition: &DescribedPartition) -> &[BrokerId] {
     partition.moving.as_ref().map_or(&partition.replicas, |moving| &moving.from)
 }

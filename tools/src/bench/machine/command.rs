@@ -1,4 +1,6 @@
-//! `thalweg bench machine`: all controls, one after the other.
+//! `thalweg bench machine`: measures this machine without a broker. It covers the pauses of CPU
+//! cores, memory, disk, loopback, and the *bare loop*, which only receives, checks and writes
+//! batches.
 
 use std::io;
 use std::path::{Path, PathBuf};

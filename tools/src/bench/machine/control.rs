@@ -1,4 +1,9 @@
 //! The control of a run: comparable work without a broker, measured when the run has ended.
+//!
+//! `Kind::of` chooses the work. The *bare loop* sends batches over loopback to a thread that checks
+//! them and writes them to files. It runs twice: *fresh*, into memory that was not used lately, and
+//! again after the run's files are deleted. *Pauses* are the times in which a CPU core is not
+//! available.
 
 use std::path::Path;
 use std::time::Duration;
@@ -27,7 +32,7 @@ const TIME_MAX: Duration = Duration::from_secs(10);
 /// The minimum size of a stream. A shorter one would mostly measure the start of its connections.
 const STREAM_BYTES_MIN: u64 = 1024 * 1024 * 1024;
 
-/// The largest group that is synced.
+/// The most bytes that a control writes between two syncs.
 const GROUP_BYTES_MAX: f64 = 64.0 * 1024.0 * 1024.0;
 
 /// The bare loop deletes its oldest files beyond this size, so that it writes to the same memory

@@ -1,5 +1,9 @@
 //! The rate at which many concurrent jobs finish a backlog: with even keys, beside a stuck key, and
 //! with skewed keys.
+//!
+//! The first job of the *stuck* key is delayed for a day, so the queue must scan past all later
+//! records of that key. Skewed keys follow Zipf's law. A `Site` has the topic and the queue of a
+//! measurement.
 
 use std::collections::VecDeque;
 use std::iter::repeat_with;
@@ -24,7 +28,7 @@ const STUCK_KEY: u32 = u32::MAX;
 const ZIPF_KEYS: u32 = 1_000;
 const KEY_BYTES: usize = size_of::<u32>();
 
-/// The aims.
+/// The project's targets, which are printed beside the results.
 const ORDER_SLOWDOWN_MAX: f64 = 2.0;
 const MEMORY_RISE_MIB_MAX: f64 = 64.0;
 

@@ -27,7 +27,8 @@ fn summarize(samples: &[Duration]) -> Latencies {
     latencies
 }
 
-/// The writes of the control are the backlog of the one key.
+/// Measures single synced writes for comparison, then the same records as jobs of one key, then the
+/// time from sending a record until an idle worker has it.
 pub(super) async fn latency(site: &Site<'_>) -> Result<Vec<Figure>, Failure> {
     let producer = site.client.producer().build().await?;
     let value = value(site.args.record_size)?;

@@ -1,4 +1,5 @@
-//! The mechanism and the secret of the login.
+//! Reads the SASL mechanism and the secret for the source cluster from a `client.properties` or a
+//! token file, and begins logins with them.
 
 use std::fmt;
 use std::path::{Path, PathBuf};

@@ -1,4 +1,9 @@
-//! Reads the chosen letters, and sends them to the leaders of their jobs.
+//! Carries out a *redrive*, which lets the dead jobs of a queue run again at their own offsets.
+//!
+//! A *letter* is the record about a dead job in the dead-letter topic; it names the job's partition
+//! (`Source`) and offset. `Redrive::plan` reads the chosen letters, `execute` sends them to the
+//! leaders of their jobs, and `finish` reports. A letter is *stranded* if its job cannot run again,
+//! for example because its record is gone. A job is *lost* if retention deleted it unfinished.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -69,12 +74,14 @@ pub struct Redrive {
     is_forced: bool,
     /// The letters that are not sent yet, by the partitions of their jobs.
     pending: BTreeMap<Source, VecDeque<Entry>>,
-    /// Each letter follows its job's offset, so that several commands keep the order of a key.
+    /// The offset of each job with the position of its letter. The report sorts by that offset, so
+    /// that the commands that it suggests keep the order of a key.
     stranded: BTreeMap<Stranding, Vec<(Offset, Place)>>,
-    /// Only asked for if the queue has lost jobs.
+    /// The log starts of the jobs' partitions, below which a job may be lost. Only fetched if the
+    /// queue has lost jobs.
     log_starts: BTreeMap<Source, Offset>,
     /// The letters of earlier redrives whose jobs may be among the lost jobs, by the jobs' topic.
-    doubtful: BTreeMap<String, Vec<(Offset, Place)>>,
+    possibly_lost: BTreeMap<String, Vec<(Offset, Place)>>,
     /// The partitions that have no room for further jobs.
     full: BTreeSet<Source>,
     failed: BTreeMap<Source, Failure>,
@@ -140,7 +147,7 @@ impl Redrive {
             pending: BTreeMap::new(),
             stranded: BTreeMap::new(),
             log_starts: BTreeMap::new(),
-            doubtful: BTreeMap::new(),
+            possibly_lost: BTreeMap::new(),
             full: BTreeSet::new(),
             failed: BTreeMap::new(),
             still_dead: 0,
@@ -240,7 +247,7 @@ impl Redrive {
         self.report.repeated += 1;
         let may_be_gone = self.log_starts.get(source).is_none_or(|start| entry.job < *start);
         if self.sources.lost_jobs > 0 && may_be_gone && entry.has_copy() {
-            self.doubtful.entry(source.topic.clone()).or_default().push((entry.job, entry.letter));
+            self.possibly_lost.entry(source.topic.clone()).or_default().push((entry.job, entry.letter));
         }
     }
 
@@ -299,7 +306,7 @@ impl Redrive {
                 count(hidden_jobs, "job")
             ));
         }
-        for (topic, letters) in self.doubtful {
+        for (topic, letters) in self.possibly_lost {
             report.note_losses(self.sources.lost_jobs, &topic, &in_job_order(letters));
         }
         if self.sources.is_paused && report.redriven > 0 {

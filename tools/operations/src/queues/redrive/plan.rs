@@ -1,5 +1,9 @@
-//! Decides which letters of one partition's jobs are sent, in which order, and which other letters
-//! each of them covers.
+//! Chooses and orders the dead letters that a redrive sends to the leader of one partition, so that
+//! their jobs run again. A letter may have a *copy* of its job's key and value.
+//!
+//! The leader remembers redriven letters as a limited number of offset ranges. So each sent letter
+//! also *covers* the offsets before it that were read and need no redrive in this partition, which
+//! lets the leader join the ranges.
 
 use std::collections::BTreeSet;
 use std::num::NonZeroU64;
@@ -52,6 +56,7 @@ impl Entry {
         self.checksum.is_some()
     }
 
+    /// Whether to send this letter instead of another letter of the same job.
     fn replaces(&self, other: &Self) -> bool {
         // A letter that is written again after retention has removed its record has no copy.
         if self.attempts == other.attempts && self.has_copy() != other.has_copy() {

@@ -1,4 +1,7 @@
-//! The account of a redrive, and its explanation for people.
+//! The result of a *redrive*, which runs the jobs of dead letters again, as JSON and in sentences.
+//!
+//! A letter is *stranded* if its job cannot run again. If it has a *copy* of the job's key and
+//! value, the report suggests a command that publishes the copy as a new job.
 
 use schemars::JsonSchema;
 use serde::Serialize;
