@@ -3,6 +3,9 @@
 //!
 //! Brokers exchange requests as bytes that start with the metadata version in which they are
 //! encoded, so that other releases can read them.
+//!
+//! To *plan* a request is to compute its records and its response from an image of the metadata,
+//! without changing anything. The rules are in `controller/`; this file only dispatches to them.
 
 use bytes::Bytes;
 use thalweg_base::config::Defaults;

@@ -21,8 +21,8 @@ impl Unfencing {
     pub const PAUSE: Duration = Duration::from_millis(250);
 
     /// The request that is due for this start. `known` comes from an image that was applied to the
-    /// logs, because a log that is still led may grow. `reports` gets whether it is asked for the
-    /// first report.
+    /// logs, because a log that is still led may grow. `reports` lists the logs to report; its
+    /// argument is true for the first report of this start.
     pub fn due(
         &mut self,
         known: &Broker,

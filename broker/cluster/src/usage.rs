@@ -9,7 +9,7 @@ use thalweg_protocol::{BrokerId, DirectoryId, TopicPartition};
 use crate::metadata::field::fields;
 use crate::metadata::image::Image;
 
-/// The number of replicas that a report lists because they are large, and again because they move.
+/// A report lists this many of the largest replicas, and up to as many smaller ones that move.
 /// A replica that is not listed takes at most a thousandth of its broker's space.
 const LISTED_MAX: usize = 1_000;
 

@@ -62,6 +62,7 @@ fn check_copy_to_queue(
     Ok(commit.items.iter().map(|it| it.partition).zip(checked).collect())
 }
 
+/// Checks that the stored commit, if there is one, is a copy, and is the commit that `item` names.
 fn check_replaced(
     groups: &Groups,
     name: &str,
@@ -71,22 +72,22 @@ fn check_replaced(
     let at = item.partition;
     let group = groups.table.get(name);
     let old = group.and_then(|group| group.committed(at));
-    let mut is_own = !groups.pending_offsets.list(name, at).is_empty()
+    let mut has_local_progress = !groups.pending_offsets.list(name, at).is_empty()
         || group.is_some_and(|group| group.has_own_save(at))
         || old.is_some_and(|old| old.leader_epoch != LeaderEpoch::COPIED);
     if planted(Defect::CopyOverOwnCommit) {
-        is_own = false;
+        has_local_progress = false;
     }
-    let mut is_named = old.map(|old| (old.offset, old.commit_time)) == item.replaces;
+    let mut names_stored_commit = old.map(|old| (old.offset, old.commit_time)) == item.replaces;
     if planted(Defect::CopyOverAnyTime) {
-        is_named = old.map(|old| old.offset) == item.replaces.map(|(offset, _)| offset);
+        names_stored_commit = old.map(|old| old.offset) == item.replaces.map(|(offset, _)| offset);
     }
     if planted(Defect::CopyOverAnyOffset) {
-        is_named = true;
+        names_stored_commit = true;
     }
-    if is_own {
+    if has_local_progress {
         Err(GroupError::OwnOffset { name: context.name_of_partition(at) })
-    } else if is_named {
+    } else if names_stored_commit {
         Ok(())
     } else {
         Err(GroupError::OffsetReplaced { name: context.name_of_partition(at) })

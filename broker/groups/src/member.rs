@@ -83,7 +83,8 @@ impl Member {
         self.stored.as_ref().map(|stored| &stored.subscription)
     }
 
-    /// Whether its pattern may match the topic.
+    /// Whether its rights let its pattern match the topic. After a load they are unknown until its
+    /// next heartbeat, so with ACLs only the topics of its target match.
     pub(crate) fn may_match(&self, topic: TopicId, topics: &dyn Topics) -> bool {
         match &self.viewer {
             Some(Viewer::Unrestricted) => true,

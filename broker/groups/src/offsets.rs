@@ -1,4 +1,8 @@
 //! Committed offsets: committing, fetching, deleting and expiring them.
+//!
+//! A *strict* commit comes from Thalweg's own protocol, which checks more than Kafka's. A *pending*
+//! offset belongs to a transaction that has not ended. An *empty entry* only notes that the group
+//! reads a partition, in which it has committed nothing.
 
 use std::collections::HashMap;
 use std::sync::Arc;

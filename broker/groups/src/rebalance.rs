@@ -1,5 +1,9 @@
 //! Rebalances: computes targets, revokes partitions, and assigns those that are free.
 //!
+//! A member's *target* is the set of partitions that the assignor has chosen for it. Its *report*
+//! is the list of owned partitions in its heartbeat. Each heartbeat moves it one step towards its
+//! target:
+//!
 //! ```text
 //! revoked:   the member's epoch increases, and `revoking` contains the partitions to release;
 //!            nothing is assigned
@@ -117,40 +121,40 @@ pub(crate) fn advance(
     let epoch = group.epoch();
     let (id, member) = group.members.get_key_value(beat.member.as_str()).ok_or_else(unknown)?;
     let id = Arc::clone(id);
-    let mut counts = claim == EpochClaim::Current;
+    let mut trusts_report = claim == EpochClaim::Current;
     if planted(Defect::TrustStaleReport) {
-        counts = true;
+        trusts_report = true;
     }
-    let reported = beat.owned.as_ref().filter(|_| counts);
+    let reported = beat.owned.as_ref().filter(|_| trusts_report);
     let reported: Option<Partitions> = reported.map(|owned| owned.iter().copied().collect());
     let has_released = |owned: &Partitions| !owned.touches(&member.current.revoking);
     let released = match &reported {
         Some(owned) => has_released(owned),
         // librdkafka ignores a partition whose topic was deleted before it learned the name,
         // and never reports its release.
-        None => counts && member.current.revoking.were_deleted(context.topics),
+        None => trusts_report && member.current.revoking.were_deleted(context.topics),
     };
     // A join of a known member may be an old message: only return its current state, and
     // continue with its next heartbeat.
-    let fresh = member.current.epoch == MemberEpoch::JOIN;
+    let is_new_member = member.current.epoch == MemberEpoch::JOIN;
     // Kafka's clients report only changes. One that never received a partition would not report
     // its release, so repeat the assignment first; but only once, because the client may be
     // unable to use the partition.
-    let mut repeats = reported.as_ref().is_some_and(|owned| member.has_missed(owned));
+    let mut repeats_assignment = reported.as_ref().is_some_and(|owned| member.has_missed(owned));
     if planted(Defect::RevokeLostAssignment) {
-        repeats = false;
+        repeats_assignment = false;
     }
-    let advances = (counts && !repeats) || fresh;
+    let advances = (trusts_report && !repeats_assignment) || is_new_member;
     let next =
         if advances { group.next(&id, member, epoch, released, context.topics) } else { None };
     if let Some(member) = group.members.get_mut(&id) {
         if let Some(reported) = reported {
             // Do not store a report with more partitions than the member owns: it could use
             // unlimited memory.
-            let has = member.current.assigned.len() + member.current.revoking.len();
-            member.reported = Some(reported).filter(|reported| reported.len() <= has);
+            let owned_count = member.current.assigned.len() + member.current.revoking.len();
+            member.reported = Some(reported).filter(|reported| reported.len() <= owned_count);
         }
-        member.is_repeated = repeats || (member.is_repeated && next.is_none());
+        member.is_repeated = repeats_assignment || (member.is_repeated && next.is_none());
         if let Some(next) = &next {
             let revokes = !next.revoking.is_empty() && next.revoking != member.current.revoking;
             if revokes {

@@ -46,6 +46,7 @@ pub struct Round {
 /// The state of a request within a round.
 pub(crate) enum Step {
     Answered(Result<Answer, GroupError>),
+    /// A heartbeat that gets its assignment once the targets are computed.
     Advance(Box<Heartbeat>, EpochClaim),
     Describe(String),
     List(Vec<GroupState>),
@@ -155,21 +156,21 @@ fn repair_torn_group(groups: &mut Groups, name: &Name, wall: TimestampMs) {
     let Some(group) = groups.table.get(name) else { return };
     // A complete round leaves no member in the epoch in which it joins. The join of this one
     // was never answered.
-    let is_half = |m: &Member| m.stored.is_none() || m.current.epoch == MemberEpoch::JOIN;
-    let half = |(id, member): (&Name, &Member)| is_half(member).then(|| Arc::clone(id));
-    let halves: Vec<Name> = group.members.iter().filter_map(half).collect();
-    let unnamed = group.stored.is_none();
+    let is_torn = |m: &Member| m.stored.is_none() || m.current.epoch == MemberEpoch::JOIN;
+    let torn_id = |(id, member): (&Name, &Member)| is_torn(member).then(|| Arc::clone(id));
+    let torn_members: Vec<Name> = group.members.iter().filter_map(torn_id).collect();
+    let lacks_group_record = group.stored.is_none();
     let is_queue = !group.saves.is_empty() || !group.topic_names.is_empty();
     let classic = group.classic.members.iter().filter(|(_, member)| member.stored.is_none());
     let classic: Vec<Name> = classic.map(|(id, _)| Arc::clone(id)).collect();
     for member in classic {
         groups.forget_classic(name, &member);
     }
-    for member in halves {
+    for member in torn_members {
         groups.forget_member(name, &member);
         groups.change(name);
     }
-    if unnamed {
+    if lacks_group_record {
         let queue = || StoredGroup::queue(GroupEpoch::new(1), wall);
         let stored = if is_queue { queue() } else { new_consumer_group(Some(wall)) };
         groups.write(Record::Group(Arc::clone(name), Some(stored)));

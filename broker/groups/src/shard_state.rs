@@ -1,5 +1,5 @@
-//! The whole state of a shard: its groups and its transactional ids. They share one log, one queue
-//! and one round.
+//! The whole state of a shard: its groups and its transactional ids. They share one log, and their
+//! requests are processed together, in batches called *rounds*.
 
 use std::sync::Arc;
 
@@ -173,8 +173,9 @@ impl ShardState {
         self.finish(round, context)
     }
 
-    /// Completes a round of the groups with the results of the transactions. Any record serves as a
-    /// barrier.
+    /// Completes a round of the groups with the results of the transactions. A response that needs
+    /// a *barrier* must wait for a write, which a deposed coordinator cannot commit. Any record
+    /// serves for that.
     fn finish(&mut self, mut round: Round, context: &GroupContext<'_>) -> Round {
         self.transactions.add_to(&mut round);
         let needs_barrier = std::mem::take(&mut self.groups.needs_barrier)

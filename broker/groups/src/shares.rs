@@ -3,9 +3,9 @@
 //! A group or an id counts for the user who has created it. Those without a creator, from clients
 //! without a login or from earlier releases, count together like those of one more user.
 //!
-//! A user may create another one while it has fewer than are left of twice the limit. So nobody is
-//! refused below the limit, and a single user gets exactly the limit. If that user has taken it
-//! all, a second user still gets half of the limit, a third a quarter, and so on.
+//! A user may create another one while `own < 2 * limit - total`, where `total` counts all users.
+//! So nobody is refused below the limit, and a single user gets exactly the limit. If that user has
+//! taken it all, a second user still gets half of the limit, a third a quarter, and so on.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;

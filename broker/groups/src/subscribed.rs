@@ -17,7 +17,7 @@ use crate::pattern::{Matched, Pattern, Patterns};
 use crate::record::Name;
 use crate::request::Subscription;
 
-/// It is kept only in memory.
+/// The subscriptions of a group. They are kept only in memory.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Subscribed {
     entries: BTreeMap<Subscription, Entry>,
@@ -141,6 +141,7 @@ impl Subscribed {
             has_changed |= entry.update_members(members, &mut self.lists, topics);
         }
         let added = self.lists.len() - lists_before;
+        // A list without another reference belongs to no member any more.
         let removed = self.lists.extract_if(.., |list| Arc::strong_count(list) == 1).count();
         if has_looked_up || added + removed > 0 {
             let counts = self.count_partitions(topics);

@@ -1,11 +1,16 @@
 //! The unfinished records of a queue partition below its scanned end, and their order by key.
 //!
+//! The *scan* reads the log in order. An *entry* has the state of one unfinished record. The later
+//! records of its key wait in a *list* of offsets, which may be incomplete. If such a list runs
+//! empty, the finished entry stays as a *cursor* until a *rescan* of the log finds the key's next
+//! record.
+//!
 //! Within a key, the finished records are always a prefix. So only the first unfinished record of a
 //! key has an entry, and a stuck key costs one entry, whatever waits behind it. Keys with the same
 //! hash merely wait for each other.
 //!
-//! A redriven record is the exception: its entry stands only for itself. The entries of its key
-//! take turns.
+//! A *redriven* record, which an operator has brought back after it was given up, is the exception:
+//! its entry stands only for itself. The entries of its key take turns.
 //!
 //! A change of `share.ordering` applies from the first record after those that were delivered or
 //! changed by an operator. Switching the order off also frees the records that wait behind their
@@ -74,6 +79,7 @@ impl Backlog {
         self.begin_lists(self.keys.waiting());
     }
 
+    /// Begins an empty list for each key. `waiting` estimates the records that rescans will find.
     fn begin_lists(&mut self, waiting: u64) {
         let offsets = self.end.since(self.start()).unsigned_abs();
         let others = offsets.saturating_sub(self.entries.by_offset().len() as u64);
@@ -212,13 +218,13 @@ impl Backlog {
     /// available.
     pub(crate) fn free_keys(&mut self, wanted: usize, entries_max: usize) {
         let mut freeing = self.freeing.take().unwrap_or_else(|| self.begin_freeing());
-        let mut unknown = 0;
-        while unknown < freeing.len()
+        let mut failures_in_a_row = 0;
+        while failures_in_a_row < freeing.len()
             && self.entries.index().available.len() < wanted
             && self.entries.weight() < entries_max
             && let Some(hash) = freeing.pop_front()
         {
-            unknown = if self.free_next(hash) { 0 } else { unknown + 1 };
+            failures_in_a_row = if self.free_next(hash) { 0 } else { failures_in_a_row + 1 };
             freeing.extend(self.keys.head(hash).map(|_| hash));
         }
         self.freeing = Some(freeing);

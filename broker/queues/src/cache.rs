@@ -1,5 +1,5 @@
-//! The decoded batches of one queue partition. A full cache first keeps only the next records of
-//! each batch, and then evicts the least recently used batches.
+//! The decoded batches of one queue partition. A full cache first shrinks each batch to the records
+//! that workers get soonest, and then evicts the least recently used batches.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

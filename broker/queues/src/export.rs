@@ -22,7 +22,8 @@ use crate::stored::{ENTRIES_MAX, Format, Preamble, Stored, begin_entries, put_en
 const VERSION: u16 = 1;
 const HEADER_BYTES: usize = 2 + 8 + 8;
 
-/// Joins a snapshot and its deltas. The result is empty if the start offset says all.
+/// Joins a snapshot and its deltas. The result is empty if the queue's start offset alone describes
+/// its state.
 pub fn export_saves(saves: &[Save]) -> Result<Bytes, DecodeError> {
     let Some(newest) = saves.last() else { return Ok(Bytes::new()) };
     let mut stored = Stored::default();

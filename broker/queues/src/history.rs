@@ -1,6 +1,11 @@
 //! The memory of a queue partition about finished records: recent deaths, and the letters that were
 //! redriven.
 //!
+//! A record *dies* if it is finished without an acceptance. Its *letter* reports that in the
+//! dead-letter topic. An operator can *redrive* a letter, which *revives* the record. The history
+//! keeps a repeated redrive from running a job twice, and a late acceptance of a dead job from
+//! succeeding.
+//!
 //! Both lists are bounded. The history knows where it has forgotten something, so that a missing
 //! event is never taken for a proof.
 //!
@@ -85,7 +90,8 @@ struct LetterRange {
     partition: PartitionIndex,
     first: Offset,
     last: Offset,
-    /// Later letters at these offsets have replaced these letters after an unclean election.
+    /// The time of the newest letter. A later letter at one of these offsets is another letter,
+    /// which an unclean election has put there.
     time_max: TimestampMs,
 }
 
@@ -113,8 +119,8 @@ impl LetterRange {
         self.partition == partition && (self.first..=self.last).contains(&offset)
     }
 
-    /// Whether this range has the offset of the `new` letter without covering that letter, or
-    /// continues after that letter with older letters.
+    /// Whether the dead-letter topic has replaced this range's letters: the range has the offset of
+    /// the `new` letter already, or continues after that letter with older letters.
     fn is_of_other_log(&self, new: &Self) -> bool {
         let follows = self.contains(new.partition, new.last.next());
         let is_older = follows && self.time_max < new.time_max;
@@ -193,7 +199,8 @@ impl History {
         self.last_death(offset).is_some_and(|dead| !dead.is_redriven && attempts == dead.attempts)
     }
 
-    /// False if the record has died before the history began.
+    /// Whether the record's death is listed, or may have been dropped from the full list. False if
+    /// the record has died before the history began.
     pub(crate) fn may_have_noted(&self, offset: Offset) -> bool {
         self.deaths.len() == DEATHS_MAX || self.last_death(offset).is_some()
     }
@@ -243,6 +250,7 @@ impl History {
         }
     }
 
+    /// Appends a death. A full list forgets its oldest death that cannot have two letters.
     fn add_death(&mut self, mut dead: Dead) {
         if let Some(earlier) = self.deaths.iter_mut().rfind(|it| it.offset == dead.offset) {
             dead.doubled_until = dead.doubled_until.max(earlier.doubled_until.take());
@@ -263,6 +271,7 @@ impl History {
         self.deaths.push_back(dead);
     }
 
+    /// Adds a range, merged with its neighbours. A full list forgets its oldest range.
     fn add_range(&mut self, mut range: LetterRange) {
         for old in self.redriven.extract_if(.., |old| old.is_of_other_log(&range)) {
             self.forgotten.add_letters_until(old.time_max);

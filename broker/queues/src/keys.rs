@@ -1,4 +1,5 @@
-//! The offsets that wait behind the entry of each key. They are only a cache: a rescan finds them
+//! For each key of an ordered queue, the offsets that wait behind its *entry*, which stands for its
+//! first unfinished record. They are only a cache: a *rescan*, a second read of the log, finds them
 //! again.
 //!
 //! A key's list holds all its waiting records below its *list end*. A list is *complete* if that is

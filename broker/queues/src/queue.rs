@@ -1,6 +1,10 @@
 //! One queue on one broker: its requests, its queue partitions, and the one call to its shard that
 //! is in flight.
 //!
+//! A *queue partition* is the state of the queue in one partition that this broker leads. The
+//! group's shard, at its coordinator, stores that state: an *open* loads it, and a *save* writes
+//! its changes.
+//!
 //! The driver passes any number of events, and then calls [`Queue::step`]. `calls` opens and saves
 //! the queue partitions; `fetches` serves the waiting fetches; `unsent` returns the records that no
 //! worker will see; `commands` runs the commands of operators.
@@ -96,7 +100,7 @@ struct Fetches {
     waiting: usize,
     /// Those among them that acquire.
     acquiring: usize,
-    /// Those among them that share no process.
+    /// Those among them whose worker runs no other job in its process.
     alone: usize,
 }
 
@@ -128,7 +132,7 @@ enum Location {
         end: Offset,
         step: i64,
     },
-    /// The scan holds up to this offset.
+    /// The log still has the scanned records up to this offset.
     Compared(Offset),
 }
 

@@ -1,6 +1,10 @@
 //! The state of a queue in one partition, from an open until a save is refused or the leadership
 //! ends.
 //!
+//! The group's shard stores this state: an *open* loads it, and a *save* writes its changes. The
+//! *scan* reads the log in order, and makes *entries* for unfinished records. A *rescan* reads a
+//! part again to find the next record of a key.
+//!
 //! Changes apply in memory at once. Their responses wait as [`Ticket`]s for the save that stores
 //! them, so a deposed leader grants nothing, and every attempt is counted. `locks` acquires and
 //! acknowledges; `reads` scans, rescans and makes letters; `commands` serves operators; `figures`
@@ -40,7 +44,7 @@ use crate::saver::{Content, Saver};
 use crate::stored::{Preamble, ScanState, Stored};
 use crate::tally::Tally;
 
-/// A smaller step of the wall clock prolongs the back-offs.
+/// The smallest backward step of the wall clock for which back-offs are corrected.
 const CLOCK_STEP_MS_MIN: i64 = 1_000;
 
 /// The time within which changes without a waiting response are saved. A later request compares the
@@ -57,6 +61,7 @@ pub(crate) struct QueuePartition {
     summary: QueueSummary,
     /// The last time at which all available records were searched for the oldest.
     summarized_at: Monotonic,
+    /// Its part of the memory that all queues share.
     claim: Claim,
     /// Both clocks at the last update.
     clocks: (Monotonic, TimestampMs),
@@ -83,7 +88,7 @@ pub(crate) struct QueuePartition {
     needs: Needs,
     /// The cursor of the last rescan.
     rescanned_cursor: Offset,
-    /// The last scan or rescan. They take turns.
+    /// Whether a scan or a rescan came last. They take turns.
     last_turn: Purpose,
     is_scan_paused: bool,
     /// Whether the saves in the shard's broker exceed their memory.
@@ -163,7 +168,7 @@ pub(crate) struct LockTerm {
 }
 
 impl QueuePartition {
-    /// Continues from the stored state. Its scan holds up to `end`.
+    /// Continues from the stored state. The log still has the scanned records up to `end`.
     pub(crate) fn open(
         id: QueuePartitionId,
         opened: &Opened,
@@ -411,7 +416,7 @@ impl QueuePartition {
         self.in_flight.take().map(|InFlight { tickets, term }| (tickets, term))
     }
 
-    /// The tickets that wait for the next save, as if it were stored.
+    /// The tickets that wait for the next save, as if it were stored. Only for a planted defect.
     pub(crate) fn skip_save(&mut self, context: &QueueContext<'_>) -> (Vec<Ticket>, LockTerm) {
         let term = LockTerm { sent: context.now, duration: context.settings.lock_duration };
         (std::mem::take(&mut self.unsaved), term)

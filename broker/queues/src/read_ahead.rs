@@ -1,4 +1,4 @@
-//! The batches from the scanned end on that are read already.
+//! The batches that a queue has read from the log, but has not scanned for records to deliver yet.
 
 use std::collections::VecDeque;
 use std::sync::Arc;

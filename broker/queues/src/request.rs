@@ -1,7 +1,7 @@
 //! The one request of workers, *acknowledge and acquire*, and its response, independent of the wire
 //! protocol.
 //!
-//! The commands of operators take the way of acknowledgements.
+//! The commands of operators are variants of `Acknowledgement`, and use the same request.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -41,7 +41,8 @@ pub struct Fetch {
     pub bytes_max: usize,
     /// The time to wait for records. A fetch without it still waits briefly for opens and reads.
     pub wait: Duration,
-    /// Otherwise the fetch only reports that it could acquire a record.
+    /// Whether the fetch locks and returns records. Otherwise it only reports that it could acquire
+    /// a record.
     pub acquires: bool,
     /// Whether a topic that is new to the queue becomes one of its topics. Otherwise its partitions
     /// fail.

@@ -1,5 +1,8 @@
 //! Makes the saves of one queue partition: a snapshot, then deltas until a new snapshot is cheaper
 //! to read.
+//!
+//! A *save* is the state that the leader stores in the group's shard. A snapshot has the entries of
+//! all unfinished records, and a delta only the changes since the previous save.
 
 use std::time::Duration;
 
@@ -81,6 +84,7 @@ impl Saver {
         let changed = backlog.entries.take_changes();
         let end_epoch = context.logs.epoch_at(partition.at, end.plus(-1));
         let is_same_epoch = std::mem::replace(&mut self.end_epoch, end_epoch) == end_epoch;
+        // Only a snapshot lists the leader epochs, so no delta follows a change of the epoch.
         let before =
             self.newest.filter(|newest| is_same_epoch && newest.slot < context.limits.deltas_max);
         let mut slot = before.map_or(0, |before| before.slot + 1);

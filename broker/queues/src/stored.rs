@@ -1,4 +1,7 @@
 //! The encoding of the entries in a save, as described in `docs/formats/disk-format.md`.
+//!
+//! An *entry* is the state of one unfinished record of a queue. A *save* stores all entries of a
+//! partition (a snapshot), or those that have changed since the previous save (a delta).
 
 use std::collections::BTreeMap;
 
@@ -97,11 +100,11 @@ pub(crate) fn put_entry(
     let holder = entry.lock().map(|lock| &lock.holder);
     // Kafka's clients do not acknowledge at the next leader. Only key order and the limit of
     // attempts make their locks worth waiting for.
-    let is_worthless = matches!(holder, Some(Holder::Member(_) | Holder::Former(_)))
+    let drops_lock = matches!(holder, Some(Holder::Member(_) | Holder::Former(_)))
         && entry.hash.is_none()
         && entry.attempts_left(format.attempts_max) != Some(0);
     let state = match entry.state {
-        State::Locked(_) if is_worthless => AVAILABLE,
+        State::Locked(_) if drops_lock => AVAILABLE,
         State::Available | State::Held => AVAILABLE,
         State::Delayed(_) => DELAYED,
         State::Locked(_) => LOCKED,

@@ -1,5 +1,8 @@
 //! The metadata and the rules of a data contract: how they are inherited, merged and compared. Only
 //! clients execute them.
+//!
+//! The *number* is the metadata property `confluent:version`. The *essence* of a JSON value is that
+//! value without nulls, `false`, and empty lists and objects.
 
 use std::collections::BTreeSet;
 
@@ -126,15 +129,14 @@ pub(crate) fn matcher(content: &Content, likeness: Likeness) -> impl Fn(&Version
     let takes_any_rules = likeness == Likeness::AsFarAsGiven && content.rules.is_none();
     move |version| {
         let stored = Essence::of(&version.schema.content);
-        let has_number = match (&wanted.number, &stored.number) {
+        let number_matches = match (&wanted.number, &stored.number) {
             (None, _) if likeness != Likeness::Equal => true,
             (Some(number), None) if likeness != Likeness::Equal => {
                 number.as_str() == Some(&version.key.number.to_string())
             }
             (wanted, stored) => wanted == stored,
         };
-        has_number
-            && (takes_any_metadata || wanted.metadata == stored.metadata)
+        number_matches && (takes_any_metadata || wanted.metadata == stored.metadata)
             && (takes_any_rules || wanted.rules == stored.rules)
     }
 }

@@ -8,6 +8,8 @@
 //! ```
 //!
 //! The same state always has the same bytes.
+//!
+//! A *mark* is the record with the highest schema id of each context, so that no id is used twice.
 
 use bytes::Bytes;
 use md5::{Digest, Md5};
@@ -57,8 +59,8 @@ impl Registry {
         Ok(registry)
     }
 
-    /// The versions of `stored` that this registry lacks. Fails if it uses one of their ids or
-    /// numbers differently.
+    /// The number of versions of `stored` that this registry lacks. Fails if it uses one of their
+    /// ids or numbers differently.
     pub fn missing_versions(&self, stored: &Self) -> Result<usize, String> {
         Ok(self.versions_to_restore(stored)?.len())
     }
@@ -99,12 +101,12 @@ impl Registry {
             }
             // The store's registry may have taken an id with two schemas over from another
             // registry.
-            let is_own = |own: &&Version| {
+            let is_only_here = |own: &&Version| {
                 stored
                     .version(&own.key)
                     .is_none_or(|other| other.schema.content != own.schema.content)
             };
-            if let Some(other) = self.with_id(version.context(), id).filter(differs).find(is_own) {
+            if let Some(other) = self.with_id(version.context(), id).filter(differs).find(is_only_here) {
                 return Err(format!(
                     "id {id} is {key} in the store, but another schema here, {}",
                     other.key

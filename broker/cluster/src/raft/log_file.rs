@@ -2,6 +2,9 @@
 //!
 //! Changes are appended. Once most of the file is obsolete, it is written anew under a temporary
 //! name, synced, and renamed.
+//!
+//! Each broker also has a *copy* of the committed metadata, in other files. The voter's log adds
+//! the vote and the newest entries, and *purges* entries that the copy has.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -45,7 +48,8 @@ pub fn check_folder(
 ) -> Result<(), MetadataLogError> {
     let last = copy.last().index;
     let index = |id: Option<LogId>| id.map_or(MetadataIndex::ZERO, |id| metadata_index(id.index));
-    // The last entry that only the copy can have.
+    // The last entry that the copy must have: the last purged entry if the voter's log reaches
+    // `synced`, and otherwise `synced` itself.
     let had = match LogFile::open(files, metadata)? {
         None if last == MetadataIndex::ZERO => return Ok(()),
         Some((_, content)) if index(content.last()) >= synced => index(content.purged()),
@@ -66,7 +70,7 @@ pub fn take_over_entries(
 ) -> Result<(), MetadataLogError> {
     let Some((log, content)) = LogFile::open(files, metadata)? else { return Ok(()) };
     let last = copy.last();
-    // Raft counts from 0.
+    // Raft counts from 0, so the copy's last index is Raft's index of the next entry.
     let later = content.read(last.index.get()..).filter(|entry| Some(entry.log_id) > log_id(last));
     let read = |entry: &Entry| {
         let path = log.path().to_owned();
@@ -114,7 +118,7 @@ impl LogFile {
             return Ok(None);
         }
         let bytes = Bytes::from(io(&path, "read", files.read_small(&path, usize::MAX))?);
-        let found = log_items::decode(&bytes).map_err(|error| refuse(&folder, &path, error))?;
+        let found = log_items::decode(&bytes).map_err(|error| log_error(&folder, &path, error))?;
         // A process that was killed between a rename and the sync of the folder may have left the
         // names only in the cache.
         log_folder::make(files.as_ref(), &folder)?;
@@ -208,7 +212,7 @@ fn write_whole(
     Ok((AppendedFile::new(file, path, end), u64::from(!items.is_empty())))
 }
 
-fn refuse(folder: &Path, path: &Path, error: StoredError) -> MetadataLogError {
+fn log_error(folder: &Path, path: &Path, error: StoredError) -> MetadataLogError {
     let path = path.to_owned();
     let folder = folder.to_owned();
     match error {

@@ -4,8 +4,8 @@
 //! wait are synced together. Raft waits for each change before it submits the next one, so the
 //! queue stays short.
 //!
-//! Raft never recovers from an error of its log. So a full disk is none: the thread waits until
-//! there is space.
+//! Raft never recovers from an error of its log. So a full disk is not reported as an error: the
+//! thread waits until there is space.
 
 use std::fmt;
 use std::io;
@@ -186,7 +186,7 @@ impl Shared {
         written
     }
 
-    /// Waits, unless the log is closed or no longer waits for space.
+    /// Waits for `time`. Returns true at once if the log is closed or no longer waits for space.
     fn gives_up_within(&self, time: Duration) -> bool {
         let waits = |state: &mut State| !(state.is_closing || state.fails_if_full);
         let waited = self.changed.wait_timeout_while(self.state.locked(), time, waits);

@@ -144,6 +144,8 @@ impl RemoteVoter {
         Ok(response)
     }
 
+    /// Notes that the voter has accepted this node as leader or candidate. `stored_in` is the time
+    /// of an answer that shows the speed of the voter's disk.
     fn followed(&self, stored_in: Option<Duration>) {
         if let Some(state) = &self.network.state {
             state.followed(self.id, stored_in);
@@ -174,10 +176,10 @@ impl RaftNetwork<Types> for RemoteVoter {
         _option: RPCOption,
     ) -> Result<AppendEntriesResponse<VoterId>, RPCError<VoterId, EmptyNode, RaftError<VoterId>>>
     {
-        let last = limit(&mut request.entries);
+        let shortened_to = limit(&mut request.entries);
         match self.append(request).await {
-            Ok(AppendEntriesResponse::Success) if last.is_some() => {
-                Ok(AppendEntriesResponse::PartialSuccess(last))
+            Ok(AppendEntriesResponse::Success) if shortened_to.is_some() => {
+                Ok(AppendEntriesResponse::PartialSuccess(shortened_to))
             }
             Ok(response) => Ok(response),
             Err(error) => Err(failure(&error)),

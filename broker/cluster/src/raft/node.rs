@@ -33,6 +33,7 @@ pub(super) struct Node {
     pub(super) state: Arc<NodeState>,
     /// Notified when the other voters must be told that this node has stepped down.
     pub(super) stepped_down: Notify,
+    /// The writes of committed entries to this broker's copy of the metadata.
     copy_writes: Arc<CopyWrites>,
 }
 
@@ -162,8 +163,9 @@ impl Node {
     }
 }
 
-/// `campaign` sends heartbeats and holds elections, and `network` has the timeouts. Of the times
-/// here, only the lease counts.
+/// `campaign` sends heartbeats and holds elections, and `network` has the timeouts. The election
+/// timeout here only sets the lease: the time after a leader's message in which `openraft` rejects
+/// every vote.
 fn config(entries_kept: u64) -> Config {
     let lease = u64::try_from(LEASE.as_millis()).unwrap_or(u64::MAX);
     Config {

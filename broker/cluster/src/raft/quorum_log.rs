@@ -52,8 +52,8 @@ impl MetadataLog for QuorumLog {
                     writes_alone || (self.quorum.leads() && !self.quorum.leads_majority());
             }
             if writes_alone {
-                // A former controller may have copied that the cluster was recovered without its
-                // voters.
+                // After a recovery without the voters, the image of a former controller has no
+                // quorum either. Only the controller that the image names may write.
                 let keepers = [BrokerId::NONE, self.quorum.broker()];
                 if !keepers.contains(&image.controller()) {
                     return Err(MetadataLogError::NotLeader);

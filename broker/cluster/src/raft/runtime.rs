@@ -1,10 +1,10 @@
 //! Tokio as the runtime of `openraft`, without the timeouts that `openraft` sets on calls to other
 //! voters.
 //!
-//! `openraft` drops a vote that takes longer than the time in which it rejects votes after a
-//! leader's message. One value would thus be both the shortest failover and the longest sync and
-//! round trip. Its timeout for entries ignores their size. `network` gives each call a deadline of
-//! its own instead.
+//! `openraft` uses its election timeout twice: it rejects votes for that time after a leader's
+//! message, and it gives up its own requests for votes after that time. A fast failover needs a
+//! short time, but a slow disk or network needs a long time. Its timeout for entries ignores their
+//! size. `network` gives each call a deadline of its own instead.
 
 use std::time::Duration;
 

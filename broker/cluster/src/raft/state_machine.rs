@@ -66,7 +66,7 @@ impl CommittedEntries {
         Self { copy, seen, snapshot: Arc::default(), writes: Arc::default() }
     }
 
-    /// The last state that Raft has seen. The first call shows it the copy.
+    /// The last state that Raft has seen. The first call takes the current state of the copy.
     async fn seen(&self) -> (Arc<Image>, EntryId) {
         if self.seen.locked().1 == EntryId::NONE {
             self.see(MetadataIndex::new(u64::MAX)).await;
@@ -182,7 +182,7 @@ impl RaftStateMachine<Types> for CommittedEntries {
             copy.append_entries(entries, effects)
         };
         let stored = self.write((committed, Vec::new()), append).await;
-        let (entries, effects) = stored.map_err(|error| refuse(&error))?;
+        let (entries, effects) = stored.map_err(|error| storage_error(&error))?;
         if let Some(last) = entries.last() {
             self.see(last.id.index).await;
         }
@@ -215,7 +215,7 @@ impl RaftStateMachine<Types> for CommittedEntries {
             if copy.image().index() >= *last { Ok(()) } else { copy.install_snapshot(bytes) }
         };
         let installed = self.write((last, *snapshot), install).await;
-        let (_, bytes) = installed.map_err(|error| refuse(&error))?;
+        let (_, bytes) = installed.map_err(|error| storage_error(&error))?;
         self.keep(Snapshot { meta: meta.clone(), snapshot: Box::new(bytes) });
         self.see(last).await;
         Ok(())
@@ -229,6 +229,6 @@ impl RaftStateMachine<Types> for CommittedEntries {
     }
 }
 
-fn refuse(error: &MetadataLogError) -> StorageError {
+fn storage_error(error: &MetadataLogError) -> StorageError {
     StorageIOError::write_state_machine(AnyError::error(error)).into()
 }

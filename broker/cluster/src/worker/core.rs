@@ -98,6 +98,7 @@ impl ControllerCore {
                     answered.for_each(|((id, _), result)| self.remember(*id, result));
                     return results;
                 }
+                // Another entry has changed the image meanwhile, so plan again.
                 Err(MetadataLogError::Superseded) => {}
                 Err(error) => {
                     match error {

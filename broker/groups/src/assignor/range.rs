@@ -34,12 +34,12 @@ impl Assignor for Range {
         for (topic, count) in topics {
             // Only the first `count` subscribers can get a partition.
             let first = |cohort: &usize| cohorts.members[*cohort].iter().take(*count).copied();
-            let mut wanting: Vec<usize> = cohorts.of_topic(*topic).iter().flat_map(first).collect();
-            wanting.sort_unstable();
+            let mut subscribers: Vec<usize> = cohorts.of_topic(*topic).iter().flat_map(first).collect();
+            subscribers.sort_unstable();
             let mut next = 0;
-            for (rank, place) in wanting.iter().enumerate() {
-                let more = usize::from(rank < count % wanting.len());
-                let end = next + count / wanting.len() + more;
+            for (rank, place) in subscribers.iter().enumerate() {
+                let more = usize::from(rank < count % subscribers.len());
+                let end = next + count / subscribers.len() + more;
                 if let Some(share) = shares.get_mut(order[*place]) {
                     share.extend((next..end).filter_map(|number| at(*topic, number)));
                 }

@@ -110,8 +110,8 @@ pub(crate) fn load_classic(groups: &mut Groups, name: &Name, context: &GroupCont
     for member in classic.members.values_mut() {
         member.must_sync = true;
     }
-    // A crash has left some assignments of a round, which nobody knows. The leader may send
-    // others now.
+    // A crash has stored only some assignments, and no member has received them. Delete them,
+    // because the leader may send different ones now.
     for id in assigned {
         groups.write(Record::Assignment(Arc::clone(name), id, None));
     }

@@ -179,7 +179,8 @@ fn check_protocols(
     if classic.protocol_type() == join.protocol_type && join.protocols.iter().any(is_unanimous) {
         return Ok(());
     }
-    // The counts include the protocols that members have given up with their joins.
+    // `all_support` also counts the old protocols of members that have joined again. So compare
+    // with the newest protocols of each other member before refusing.
     let before = match entrant {
         Entrant::Known(id) | Entrant::Returning(id) => Some(id),
         Entrant::WithoutId | Entrant::New { .. } => None,
@@ -212,6 +213,7 @@ fn check_new_member(
     if known.is_none() {
         check_group_limit(groups, group, context)?;
     }
+    // Count exactly only if this cheap upper bound reaches the limit.
     let at_most = known.map_or(0, |known| known.classic.count_max()) + groups.reserved.len();
     if at_most >= groups.options.members_max {
         let reserved = groups.reserved.of_group(group).count();

@@ -151,6 +151,7 @@ impl Classic {
     fn next(&mut self) -> Next {
         let joins = |id: &Name| self.rebalance.as_ref().is_some_and(|r| r.joiners.contains_key(id));
         let absent = self.members.iter().filter(|(id, _)| !joins(id));
+        // A static member that has joined under a new id has replaced its old id.
         let (replaced, away): (Vec<_>, Vec<_>) =
             absent.partition(|(id, member)| self.has_joined(id, member));
         let joining: Vec<_> = self.joiners().map(|(_, joiner)| &joiner.stored).collect();

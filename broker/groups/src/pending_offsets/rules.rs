@@ -1,4 +1,8 @@
 //! Commits within transactions, their markers, and orphans among them.
+//!
+//! An offset that a transaction commits is *pending* until the *marker* with the outcome arrives.
+//! The transactions of a producer are numbered, and a commit's *permit* is the number of its
+//! transaction. An *orphan* is a transaction that no coordinator knows, so that it gets no marker.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -60,7 +64,8 @@ pub(crate) fn commit_in_transaction(
     Ok(each)
 }
 
-/// Commits have no sequence, so a late copy would overwrite a newer pending offset.
+/// Refuses a commit on a connection that its client has replaced. Commits have no sequence, so a
+/// late copy would overwrite a newer pending offset.
 fn check_offset_connection(
     groups: &mut Groups,
     request: &TransactionalCommit,

@@ -63,6 +63,8 @@ fn leaders_of(rank: usize, members: usize, sizes: &[usize]) -> Vec<usize> {
     };
     // Each leader has a member. The further members are spread evenly over the partitions.
     let partitions: usize = sizes.iter().sum();
+    // Divide the partitions into one equal slice for each further member, and take the leader at
+    // the middle of this member's slice.
     let position = (2 * further + 1) * partitions / (2 * (members - sizes.len()).max(1));
     let ends = sizes.iter().scan(0, |end, size| {
         *end += size;

@@ -1,4 +1,9 @@
 //! Creates and resets queues, and opens and saves their queue partitions.
+//!
+//! A *queue partition* is the state of a queue in one partition. The partition's leader *opens* it
+//! by reading the stored state from this shard, and sends its changes back as *saves*. Each save
+//! names its *basis*: the previous save, or else the committed offset. A save on an outdated basis
+//! is refused, so a deposed leader overwrites nothing.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -77,10 +82,10 @@ pub(crate) fn start_queue(
         let at = item.partition;
         // Only a queue starts at 0 in a partition without an offset. Another group takes the
         // given offset.
-        let is_given = !was_queue && !has_offset(groups, &name, at);
+        let takes_given_offset = !was_queue && !has_offset(groups, &name, at);
         begin_topic(groups, &name, at, context);
         let old = groups.table.get(&name).and_then(|group| group.offsets.get(&at));
-        let has_begun = !is_given && old.is_some_and(|old| old.offset >= Offset::ZERO);
+        let has_begun = !takes_given_offset && old.is_some_and(|old| old.offset >= Offset::ZERO);
         if start == QueueStart::Create && has_begun {
             continue;
         }
@@ -214,7 +219,8 @@ pub(crate) fn answer_leader(
     Ok(QueueReply { outcomes, is_full })
 }
 
-/// Only a summary makes a leader busy, so no leader of an earlier release is told to hurry.
+/// Confirms a step, with `Hurry` if a member may wait at this leader while another is busy. Only a
+/// save with a summary makes a leader busy, so no leader of an earlier release gets `Hurry`.
 fn confirmation(
     groups: &Groups,
     name: &Name,
@@ -247,7 +253,8 @@ fn open(
     })
 }
 
-/// Returns whether the save is stored.
+/// Stores a save unless it repeats the newest save, and commits its start offset. Returns false if
+/// the save is refused.
 fn store_save(
     groups: &mut Groups,
     name: &Name,
@@ -277,7 +284,7 @@ fn store_save(
     if is_busy && let Some(group) = groups.table.get_mut(name) {
         group.spread.note_busy(at, context);
     }
-    // A crash may have parted a repeated save from its commit.
+    // Check this for a repeated save, too: a crash may have stored the save without its commit.
     let committed = groups.table.get(name).and_then(|group| group.offsets.get(&at));
     if committed.is_none_or(|committed| committed.offset != start) {
         let metadata = String::new();

@@ -1,5 +1,9 @@
 //! The saves of queue partitions, and the calls that carry them. `docs/formats/disk-format.md`
 //! describes a save.
+//!
+//! The leader of a partition stores a queue's progress there in the group's shard, as *saves*. The
+//! leader has read the log up to the *scanned end*, and keeps *entries* for the unfinished records
+//! below it. `thalweg-queues` encodes the entries.
 
 use bytes::Bytes;
 use thalweg_base::{QueueProgress, QueueSummary};

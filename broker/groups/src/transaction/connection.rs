@@ -10,8 +10,8 @@ use thalweg_protocol::ProducerPair;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ConnectionNumber(pub u64);
 
-/// The newest connection that has used a pair. No record stores it, because the numbers are those
-/// of one process.
+/// The newest connection that has used a pair of producer id and epoch. No record stores it,
+/// because the numbers are those of one process.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct NewestConnection(Option<(ProducerPair, ConnectionNumber)>);
 

@@ -38,11 +38,11 @@ pub(super) struct Waiter {
 /// The remaining work of a waiting request.
 #[derive(Debug)]
 pub(super) enum Held {
-    /// The participants are enlisted. With an earlier permit, the previous transaction's marker
-    /// could end the new writes.
+    /// The participants are enlisted, and only the permit to write is held back. Otherwise the
+    /// previous transaction's marker could end the new writes.
     Permit,
-    /// The init has taken effect. Its pair never changes; otherwise two instances could get the
-    /// same pair.
+    /// The init has taken effect, and will return this producer id and epoch even after a later
+    /// init; otherwise two instances could get the same pair.
     Pair(ProducerPair),
     /// The request would decide a second transaction, and has had no effect yet.
     Request(TransactionRequest),

@@ -1,4 +1,7 @@
 //! Time: the timeouts of transactions, and the expiry of idle ids.
+//!
+//! At the broker's limit of ids, an idle id may be *displaced*: it expires early to make room.
+//! `shares.rs` decides when a user has used up its share of that limit.
 
 use std::sync::Arc;
 
@@ -82,8 +85,8 @@ impl Transactions {
         }
     }
 
-    /// Deletes an idle id if the request's user has its share of ids: one of that user, or else one
-    /// without a creator.
+    /// Deletes an idle id if the request's user has used up its share of ids: one of that user, or
+    /// else one without a creator.
     pub(super) fn make_room(
         &mut self,
         id: &str,
@@ -99,8 +102,8 @@ impl Transactions {
         Err(TransactionError::TooManyIds { id: id.to_owned(), ids: self.ids_of_broker(context) })
     }
 
-    /// Deletes some idle ids of each user who has its share. The share is that of the whole broker,
-    /// and another shard may have no id that it could replace.
+    /// Deletes some idle ids of each user who has used up its share. The share is that of the whole
+    /// broker, and another shard may have no id that it could replace.
     fn displace_for_other_shards(&mut self, context: &GroupContext<'_>) {
         if self.ids_of_broker(context) < self.options.ids_max {
             return;

@@ -1,4 +1,11 @@
-//! The decision table. The first matching row applies, and all other requests are refused.
+//! Decides the requests about a transactional id.
+//!
+//! A *pair* is a producer id with its epoch. The table compares the request's pair with the fields
+//! of `StoredTransaction`: `current` may write, `previous` preceded it, `open` is the undecided
+//! transaction, `ending` is a decided transaction with unconfirmed markers, and `decided` is the
+//! last decision.
+//!
+//! The first matching row applies, and all other requests are refused.
 //!
 //! | request | condition | effect |
 //! |---|---|---|

@@ -32,8 +32,8 @@ const RETRY_AFTER: Duration = Duration::from_mins(5);
 /// How long a requested run waits until the segment that it has closed is synced and committed.
 const STABLE_WITHIN: Duration = Duration::from_secs(10);
 
-/// The interval at which it checks that.
-const LOOK_AGAIN: Duration = Duration::from_millis(20);
+/// The interval of checks during that wait, and the pause before an interrupted run begins again.
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// The interval at which the thread looks for new copies of damaged logs.
 const LOOK_FOR_COPIES: Duration = Duration::from_millis(500);
@@ -188,6 +188,7 @@ impl Worker {
         for partition in
             with_copies.flat_map(|directory| self.table.held_by(directory.dir().directory_id()))
         {
+            // The replaced log was compacted up to `end`, which is 0 without a new copy.
             let end = partition.repair_state().replaced_cleaned_end();
             let is_ready = end > Offset::ZERO
                 && end <= partition.high_watermark().min(partition.tombstones_kept_from())
@@ -252,6 +253,7 @@ impl Worker {
         due.into_iter().map(|(_, partition)| partition).collect()
     }
 
+    /// Drops the state and the metrics of all logs but these.
     fn forget_others(&self, online: &[Arc<Partition>]) {
         let there: BTreeSet<_> = online.iter().map(|partition| partition.at()).collect();
         self.shared.state.locked().logs.retain(|at, _| there.contains(at));
@@ -275,7 +277,7 @@ impl Worker {
             || partition.reader().recovery_point().min(partition.high_watermark()) >= end;
         while !is_stable()
             && self.clock.now().since(begun) < STABLE_WITHIN
-            && self.shared.wait(LOOK_AGAIN, false)
+            && self.shared.wait(POLL_INTERVAL, false)
         {}
     }
 
@@ -283,6 +285,7 @@ impl Worker {
         self.compact_within(partition, is_asked, self.options.memory_bytes_max);
     }
 
+    /// Runs one throttled compaction, and records its result. `is_asked` marks a requested run.
     fn compact_within(&self, partition: &Arc<Partition>, is_asked: bool, memory_bytes_max: usize) {
         let at = partition.at();
         let begun = self.clock.now();
@@ -306,18 +309,18 @@ impl Worker {
         self.shared.running.fetch_sub(1, Ordering::Relaxed);
         let took = self.clock.now().since(begun);
         match outcome {
-            Ok(sum) => {
+            Ok(stats) => {
                 self.metrics.ran(took);
-                self.metrics.read_bytes.increment(sum.read_bytes);
-                self.metrics.before_bytes.increment(sum.before_bytes);
-                self.metrics.after_bytes.increment(sum.after_bytes);
-                self.metrics.removed_records.increment(sum.removed_records);
-                tell(partition, &sum, took);
+                self.metrics.read_bytes.increment(stats.read_bytes);
+                self.metrics.before_bytes.increment(stats.before_bytes);
+                self.metrics.after_bytes.increment(stats.after_bytes);
+                self.metrics.removed_records.increment(stats.removed_records);
+                log_result(partition, &stats, took);
                 self.note(at, |log| {
                     *log = Standing {
                         runs: log.runs + 1,
-                        before_bytes: sum.before_bytes,
-                        after_bytes: sum.after_bytes,
+                        before_bytes: stats.before_bytes,
+                        after_bytes: stats.after_bytes,
                         ..Standing::default()
                     };
                 });
@@ -328,7 +331,7 @@ impl Worker {
                     tracing::debug!(%partition, "compaction begins again: the log was truncated meanwhile");
                     state.asked.insert(at);
                     drop(state);
-                    self.shared.wait(LOOK_AGAIN, false);
+                    self.shared.wait(POLL_INTERVAL, false);
                 } else {
                     drop(state);
                     self.metrics.failed();
@@ -355,9 +358,9 @@ impl Worker {
     }
 }
 
-fn tell(partition: &Partition, sum: &CompactionStats, took: Duration) {
-    if sum.groups > 0 {
-        let CompactionStats { passes, before_bytes, after_bytes, removed_records, .. } = *sum;
+fn log_result(partition: &Partition, stats: &CompactionStats, took: Duration) {
+    if stats.groups > 0 {
+        let CompactionStats { passes, before_bytes, after_bytes, removed_records, .. } = *stats;
         tracing::info!(
             %partition, passes, before_bytes, after_bytes, removed_records, ?took, "log compacted"
         );

@@ -23,11 +23,14 @@ pub(crate) struct Emptying {
     due: Vec<Arc<Partition>>,
     /// Partitions whose oldest segment has deleted records, by the share of these records.
     candidates: BTreeMap<(u64, TopicPartition), Arc<Partition>>,
-    /// Splits that have begun. They are completed even if there is space again.
+    /// Partitions that have begun to split the deleted records off a segment. They continue even if
+    /// there is space again.
     begun: BTreeMap<TopicPartition, Arc<Partition>>,
 }
 
 impl Emptying {
+    /// Works for up to `ROUND_MAX`. Begins a new pass if the disk is full and the last pass has
+    /// ended.
     pub(crate) fn round(&mut self, table: &Table, dir: &LogDir, clock: &dyn Clock) {
         if dir.is_full() && self.due.is_empty() && self.candidates.is_empty() {
             self.due = table.held_by(dir.directory_id());

@@ -14,7 +14,8 @@ use crate::driver::table::Table;
 /// How often free space and the lag of followers are checked.
 const TICK: Duration = Duration::from_millis(500);
 
-/// Reads verify the checksums of records that are older than this, or at the latest twice as old.
+/// Reads skip the checksums of freshly written records. A record stays fresh for between one and
+/// two of these intervals.
 const FRESH_FOR: Duration = Duration::from_secs(30);
 
 /// The intervals of periodic work.
@@ -54,7 +55,7 @@ impl Maintenance {
                 emptying: Emptying::default(),
                 last_checkpoint: Monotonic::ZERO,
                 last_retention: Monotonic::ZERO,
-                last_expiry: Monotonic::ZERO,
+                last_freshness_expiry: Monotonic::ZERO,
             };
             let run = move |signal| rounds.run(&signal);
             threads.push(StoppableThread::start(tasks, "maintenance", run)?);
@@ -87,7 +88,7 @@ struct Rounds {
     emptying: Emptying,
     last_checkpoint: Monotonic,
     last_retention: Monotonic,
-    last_expiry: Monotonic,
+    last_freshness_expiry: Monotonic,
 }
 
 impl Rounds {
@@ -111,8 +112,8 @@ impl Rounds {
             self.last_retention = now;
             self.retain();
         }
-        if now.since(self.last_expiry) >= FRESH_FOR {
-            self.last_expiry = now;
+        if now.since(self.last_freshness_expiry) >= FRESH_FOR {
+            self.last_freshness_expiry = now;
             for partition in self.table.held_by(self.directory.dir().directory_id()) {
                 partition.reader().expire_freshness();
             }

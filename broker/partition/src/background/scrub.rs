@@ -5,8 +5,8 @@
 //! directories. Damage is logged, counted and then repaired (`replication/healer.rs`). Appends
 //! never wait for it.
 //!
-//! Between two passes, it returns to the segments whose unlisted batches the other replicas have
-//! not confirmed.
+//! Batches that a segment's checksum list lacks are compared with those of the other replicas. The
+//! segment is *unconfirmed* until that succeeds, and is tried again between two passes.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -126,6 +126,7 @@ impl Passes {
         Ok(unconfirmed)
     }
 
+    /// Checks one log from `place` on, or from its start, and notes its first unconfirmed segment.
     fn scrub(
         &self,
         partition: &Partition,

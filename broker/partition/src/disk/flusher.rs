@@ -2,18 +2,19 @@
 //! decides.
 //!
 //! There are two lanes: one for `synced` topics, whose producers wait, and one for `replicated`
-//! topics, whose larger syncs must not delay them. This includes those of replicas that have to
-//! sync their logs to join the ISR: after a restart there may be many.
+//! topics, whose larger syncs must not delay them. The second lane also has the replicas of
+//! `replicated` topics that must sync to join the ISR: after a restart there may be many.
 //!
 //! A lane runs one round of syncs at a time; appends meanwhile join the next round. The synced end
 //! of each log is published as soon as its own sync has ended. After a failed sync the directory is
 //! offline, and no further log is synced.
 //!
 //! A round of the first lane copies small tails to the directory's journal, and syncs only the
-//! other logs in place. `flusher/write_back.rs` syncs the journaled logs in place later.
+//! other logs *in place*, in their own files. `flusher/write_back.rs` syncs the journaled logs in
+//! place later.
 //!
 //! After a change of a topic's durability, its log may be in both lanes. Each sync first clears the
-//! log's flag, so it also covers bytes that were announced to the other lane.
+//! log's `Announced` flag, so it also covers bytes that were announced to the other lane.
 //!
 //! `flusher/threads.rs` runs the rounds in a broker, `flusher/stepped.rs` in simulations and tests.
 
@@ -68,8 +69,8 @@ impl Flusher {
             Urgency::Now => (Level::Now, 0),
             Urgency::Within(_) => (Level::Later, partition.reader().unsynced_bytes()),
         };
-        let news = partition.announced().raise(level);
-        if !news && bytes < self.shared.limits.bytes_max {
+        let is_newly_announced = partition.announced().raise(level);
+        if !is_newly_announced && bytes < self.shared.limits.bytes_max {
             return;
         }
         let now = self.shared.clock.now().get();
@@ -82,6 +83,8 @@ impl Flusher {
         state.partitions.entry(partition.at()).or_insert_with(|| partition.clone());
         self.shared.metrics.queued(before, state.partitions.len());
         let Some(until) = state.sleeps_until.filter(|until| due < *until) else { return };
+        // Defer the wake-up only if the thread soon wakes by itself: the caller's further appends
+        // may hang on another disk.
         let may_defer = std::ptr::eq(lane, urgent) && until <= now + FIRST_SLEEP_MAX;
         if !(may_defer && burst::defer_wake(&self.shared)) {
             lane.wake_thread(state);

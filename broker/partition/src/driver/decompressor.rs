@@ -71,16 +71,16 @@ impl Decompressor {
         records: &Bytes,
         now: TimestampMs,
     ) -> Result<BatchHeader, PartitionError> {
-        let at = Arc::clone(partition);
+        let target = Arc::clone(partition);
         let records = records.clone();
         let check = move |scratch: &mut Scratch| {
-            let needed = at.uncompressed_bytes_max();
+            let needed = target.uncompressed_bytes_max();
             if scratch.held_bytes() < needed {
                 // Allocate the buffer in one step: growing it would temporarily need half as much
                 // again.
                 *scratch = Scratch::with_room(needed);
             }
-            at.check(&records, now, scratch)
+            target.check(&records, now, scratch)
         };
         self.run(partition, check).await
     }
@@ -106,7 +106,7 @@ impl Decompressor {
     ) -> Result<T, PartitionError> {
         let (done, outcome) = oneshot::channel();
         let work = move |scratch: &mut Scratch| {
-            // Otherwise the connection was closed.
+            // Skip the work if the request's connection was closed meanwhile.
             if !done.is_closed() {
                 let _ = done.send(work(scratch));
             }

@@ -1,5 +1,9 @@
 //! The state of a partition in a mirror, the requests of its copier, and the seal of its promotion.
 //!
+//! A mirror is a read-only copy of a topic in another cluster, its *source*. The *promotion* makes
+//! it writable, and starts a leader epoch, the *end epoch*. The *seal* is the batch after which the
+//! log forgets the producers of the source.
+//!
 //! ```text
 //!     mirror:     |batches of the source, some in open transactions|
 //!     promoted:   |batches of the source                           |ABORT ABORT|seal|our batches
@@ -93,7 +97,7 @@ impl PublishedMirrorState {
     }
 }
 
-/// Returns the number of aborted transactions.
+/// Aborts the open transactions, and appends the seal. Returns the number of aborts.
 pub(crate) fn abort_and_seal(
     log: &mut Log,
     epoch: LeaderEpoch,

@@ -1,6 +1,9 @@
 //! The driver of one replica: its log and the pure [`Replica`], each under a mutex, and the values
 //! that they publish.
 //!
+//! The *image* is the cluster's metadata as this broker knows it. The *head* of a tiered partition
+//! is the part of the image that says which records are in the object store.
+//!
 //! This file has what all operations share: the locks, the steps of the replica with their effects,
 //! and the ways out of service. Only its child modules see the fields:
 //!
@@ -470,7 +473,7 @@ impl Partition {
         }
     }
 
-    /// A sync has ended.
+    /// Reports the end of a sync to the replica. Only a planted defect relies on `ended`.
     pub(crate) fn synced(&self, ended: Offset) {
         let Ok(replica) = self.replica.lock() else { return drop(self.poisoned()) };
         // Read the synced end under the lock: since the sync, the log may have been truncated and

@@ -17,7 +17,7 @@ use crate::state::replica::Replica;
 pub(crate) struct PublishedRole {
     /// The epoch in which this broker leads, or -1.
     leading: AtomicI32,
-    /// The log end at the start of that epoch.
+    /// The log end at the start of that epoch; `i64::MIN` if no request should wait for its commit.
     epoch_start: AtomicI64,
     /// Whether other replicas follow this leader.
     has_followers: AtomicBool,
@@ -69,7 +69,8 @@ impl PublishedRole {
         LeaderEpoch::new(self.leading.load(Ordering::Acquire))
     }
 
-    /// Also true unless this replica leads and can ever commit.
+    /// Whether `offset` is at or above the start of the epoch that this replica leads. Always true
+    /// on a follower, and on a leader that can never commit.
     pub(crate) fn reaches_epoch_start(&self, offset: Offset) -> bool {
         offset.get() >= self.epoch_start.load(Ordering::Acquire)
     }
@@ -116,8 +117,8 @@ impl PublishedRole {
     }
 }
 
-/// The head of a tiered partition. It comes from the image, on leaders and on followers: a
-/// partition never uses the store.
+/// The head of a tiered partition, which says what the object store has. It comes from the image,
+/// on leaders and on followers: a partition never uses the store.
 #[derive(Debug)]
 pub(crate) struct PublishedHead {
     head: Mutex<Option<Head>>,

@@ -30,7 +30,7 @@ const ZSTD_LEVEL_MAX: i32 = 19;
 #[derive(Clone, Debug)]
 pub struct Recompression {
     permits: Arc<Semaphore>,
-    /// The state of those that are not in use.
+    /// The compressors that are not in use, kept for the next batch.
     idle: Arc<Mutex<Vec<Recompressor>>>,
 }
 

@@ -19,8 +19,8 @@ pub(crate) struct RepairState {
     lacks_tail: AtomicBool,
     /// Whether the log ended with damage when it was opened, until it is repaired.
     had_damaged_tail: AtomicBool,
-    /// The cleaned end of the damaged log that a new copy replaces, until that copy is compacted;
-    /// otherwise 0.
+    /// The offset up to which a damaged log was compacted when a new copy replaced it. It is 0
+    /// without such a copy, and once the copy is compacted too.
     replaced_cleaned_end: AtomicI64,
 }
 
@@ -102,7 +102,8 @@ impl RepairState {
         findings.marked_end = findings.marked_end.max(Some(end));
     }
 
-    /// Returns whether the last search in vain was the same.
+    /// Notes that no other follower has the records at `from`. Returns whether the previous call
+    /// had the same arguments.
     pub(crate) fn note_not_found(&self, epoch: LeaderEpoch, from: Offset) -> bool {
         self.findings.locked().not_found.replace((epoch, from)) == Some((epoch, from))
     }

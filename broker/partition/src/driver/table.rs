@@ -1,4 +1,10 @@
 //! The partitions that this broker holds, by topic id and number.
+//!
+//! A partition in the table is in one of four states:
+//! - *working*: its log is open.
+//! - *stopped*: its log is open, but a bug has taken the replica out of service.
+//! - *unopened*: its disk, folder or log could not be opened or created.
+//! - *without space*: it is not created yet, because no log directory has space.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -21,11 +27,11 @@ use crate::placement::Placement;
 /// The state of a replica that this broker should hold.
 #[derive(Clone, Debug)]
 enum Entry {
-    /// Its log is open. It stays open if a bug takes the replica offline, so that nobody opens it a
+    /// Its log is open. It stays open if a bug stops the replica, so that nobody opens it a
     /// second time.
-    Online(Arc<Partition>),
+    Open(Arc<Partition>),
     /// Its disk, folder or log cannot be used, with the reason.
-    Offline { name: String, reason: String },
+    Unopened { name: String, reason: String },
     /// It is not created yet, because no log directory has space, with the reason.
     NoSpace { name: String, reason: String },
 }
@@ -34,7 +40,7 @@ enum Entry {
 struct Entries {
     /// By topic first, so that a lookup compares few of the long topic ids. No topic is empty.
     topics: BTreeMap<TopicId, BTreeMap<PartitionIndex, Entry>>,
-    /// The partitions whose entry is [`Entry::Offline`].
+    /// The partitions whose entry is [`Entry::Unopened`].
     unopened: BTreeSet<TopicPartition>,
 }
 
@@ -48,7 +54,7 @@ impl Entries {
     }
 
     fn insert(&mut self, at: TopicPartition, entry: Entry) {
-        if matches!(entry, Entry::Offline { .. }) {
+        if matches!(entry, Entry::Unopened { .. }) {
             self.unopened.insert(at);
         } else {
             self.unopened.remove(&at);
@@ -75,6 +81,7 @@ pub struct Table {
     entries: RwLock<Entries>,
     /// The index of the last image that was applied to the partitions.
     image_applied: watch::Sender<u64>,
+    /// The index of the last image for which logs were closed and opened.
     logs_settled: watch::Sender<u64>,
     /// Changes whenever a partition is added, usable or not.
     inserted: watch::Sender<()>,
@@ -138,12 +145,13 @@ impl Table {
         &self.doubts
     }
 
-    /// The partition, or why it cannot be used.
+    /// The partition if its log is open, or else the reason. A stopped partition is returned too,
+    /// and refuses the requests itself.
     pub fn get(&self, at: TopicPartition) -> Result<Arc<Partition>, PartitionError> {
         let entries = self.entries.read_locked();
         match entries.get(at) {
-            Some(Entry::Online(partition)) => Ok(Arc::clone(partition)),
-            Some(Entry::Offline { name, reason }) => {
+            Some(Entry::Open(partition)) => Ok(Arc::clone(partition)),
+            Some(Entry::Unopened { name, reason }) => {
                 Err(PartitionError::Offline { name: name.clone(), reason: reason.clone() })
             }
             Some(Entry::NoSpace { name, reason }) => {
@@ -166,8 +174,8 @@ impl Table {
         }
     }
 
-    /// Calls `ask` with the partition. If the partition is removed meanwhile, returns the error for
-    /// a missing partition instead of an error of its files.
+    /// Calls `question` with the partition. If the partition is removed meanwhile, returns the
+    /// error for a missing partition instead of an error of its files.
     pub fn ask<T>(
         &self,
         at: TopicPartition,
@@ -214,24 +222,24 @@ impl Table {
         self.entries.read_locked().get(at).is_some()
     }
 
-    /// Whether the partition is here, but its disk, folder or log cannot be used.
+    /// Whether the partition is stopped or unopened. False while it only waits for space.
     pub fn is_offline(&self, at: TopicPartition) -> bool {
         match self.entries.read_locked().get(at) {
-            Some(Entry::Online(partition)) => partition.offline_reason().is_some(),
-            entry => matches!(entry, Some(Entry::Offline { .. })),
+            Some(Entry::Open(partition)) => partition.offline_reason().is_some(),
+            entry => matches!(entry, Some(Entry::Unopened { .. })),
         }
     }
 
-    /// Whether the partition is led or followed here in this epoch or a later one, or is known to
-    /// be offline.
+    /// Whether the partition is led or followed here in this epoch or a later one, or is known not
+    /// to work: stopped, unopened or without space.
     pub fn is_served(&self, at: TopicPartition, epoch: LeaderEpoch) -> bool {
         match self.entries.read_locked().get(at) {
-            Some(Entry::Online(partition)) => {
+            Some(Entry::Open(partition)) => {
                 partition.leads_in(epoch)
                     || partition.follows_in(epoch)
                     || partition.offline_reason().is_some()
             }
-            Some(Entry::Offline { .. } | Entry::NoSpace { .. }) => true,
+            Some(Entry::Unopened { .. } | Entry::NoSpace { .. }) => true,
             None => false,
         }
     }
@@ -248,7 +256,7 @@ impl Table {
     }
 
     /// Announces that the logs which this image removes are closed, and that its existing logs are
-    /// open or offline. New logs may still be missing.
+    /// open or marked as unopened. New logs may still be missing.
     pub fn notify_logs_settled(&self, index: u64) {
         self.logs_settled.send_replace(index);
     }
@@ -263,38 +271,40 @@ impl Table {
         self.entries.read_locked().unopened.iter().copied().collect()
     }
 
-    /// The open replicas that have had damage, or that a bug has taken offline. Visits no others.
+    /// The open replicas that have had damage, or that are stopped. Visits no others.
     pub fn troubled(&self) -> Vec<Arc<Partition>> {
         let dirs = self.directories.iter().map(|directory| directory.dir());
         let listed: BTreeSet<_> = dirs.flat_map(|dir| dir.troubled_logs().all()).collect();
         listed.into_iter().filter_map(|at| self.get(at).ok()).collect()
     }
 
-    /// All usable partitions in the order of their ids, so that simulations are reproducible.
+    /// All partitions with an open log, including the stopped ones. They have the order of their
+    /// ids, so that simulations are reproducible.
     pub fn online(&self) -> Vec<Arc<Partition>> {
         let entries = self.entries.read_locked();
-        let online = entries.values().filter_map(|entry| match entry {
-            Entry::Online(partition) => Some(Arc::clone(partition)),
-            Entry::Offline { .. } | Entry::NoSpace { .. } => None,
+        let open = entries.values().filter_map(|entry| match entry {
+            Entry::Open(partition) => Some(Arc::clone(partition)),
+            Entry::Unopened { .. } | Entry::NoSpace { .. } => None,
         });
-        online.collect()
+        open.collect()
     }
 
-    /// The usable partitions in this directory.
+    /// The partitions with an open log in this directory, including the stopped ones.
     pub fn held_by(&self, directory: DirectoryId) -> Vec<Arc<Partition>> {
         let mut held = self.online();
         held.retain(|partition| partition.dir().directory_id() == directory);
         held
     }
 
-    /// The unusable partitions, with the reason.
+    /// The name and the reason of each partition that does not work: stopped, unopened or without
+    /// space.
     pub fn offline(&self) -> Vec<(String, String)> {
         let entries = self.entries.read_locked();
         let offline = entries.values().filter_map(|entry| match entry {
-            Entry::Offline { name, reason } | Entry::NoSpace { name, reason } => {
+            Entry::Unopened { name, reason } | Entry::NoSpace { name, reason } => {
                 Some((name.clone(), reason.clone()))
             }
-            Entry::Online(partition) => {
+            Entry::Open(partition) => {
                 Some((partition.to_string(), partition.offline_reason()?.to_owned()))
             }
         });
@@ -307,18 +317,18 @@ impl Table {
         listed.filter_map(|at| self.get(at).ok()?.tick_listed(now)).min()
     }
 
-    /// Adds a usable partition.
+    /// Adds a partition with an open log.
     pub fn insert(&self, partition: Arc<Partition>) {
         let at = partition.at();
         let dir = Arc::clone(partition.dir());
-        self.put(at, Entry::Online(partition));
+        self.put(at, Entry::Open(partition));
         // Afterwards, because a checkpoint drops the changes of logs that it does not find here.
         dir.add_changed_log(at);
     }
 
-    /// Marks a partition as unusable.
+    /// Marks a partition as unopened.
     pub fn insert_offline(&self, at: TopicPartition, name: String, reason: String) {
-        self.put(at, Entry::Offline { name, reason });
+        self.put(at, Entry::Unopened { name, reason });
     }
 
     /// Marks a partition as waiting for space in a log directory.
@@ -326,11 +336,11 @@ impl Table {
         self.put(at, Entry::NoSpace { name, reason });
     }
 
-    /// Removes a partition.
+    /// Removes a partition, and returns it if its log was open.
     pub fn remove(&self, at: TopicPartition) -> Option<Arc<Partition>> {
         match self.entries.write_locked().remove(at)? {
-            Entry::Online(partition) => Some(partition),
-            Entry::Offline { .. } | Entry::NoSpace { .. } => None,
+            Entry::Open(partition) => Some(partition),
+            Entry::Unopened { .. } | Entry::NoSpace { .. } => None,
         }
     }
 

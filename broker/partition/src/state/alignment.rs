@@ -1,7 +1,8 @@
 //! Decides how a new leader makes its log agree with the store, which wins over an unclean
 //! election.
 //!
-//! A log is *suspect* if its last epoch is below the partition's unclean epoch.
+//! The store has the records of a tiered partition up to the *remote end*. A log is *suspect* if an
+//! unclean election came after its last batch, so that it may have other records than the store.
 //!
 //! | the log | decision |
 //! |---|---|

@@ -135,9 +135,9 @@ impl LeaderLog<'_> {
         }
     }
 
-    /// Whether the epochs also compare what a matching follower has below this log start. They do
-    /// if its last epoch is in the table: up to there both logs are the same. Older epochs are gone
-    /// with their records.
+    /// Whether a match also covers the follower's records below this log start. It does if its last
+    /// epoch is in the table: up to there both logs are the same. Older epochs are gone with their
+    /// records.
     ///
     /// Otherwise the follower may have been a leader, with records there that were never committed.
     /// They are about to be deleted, but their producers would stay known, and the retry of a lost

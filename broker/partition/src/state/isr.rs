@@ -150,7 +150,7 @@ impl Isr {
         self.proposed = Some(Proposed { proposal, sent: now });
     }
 
-    /// A planted defect: in fact only an image may end a proposal.
+    /// Only planted defects call this. Otherwise only an image ends a proposal.
     pub(crate) fn forget_proposal(&mut self) {
         self.proposed = None;
     }

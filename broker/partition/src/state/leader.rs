@@ -1,5 +1,9 @@
 //! The leader's state machine for its partition: the progress of each replica, the ISR, and the
 //! high watermark.
+//!
+//! The high watermark is the lowest counted end in the maximal ISR. A replica's *counted end* is
+//! its synced end in a `synced` topic, and otherwise its log end. The *maximal ISR* has the members
+//! of the ISR that the controller has committed, and those of a pending proposal.
 
 mod isr_changes;
 mod progress;
@@ -261,7 +265,8 @@ impl Leader {
         self.set_replicas(&leadership.replicas, now);
         self.keep_tombstones(now);
         for follower in &mut self.followers {
-            // The replica is in neither list any more, so it may join again like any other.
+            // Once the replica is neither in the ISR nor eligible, it may join again like any
+            // other.
             follower.lacks_records &= self.isr.is_electable(follower.broker);
         }
         self.change_isr(now, effects);

@@ -1,5 +1,9 @@
 //! Opens and saves the queue partitions of a queue. One call to the shard is in flight, with the
 //! steps of all queue partitions.
+//!
+//! The group's shard stores the state of the queue in each partition. A *step* loads that state (an
+//! open), stores its changes (a save), or checks that it is unchanged. After an open, `locate`
+//! finds the offset at which the queue continues to read the log.
 
 use std::time::Duration;
 
@@ -201,24 +205,24 @@ impl Queue {
     pub(super) fn locate(&mut self, at: TopicPartition, log: LogFacts, context: &QueueContext<'_>) {
         let Some(tracked) = self.tracked.get_mut(&at) else { return };
         let Stage::Locating(opened, arrived, location) = &mut tracked.stage else { return };
-        let is_new = matches!(opened.basis, Basis::Commit { offset, .. } if offset < Offset::ZERO);
-        let is_first = opened.saves.iter().all(Save::is_copied);
-        if !tracked.may_begin && (is_new || is_first && log.is_mirror) {
+        let lacks_offset = matches!(opened.basis, Basis::Commit { offset, .. } if offset < Offset::ZERO);
+        let lacks_own_save = opened.saves.iter().all(Save::is_copied);
+        if !tracked.may_begin && (lacks_offset || lacks_own_save && log.is_mirror) {
             let start = match opened.basis {
                 Basis::Commit { offset, .. } => offset,
                 Basis::Save { .. } => opened.saves.last().map_or(Offset::NONE, |save| save.start),
             };
-            let unscanned = if is_new { 0 } else { log.readable_end.since(start).max(0) };
+            let unscanned = if lacks_offset { 0 } else { log.readable_end.since(start).max(0) };
             return self.leave_unbegun(at, unscanned.unsigned_abs(), context);
         }
         // A queue gets its settings before it is created, but they may reach this broker later. A
         // later leader has them too, because its epoch follows them in the metadata. So only the
         // open before the first save waits for the controller.
-        if is_first && context.settings_confirmed < Some(*arrived) {
+        if lacks_own_save && context.settings_confirmed < Some(*arrived) {
             return;
         }
         let first = match (context.settings.offset_reset, *location) {
-            (reset, _) if !is_new || reset == OffsetReset::Earliest => log.log_start,
+            (reset, _) if !lacks_offset || reset == OffsetReset::Earliest => log.log_start,
             _ if !log.knows_high_watermark => return,
             (OffsetReset::Earliest | OffsetReset::Latest, _) => log.readable_end,
             (_, Location::Found(offset)) => offset.unwrap_or(log.readable_end),

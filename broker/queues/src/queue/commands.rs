@@ -14,7 +14,7 @@ impl Queue {
     pub(super) fn run_commands(&mut self, at: TopicPartition, context: &QueueContext<'_>) {
         let Some(tracked) = self.tracked.get_mut(&at) else { return };
         let Stage::Open(partition) = &mut tracked.stage else { return };
-        let mut is_held = false;
+        let mut has_pending_change = false;
         tracked.deferred.retain(|&(id, index)| {
             let Some(pending) = self.requests.get_mut(id) else { return false };
             let result = match &pending.acknowledgements[index].1 {
@@ -25,13 +25,13 @@ impl Queue {
                     pending.response.reports.push(Report::List(list));
                     Ok(())
                 }
-                Acknowledgement::Change(change) if !is_held => {
+                Acknowledgement::Change(change) if !has_pending_change => {
                     match partition.change((id, index), change, context) {
                         Poll::Pending => {
-                            is_held = true;
+                            has_pending_change = true;
                             return true;
                         }
-                        // Its ticket completes the part.
+                        // The response waits until the change is saved, which completes this part.
                         Poll::Ready(Ok(outcome)) => {
                             pending.response.reports.push(Report::Change(outcome));
                             return false;

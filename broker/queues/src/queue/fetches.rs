@@ -1,4 +1,9 @@
 //! Serves the waiting fetches of a queue in the order of their arrival.
+//!
+//! A fetch either *acquires* records, which locks them, or only waits until it could. A *member* is
+//! a Kafka client. An *impatient* fetch may end before its wait is over: it has asked for no wait,
+//! one of its partitions has failed, records wait for its member's acknowledgements, or another
+//! leader has a backlog.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -18,12 +23,13 @@ use crate::requests::Pending;
 /// wait for their locks.
 const WAIT_WITH_LOCKS: Duration = Duration::from_millis(50);
 
-/// The wait of a member while another leader has a backlog, and the time for which the shard's word
-/// about that counts.
+/// The wait of a member while another leader has a backlog.
 const HURRIED_WAIT: Duration = Duration::from_millis(2);
+/// The time for which the shard's report of such a backlog counts.
 const HURRY: Duration = Duration::from_millis(1_500);
 
 impl Queue {
+    /// Shortens the waits of members, because the shard has reported a backlog at another leader.
     pub(super) fn hurry(&mut self, now: Monotonic) {
         self.hurries_until = now.plus(HURRY);
         let is_member =
@@ -86,7 +92,8 @@ impl Queue {
             tracked.fetches.waiting -= 1;
             tracked.fetches.acquiring -= usize::from(fetch.acquires);
             tracked.fetches.alone -= usize::from(fetch.acquires && !fetch.shares_process);
-            // Kafka's clients would throw the error at their application.
+            // Report damage only to our own workers: Kafka's clients would throw it at their
+            // application.
             if let Some(error) =
                 tracked.open_partition().and_then(|it| it.damage()).filter(|_| member.is_none())
                 && !response.partitions.iter().any(|(failed, _)| failed == at)
@@ -133,7 +140,8 @@ impl Queue {
         }
     }
 
-    /// Removes the partitions that have nothing more from `offering`.
+    /// Serves one fetch from the partitions in `offering`, and removes those that have nothing
+    /// more.
     fn serve_one(
         &mut self,
         id: RequestId,
@@ -170,6 +178,8 @@ impl Queue {
             *parts += usize::from(is_served && acquires);
             response.is_ready |= is_served && !acquires;
             tracked.expects_fetch |= is_served;
+            // The partition may still serve another fetch if this one had too little room left, or
+            // could not take a record that must run alone.
             if !is_served && had_all_room && !(fetch.shares_process && partition.has_suspects()) {
                 offering.remove(at);
             }
@@ -217,7 +227,7 @@ impl Queue {
             let Some(pending) = self.requests.get(id) else { continue };
             let has_nothing = pending.is_brief && !self.is_busy(pending, context.now);
             if has_nothing
-                || self.impatience(pending, context).is_some_and(|end| end <= context.now)
+                || self.early_end(pending, context).is_some_and(|end| end <= context.now)
             {
                 self.end_wait(id);
             }
@@ -234,7 +244,7 @@ impl Queue {
 
     /// The end of a member's fetch, if records wait for its locks, or if another leader has records
     /// for it.
-    fn impatience(&self, pending: &Pending, context: &QueueContext<'_>) -> Option<Monotonic> {
+    fn early_end(&self, pending: &Pending, context: &QueueContext<'_>) -> Option<Monotonic> {
         let member = pending.member.as_ref()?;
         if context.now < self.hurries_until && !self.is_busy(pending, context.now) {
             return Some(pending.arrived.plus(HURRIED_WAIT));
@@ -248,6 +258,6 @@ impl Queue {
 
     pub(super) fn next_impatience(&self, context: &QueueContext<'_>) -> Option<Monotonic> {
         let pending = self.requests.impatient.iter().filter_map(|id| self.requests.get(*id));
-        pending.filter_map(|pending| self.impatience(pending, context)).min()
+        pending.filter_map(|pending| self.early_end(pending, context)).min()
     }
 }

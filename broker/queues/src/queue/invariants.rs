@@ -1,4 +1,7 @@
 //! Checks that the requests of a queue, its partitions and its call to the shard agree.
+//!
+//! The *parts* of a response are the things for which it waits: deferred acknowledgements, and
+//! *tickets*, which stand for changes that the shard has not stored yet.
 
 use std::collections::BTreeMap;
 

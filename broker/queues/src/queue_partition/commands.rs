@@ -1,5 +1,9 @@
 //! Lists, retries, skips and redrives jobs for an operator.
 //!
+//! A *job* is a record of the queue. A *retry* ends its delay, and a *skip* gives it up. A
+//! *redrive* makes a dead job unfinished again; its *letter* is the report in the dead-letter
+//! topic.
+//!
 //! A command that needs a read first is pending. It notes its need, and is tried again in each
 //! step.
 //!
@@ -178,6 +182,7 @@ impl QueuePartition {
         self.backlog.keys().head(record.hash?).filter(|head| *head < record.offset)
     }
 
+    /// Retries a job: ends its back-off, or overrides its time of delivery.
     fn hasten(&mut self, offset: Offset, context: &QueueContext<'_>) -> JobOutcome {
         let due = self.cache.find(offset).map(|(batch, index)| batch.records[index].due);
         let mut outcome = JobOutcome::Ready;
@@ -214,7 +219,7 @@ impl QueuePartition {
             return Poll::Ready(Ok(JobOutcome::Repeated));
         }
         match self.backlog.entries.get(offset).map(|entry| &entry.state) {
-            // Both leave the offset in a moment.
+            // A cursor, or a dead entry whose letter is being written, is removed soon.
             Some(State::Cursor) => return Poll::Pending,
             Some(State::Dead(_))
                 if self.letters.contains(&offset) || self.letters_resume <= context.now =>
@@ -243,6 +248,7 @@ impl QueuePartition {
             {
                 return Poll::Ready(Ok(JobOutcome::Forgotten));
             }
+            // A redriven entry counts twice towards the limit.
             Some(_) if self.backlog.entries.weight() + 2 > self.limits(context).entries_max => {
                 return Poll::Ready(Ok(JobOutcome::Full));
             }
@@ -255,6 +261,7 @@ impl QueuePartition {
         Poll::Ready(Ok(outcome))
     }
 
+    /// Whether the letter is about this record, and not about an earlier record at the same offset.
     fn is_job_of(&mut self, record: &RecordFacts, letter: &RedrivenLetter) -> bool {
         let Some(checksum) = letter.checksum else {
             // A topic that was created again has only records that are newer than the letter.
@@ -270,7 +277,8 @@ impl QueuePartition {
         })
     }
 
-    /// The count of attempts goes on, so that no receipt from before the death becomes valid again.
+    /// Gives a dead record an entry again. The count of attempts goes on, so that no receipt from
+    /// before the death becomes valid again.
     fn revive(&mut self, record: &RecordFacts, attempts: u16, context: &QueueContext<'_>) {
         let remembered = self.history.attempts_at_death(record.offset).unwrap_or(0);
         let attempts = attempts.max(remembered).min(ATTEMPTS_MAX);

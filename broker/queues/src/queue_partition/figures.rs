@@ -1,6 +1,9 @@
 //! The facts from which the coordinator makes a queue's figures, and the scan without a worker that
 //! keeps them true.
 //!
+//! That scan is the *look ahead*. The facts travel in the *summary* of each save. A *limit* there
+//! is the reason why workers get no further records.
+//!
 //! Locks expire and letters are written without a worker, also after a restart: the coordinator
 //! wakes the leader within `groups.lag_interval_ms`. While retention has passed only a part of a
 //! blocked key, the number of lost jobs is an estimate.
@@ -30,8 +33,7 @@ const LOOK_AHEAD: Duration = Duration::from_secs(1);
 /// The time from which a slow store counts as a limit.
 const STORE_WAIT_MAX: Duration = Duration::from_secs(5);
 
-/// A save searches more available records than these for the oldest only once in
-/// [`SEARCH_INTERVAL`].
+/// With more available records than this, the oldest is searched only once in [`SEARCH_INTERVAL`].
 const SEARCHED_MAX: usize = 32;
 const SEARCH_INTERVAL: Duration = Duration::from_millis(500);
 
@@ -68,6 +70,7 @@ impl QueuePartition {
         self.summary.limit = limit;
     }
 
+    /// The reason why workers get no further records, if there is one. The first matching arm wins.
     fn limit(&mut self, context: &QueueContext<'_>) -> Option<QueueLimit> {
         let entries_max = self.limits(context).entries_max;
         let index = self.backlog.entries.index();

@@ -1,11 +1,15 @@
 //! Acquires records, and ends or renews their locks.
 //!
+//! To *acquire* a record is to lock it for one worker. A new or renewed lock is pending until the
+//! group's shard has stored it in a *save*, and is then *granted*. Meanwhile a *ticket* stands for
+//! the waiting response.
+//!
 //! The last attempt of a record is delivered alone. If the lock of the previous attempt has
-//! expired, or its session has ended, the record may have crashed its worker. A new leader assumes
-//! this for every last attempt. `thalweg work` and the client's `Worker` run such a record only
-//! while they run nothing else, so that it takes no sound job along. For that, a busy worker stops
-//! taking jobs for 2 s, and each further time for twice as long. This protection needs a limit of
-//! at least 2 attempts.
+//! expired, or its session has ended, the record is a *suspect*: it may have crashed its worker. A
+//! new leader assumes this for every last attempt. `thalweg work` and the client's `Worker` run
+//! such a record only while they run nothing else, so that another crash fails no other job. For
+//! that, a busy worker stops taking jobs for 2 s, and each further time for twice as long. This
+//! protection needs a limit of at least 2 attempts.
 //!
 //! Kafka's clients cannot acknowledge a record after its partition has changed its leader. The new
 //! leader delivers that record again at once. If the record has key order or is in its last
@@ -283,7 +287,8 @@ impl QueuePartition {
         }
     }
 
-    /// Walks over the entries, never over the range, which may have 2^63 offsets.
+    /// Checks that the member has locked each offset of the range. Walks over the entries, never
+    /// over the range, which may have 2^63 offsets.
     fn check_locks(&self, range: &OffsetRange, member: Option<&Member>) -> Result<(), QueueError> {
         let mut expected = range.first;
         for (offset, entry) in self.backlog.entries.by_offset().range(range.first..=range.last) {
@@ -479,9 +484,9 @@ impl QueuePartition {
         granted
     }
 
-    /// Starts the time of new locks whose save is stored, and returns their end. Returns the
-    /// records instead if nobody waits for them, if their save has taken half of their time, or if
-    /// one of the locks has ended meanwhile.
+    /// Starts the time of new locks whose save is stored, and returns their end. Makes the records
+    /// available again instead if nobody waits for them, if their save has taken half of their
+    /// time, or if one of the locks has ended meanwhile.
     pub(crate) fn grant_delivery(
         &mut self,
         delivery: &Delivery,

@@ -2,6 +2,10 @@
 //! gets the record of an entry again. A queue partition has one read in flight. Dead letters are
 //! made here, because they copy their records.
 //!
+//! An *entry* is the state of an unfinished record. A *cursor* is an entry that waits for a rescan.
+//! A *probe* reads one record for an operator's command. Probes go first, then loads; scans and
+//! rescans take turns.
+//!
 //! A read from the store that misses or fails is repeated after a pause, during which the records
 //! on the disk are read.
 
@@ -128,7 +132,7 @@ impl QueuePartition {
     }
 
     /// Forgets damage that no record of the queue needs any more.
-    fn pass_damage(&mut self) {
+    fn forget_unneeded_damage(&mut self) {
         self.damage.take_if(|Damage { purpose, from, .. }| match purpose {
             _ if *from < self.log.log_start => true,
             Purpose::Load => self.backlog.entries.get(*from).is_none(),
@@ -156,7 +160,7 @@ impl QueuePartition {
             context.now,
         );
         self.cache.trim(&self.backlog, self.ahead.first(), limits.cache_bytes_max);
-        self.pass_damage();
+        self.forget_unneeded_damage();
         self.update_limit(context);
         if self.reading.is_some() || self.read_failure.is_some() {
             return;
@@ -187,13 +191,13 @@ impl QueuePartition {
         };
         let read = Read { from, bytes_max: limits.read_bytes_max, isolation: self.scan.isolation };
         self.reading = Some((purpose, read));
-        // Other queue partitions must count this read.
+        // `limits` also reports the memory of this read, which other queue partitions must count.
         self.limits(context);
         effects.push(Effect::Read(self.id, read));
     }
 
-    /// Adds the demand of commands and of the look ahead. The latter reads the store only to learn
-    /// whether it responds again.
+    /// Adds the demand of commands and of the look ahead, the scan without a worker. The latter
+    /// reads the store only to learn whether it responds again.
     fn with_own_demand(&self, demand: Demand, now: Monotonic) -> Demand {
         let retries = self.looks_ahead(now) && self.is_stalled();
         let looks = self.looks_ahead(now)

@@ -1,4 +1,5 @@
-//! Holds a schema against the versions of its subject, as the level demands.
+//! Checks a schema against the earlier versions of its subject. The compatibility *level*, such as
+//! `BACKWARD`, says which versions count, and which schema must read the other's records.
 
 use std::collections::BTreeSet;
 
@@ -57,7 +58,7 @@ pub(crate) fn require_compatible(request: &Request<'_>, new: &Submitted<'_>) -> 
     )))
 }
 
-/// `earlier` begins with the newest version.
+/// The reasons why `new` is incompatible. `earlier` begins with the newest version.
 fn problems(
     request: &Request<'_>,
     new: &Submitted<'_>,

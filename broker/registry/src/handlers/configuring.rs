@@ -1,4 +1,8 @@
 //! Reads and changes the settings and modes of subjects, contexts and the registry.
+//!
+//! Each of the three is a *scope*, and inherits what it does not set itself. The *level* is the
+//! setting for compatibility, such as `BACKWARD`. The *mode* says which writes a scope accepts. An
+//! *old client* accepts no unknown members in a response.
 
 use serde_json::{Value, json};
 use thalweg_protocol::access::Operation;
@@ -16,7 +20,7 @@ use crate::usage::Owner;
 
 const BODY_BYTES_MAX: usize = 64 * 1024;
 
-/// The name of the level in a change, and everywhere else.
+/// The name of the level in a `PUT` and its response. Everywhere else it is `LEVEL`.
 const LEVEL_IN_CHANGE: &str = "compatibility";
 const LEVEL: &str = "compatibilityLevel";
 

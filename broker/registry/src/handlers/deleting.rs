@@ -53,7 +53,8 @@ pub(crate) fn delete_version(request: &Request<'_>, wanted: Wanted) -> Result<De
     }
 }
 
-/// `versions` are ordered by their keys.
+/// The records that delete `versions`, which are ordered by their keys. Fails if another version
+/// still needs one of them as a reference.
 fn records(
     request: &Request<'_>,
     versions: &[&Version],

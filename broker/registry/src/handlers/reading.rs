@@ -1,7 +1,8 @@
 //! The calls that read one schema: by its id, its guid, its version, its metadata or its text.
 //!
-//! A subject without a context also stands for its namesakes in other contexts. They belong to the
-//! same topic, and so need the same rights.
+//! A *context* is a group of subjects that counts its own ids. A subject without a context also
+//! stands for its *namesakes*, the subjects with the same name in other contexts. They belong to
+//! the same topic, and so need the same rights.
 //!
 //! An id is sought in the given subject, then in its namesakes, then in any subject of the default
 //! context. If the subject names a context, only that is searched. A version or a text is sought in
@@ -55,7 +56,8 @@ fn uses_in_subject<'a>(request: &Request<'a>, id: i32) -> Vec<&'a Version> {
     uses.find(|versions| !versions.is_empty()).unwrap_or_default()
 }
 
-/// A version with the schema that all `candidates` have, or else all that are not deleted.
+/// One of the `candidates`, if they all have the same schema. Deleted versions count only if all
+/// are deleted.
 fn unanimous<'a>(candidates: &[&'a Version]) -> Option<&'a Version> {
     let are_all_deleted = candidates.iter().all(|version| version.is_deleted);
     let mut deciding = candidates.iter().filter(|version| are_all_deleted || !version.is_deleted);
@@ -133,7 +135,8 @@ fn across_contexts<'a>(
     request: &Request<'a>,
     find: impl Fn(&Request<'a>) -> Result<&'a Version, Error>,
 ) -> Result<&'a Version, Error> {
-    // A producer writes only the id, and its consumers send the same subject.
+    // A producer writes only the id, and its consumers look that up with the same subject. So
+    // accept a namesake's version only if that lookup gives the same schema.
     let is_read_back = |found: &&Version| {
         unanimous(&uses_in_subject(request, found.id)).is_some_and(|read| read.reads_like(found))
     };

@@ -1,12 +1,13 @@
 //! Decides a registration: finds the version that has the schema already, or gives the schema a
 //! version and an id.
 //!
-//! With the next number in the field `version`, even an earlier schema makes a new version. So does
-//! -1, unless the latest version has the schema. The metadata gets the number as
+//! A request can force a new version of a known schema: its field `version` has the next number, or
+//! has -1 while the latest version has another schema. The metadata then gets the number as
 //! `confluent:version`, and so the schema gets a new id.
 //!
-//! A new version takes no id that its subject has with another schema in another context, so copied
-//! records keep their meaning.
+//! Each *context*, a group of subjects, counts its own ids. A new version avoids the ids that a
+//! subject of the same name has for other schemas in another context, so copied records keep their
+//! meaning.
 //!
 //! In the mode `IMPORT`, a new version needs an `id`, and may have a `version` and a `guid`. Any
 //! text is stored as it is, even with missing references; no setting applies. A schema beyond the
@@ -33,11 +34,11 @@ use crate::schema::{Content, Schema, Version};
 use crate::settings::Mode;
 use crate::subject::VersionKey;
 
-/// Each new id writes the highest ids of all contexts.
+/// The most contexts. Each new id writes a record, the *mark*, with the highest ids of all of them.
 const CONTEXTS_MAX: usize = 1_000;
 
-/// A context keeps its highest id for ever. So the right on one topic must not suffice to use up
-/// all contexts.
+/// Further contexts need a right on the whole registry. A context keeps its highest id for ever. So
+/// the right on one topic must not suffice to use up all contexts.
 const UNRESERVED_CONTEXTS: usize = 100;
 
 pub(crate) fn register(request: &Request<'_>) -> Result<Decision, Error> {
@@ -66,8 +67,8 @@ pub(crate) fn register(request: &Request<'_>) -> Result<Decision, Error> {
     show_registered(request, found).map(Decision::from)
 }
 
-/// New records should not carry an id with two schemas. An older version is not repeated, because
-/// it would become the latest.
+/// Whether to register `found` again with a new id. New records should not carry an id with two
+/// schemas. An older version is not repeated, because it would become the latest.
 fn needs_new_id(request: &Request<'_>, found: &Version) -> bool {
     request.registry.is_ambiguous(found)
         && request.takes_versions()
@@ -194,8 +195,8 @@ fn new_schema(request: &Request<'_>, submitted: &Submitted<'_>) -> Result<Arc<Sc
     Ok(Schema::new(content, guid))
 }
 
-/// Different schemas can have the same hash: it leaves out the format, the context of references,
-/// and the borders between the parts of a contract.
+/// A guid that no other schema has. Different schemas can have the same hash: it leaves out the
+/// format, the context of references, and the borders between the parts of a contract.
 fn free_guid(request: &Request<'_>, content: &Content) -> Uuid {
     let targets =
         || content.references.iter().map(|reference| reference.target(request.subject.context()));
@@ -208,8 +209,8 @@ fn free_guid(request: &Request<'_>, content: &Content) -> Uuid {
     guid
 }
 
-/// Soft-deleted versions keep their numbers. So do missing versions to which others refer, whose
-/// meaning would change.
+/// The next free version of the subject. Soft-deleted versions keep their numbers. So do missing
+/// versions to which others refer, whose meaning would change.
 fn next_version(request: &Request<'_>) -> Result<VersionKey, Error> {
     let last = request.versions(Visible::All).next_back().map_or(0, |it| it.key.number);
     let mut keys = (last..i32::MAX).map(|before| VersionKey::new(&request.subject, before + 1));

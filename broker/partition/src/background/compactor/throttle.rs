@@ -21,8 +21,8 @@ impl Throttle {
         Self { begun, spent: 0, looked: 0 }
     }
 
-    /// Counts bytes that were read or written. If the run is too fast, returns the time until which
-    /// it has to pause.
+    /// Counts bytes that were read or written. After every `PACE_BYTES`, returns the time until
+    /// which the run has to pause. That time is in the past if the run is slow enough.
     pub(super) fn spend(&mut self, bytes: u64, bytes_per_second_max: u64) -> Option<Monotonic> {
         self.spent += bytes;
         if self.spent - self.looked < PACE_BYTES {

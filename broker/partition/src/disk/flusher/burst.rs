@@ -1,4 +1,4 @@
-//! Lets the appends of one request share a round.
+//! Lets the appends of one request, a *burst*, share one round of syncs.
 //!
 //! An idle flusher that woke at the first append would sync that log alone, and the other logs
 //! would wait for a second round. Only the wake-up is deferred: the logs are announced at once, and
@@ -28,7 +28,7 @@ pub fn append_together<T>(appends: impl FnOnce() -> T) -> T {
     appends()
 }
 
-/// Returns false outside a burst.
+/// Has the flusher woken at the end of this thread's burst. Returns false outside a burst.
 pub(super) fn defer_wake(flusher: &Arc<Shared>) -> bool {
     if !IS_IN_BURST.get() {
         return false;

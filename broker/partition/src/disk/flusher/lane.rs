@@ -50,7 +50,7 @@ pub(super) struct Tally {
     is_chained: bool,
     began: Monotonic,
     /// The time when the last log of the round was synced; at first, when the round began.
-    moved: Monotonic,
+    last_progress: Monotonic,
     /// The end and the duration of the first sync of each recent round. The duration of a whole
     /// round would depend on its size.
     recent: VecDeque<(Monotonic, Duration)>,
@@ -73,7 +73,8 @@ impl Lane {
     pub(super) fn next_round(&self, clock: &dyn Clock) -> Option<Vec<Arc<dyn SyncTarget>>> {
         let mut state = self.state.locked();
         assert_eq!(state.round.done, state.round.logs, "each log of a round gets one result");
-        // Waking by itself costs as much as a round of one log. It pays only if bursts are likely.
+        // A short first sleep lets a request with many appends defer its wake-up; see `burst.rs`.
+        // The timer costs as much as a round of one log, so set it only after a busy round.
         let mut sleep_max =
             (state.round.logs > 1 || state.round.is_chained).then_some(FIRST_SLEEP_MAX);
         let mut has_slept = false;
@@ -127,7 +128,7 @@ impl State {
         if !round.is_empty() {
             let recent = std::mem::take(&mut self.round.recent);
             self.round =
-                Tally { logs: round.len(), began: now, moved: now, recent, ..Tally::default() };
+                Tally { logs: round.len(), began: now, last_progress: now, recent, ..Tally::default() };
         }
         round
     }
@@ -148,16 +149,16 @@ impl Tally {
     /// published, and its duration before that of its last log.
     pub(super) fn done(&mut self, metrics: &SyncMetrics, clock: &dyn Clock) {
         self.done += 1;
-        self.moved = clock.now();
+        self.last_progress = clock.now();
         if self.done == 1 {
             metrics.grouped(self.logs);
             if self.recent.len() == RECENT_SYNCS {
                 self.recent.pop_front();
             }
-            self.recent.push_back((self.moved, self.moved.since(self.began)));
+            self.recent.push_back((self.last_progress, self.last_progress.since(self.began)));
         }
         if self.done == self.logs {
-            metrics.took(self.moved.since(self.began));
+            metrics.took(self.last_progress.since(self.began));
         }
     }
 
@@ -171,6 +172,6 @@ impl Tally {
 
     /// How long ago a log of the current round was last synced.
     pub(super) fn hangs_for(&self, now: Monotonic) -> Duration {
-        if self.done < self.logs { now.since(self.moved) } else { Duration::ZERO }
+        if self.done < self.logs { now.since(self.last_progress) } else { Duration::ZERO }
     }
 }

@@ -1,5 +1,9 @@
 //! The background work of the journal: creates and frees its files, and syncs its logs in place at
 //! the pace that it asks for.
+//!
+//! The journal holds copies of the tails of many logs. A *write-back* syncs one such log in its own
+//! file, so that the copy is no longer needed. *Maintenance* is the work on the journal's own
+//! files: a checkpoint, which frees files, or growth by a new file.
 
 use std::sync::{Condvar, Mutex, PoisonError};
 use std::time::Duration;
@@ -75,8 +79,8 @@ pub(super) struct WriteBackSchedule {
 }
 
 impl WriteBackSchedule {
-    /// A journal that cannot grow depends on its checkpoints, so a refused file must not delay
-    /// them.
+    /// The earliest time for this maintenance. Checkpoints and growth each have their own: a
+    /// journal that cannot grow depends on its checkpoints, so a refused file must not delay them.
     const fn maintenance_not_before(&mut self, work: JournalWork) -> &mut Monotonic {
         if work.needs_checkpoint {
             &mut self.checkpoint_not_before

@@ -3,6 +3,9 @@
 //!
 //! A batch is validated without a lock. Each write then takes the same steps: lock the log as its
 //! leader, append, report the log end to the replica, unlock, and announce the new records.
+//!
+//! A mirror is a read-only copy of a topic in another cluster, until a *promotion* makes it
+//! writable. A *seal* is the batch after which the log forgets the producers of that cluster.
 
 use std::sync::Arc;
 
@@ -628,7 +631,7 @@ impl Partition {
     ) -> Result<(), PartitionError> {
         let open = self.open(&mut log)?;
         let wants_preparation = open.wants_preparation();
-        let made = open.take_unprepared_appends();
+        let unprepared_appends = open.take_unprepared_appends();
         log.check()?;
         let mut committed = 0;
         self.step(&Input::Appended { epoch, log_end: self.reader.log_end() }, |_| {
@@ -646,8 +649,8 @@ impl Partition {
         if wants_preparation {
             self.directory.preparer().wanted(self);
         }
-        if made > 0 {
-            self.directory.metrics().made_in_append.increment(made);
+        if unprepared_appends > 0 {
+            self.directory.metrics().made_in_append.increment(unprepared_appends);
         }
         if committed > 0 {
             self.traffic.acknowledged_batches.increment(committed);

@@ -5,6 +5,9 @@
 //! start. So a follower makes its log start durable before its next fetch. Retention or one request
 //! deletes in hundreds of logs at the same time; these share one write of their directory's
 //! checkpoint.
+//!
+//! In a tiered partition, the *head* in the metadata has the log start for clients. The *local
+//! start* is the first offset on this disk. Without tiering the two starts are equal.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -237,7 +240,8 @@ impl Partition {
         delete_as_leaders(&[deletion]).into_iter().try_for_each(|done| done.map(drop))
     }
 
-    /// Call it under the `log` lock, under which the settings change.
+    /// The limits of deletion: the high watermark, and with tiering also the end of the records
+    /// that are safe in the store. Call it under the `log` lock, under which the settings change.
     pub(crate) fn deletion_bounds(&self) -> DeletionBounds {
         let high_watermark = self.high_watermark();
         if !self.is_tiered() {
@@ -414,9 +418,9 @@ impl Deletion {
     }
 }
 
-/// Deletes the records below the leaders' log starts. The results have the order of `deletions`.
-/// A replica that would forget damaged batches for good asks for a new copy instead, unless that
-/// was refused.
+/// On followers, deletes the records below their leaders' log starts. The results have the order of
+/// `deletions`. A replica that would forget damaged batches for good asks for a new copy instead,
+/// unless that was refused.
 pub fn delete_as_leaders(deletions: &[Deletion]) -> Vec<Result<ReplicaPosition, PartitionError>> {
     let mut done: Vec<_> = deletions.iter().map(Deletion::delete).collect();
     for (id, error) in write_log_starts(&deletions.iter().map(|it| &it.partition)) {

@@ -1,6 +1,12 @@
 //! Damaged records of one replica: what clients and the leader are told until they are repaired,
 //! the repair itself, and reads for other replicas that have damage. `replication/healer.rs` drives
 //! the repairs.
+//!
+//! Terms:
+//! - A damaged range is *lost* once every other replica is known to lack it too.
+//! - It is *skipped* if the state of the producers was rebuilt without its batches.
+//! - A batch's epoch is *disputed* if the batch and the file of the leader epochs disagree.
+//! - A repair is *late* once its first attempts have failed. Writes then no longer wait for it.
 
 use std::sync::{Arc, PoisonError};
 
@@ -87,6 +93,7 @@ impl Partition {
         self.damage().iter().any(|range| !self.repair_state.is_lost(range.from))
     }
 
+    /// Whether this replica leads, and a follower may still have the damaged record at `offset`.
     pub(super) fn may_repair_at(&self, offset: Offset) -> bool {
         self.role.has_followers() && !self.repair_state.is_lost(offset)
     }

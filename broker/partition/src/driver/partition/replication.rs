@@ -1,6 +1,10 @@
 //! The part of a replica in replication: it takes the role that the image gives it, and then serves
 //! the fetches of its followers, or applies the responses of its leader.
 //!
+//! A follower's *history* is compared with the leader's by leader epochs and by the checksum of its
+//! last batch. The follower then continues, truncates, *starts over* (drops its log and copies it
+//! again), or *halts* (keeps its log and stops following, because the bytes differ).
+//!
 //! Each call for a fetch contains the exact leader epoch, and has no effect in another epoch,
 //! because progress under another leader does not count.
 //!
@@ -84,6 +88,7 @@ impl Partition {
         align(head, self.elected_log(head, offsets, true)) == Alignment::Keep
     }
 
+    /// The facts for `align`. A log `is_suspect` if an unclean election came after its last batch.
     fn elected_log(&self, head: &Head, offsets: Range<Offset>, is_suspect: bool) -> ElectedLog {
         let reader = &self.reader;
         let last = head.remote_end.plus(-1);
@@ -232,7 +237,8 @@ impl Partition {
         let epochs = self.reader.epochs();
         let log = LeaderLog { log_start, log_end, epochs: &epochs };
         let mut check = log.compare(position);
-        // Only a follower that matches beyond a disputed batch does so whatever its epoch is.
+        // The epoch of a disputed batch may be wrong, and the comparison with it. Trust the result
+        // only if the follower matches beyond that batch.
         let mut disputed = self.reader.disputed_batches().into_iter();
         let matches_beyond = |end| check == HistoryCheck::Matches && position.log_end > end;
         if let Some(batch) = disputed.find(|batch| !matches_beyond(batch.next_offset())) {
@@ -540,7 +546,7 @@ impl Partition {
         let appended = append(log);
         let has_grown = log.log_end() > log_end;
         let wants_preparation = log.wants_preparation();
-        let made = log.take_unprepared_appends();
+        let unprepared_appends = log.take_unprepared_appends();
         guard.check()?;
         // Run this step even after an error: the batches before the failed one are in the log.
         self.step(&Input::Fetched { log: self.log_state(), leaders }, |replica| {
@@ -556,8 +562,8 @@ impl Partition {
         if wants_preparation {
             self.directory.preparer().wanted(self);
         }
-        if made > 0 {
-            self.directory.metrics().made_in_append.increment(made);
+        if unprepared_appends > 0 {
+            self.directory.metrics().made_in_append.increment(unprepared_appends);
         }
         appended.map_err(|error| self.append_failed(error))?;
         Ok(self.position())

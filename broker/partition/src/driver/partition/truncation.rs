@@ -78,7 +78,8 @@ impl<'a> Step<'a> {
         let mut log = partition.lock_log()?;
         partition.check_follows(*epoch)?;
         let to = new_log_end(partition, *leaders)?;
-        // Without its tail, this log is no witness that the leader lacks committed records.
+        // `Truncating` may halt the replica to protect committed records. A log that was opened
+        // without its tail may be an older copy, and proves no such loss, so skip that check.
         let lacks_tail = partition.repair_state.lacks_tail();
         let input =
             if lacks_tail { Input::StartingOver { at: to } } else { Input::Truncating { to } };
@@ -172,6 +173,8 @@ fn lower_high_watermarks(
     }
 }
 
+/// Resets the logs that share no record with their leaders, and truncates all others together. The
+/// answers have the order of `steps`.
 fn truncate(mut steps: Vec<Step<'_>>, now: TimestampMs) -> Vec<Answer> {
     let unshared: Vec<_> =
         steps.iter_mut().map(|step| step.unshared_log().map(Mutex::new)).collect();

@@ -1,5 +1,8 @@
 //! Decides which replicas should join or leave the ISR, and when to propose it.
 //!
+//! A follower's *counted end* is its synced end in a `synced` topic, and otherwise its log end.
+//! During a *hold*, the high watermark waits for a follower that is not in the ISR yet.
+//!
 //! ```text
 //!     in the ISR -> out    : not caught up for 10 s, and enough members stay; or it may lack
 //!                            committed records
@@ -101,14 +104,14 @@ impl Leader {
     /// Applies an image with a newer entry of the same leader epoch.
     pub(super) fn isr_changed(&mut self, leadership: &Leadership, now: Monotonic) {
         let Ended::Rejected(proposal) = self.isr.image_changed(leadership) else { return };
-        let asked = |follower: &FollowerProgress| {
+        let was_to_change = |follower: &FollowerProgress| {
             let is_proposed =
                 proposal.members.iter().any(|member| member.broker == follower.broker);
             is_proposed != self.isr.committed().contains(&follower.broker)
                 || proposal.removed.iter().any(|(removed, _)| *removed == follower.broker)
         };
         let isr = self.isr.committed();
-        for follower in self.followers.iter_mut().filter(|it| asked(it)) {
+        for follower in self.followers.iter_mut().filter(|it| was_to_change(it)) {
             follower.rejected(isr.contains(&follower.broker), now);
         }
     }
@@ -176,6 +179,8 @@ impl Leader {
                 && follower.is_compared()
                 && follower.lag(now) <= self.lag_max
                 && now >= follower.propose_from;
+            // A follower that only begins to join, or has reduced its lag by a quarter, needs no
+            // long hold yet.
             if follower.to_sync.is_none() || follower.lag(now) < follower.nearest_lag * 3 / 4 {
                 follower.nearest_lag = follower.lag(now);
                 follower.long_hold_from = follower.long_hold_from.max(now.plus(LONG_HOLD_AFTER));
