@@ -284,7 +284,7 @@ impl Admin {
                 .router
                 .ask_cluster("list topics", self.any(), &request, |answer, _| Ok(answer.topics))
                 .await?;
-            let (moving, settled): (Vec<_>, Vec<_>) = topics.into_iter().partition(may_all_move);
+            let (moving, settled): (Vec<_>, Vec<_>) = topics.into_iter().partition(may_overcount_replicas);
             let mut listed: Vec<_> = moving.into_iter().map(listing).collect();
             for topics in listed.chunks_mut(DESCRIBED_MAX) {
                 self.limit_to_factors(topics).await?;
@@ -463,7 +463,8 @@ fn succeeded(topic: TopicResult) -> Result<(), ApiError> {
     topic.error.map_or(Ok(()), Err)
 }
 
-/// Makes a full disk a final error that is not retried: an operator has to free space first.
+/// Makes a full disk a final error: an operator has to free space first. The router may retry the
+/// outer error, but passes the inner result on.
 fn final_if_full<T>(result: Result<T, ApiError>) -> Result<Result<T, ApiError>, ApiError> {
     match result {
         Err(error) if error.code == ErrorCode::StorageFull => Ok(Err(error)),
@@ -479,9 +480,9 @@ fn refused(operation: &str, error: ApiError) -> AdminError {
     }
 }
 
-/// Whether every partition may list the replicas that a move adds. A move ends once all replicas
-/// are in sync.
-fn may_all_move(topic: &TopicMetadata) -> bool {
+/// Whether even the shortest list of replicas may exceed the topic's replication factor. A move
+/// adds replicas until all are in sync, so this needs a replica out of sync in every partition.
+fn may_overcount_replicas(topic: &TopicMetadata) -> bool {
     topic.partitions.iter().all(|partition| partition.replicas.len() > partition.isr.len().max(1))
 }
 

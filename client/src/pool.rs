@@ -141,7 +141,7 @@ impl Pool {
                 }
                 Err(error) => {
                     let was_suspect = self.is_suspect(address);
-                    let error = self.after_grace(address, error);
+                    let error = self.soften_refusal(address, error);
                     if was_suspect {
                         tracing::debug!(%error, "still no connection");
                     } else if error.security_problem().is_some() {
@@ -169,7 +169,7 @@ impl Pool {
     }
 
     /// Turns a final failure of TLS or the login into one that is retried, for [`REFUSAL_GRACE`].
-    fn after_grace(&self, address: &Arc<str>, error: CallError) -> CallError {
+    fn soften_refusal(&self, address: &Arc<str>, error: CallError) -> CallError {
         let mut breakers = lock(&self.breakers);
         let breaker = breakers.entry(address.clone()).or_insert_with(|| self.breaker());
         let refused_for = breaker.refused_for(error.security_problem().is_some(), now());

@@ -105,7 +105,8 @@ impl Admin {
         host: Option<IpAddr>,
     ) -> Result<ExplainAccessResponse, AdminError> {
         let operation_name = "check a right";
-        // An earlier release would take all lines for the name of one user.
+        // The groups travel as further lines of the field `user`. An earlier release would take all
+        // lines for the name of one user.
         if !groups.is_empty()
             && let Some(older) = self
                 .describe_cluster()

@@ -133,7 +133,8 @@ impl Admin {
         partitions
     }
 
-    /// Looks up the offsets with one request to each leader.
+    /// Looks up the offsets with one request to each leader. With `for_lag`, the latest offset
+    /// leaves out trailing markers and aborted records.
     async fn ends(
         &self,
         partitions: &BTreeSet<NamedPartition>,

@@ -1,7 +1,8 @@
 //! Asks all brokers about the cluster at once, without depending on any single one.
 //!
-//! A sick broker may be silent, or answer with outdated metadata. So the survey takes the newest
-//! description, and waits only briefly for brokers that this description shows as fenced or sick.
+//! A broker is *unwell* if the cluster lists it as fenced, stopping or sick (it runs, but others
+//! take over its duties). Such a broker may be silent, or answer with outdated metadata. So the
+//! survey takes the newest description, and waits only briefly for brokers that it shows as unwell.
 //! Its result then serves the questions about the cluster's problems and the brokers' settings.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -25,7 +26,7 @@ use crate::clock::{now, wall_clock};
 use crate::error::{AdminError, CallError};
 use crate::metadata::address;
 
-/// The least time for a fenced or sick broker to answer.
+/// The least time for an unwell broker to answer.
 const UNWELL_ANSWER_MIN: Duration = Duration::from_millis(500);
 
 /// On a slow network, such a broker gets this many times what the quickest broker took: it needs a
@@ -66,7 +67,7 @@ struct Answer {
     clock: Option<BrokerClock>,
 }
 
-/// Brokers that support this metadata version know the request.
+/// Brokers that support this metadata version know `ListProblemsRequest`.
 const LISTED_SINCE: u16 = 6;
 
 /// The result of a check of the cluster.

@@ -267,7 +267,7 @@ impl State {
         }
     }
 
-    /// Completes requests without a response once they are written.
+    /// Completes the requests that expect no response once they are written.
     fn finish_written(&mut self) {
         while let Some(correlation) = self.send_queue.written.pop_front() {
             if let Some(request) = self.inflight.remove(&correlation) {
@@ -308,7 +308,8 @@ impl State {
 struct SendQueue {
     chunks: VecDeque<Bytes>,
     bytes: usize,
-    /// Requests without a response, each with the number of bytes until it is completely written.
+    /// Requests that expect no response, each with the number of bytes until it is completely
+    /// written.
     unanswered: VecDeque<(u32, usize)>,
     /// Those of them that are completely written.
     written: VecDeque<u32>,

@@ -1,6 +1,9 @@
 //! The consumer's background task: sends long polls to the leaders, or to the followers that they
 //! name, and prefetches up to the limit.
 //!
+//! A partition's *slot* is its index in the fetch buffer. Its *generation* rises with each seek, so
+//! that responses to earlier fetches are discarded.
+//!
 //! Owns the fetches in flight and their retries. Never returns records itself, and skips none
 //! unless a policy allows it.
 
@@ -178,7 +181,7 @@ impl Fetcher {
         let image = self.router.image();
         if image.version != self.seen_version {
             self.seen_version = image.version;
-            self.compare(&image, now);
+            self.apply_metadata(&image, now);
         }
         self.fetch(&image, now);
         self.refresh(&image, now);
@@ -212,7 +215,7 @@ impl Fetcher {
     }
 
     /// Applies new metadata: adds new partitions and stops those of deleted topics.
-    fn compare(&mut self, image: &Image, now: Instant) {
+    fn apply_metadata(&mut self, image: &Image, now: Instant) {
         let mut buffer = self.shared.buffer();
         // Only a whole topic gains partitions. With `stop_at_end`, the partitions are those that
         // existed at the start.
@@ -244,8 +247,8 @@ impl Fetcher {
             }
             let overdue = state.missing_since.is_some_and(|since| now >= since + MISSING_GRACE);
             // In a group, the coordinator revokes the partition instead.
-            let is_shared = self.options.group.subscription.is_some();
-            if (replaced || overdue) && !is_shared && state.activity == Activity::Reading {
+            let is_group_member = self.options.group.subscription.is_some();
+            if (replaced || overdue) && !is_group_member && state.activity == Activity::Reading {
                 let error = ConsumeError::TopicDeleted {
                     topic: state.topic.to_string(),
                     partition: state.partition,
@@ -398,7 +401,7 @@ impl Fetcher {
         let request = self.request(wanted, share, *names_rack);
         let bytes_max = self.options.partition_bytes_max.saturating_mul(partitions.len());
         let bytes_max = bytes_max.min(usize::try_from(request.bytes_max).unwrap_or(usize::MAX));
-        let lookout = ResponseObserver::new(Arc::downgrade(&self.shared), partitions.clone());
+        let observer = ResponseObserver::new(Arc::downgrade(&self.shared), partitions.clone());
         let reservation = self.budget.reserve(bytes_max, is_prefetch);
         let fetch = InflightFetch { address: address.clone(), partitions, reservation };
         let router = self.router.clone();
@@ -410,7 +413,7 @@ impl Fetcher {
                 role: Role::Leader(&led_partition),
                 timeout: wait_max + router.options().request_timeout,
                 wait_max,
-                watcher: Some(Box::new(lookout)),
+                watcher: Some(Box::new(observer)),
             };
             let response = router.call(call, &request).await;
             Event::Fetched { fetch, response }
@@ -497,12 +500,12 @@ impl Fetcher {
         let wait_max = self.options.fetch_wait_max;
         let asked = self.brokers.values().filter(|broker| broker.in_flight > 0);
         let silent = asked.map(|broker| broker.last_response_at + wait_max).min();
-        let tells_at = [failing.map(|since| since + FAILING_MAX), silent.map(|at| at + SILENT_MAX)];
-        let Some(tells_at) = tells_at.into_iter().flatten().min() else {
+        let warn_at = [failing.map(|since| since + FAILING_MAX), silent.map(|at| at + SILENT_MAX)];
+        let Some(warn_at) = warn_at.into_iter().flatten().min() else {
             return self.recovered();
         };
-        if now < tells_at {
-            self.wake_at = self.wake_at.min(tells_at);
+        if now < warn_at {
+            self.wake_at = self.wake_at.min(warn_at);
             if failing.is_none() {
                 self.recovered();
             }

@@ -100,7 +100,8 @@ struct Entry<T> {
     batch: Option<T>,
     /// Whether the deadline passed while the batch was in flight.
     late: bool,
-    /// Whether the batches after this gap need a new epoch.
+    /// Whether the sequences end here. Once this entry is the first and nothing is in flight, the
+    /// remaining batches, including its own, need a new epoch.
     fenced: bool,
 }
 
@@ -156,7 +157,7 @@ impl<T> InflightBatches<T> {
     pub(crate) fn can_admit(&self) -> bool {
         self.identity.is_some()
             && !self.recovering
-            && self.is_within_memory()
+            && self.fits_broker_history()
             && self
                 .entries
                 .iter()
@@ -165,7 +166,7 @@ impl<T> InflightBatches<T> {
 
     /// Whether the broker will still remember the first unfinished batch after one more. Responses
     /// arrive in any order, so counting the batches without one is not enough.
-    fn is_within_memory(&self) -> bool {
+    fn fits_broker_history(&self) -> bool {
         let in_flight_max = u64::try_from(self.in_flight_max).unwrap_or(u64::MAX);
         let first = self.entries.front();
         first.is_none_or(|first| self.next_batch_id - first.batch_id < in_flight_max)

@@ -1,4 +1,8 @@
 //! The requests to the leaders of a queue's partitions, and to its coordinator.
+//!
+//! `receive` works in *rounds*: it asks one leader after the other for records, without waiting. If
+//! none has any, it sends all leaders a request that only waits, and the first response starts the
+//! next round. The waits at the other leaders are then *outrun*: they keep running, and are reused.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -94,9 +98,10 @@ pub(super) struct Led {
     names: BTreeMap<TopicId, TopicName>,
 }
 
-/// The failures in one round of requests to all leaders.
+/// The outcome of one round of requests to all leaders.
 #[derive(Default)]
 pub(super) struct Round {
+    /// Whether any leader has responded without an error for at least one of its partitions.
     has_response: bool,
     pub(super) failure: Option<CallError>,
     /// The errors of damaged partitions, which stop no other partition.
@@ -208,18 +213,18 @@ impl Queue {
                 // If the refresh fails, the next round reports the error.
                 let _ = received.bound(self.router.refresh(self.router.image().version)).await;
             }
-            let is_over = left.is_zero() && round.has_response;
+            let has_waited_enough = left.is_zero() && round.has_response;
             match round.failure {
                 _ if !received.is_empty() => return Ok(received.into_deliveries()),
                 None if left.is_zero() || count == 0 => return Ok(Vec::new()),
                 None => self.wait(leaders, count, left.min(WAIT_MAX)).await,
                 Some(last) => {
-                    let is_hopeless = now() - last_response >= self.router.options().api_timeout;
-                    if last.retry() == Retry::Never || is_hopeless {
+                    let has_timed_out = now() - last_response >= self.router.options().api_timeout;
+                    if last.retry() == Retry::Never || has_timed_out {
                         return Err(AdminError::after(&operation, attempts, now() - started, last));
                     }
                     tokio::time::sleep(PAUSE).await;
-                    if is_over {
+                    if has_waited_enough {
                         return Ok(Vec::new());
                     }
                 }

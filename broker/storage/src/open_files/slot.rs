@@ -1,4 +1,9 @@
-//! One file of the table, which is opened when it is used.
+//! One entry of `OpenFiles`, the table that limits the number of open files. A slot opens its file
+//! on demand, and the table closes the least recently used slots that are not pinned.
+//!
+//! The table's *order* lists the open slots by *ticks*, the values of a rising counter. A use only
+//! stores a new tick in the slot. The slot moves in the order later, when the table tries to evict
+//! it.
 
 use std::fmt;
 use std::io;
@@ -26,6 +31,7 @@ pub struct Slot {
     table: Arc<OpenFiles>,
     fs: Arc<dyn FileSystem>,
     pins: AtomicU32,
+    /// The tick of the last use.
     used: AtomicU64,
     map_bytes: AtomicUsize,
     state: Mutex<OpenState>,

@@ -1,4 +1,5 @@
-//! Producers that continue a sequence of which the partition has never known the begin.
+//! Admits a producer that is unknown to the partition, and whose first batch here does not have
+//! sequence 0.
 
 use std::collections::HashMap;
 
@@ -13,11 +14,11 @@ const ATTEMPTS: u32 = 3;
 
 /// Decides whether an unknown producer may continue its sequence.
 ///
-/// It has begun in an older topic of this name, or in a cluster whose data was deleted, and many of
-/// Kafka's clients fail for good if they cannot continue. But a new producer looks the same if its
-/// first batch has failed while the next one was on its way: storing that one would change their
-/// order. So the producer has to repeat the batch. Clients also repeat those before it, and
-/// earlier, so after some attempts there are none.
+/// The producer may have begun in an older topic of this name, or in a cluster whose data was
+/// deleted, and many of Kafka's clients fail for good if they cannot continue. But a new producer
+/// looks the same if its first batch has failed while its second was on the way: storing the second
+/// would change their order. So the batch is refused with a retriable error at first. Clients retry
+/// earlier batches first, so if none arrives during several attempts, there is none.
 ///
 /// ```text
 ///     unknown -> observed: its batch is refused

@@ -1,5 +1,9 @@
 //! The `.snapshot` file: a table of producers in Kafka's format.
 //!
+//! Beyond Kafka's content, it may store the last *seal*, a control batch that ends all producers,
+//! and the *origin*, the first batch with a producer id after that seal. Its *tag* is a checksum of
+//! partition and offset, which exposes a file that was copied from elsewhere.
+//!
 //! ```text
 //!     0  2   version = 1 or 2
 //!     2  4   CRC-32C of everything from byte 6 on

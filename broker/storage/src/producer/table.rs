@@ -1,4 +1,10 @@
 //! The table of producers, and the decision whether a batch is new.
+//!
+//! A *marker* commits or aborts a transaction, and a producer is *finished* if its last transaction
+//! has its marker. A *plain* batch belongs to no transaction. The first batch of a transaction
+//! needs a *permit*, the coordinator's confirmation that this partition takes part. A *seal* is a
+//! control batch that ends all producers at once, such as those that a mirror has copied from
+//! another cluster.
 
 use std::collections::HashMap;
 
@@ -229,8 +235,9 @@ impl ProducerTable {
         let unknown = Producer::new(batch.epoch);
         let known = found.filter(|known| is_plain || known.is_transactional()).unwrap_or(&unknown);
         if batch.membership == Membership::Unpermitted && batch.epoch < known.epoch {
-            // Ask the coordinator first. If it has lost records, only the marker for this
-            // enlistment tells it the epoch.
+            // Do not refuse the older epoch yet, but ask the coordinator first. If it has lost
+            // records, it learns the newer epoch only through the marker that it later sends to
+            // this partition.
             return Ok(SequenceCheck::NeedsPermit);
         }
         known.check_writer(batch)?;
@@ -388,8 +395,8 @@ impl ProducerTable {
         {
             self.discard(producer);
             self.displaced += 1;
-            // Finished producers may have opened transactions beyond the limit. Active producers do
-            // not pay for that.
+            // Finished producers open transactions without a check of the limit, so the table may
+            // be far above it. Do not evict recently active producers to make up for that.
             if self.newest_marker.is_some() && !self.can_make_room(now) {
                 break;
             }

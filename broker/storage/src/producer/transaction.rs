@@ -1,5 +1,9 @@
 //! The state of a partition's producers in transactions.
 //!
+//! A *marker* is the control batch that commits or aborts a transaction. A *permit* is the
+//! coordinator's confirmation that the partition takes part in it. Both carry the transaction's
+//! number.
+//!
 //! ```text
 //!     none -> open: a transactional batch; the leader appends it only with a permit
 //!     open -> none: a marker; an abort marker adds an entry to the aborted index
@@ -14,7 +18,8 @@ use thalweg_protocol::{
     Offset, ProducerEpoch, ProducerId, ProducerPair, TimestampMs, TransactionNumber,
 };
 
-/// The marker of a transaction that has batches below the end of an object, and ends above it.
+/// In a tiered topic, the marker of a transaction that has batches below the end of an object in
+/// the store, and ends above it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PendingMarker {
     pub pair: ProducerPair,

@@ -1,5 +1,8 @@
 //! Finds the aborted transactions that overlap a range of offsets.
 //!
+//! Each segment has an *aborted index* for this. Besides aborts, the index may have *doubts*:
+//! offsets at which the outcome of a transaction is unknown, because damage may hide its marker.
+//!
 //! ```text
 //!     segment 40            | segment 47           | segment 53
 //!        [ range ]   marker |        marker        |
@@ -133,7 +136,8 @@ impl LogReader {
         }
         let index = self.rebuild_aborts(segments, segment.base_offset()..end)?;
         segment.aborted().set(Some(index.clone()));
-        // Otherwise the name of the file may belong to another segment by the time it is written.
+        // Save the index only while the segment is in the log and cannot be replaced. Otherwise the
+        // name of the file may belong to another segment by the time it is written.
         if let Ok(_exclusive) = self.shared.exchange.try_lock()
             && self.segments().as_slice().iter().any(|it| Arc::ptr_eq(it, segment))
             && !segment.is_retired()

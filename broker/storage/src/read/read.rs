@@ -6,9 +6,13 @@
 //! Selects whole batches, from the one that contains the offset up to a limit. Never returns bytes
 //! at or above the log end that it saw.
 //!
-//! The bytes of a read are in memory, and are fresh (`segment/freshness.rs`) or were just verified.
-//! Threads that must not block use [`LogReader::read_nonblocking`], and leave the read to another
-//! thread if it needs the disk or a long verification.
+//! The bytes of a read are in memory, and were just verified or are *fresh*: written by this
+//! process, and in the page cache ever since (`segment/freshness.rs`). Threads that must not block
+//! use [`LogReader::read_nonblocking`], and leave the read to another thread if it needs the disk
+//! or a long verification.
+//!
+//! All variants lead to `read_by`, which checks the range. `read_within` then picks the segment,
+//! and `SegmentRead` finds, loads and verifies the batches.
 
 use std::sync::Arc;
 use std::{fmt, io};
@@ -387,6 +391,8 @@ impl LogReader {
             }
             Err(error) => return Err(self.aborts_unreadable(error)),
         };
+        // Damage may hide the marker of a batch's transaction. End the read before such a batch, or
+        // fail if it is the first.
         if let Some(doubted) = found.first_doubted(&read.bytes)? {
             if doubted.base_offset <= from {
                 return Err(self.doubted(from, doubted.next_offset()));
@@ -474,21 +480,21 @@ impl SegmentRead<'_> {
         let header = &first.header;
         let limit = first.position.saturating_add(bounds.bytes_max);
         let too_large = first.end() > limit && !bounds.at_least_one;
-        let is_within = header.base_offset < from && is_empty_batch(header);
-        let mut is_shortened = bounds.reader == ReaderKind::Replica && is_within;
+        let starts_in_empty_batch = header.base_offset < from && is_empty_batch(header);
+        let mut is_shortened = bounds.reader == ReaderKind::Replica && starts_in_empty_batch;
         if planted(Defect::SendMergedBatchAsIs) {
             is_shortened = false;
         }
         // The next segment may begin inside this batch: a reader that waited for the whole batch
         // would wait forever.
         let is_unreadable = header.attributes.is_lost() || header.last_offset() >= end_offset;
-        let is_uncommitted = header.last_offset() >= bounds.below;
+        let exceeds_bound = header.last_offset() >= bounds.below;
         // These answers rely on the header alone, so damage must not have changed it.
-        let is_suspect = is_unreadable
+        let needs_verification = is_unreadable
             || is_shortened
-            || (is_uncommitted && !segment.is_fresh(first.position))
+            || (exceeds_bound && !segment.is_fresh(first.position))
             || !has_right_epoch(header, self.epochs);
-        if is_suspect {
+        if needs_verification {
             if self.is_too_long(first.end() - first.position) {
                 return Ok(InSegment::TooLong);
             }
@@ -501,7 +507,7 @@ impl SegmentRead<'_> {
             let next_good = header.next_offset().min(end_offset);
             return Ok(InSegment::Lost(BadRange { from: header.base_offset, next_good }));
         }
-        if is_uncommitted || too_large {
+        if exceeds_bound || too_large {
             return Ok(InSegment::Read(Read::empty(from)));
         }
         if is_shortened {

@@ -327,9 +327,9 @@ impl LogReader {
         ranges
     }
 
-    /// The missing records at the start of a log that had no mark. Releases up to 0.3.0 deleted
-    /// segments before they stored the log start, so these records may be deleted or lost. They
-    /// count as damaged until the leader has decided.
+    /// The missing records at the start of a log whose folder had no file that records the log
+    /// start (`StartMark`). Releases up to 0.3.0 deleted segments before they stored the log start,
+    /// so these records may be deleted or lost. They count as damaged until the leader has decided.
     pub fn unexplained_gap(&self) -> Option<BadRange> {
         if !self.shared.has_unexplained_gap.load(Ordering::Acquire) {
             return None;

@@ -13,8 +13,11 @@
 //! producer. A wrong bit in any of these fields ends the run, so the verified ends confirm the
 //! headers between them. A batch without a producer changes no state, unless it is a seal.
 //!
-//! Damage is skipped, and reported as [doubts](Doubt): it may hide markers, and the first batches
-//! of transactions.
+//! If the end of a run turns out to be damaged, its header was applied already. The replay then
+//! begins again, and verifies every batch.
+//!
+//! Damage is skipped. It may hide markers and the first batches of transactions, so the result
+//! lists [doubts](Doubt): offsets at which the outcome of transactions is unknown.
 
 use std::collections::HashMap;
 use std::io;
@@ -102,12 +105,12 @@ impl Pass<'_> {
     fn take(&mut self, segment: &Arc<Segment>, found: &LocatedBatch) -> io::Result<()> {
         let header = &found.header;
         let is_within = header.last_offset() < self.end;
-        let mut is_confirmed = self.verified == Verified::EndsOfRuns && self.is_ordinary(header);
+        let mut trusts_header = self.verified == Verified::EndsOfRuns && self.is_ordinary(header);
         if planted(Defect::ReplayUnverifiedHeaders) {
-            is_confirmed = !header.attributes.is_control();
+            trusts_header = !header.attributes.is_control();
         }
         let mut marker = None;
-        if !is_confirmed || !is_within {
+        if !trusts_header || !is_within {
             self.end_run(header.producer)?;
             let Some(bytes) = self.verifier.verify(segment, found)? else { return Ok(()) };
             marker = header.attributes.is_control().then(|| marker_in(bytes)).flatten();

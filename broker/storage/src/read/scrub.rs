@@ -1,6 +1,10 @@
 //! Scrubbing: finds damage before a reader does. Checks all segments batch by batch, in small
 //! pieces.
 //!
+//! The *checksum list* is a file beside each segment that records the checksum of each batch. A
+//! batch that it lacks is *unlisted*. Such a batch is *foreign* if two other replicas agree on
+//! other records, and then counts as damaged.
+//!
 //! Covers what is on stable storage, also in the active segment. Each header must continue the one
 //! before, each batch must pass the checks of `verify.rs`. A damaged range is recorded: reads of it
 //! return an error with the next good offset. Everything else continues, and no data is removed. A

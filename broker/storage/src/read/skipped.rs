@@ -1,21 +1,23 @@
-//! Damage that a replay has skipped. Its repair needs a new replay.
+//! Keeps the `<offset>.skipped` files of a log: empty files, called *marks*, that record which
+//! damaged batches are missing from the state of the producers.
+//!
+//! That state is rebuilt by a *replay* (`replay.rs`), which loads a snapshot and applies the
+//! batches after it. A replay has to skip damaged batches:
 //!
 //! ```text
 //!     |40 41|#####|44 45|46 47|
 //!           ^ 42.skipped      ^ 48.snapshot, which lacks the batch at 42
 //! ```
 //!
-//! The state of the producers lacks the skipped batches, and so does every snapshot and aborted
-//! index that is made from this state. An empty file marks each such range, because the repair may
-//! come after another start, which loads such a snapshot and never meets the damage.
+//! Every snapshot and index of aborted transactions that is written afterwards lacks these batches,
+//! too. The next start loads such a snapshot and never meets the damage. So only the mark shows
+//! that the repair of the batches must be followed by a new replay.
 //!
 //! Invariant: a mark is on stable storage before any file that lacks its batches, and is removed
 //! only after all those files.
 //!
-//! A leader with such a range refuses all writes during the first attempts of the repair, and
-//! retention waits unless the disk is full. Later only a producer whose last batch is damaged
-//! waits. Deleted records are not repaired, so a follower whose leader has deleted the range copies
-//! the whole log again.
+//! `log/producers.rs` adds the marks, and removes them after that replay. The package `partition`
+//! decides which writes and deletions wait meanwhile.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -58,7 +60,9 @@ impl SkippedMarks {
         self.offsets.locked().range(range.from..range.next_good).next().is_some()
     }
 
-    /// Marks those of the `damaged` ranges that have caused these doubts of a replay.
+    /// Durably marks those of the `damaged` ranges that a replay has skipped. `doubts` come from
+    /// that replay: the offsets at which it could not tell the outcome of transactions, which
+    /// include every range that it skipped.
     pub(crate) fn add(&self, damaged: Vec<BadRange>, doubts: &[Doubt]) -> io::Result<()> {
         let was_skipped = |range: &BadRange| {
             doubts.iter().any(|doubt| doubt.overlaps(&(range.from..range.next_good)))
@@ -68,7 +72,8 @@ impl SkippedMarks {
         for range in damaged.into_iter().filter(was_skipped) {
             if self.offsets.locked().insert(range.from) {
                 match partition_dir.fs.create(&self.path_of(range.from)) {
-                    // Opening the log matters more, and a snapshot finds no space either.
+                    // A full disk must not keep the log from opening. The mark then stays in memory
+                    // only, but there is no space for a snapshot either.
                     Err(error) if is_full(&error) => {}
                     created => created?.sync()?,
                 }
@@ -78,8 +83,8 @@ impl SkippedMarks {
         if has_created { partition_dir.fs.sync_folder(&partition_dir.path) } else { Ok(()) }
     }
 
-    /// Removes the marks of truncated records, from the offset `from` on. A later start would take
-    /// them for interrupted repairs.
+    /// Removes the marks of truncated records, from the offset `from` on. A later start would find
+    /// marks without damage, and conclude that a crash had interrupted a repair.
     pub(crate) fn forget_from(&self, from: Offset) {
         let marks = self.within(from..);
         // A mark that stays costs only a replay.

@@ -14,8 +14,9 @@
 //!
 //! # Checksum lists
 //!
-//! The checksum lists of a log are written soon after their batches are synced in place, but
-//! so that a stream of syncs rarely waits for it.
+//! The *checksum list* is a file beside each segment that records the checksum of each batch. A
+//! sync in place writes the lists of closed and small segments at once. The list of a large active
+//! segment waits for a full block of entries or a checkpoint, so that most syncs do not write it.
 //!
 //! # Checkpoints
 //!
@@ -256,21 +257,23 @@ impl JournaledLog for Shared {
         self.partition
     }
 
-    /// Changed epochs need no sync: above the recovery point, a start reads them from the batches.
+    /// The bytes of the active segment that are not durable yet; `None` if other files or names
+    /// need a sync, too. Changed epochs need no sync: above the recovery point, a start reads them
+    /// from the batches.
     fn tail(&self) -> Option<Tail> {
         // Load the end before the list, and the list before the state of its names.
         let pending = self.ends.begin_sync();
         let segments = self.segments.load();
         let (active, closed) = segments.as_slice().split_last()?;
-        let mut is_plain = active.was_synced()
+        let mut journal_suffices = active.was_synced()
             && !self.folder_names.are_dirty()
             && !closed.iter().any(|segment| segment.is_dirty());
         if planted(Defect::JournalAfterRoll) {
-            is_plain = true;
+            journal_suffices = true;
         }
         let position = active.durable_bytes();
         let bytes = usize::try_from(active.visible().saturating_sub(position)).ok()?;
-        is_plain.then(|| Tail { segment: Arc::clone(active), position, bytes, pending })
+        journal_suffices.then(|| Tail { segment: Arc::clone(active), position, bytes, pending })
     }
 
     fn read_tail(&self, Tail { segment, position, .. }: &Tail, target: &mut [u8]) -> bool {

@@ -190,8 +190,9 @@ impl LogReader {
         self.ages_from(from).iter().map(|age| age.bytes).sum()
     }
 
-    /// Finds the timestamps after `now` that no producer has given; they no longer count for the
-    /// age of their segments. May block on the disk.
+    /// Finds the timestamps after `now` that come from a broker's clock and not from a producer
+    /// (`segment/given_times.rs`). They no longer count for the age of their segments. May block on
+    /// the disk.
     pub fn examine_future_times(&self, now: TimestampMs, timestamp_type: TimestampType) {
         let limit = now.plus(match timestamp_type {
             TimestampType::CreateTime => PRODUCER_AHEAD_MS_MAX,
@@ -206,9 +207,9 @@ impl LogReader {
 
 /// Completes the segment's time index if necessary.
 fn complete_times(segment: &Segment) -> Result<(), ReadError> {
-    let learned = segment.has_complete_times() || segment.is_retired();
-    let learn = || segment.complete_times(&*segment.file_to_read()?);
-    if learned { Ok(()) } else { learn() }
+    let needs_no_work = segment.has_complete_times() || segment.is_retired();
+    let complete = || segment.complete_times(&*segment.file_to_read()?);
+    if needs_no_work { Ok(()) } else { complete() }
         .map_err(|error| ReadError::io("read the times of", &segment.log_path(), error))
 }
 

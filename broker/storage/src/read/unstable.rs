@@ -50,7 +50,8 @@ impl Unstable {
         self.change(|all| all.open.insert(transaction.first_offset, transaction));
     }
 
-    /// A repair may restore a marker that precedes known markers.
+    /// Records the marker of a transaction. A repair may restore a marker that precedes known
+    /// markers, so the entries after it are taken out and added again.
     pub(crate) fn end(&self, first_offset: Offset, marker_offset: Offset) {
         self.change(|Transactions { open, ended }| {
             open.remove(&first_offset);

@@ -77,6 +77,7 @@ impl<'a> BatchChecks<'a> {
     }
 
     /// The place after the whole, good batches at the start of `batches`, which begin at `next`.
+    /// Here a `Damage` is only a cursor: the first offset and byte that are not known to be good.
     pub(super) fn after_good(&mut self, batches: &[u8], mut next: Damage) -> io::Result<Damage> {
         let mut rest = batches;
         while let Ok(header) = BatchHeader::decode(rest) {

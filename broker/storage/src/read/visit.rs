@@ -1,4 +1,7 @@
 //! Visits the headers of all batches from an offset on, across segments and around damage.
+//!
+//! A *foreign* batch has a valid checksum but does not belong here, as after a misdirected write of
+//! the disk. The segment's list of checksums exposes it.
 
 use std::io;
 use std::ops::ControlFlow;

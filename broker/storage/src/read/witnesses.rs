@@ -1,5 +1,9 @@
 //! Compares batches that the checksum list lacks with the other replicas.
 //!
+//! The *checksum list* is a file beside each segment that records the checksum of each batch. It
+//! exposes *foreign* batches, which have a valid checksum but were written to the wrong place. For
+//! an unlisted batch, the scrub asks the other replicas, the *witnesses*, instead.
+//!
 //! | the other replicas | verdict |
 //! |---|---|
 //! | one has the same records | confirmed |
@@ -77,6 +81,7 @@ fn have_same_records(first: &Batch, second: &Batch) -> Option<bool> {
     if is_same || headers.into_iter().all(is_as_written) {
         return Some(is_same);
     }
+    // Compaction has changed a batch, so compare the records that both still have.
     let first = first.records().ok()?;
     let second = second.records().ok()?;
     let first: BTreeMap<_, _> =
@@ -85,6 +90,7 @@ fn have_same_records(first: &Batch, second: &Batch) -> Option<bool> {
         .iter()
         .flatten()
         .filter_map(|record| Some(*first.get(&record.offset)? == (record.key, record.value)));
+    // False if any common record differs; `None` if there is no common record.
     common.min()
 }
 

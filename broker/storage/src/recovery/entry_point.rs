@@ -27,26 +27,26 @@ pub(crate) struct WalkStart<'a> {
     pub(crate) rebuilds: bool,
 }
 
-/// Loads the valid part of the indexes and begins a walk at the last indexed batch below `known`,
-/// or else at the start. The indexes are truncated to where the walk begins.
+/// Loads the valid part of the indexes and begins a walk at the last indexed batch below
+/// `synced_end`, or else at the start. The indexes are truncated to where the walk begins.
 pub(crate) fn start_walk<'a>(
     segment: &Segment,
     file: &'a dyn File,
     bytes: u64,
-    known: Offset,
+    synced_end: Offset,
 ) -> io::Result<WalkStart<'a>> {
     let base = segment.base_offset();
     let mut rebuilds = false;
-    if known > base && bytes > 0 {
-        let there = load_indexes(segment);
-        if there && let Some((first, newest)) = entry_point(segment, file, bytes, known)? {
+    if synced_end > base && bytes > 0 {
+        let has_indexes = load_indexes(segment);
+        if has_indexes && let Some((first, newest)) = entry_point(segment, file, bytes, synced_end)? {
             truncate_indexes(segment, &first, newest);
             segment.record_times(newest, TimestampMs::NONE);
             let base = first.header.base_offset;
             let walk = Walk::new(file, first.position, bytes, base);
             return Ok(WalkStart { walk, rebuilds });
         }
-        rebuilds = if there { segment.offsets().len() > 0 } else { bytes > UNINDEXED_MAX };
+        rebuilds = if has_indexes { segment.offsets().len() > 0 } else { bytes > UNINDEXED_MAX };
     }
     *segment.offsets_mut() = Sparse::new();
     *segment.times_mut() = Sparse::new();
@@ -63,17 +63,18 @@ fn load_indexes(segment: &Segment) -> bool {
     true
 }
 
-/// The batch of the last offset entry below `known`; `None` if the entry does not match it. If the
-/// last time entry is near, returns the batch before that one instead, so that the walk sees all
-/// batches after it and the largest timestamp is known. Otherwise the time index is completed on
-/// the first lookup by time. Also returns the time of the last time entry, if that entry is valid.
+/// The batch of the last offset entry below `synced_end`; `None` if the entry does not match it. If
+/// the last time entry is near, returns the batch before that one instead, so that the walk sees
+/// all batches after it and the largest timestamp is known. Otherwise the time index is completed
+/// on the first lookup by time. Also returns the time of the last time entry, if that entry is
+/// valid.
 fn entry_point(
     segment: &Segment,
     file: &dyn File,
     bytes: u64,
-    known: Offset,
+    synced_end: Offset,
 ) -> io::Result<Option<(LocatedBatch, TimestampMs)>> {
-    let below = segment.relative(known).unwrap_or(u32::MAX);
+    let below = segment.relative(synced_end).unwrap_or(u32::MAX);
     let Some(last) = segment.last_entry_where(|entry| entry.relative < below) else {
         return Ok(None);
     };

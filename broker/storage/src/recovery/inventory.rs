@@ -18,11 +18,13 @@ pub(super) struct Inventory {
     pub(super) start: StoredStart,
     /// The base offsets of the data files.
     bases: BTreeSet<Offset>,
-    /// The offsets of skipped damage.
+    /// The offsets of the `.skipped` files; see `read/skipped.rs`.
     pub(super) skipped: BTreeSet<Offset>,
-    /// No rewrite mark reaches beyond this offset.
+    /// The highest end of the segments that are marked as rewritten by compaction or a repair.
     pub(super) marked_end: Option<Offset>,
+    /// The number of interrupted replacements of compacted segments that were completed now.
     pub(super) finished_exchanges: u64,
+    /// The base offsets of segments that compaction had replaced, and that were set aside now.
     pub(super) outdated_segments: Vec<Offset>,
 }
 

@@ -95,6 +95,8 @@ impl Opening {
         if !names_synced {
             shared.folder_names.changed();
         }
+        // Without a file that records the log start, missing first segments may have been deleted
+        // on purpose. Such a gap is flagged for the leader to decide, and left out of the report.
         let is_unexplained = report.missing_start.take_if(|_| start.mark.is_none()).is_some();
         shared.has_unexplained_gap.store(is_unexplained, Ordering::Release);
         report.bad_ranges.splice(..0, report.missing_start);
@@ -212,17 +214,17 @@ fn recover(
 ) -> io::Result<Recovered> {
     let map_bytes = u64::from(options.segment_bytes);
     let start = inventory.start;
-    let answered_start = checkpointed.log_start;
-    let log_start = answered_start.max(start.recorded());
+    let checkpointed_start = checkpointed.log_start;
+    let log_start = checkpointed_start.max(start.recorded());
     let checkpointed = &CheckpointedState { log_start, ..checkpointed.clone() };
     let mut walk = Recovery::new(partition_dir, files, &stored.table, checkpointed, map_bytes);
     walk.run(syncs)?;
     let Recovery { mut segments, log_end, tail_epochs, suspects, mut report, resumes, .. } = walk;
     let first = segments.first().map_or(log_end, |first| first.base_offset());
     // The last deletion may be only in the page cache, so a power loss could restore its records.
-    let is_interrupted_deletion = log_start.max(first) > answered_start;
-    let is_made = segments.is_empty() || resumes;
-    if is_made {
+    let is_interrupted_deletion = log_start.max(first) > checkpointed_start;
+    let needs_new_segment = segments.is_empty() || resumes;
+    if needs_new_segment {
         let first = Segment::create(partition_dir, log_end, map_bytes)?;
         first.sync_by(syncs)?;
         segments.push(Arc::new(first));
@@ -235,7 +237,7 @@ fn recover(
     }
     let goes_further = log_end > checkpointed.recovery_point || report.truncated_bytes > 0;
     let syncs_folder =
-        is_made || (!checkpointed.clean && (goes_further || is_interrupted_deletion));
+        needs_new_segment || (!checkpointed.clean && (goes_further || is_interrupted_deletion));
     if syncs_folder {
         syncs.run_or_defer(|| partition_dir.fs.sync_folder(&partition_dir.path))?;
     }
@@ -282,6 +284,7 @@ fn note_last_appends(
     }
 }
 
+/// Builds the state that the writer shares with the readers.
 fn share(
     dir: &Arc<LogDir>,
     partition: TopicPartition,

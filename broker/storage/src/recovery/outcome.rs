@@ -1,5 +1,6 @@
-//! Carries out the decision for the position at which a segment stopped: truncate, keep or continue
-//! after damage.
+//! Finishes the recovery of one segment. `recover.rs` has walked its batches as far as they
+//! continue each other, and `decision.rs` has decided what happens there. This file truncates the
+//! rest or records it as damaged, makes the kept batches durable, and completes the indexes.
 
 use std::io;
 use std::ops::Range;
@@ -69,7 +70,8 @@ impl Recovery<'_> {
             at.above_from = None;
         }
         let closed = matches!(ended, SegmentOutcome::NextSegment);
-        // Only the last segment can wait, because nothing is written that relies on it.
+        // Only the sync of the last segment may be deferred, because nothing is written that relies
+        // on it.
         let syncs = if closed || self.resumes { &Syncs::at_once() } else { syncs };
         if let Some(from) = at.above_from {
             rewrite(at.file, from, position, syncs)?;
@@ -86,8 +88,9 @@ impl Recovery<'_> {
         Ok(ended)
     }
 
-    /// Adds the kept batches above the recovery point to the checksum list, which is a witness of
-    /// how far the log was synced, too. So after a deferred sync they stay in memory.
+    /// Adds the kept batches above the recovery point to the segment's list of checksums. A start
+    /// takes that list as evidence of how far the log was synced. So while the sync of the batches
+    /// is deferred, their entries stay in memory.
     fn resume_checksums(
         &mut self,
         segment: &Segment,

@@ -65,8 +65,8 @@ pub(crate) struct DataFile {
 pub(crate) struct Recovery<'a> {
     pub(super) partition_dir: &'a Arc<PartitionDir>,
     pub(super) stop: Stop,
-    /// The recovery point: everything below it was synced in these files.
-    synced: Offset,
+    /// Everything below it was synced in these files.
+    recovery_point: Offset,
     /// The replay of the journal has restored everything below it, unless the journal was damaged.
     synced_end: Offset,
     /// Records below it were deleted, so their bytes may be missing.
@@ -103,6 +103,7 @@ pub(super) struct Progress<'a> {
     listed: ChecksumReader<'a>,
     pub(super) file: &'a dyn File,
     pub(super) bytes: u64,
+    /// The base offset of the next segment.
     pub(super) next: Option<Offset>,
     walk: Walk<'a>,
     pub(super) builder: IndexBuilder,
@@ -128,12 +129,12 @@ impl<'a> Recovery<'a> {
         checkpointed: &CheckpointedState,
         map_bytes: u64,
     ) -> Self {
-        let CheckpointedState { recovery_point: synced, log_start, clean, .. } = *checkpointed;
-        let synced_end = checkpointed.synced_end.max(synced);
+        let CheckpointedState { recovery_point, log_start, clean, .. } = *checkpointed;
+        let synced_end = checkpointed.synced_end.max(recovery_point);
         Self {
             partition_dir,
             stop: if clean { Stop::Clean } else { Stop::Crash },
-            synced,
+            recovery_point,
             synced_end,
             log_start,
             map_bytes,
@@ -172,7 +173,7 @@ impl<'a> Recovery<'a> {
         let segment = Segment::existing(self.partition_dir, base_offset, bytes, self.map_bytes)?;
         let segment = Arc::new(segment);
         let file = segment.file()?;
-        let known = next.map_or(self.synced, |next| next.min(self.synced));
+        let known = next.map_or(self.recovery_point, |next| next.min(self.recovery_point));
         let start = start_walk(&segment, &*file, bytes, known)?;
         self.report.rebuilt_indexes += u64::from(start.rebuilds);
         let walk = start.walk;
@@ -198,8 +199,8 @@ impl<'a> Recovery<'a> {
             let Some(damage) = self.next_damage(at)? else { continue };
             let WalkObstacle { bad, damage: Damage { from: expected, position } } = damage;
             let good = if bad { self.good_after(at, position, expected)? } else { None };
-            let goes_on = good.map(|good| good.header.base_offset);
-            let case = self.case(file_index, at, expected, bad, goes_on)?;
+            let next_good_offset = good.map(|good| good.header.base_offset);
+            let case = self.case(file_index, at, expected, bad, next_good_offset)?;
             let decision = decide(case);
             if decision == Decision::QuarantineToGood
                 && let Some(good) = good
@@ -230,7 +231,7 @@ impl<'a> Recovery<'a> {
             }
             WalkStep::Bad => obstacle(true, damage_at(&at.walk)?),
             // If the last batch has a damaged last offset, there seems to be a gap after it.
-            WalkStep::End if at.next.unwrap_or(self.synced) != here.from => {
+            WalkStep::End if at.next.unwrap_or(self.recovery_point) != here.from => {
                 let damage = damage_at(&at.walk)?;
                 obstacle(damage.position != here.position, damage)
             }
@@ -241,7 +242,7 @@ impl<'a> Recovery<'a> {
     /// Adds the batch to the log if it is valid.
     fn accept(&mut self, at: &mut Progress<'_>, found: &LocatedBatch) -> io::Result<bool> {
         let header = &found.header;
-        let is_above = header.last_offset() >= self.synced;
+        let is_above = header.last_offset() >= self.recovery_point;
         if (is_above || !found.has_plausible_time()) && !at.has_valid_checksum(found)? {
             return Ok(false);
         }
@@ -252,8 +253,9 @@ impl<'a> Recovery<'a> {
         let epoch = header.leader_epoch;
         let stored = self.stored_epochs.epoch_at(header.base_offset);
         if is_above {
-            // No checksum covers the epoch. If only the next batch were truncated for its earlier
-            // epoch, this log would seem to go further than complete logs.
+            // No checksum covers the epoch. If damage has raised it, the next batch shows a lower
+            // epoch. Reject this batch then, and not the next: with the raised epoch, this log
+            // would seem to go further than complete logs.
             let is_unconfirmed = epoch > self.epoch_min && stored != Some(epoch);
             let is_damaged = epoch < self.epoch_min
                 || (is_unconfirmed && self.next_epoch(at, found)?.is_some_and(|next| next < epoch));
@@ -301,6 +303,9 @@ impl<'a> Recovery<'a> {
         self.partition_dir.fs.open(&name.path(&self.partition_dir.path))
     }
 
+    /// Describes the place at which the walk has stopped, for the table in `decision.rs`.
+    /// `expected` is the offset that should follow, and `good_here` that of the next good batch in
+    /// this segment.
     fn case(
         &self,
         file_index: usize,
@@ -311,15 +316,15 @@ impl<'a> Recovery<'a> {
     ) -> io::Result<Case> {
         // Damage that begins in deleted records may reach above the log start. The records hidden
         // there were never synced, unless the recovery point is above the log start, too.
-        let hides = good_here.or(at.next).is_some_and(|goes_on| goes_on > self.log_start);
-        let below =
-            expected.max(self.log_start) < self.synced_end || (expected < self.log_start && !hides);
-        let tail = !below && self.stop == Stop::Crash;
+        let reaches_live_records = good_here.or(at.next).is_some_and(|next_good_offset| next_good_offset > self.log_start);
+        let is_below =
+            expected.max(self.log_start) < self.synced_end || (expected < self.log_start && !reaches_live_records);
+        let is_crash_tail = !is_below && self.stop == Stop::Crash;
         let good =
-            good_here.is_some() || (tail && self.good_in_later_segments(file_index, expected)?);
+            good_here.is_some() || (is_crash_tail && self.good_in_later_segments(file_index, expected)?);
         Ok(Case {
             stop: self.stop,
-            region: if below { Region::Below } else { Region::Above },
+            region: if is_below { Region::Below } else { Region::Above },
             seen: if bad { Seen::Bad } else { Seen::End },
             after: if good { After::Good } else { After::Nothing },
             next: match at.next {

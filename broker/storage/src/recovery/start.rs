@@ -1,5 +1,9 @@
 //! Where a log begins when it is opened.
 //!
+//! Two kinds of empty files are the evidence. A *start mark* has the log start in its name. A
+//! *reset mark* exists during a *reset*, in which a log drops its records and begins anew at an
+//! offset.
+//!
 //! ```text
 //!     |  missing  |50 51 52|53 54|
 //!      ^ log start ^ first file
@@ -74,7 +78,7 @@ impl StoredStart {
         Ok(())
     }
 
-    /// The records below this offset were deleted by a decision.
+    /// The records below this offset were deleted on purpose, and are not lost.
     pub(super) fn recorded(self) -> Offset {
         let marked = self.mark.map_or(Offset::ZERO, |mark| mark.0);
         self.reset.map_or(marked, |reset| reset.0.min(marked))

@@ -1,5 +1,8 @@
 //! Builds the next run of a key index from the batches.
 //!
+//! A segment's key index is a sequence of *runs*, each of which lists the key hashes of consecutive
+//! batches.
+//!
 //! A run ends before damage, and the next run begins after it, so that searches scan the range and
 //! report it. The damage is not recorded: that is left to reads and the scrub. Like the scrub, this
 //! never maps the segment, and removes from the page cache what it has loaded.

@@ -1,5 +1,8 @@
 //! Merges the runs of a closed segment into few large runs, because a lookup reads from every run.
 //!
+//! A segment's key index is a sequence of *runs*, each of which lists the key hashes of consecutive
+//! batches.
+//!
 //! Each step appends one merged run to a new file. The last step renames that file over the index.
 
 use std::io;
@@ -9,7 +12,7 @@ use super::target::Target;
 use crate::index::{KEY_INDEX_SUFFIX, KeyRun};
 use crate::segment::{KeyProgress, MergeProgress};
 
-/// Not `.tmp`: as a companion, an unfinished file is deleted with its segment.
+/// Not `.tmp`: with this suffix, an unfinished file is deleted together with its segment.
 const MERGED_SUFFIX: &str = ".keys-merged";
 
 /// Takes the next step of the merge. Returns the number of bytes read.
@@ -27,7 +30,8 @@ pub(super) fn merge_runs(
         segment.key_progress().distrust(index.runs_end());
         return Ok(index.take_bytes_read());
     }
-    if !index.runs.windows(2).any(|pair| first_group(pair, entries_max).len() > 1) {
+    let can_merge = index.runs.windows(2).any(|pair| first_group(pair, entries_max).len() > 1);
+    if !can_merge {
         return Ok(index.take_bytes_read());
     }
     let group = first_group(index.runs.get(merge.runs..).unwrap_or_default(), entries_max);

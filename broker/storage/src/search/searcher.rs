@@ -1,5 +1,9 @@
 //! One search: moves from the newest offset to the oldest, through the key index where it can, and
 //! by scanning elsewhere.
+//!
+//! `result.resume` is the cursor: the offsets from there on were searched, and each step lowers it.
+//! A segment's key index is a sequence of *runs*, each of which lists the key hashes of consecutive
+//! batches. Offsets that no usable run covers are scanned.
 
 use std::collections::VecDeque;
 

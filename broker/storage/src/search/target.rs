@@ -1,8 +1,9 @@
 //! The segment that a step of the indexer works on, and the safe way to change its index files.
 //!
 //! Truncation, compaction and retention delete the index files of a segment, and may give its name
-//! to another segment. So the indexer uses names only while they are excluded. Writes to an open
-//! file need no lock: at worst they reach a deleted file.
+//! to another segment. So the indexer opens and renames files only under the log's `exchange` lock,
+//! which keeps those three out. Writes to an open file need no lock: at worst they reach a deleted
+//! file.
 
 use std::io;
 use std::sync::Arc;

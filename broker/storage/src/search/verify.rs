@@ -1,4 +1,7 @@
 //! Compares a run of a key index with the records of its segment.
+//!
+//! A segment's key index is a sequence of *runs*, each of which lists the key hashes of consecutive
+//! batches.
 
 use thalweg_protocol::Offset;
 use thalweg_protocol::batch::Batch;

@@ -1,4 +1,5 @@
-//! The aborted index of one segment in memory, and when it is in its file.
+//! The *aborted index* of a segment lists the transactions that its abort markers have ended. This
+//! file keeps the index in memory, saves it and unloads it.
 //!
 //! The active segment always has its index in memory. A closed segment loads it with the first read
 //! that needs it.
@@ -26,7 +27,8 @@ pub(crate) struct AbortedIndex {
     pub(crate) aborts: Vec<Abort>,
     /// No transaction that is open at the segment's end begins below this offset.
     pub(crate) open_from: Offset,
-    /// An index with doubts is never saved.
+    /// Offsets at which damage hides the outcome of transactions. An index with doubts is never
+    /// saved.
     pub(crate) doubts: Vec<Doubt>,
     is_saved: bool,
 }

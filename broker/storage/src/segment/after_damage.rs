@@ -1,5 +1,9 @@
 //! Finds the batch at which reading continues after damage.
 //!
+//! A *foreign* batch has a valid checksum but does not belong here, as after a misdirected write of
+//! the disk. The *checksum list* is a file beside each segment that records the checksum of each
+//! batch. It may be incomplete.
+//!
 //! ```text
 //!     own batches     |40 41|42 43|44 45|46 47|48 49|50 51|
 //!     foreign sector           #|43|44|45|46|47|#

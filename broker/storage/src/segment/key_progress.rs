@@ -1,4 +1,7 @@
 //! The progress of a segment's key index. A segment that replaces another one begins without it.
+//!
+//! A segment's key index is a sequence of *runs*, each of which lists the key hashes of consecutive
+//! batches.
 
 use std::sync::Mutex;
 

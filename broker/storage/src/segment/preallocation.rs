@@ -52,7 +52,7 @@ pub(crate) struct PreparationRequest {
 enum Next {
     #[default]
     Missing,
-    /// Created, and pinned once in the table of open files.
+    /// Created under its temporary name.
     Ready(PreparedFile),
     /// The log is closed; no file is created any more.
     Closed,

@@ -84,7 +84,7 @@ impl Segment {
         let path = FileName::new(base_offset, FileKind::Log).path(&partition_dir.path);
         let slot = partition_dir.files.create(&partition_dir.fs, path, to_usize(map_bytes)?)?;
         // `create` pinned the slot: the new file counts as dirty until its first sync.
-        Ok(Self::around(partition_dir, base_offset, slot, map_bytes, Extent::of_new()))
+        Ok(Self::from_parts(partition_dir, base_offset, slot, map_bytes, Extent::of_new()))
     }
 
     /// Renames a prepared file and makes it a segment. Its name is on stable storage only after a
@@ -100,7 +100,7 @@ impl Segment {
         slot.remap(to_usize(map_bytes)?);
         // The new file counts as dirty until its first sync.
         slot.pin();
-        let segment = Self::around(partition_dir, base_offset, slot, map_bytes, Extent::of_new());
+        let segment = Self::from_parts(partition_dir, base_offset, slot, map_bytes, Extent::of_new());
         Ok(Self { reserved: ReservedBlocks::new(reserved), ..segment })
     }
 
@@ -126,11 +126,11 @@ impl Segment {
         let map_bytes = map_bytes.max(bytes);
         let slot = partition_dir.files.slot(&partition_dir.fs, path, to_usize(map_bytes)?);
         let segment =
-            Self::around(partition_dir, base_offset, slot, map_bytes, Extent::of_synced(bytes));
+            Self::from_parts(partition_dir, base_offset, slot, map_bytes, Extent::of_synced(bytes));
         Ok(Self { reserved: ReservedBlocks::new(bytes), ..segment })
     }
 
-    fn around(
+    fn from_parts(
         partition_dir: &Arc<PartitionDir>,
         base_offset: Offset,
         slot: Arc<Slot>,
@@ -196,8 +196,8 @@ impl Segment {
         self.slot.file()
     }
 
-    /// The data file for reads that do not notice when they load pages from the disk, and so end
-    /// the freshness.
+    /// The data file, for reads that cannot tell whether they load pages from the disk. So all
+    /// bytes written so far must be verified from now on; see `freshness.rs`.
     pub(crate) fn file_to_read(&self) -> io::Result<Arc<dyn File>> {
         self.end_freshness();
         self.file()
@@ -246,7 +246,7 @@ impl Segment {
         self.reserved.close();
         let slot = Arc::clone(&self.slot);
         let extent = self.extent.sealed(bytes);
-        let segment = Self::around(&self.partition_dir, self.base_offset, slot, map_bytes, extent);
+        let segment = Self::from_parts(&self.partition_dir, self.base_offset, slot, map_bytes, extent);
         segment.reserved.close();
         segment.record_times(self.newest(), self.last_append());
         segment.has_complete_times.store(self.has_complete_times(), Ordering::Release);

@@ -1,11 +1,11 @@
 //! The progress of compaction, in a small file in the partition's folder.
 //!
-//! After a truncation it must not cover the records that follow. Older records of a key below the
-//! cleaned end are not searched for again, and a follower that was away must not continue below the
-//! other offset.
+//! It consists of two offsets. Compaction does not search below `cleaned_end` again, and a follower
+//! that was away must not continue below `removed_tombstones_end`. A truncation lowers them, so
+//! that they do not cover the records that are appended next.
 //!
-//! A copy with the tag of the partition is the second witness. If it disagrees, the file is
-//! missing, outdated or from another partition, and counts as damaged.
+//! A second file has a copy, with a tag that identifies the partition. If the copy disagrees, the
+//! main file is missing, outdated or from another partition, and counts as damaged.
 
 use std::io;
 use std::path::Path;
@@ -77,21 +77,21 @@ impl CompactionProgress {
         };
         let copy = Self::read_copy(fs, folder, tag);
         let found = found.filter(|found| copy.is_none_or(|copy| copy == *found));
-        let within = match found {
+        let corrected = match found {
             Some(found) => Self { cleaned_end: found.cleaned_end.min(log_end), ..found },
             // The file cannot be read, so any tombstone may have been removed.
             None => Self { removed_tombstones_end: log_end, ..Self::NOTHING },
         };
-        if Some(within) != found && within.save(fs, folder, tag).is_err() {
+        if Some(corrected) != found && corrected.save(fs, folder, tag).is_err() {
             // Without space for a new file, empty the old one. It then counts as damaged.
             let file = if fs.exists(&path) { fs.open(&path)? } else { fs.create(&path)? };
             file.set_length(0)?;
             file.sync()?;
         }
-        if copy.is_none() && found == Some(within) && within != Self::NOTHING {
-            within.write_copy(fs, folder, tag);
+        if copy.is_none() && found == Some(corrected) && corrected != Self::NOTHING {
+            corrected.write_copy(fs, folder, tag);
         }
-        Ok(within)
+        Ok(corrected)
     }
 
     /// Writes the file durably.

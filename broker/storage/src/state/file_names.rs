@@ -22,7 +22,7 @@ pub const EPOCH_FILE: &str = "leader-epoch-checkpoint";
 /// The progress of compaction.
 pub const COMPACTION_FILE: &str = "compaction-checkpoint";
 
-/// The second witness of [`COMPACTION_FILE`].
+/// A copy of [`COMPACTION_FILE`], which shows whether that file is missing or outdated.
 pub const COMPACTION_COPY_FILE: &str = "compaction-checkpoint.copy";
 
 /// The topic that a partition's folder belongs to.

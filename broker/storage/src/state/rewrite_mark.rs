@@ -1,8 +1,9 @@
-//! The mark of a segment that compaction or a repair has written.
+//! A *rewrite mark* is an empty file that identifies a segment which compaction or a repair has
+//! written. With it, a start detects older segments that were put back, as from a backup.
 //!
-//! The segments that it has replaced have valid batches and a matching checksum list, and may have
-//! records whose tombstones are gone. If somebody puts them back, only the mark tells them apart.
-//! Its facts are in its name, so that a backup that is copied over the folder cannot replace it.
+//! Those segments have valid batches and a matching checksum list, but may have records whose
+//! tombstones are gone. Only the mark tells them apart. Its facts are in its name, so that a backup
+//! that is copied over the folder cannot replace it.
 //!
 //! Invariant: a mark is removed durably before the log changes the files at its offsets. A missing
 //! mark proves nothing.
@@ -77,9 +78,9 @@ impl RewriteMark {
         format!("{PREFIX}{:020}-{:020}-{bytes}-{list_crc}{ASIDE_SUFFIX}", base.get(), end.get())
     }
 
-    /// Whether the segment at `base` is one of those that the marked segment has replaced. A data
-    /// file of another size is only damaged if it has the marked list, which shows its good
-    /// batches.
+    /// Whether the segment at `base` is one of those that the marked segment has replaced. With the
+    /// same base offset, both its size and its checksum list must differ from the mark. If only the
+    /// size differs, it is the marked segment itself, damaged.
     fn has_replaced(self, fs: &dyn FileSystem, folder: &Path, base: Offset) -> io::Result<bool> {
         if base != self.base {
             return Ok(self.base < base && base < self.end);

@@ -1,5 +1,10 @@
 //! Serves reads from cached blocks, and runs the loads on the runtime of the store.
 //!
+//! An object in the store consists of *blocks* of batches and a *trailer*, which locates the blocks
+//! and has a *list* of the earlier objects. The `Ledger` accounts for the memory of the blocks, and
+//! `Misses` has the waiting readers. A reader that finishes a block starts the read-ahead, which
+//! loads a *run* of consecutive blocks with each request.
+//!
 //! A miss starts a task that finds the block, waits in line for memory and loads the block. The end
 //! of a load wakes all readers that wait for an offset of its block, whichever task they have
 //! started.
@@ -93,7 +98,8 @@ struct Shared {
     copying: Mutex<()>,
     /// Held by the load that gets memory next. Tokio's mutex serves in order.
     line: tokio::sync::Mutex<()>,
-    /// The loads of queues pass this line first, so that their full half never holds up consumers.
+    /// Queues may use only half of the memory. Their loads take this lock before `line`, so that
+    /// they never hold up consumers when that half is full.
     queue_line: tokio::sync::Mutex<()>,
 }
 
@@ -329,7 +335,7 @@ impl Shared {
             };
             // The reader will get the error when it arrives there.
             let Ok(trailer) = self.objects.find(&demand.chain, offset).await else { return };
-            // Otherwise the requests would pause at the end of each object.
+            // Load the next trailers early, or the requests would pause at the end of each object.
             let object = trailer.object;
             let count = (window / object.batch_bytes.max(CHARGE_MIN)).clamp(1, TRAILERS_AHEAD_MAX);
             let count = if trailer.blocks.len() > 1 { 1 } else { count };

@@ -12,7 +12,8 @@ use tokio::sync::Semaphore;
 use crate::objects::{Chain, Objects};
 use crate::store::{StoreClient, StoreError};
 
-/// With so many searches, the results are dropped. While so many run, no further search begins.
+/// The limit of running and ended searches together. At the limit, the ended searches are
+/// forgotten; if all are running, no further search begins.
 const SEARCHES_MAX: usize = 1 << 16;
 
 /// Each search holds a block outside the memory of the cache.

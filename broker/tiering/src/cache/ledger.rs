@@ -8,8 +8,9 @@
 //! | was read in part | the same, if the other blocks are not enough |
 //! | was loaded for a waiting reader, and is unread | no load, so that every load leads to progress |
 //!
-//! The 10 s of such a block count from its reader's last request. Otherwise the loads of a consumer
-//! that has left would hold up all other loads, for 10 s each time that they fill the cache.
+//! In the last row, the 10 s count from the reader's last request. Otherwise the loads of a
+//! consumer that has left would hold up all other loads, for 10 s each time that they fill the
+//! cache.
 
 use std::collections::BTreeMap;
 use std::ops::Bound::{Excluded, Unbounded};
@@ -62,9 +63,13 @@ impl Position {
 /// The progress of a block's reader, in the order of eviction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Stage {
+    /// Read to its end.
     Finished,
+    /// Read ahead, and unread.
     Ahead,
+    /// Read in part.
     Begun,
+    /// Loaded for a waiting reader, and unread.
     Wanted,
 }
 
@@ -151,7 +156,7 @@ impl Ledger {
         now: Monotonic,
     ) -> Option<u64> {
         let end = self.end_of(position)?;
-        let previous =
+        let previous_window =
             self.slots.get(&end.at(self.slots.get(&end)?.first)).map_or(0, |it| it.window);
         let slot = self.slots.get_mut(&end)?;
         slot.expires = now.plus(UNREAD_TIME_MAX);
@@ -159,8 +164,9 @@ impl Ledger {
         if slot.stage == Stage::Begun || slot.window > 0 {
             return None;
         }
+        // The window doubles with each consecutive block that is read to its end.
         let window_max = (REQUESTS_AHEAD * REQUEST_BYTES_MAX).min(self.bytes_max / 2);
-        slot.window = (2 * previous).min(window_max).max(slot.charge);
+        slot.window = (2 * previous_window).min(window_max).max(slot.charge);
         Some(slot.window)
     }
 
@@ -230,6 +236,7 @@ impl Ledger {
         }
     }
 
+    /// The key in `slots` of the block that contains `position`.
     fn end_of(&self, position: Position) -> Option<Position> {
         let (end, slot) = self.slots.range((Excluded(position), Unbounded)).next()?;
         (end.at(position.offset) == position && slot.first <= position.offset).then_some(*end)

@@ -1,4 +1,7 @@
 //! The readers that wait for a load, and the errors that readers have yet to get. Reads no clock.
+//!
+//! A failed load leaves its error for the readers of its position. After the first of them has got
+//! the error, it is repeated briefly, and then a reader starts a new load.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -97,6 +100,8 @@ impl Misses {
         (wakers.len() > WAKERS_MAX).then(|| wakers.remove(0))
     }
 
+    /// The error that a reader gets instead of waiting. Its first delivery shortens the time until
+    /// the next load to `ERROR_REPEATED`.
     pub(super) fn error(&mut self, position: Position, now: Monotonic) -> Option<RemoteError> {
         if let Some(Wait { earlier: Some(earlier), .. }) = self.waiting.get(&position) {
             return (now >= earlier.from).then(|| earlier.error.clone());

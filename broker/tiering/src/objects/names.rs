@@ -1,8 +1,13 @@
-//! Finds objects by their names, where a list is missing or begins too late.
+//! Finds objects by listing a partition's folder in the store. This is the fallback if the list of
+//! earlier objects in a trailer is missing or begins too late.
+//!
+//! A name has the object's offsets and leader epoch. In an *attachment*, a cluster continues the
+//! objects of a former owner of the store. A *seam* records the offset and the epochs at which that
+//! happened.
 //!
 //! The store also has objects that were never committed. They have committed records, too, unless
 //! an unclean election or an attachment has replaced those records. So a name counts only if no
-//! later leader has an object at its offsets, and if the seams of the head admit it. Across an
+//! later leader has an object at its offsets, and if the seams admit it. Across an
 //! attachment without a seam, as by release 0.3.0, it counts only if it fits exactly.
 
 use std::collections::BTreeMap;
@@ -67,6 +72,8 @@ pub(super) async fn predecessor(
     Ok(None)
 }
 
+/// An object that ends where `successor` begins always qualifies. Across a gap, no attachment
+/// without a seam may lie in between. An attachment shows as a jump of the leader epoch.
 fn may_precede(name: &ObjectName, successor: &ObjectName, seams: &Seams) -> bool {
     let is_same_owner = successor.epoch.get() - name.epoch.get() < EPOCHS_SKIPPED;
     let is_same_history = is_same_owner || seams.part(name.epoch, successor.epoch);

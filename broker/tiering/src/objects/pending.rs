@@ -1,4 +1,9 @@
-//! Finds the markers that lie beyond the last object, for a catalog that does not have them.
+//! Finds the *pending markers* of a partition: the commits and aborts of transactions that have
+//! batches in the store, but end after its last object.
+//!
+//! A log that continues after that object has to write these markers again. The catalog, the copy
+//! of the metadata in the store, usually has them. Otherwise they are derived here: a producer's
+//! marker is pending if its newest transactional batch is no marker.
 
 use std::collections::BTreeSet;
 

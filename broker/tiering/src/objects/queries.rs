@@ -1,4 +1,8 @@
-//! The questions that brokers ask about the objects of a partition.
+//! `Objects` uploads, finds, reads, verifies and repairs the objects of tiered partitions.
+//!
+//! An object in the store consists of *blocks* of batches and a *trailer*, which locates the blocks
+//! and has a *list* of the earlier objects. A `Chain` names a partition's last object, through
+//! which all others are found. A *hole* stands for offsets without an intact object.
 
 use std::sync::Arc;
 
@@ -122,7 +126,8 @@ impl Objects {
         self.block(trailer, entry).await.map(drop)
     }
 
-    /// Whether the store still lacks the last record of a loss mark, within the chain.
+    /// Whether the store still lacks the last record that `mark` reports as lost (see `loss_mark`).
+    /// False if that record is outside the chain.
     pub async fn confirms_loss(
         &self,
         chain: &Chain,
@@ -163,6 +168,7 @@ impl Objects {
         chain: &Chain,
         wanted: LeaderEpoch,
     ) -> Result<EpochEnd, StoreError> {
+        // A binary search over the blocks: the epoch ends between `found.end` and `later`.
         let mut found = EpochEnd { epoch: wanted, end: chain.log_start };
         let mut later = chain.last.name.end;
         while found.end < later {
@@ -398,7 +404,7 @@ impl Objects {
     }
 }
 
-/// Only the head decides that an offset is out of range, never a missing object.
+/// Only the bounds in the metadata decide that an offset is out of range, never a missing object.
 pub(crate) fn check_range(chain: &Chain, offset: Offset) -> Result<(), ReadError> {
     if chain.contains(offset) {
         return Ok(());

@@ -1,5 +1,9 @@
 //! Loads the records for one step of a search, which moves from newer offsets to older ones.
 //!
+//! First plans a `Step` for each block of the next objects: skip it if the object's key index rules
+//! out a match, or else load it. Then loads as many blocks as the limits allow. The caller matches
+//! the records.
+//!
 //! Does not use the cache of blocks: a search reads each block once, and against the direction of
 //! the read-ahead.
 

@@ -1,6 +1,10 @@
 //! Walks through the objects of a partition in the order of their offsets. Loads only the lists
 //! that it needs.
 //!
+//! The trailer of each object has a *list* of the objects before it. An entry of level 0 is one
+//! object. An entry of a higher level is *collapsed*: it stands for many objects, and the walk
+//! expands it by loading the list of the last of them.
+//!
 //! Where a list is missing or begins too late, the walk continues with the list of an earlier
 //! object, which it may have to find by its name. The offsets between the two become a
 //! [hole](ObjectRef::hole).
@@ -13,7 +17,8 @@ use thalweg_storage::object::{ListEntry, ObjectRef, Seams};
 use super::error::RemoteError;
 use super::loader::Loader;
 
-/// The objects of a head: those from the log start to the end of the last object.
+/// The objects of a partition, from the log start to the end of the last object. The partition's
+/// `Head` in the metadata provides these values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Chain {
     pub partition: TopicPartition,
@@ -137,6 +142,7 @@ impl<'a> Walk<'a> {
             }
             match parts.as_mut_slice() {
                 [first, ..] if first.first <= from => {}
+                // The list begins too late. The list of an earlier object may reach further back.
                 [first, _, ..] => *first = unlisted(from, first.last),
                 _ if self.is_strict => return Err(damaged("its list lacks earlier objects")),
                 _ => drop(parts.splice(..0, self.find_by_names(from, &last).await?)),

@@ -154,7 +154,8 @@ impl Shared {
         let began = Instant::now();
         let mut pause = FIRST_PAUSE;
         let mut is_repeated = false;
-        // The disks wait for catalogs, so those pass the objects.
+        // Local records are deleted only once a catalog lists their objects, so the upload of a
+        // catalog does not queue behind those of objects.
         let is_bulk = operation == Operation::Put
             && bytes > SMALL_BYTES_MAX
             && !key.starts_with(CATALOG_FOLDER);

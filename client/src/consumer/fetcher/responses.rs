@@ -1,4 +1,7 @@
 //! Applies the response of a fetch to each of its partitions.
+//!
+//! Records go into the fetch buffer, in which `slot` is the partition's index. An error leads to a
+//! retry, moves the position as the consumer's policies allow, or stops the partition.
 
 use std::time::Duration;
 
@@ -50,7 +53,7 @@ impl Fetcher {
         }
         self.has_response |= response.is_ok();
         match response {
-            Ok(response) => self.walk(fetch, response),
+            Ok(response) => self.apply_response(fetch, response),
             Err(error) => {
                 tracing::debug!(address = %fetch.address, %error, "fetch failed");
                 self.fetch_failed(fetch, error);
@@ -64,7 +67,7 @@ impl Fetcher {
             let mut buffer = self.shared.buffer();
             for one in &fetch.partitions {
                 let slot = one.slot;
-                let Some(state) = current(&mut buffer, one) else {
+                let Some(state) = end_fetch_if_current(&mut buffer, one) else {
                     continue;
                 };
                 state.promote_prefetch(one.generation);
@@ -80,32 +83,32 @@ impl Fetcher {
         self.last_error = error;
     }
 
-    fn walk(&mut self, fetch: &InflightFetch, response: FetchResponse) {
+    fn apply_response(&mut self, fetch: &InflightFetch, response: FetchResponse) {
         let mut responses = response.topics.into_iter().flat_map(|topic| {
             let id = topic.topic;
             topic.partitions.into_iter().map(move |one| (id, one))
         });
         for one in &fetch.partitions {
             let response = responses.next();
-            let brings = response.as_ref().is_some_and(|(_, one)| !one.records.is_empty());
-            if let Some(broker) = self.brokers.get_mut(&fetch.address).filter(|_| brings) {
+            let has_records = response.as_ref().is_some_and(|(_, one)| !one.records.is_empty());
+            if let Some(broker) = self.brokers.get_mut(&fetch.address).filter(|_| has_records) {
                 broker.next_slot = one.slot + 1;
             }
-            self.take(one, response);
+            self.apply_partition(one, response);
         }
     }
 
-    fn take(
+    fn apply_partition(
         &mut self,
         requested: &RequestedPartition,
         response: Option<(TopicId, FetchedPartition)>,
     ) {
         let shared = self.shared.clone();
         let mut buffer = shared.buffer();
-        if current(&mut buffer, requested).is_none() {
+        if end_fetch_if_current(&mut buffer, requested).is_none() {
             return;
         }
-        let next = self.take_current(&mut buffer, requested, response);
+        let next = self.apply_current(&mut buffer, requested, response);
         let Some(state) = buffer.partitions.get_mut(requested.slot) else {
             return;
         };
@@ -117,7 +120,7 @@ impl Fetcher {
         }
     }
 
-    fn take_current(
+    fn apply_current(
         &mut self,
         buffer: &mut FetchBuffer,
         requested: &RequestedPartition,
@@ -157,7 +160,8 @@ impl Fetcher {
         let now = now();
         state.failing_since.get_or_insert(now);
         let mut backoff = self.router.backoff();
-        // Partitions count no failures of their own: use the pause after several.
+        // Partitions count no failures of their own, so always use the second delay of a new
+        // back-off.
         let _ = backoff.next(1.0);
         state.retry_at = Some(now + backoff.next(fastrand::f64()));
     }
@@ -305,9 +309,9 @@ impl Fetcher {
     }
 }
 
-/// The partition, if the fetch is still current: no seek has happened since, and a prefetch begins
-/// where the previous response ended.
-fn current<'a>(
+/// Ends the partition's fetch and returns its state, if the fetch is still current: no seek has
+/// happened since, and a prefetch begins where the previous response ended.
+fn end_fetch_if_current<'a>(
     buffer: &'a mut FetchBuffer,
     requested: &RequestedPartition,
 ) -> Option<&'a mut PartitionState> {

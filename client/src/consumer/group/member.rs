@@ -56,6 +56,7 @@ pub(crate) struct Member {
     options: MemberOptions,
     rng: Rng,
     phase: Phase,
+    /// Counts the rejoins. Requests carry the number, so that late responses are recognised.
     membership: u64,
     id: String,
     epoch: MemberEpoch,

@@ -1,5 +1,9 @@
 //! Turns fetched bytes into batches and records. Each batch is checked when it is next, and
 //! decompressed only if records are requested one by one.
+//!
+//! A *chunk* is one partition's data from one fetch response. A partition's *slot* is its index in
+//! the fetch buffer. Its *cursor* has the next offset to return. Records are *done*, and may be
+//! committed automatically, once the application makes its next call.
 
 use std::task::{Context, Poll};
 
@@ -263,15 +267,15 @@ impl Consumer {
     /// Continues a partition at another offset; it may be new to this handle.
     pub(super) fn restart_cursor(&mut self, slot: usize, to: Offset) {
         let mut buffer = self.shared.buffer();
-        let (Some(cursor), Some(now)) =
+        let (Some(cursor), Some(state)) =
             (self.cursors.get_mut(slot), buffer.partitions.get_mut(slot))
         else {
             return;
         };
-        self.has_lost_records |= now.former_progress.take().is_some() && cursor.has_uncommitted();
+        self.has_lost_records |= state.former_progress.take().is_some() && cursor.has_uncommitted();
         cursor.position = to;
-        cursor.stop = now.stop.unwrap_or(NO_STOP);
-        cursor.progress = now.progress.clone();
+        cursor.stop = state.stop.unwrap_or(NO_STOP);
+        cursor.progress = state.progress.clone();
         cursor.progress.set_done(to);
     }
 

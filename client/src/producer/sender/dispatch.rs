@@ -1,4 +1,8 @@
 //! Sends due batches, grouped into requests by leader.
+//!
+//! A batch is due when it is full, or has *lingered* long enough for more records; until then it is
+//! *open*. A *round* takes at most one batch from each ready partition of a broker. Rounds repeat
+//! until nothing is due, or the limits of requests and bytes in flight are reached.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -99,8 +103,8 @@ impl Sender {
             return;
         };
         let requests_max = requests_max(&connection);
-        let wanted = self.accumulator.memory.has_waiters();
-        if let Some(at) = broker.next_request_at(requests_max).filter(|at| *at > now && !wanted) {
+        let is_memory_awaited = self.accumulator.memory.has_waiters();
+        if let Some(at) = broker.next_request_at(requests_max).filter(|at| *at > now && !is_memory_awaited) {
             self.wake_at = self.wake_at.min(at);
             return;
         }
@@ -113,8 +117,8 @@ impl Sender {
         let mut sends_open = self.options.linger.is_none()
             && (broker.requests_in_flight == 0
                 || broker.lingering.range(..=(now, usize::MAX)).any(is_due));
-        let has_waited = sends_open || wanted;
-        broker.end_linger(if has_waited { None } else { Some(now) });
+        let ends_all_lingering = sends_open || is_memory_awaited;
+        broker.end_linger(if ends_all_lingering { None } else { Some(now) });
         loop {
             let round = self.select(address, &connection, requests_max, sends_open, now);
             if round.is_empty() {
@@ -180,6 +184,7 @@ impl Sender {
         let mut lingering = std::mem::take(&mut broker.lingering);
         let mut served = broker.served;
         let first = served;
+        // Returns whether the partition stays ready.
         let mut try_select = |index: &usize| {
             if bytes >= bytes_max {
                 return true;
@@ -204,10 +209,12 @@ impl Sender {
                 NextStep::Wait => false,
             }
         };
-        let mut behind = ready.split_off(&first);
-        behind.retain(&mut try_select);
+        // Begin where the last full round has stopped, and wrap around, so that no partition
+        // starves.
+        let mut from_first = ready.split_off(&first);
+        from_first.retain(&mut try_select);
         ready.retain(&mut try_select);
-        ready.append(&mut behind);
+        ready.append(&mut from_first);
         if let Some(broker) = self.brokers.get_mut(address) {
             broker.ready = ready;
             broker.served = served;
@@ -219,7 +226,7 @@ impl Sender {
     /// The partition's next batch, if it is due: one to send again, or a new one.
     fn next_step(&mut self, index: usize, sends_open: bool, now: Instant) -> NextStep {
         let linger = self.options.linger;
-        let wanted = self.accumulator.memory.has_waiters();
+        let is_memory_awaited = self.accumulator.memory.has_waiters();
         let counters = &self.accumulator.counters;
         let Some(queue) = self.queues.get_mut(&index) else {
             return NextStep::Wait;
@@ -248,7 +255,7 @@ impl Sender {
                 Ready::Full => {}
                 Ready::Open(since) => {
                     let due_at = match linger {
-                        _ if wanted => since,
+                        _ if is_memory_awaited => since,
                         None if sends_open => since,
                         None => since + NATURAL_LINGER,
                         Some(linger) => since + linger,

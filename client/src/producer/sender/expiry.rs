@@ -1,4 +1,8 @@
-//! Delivery deadlines, deleted topics, and leaders that refuse this client.
+//! Fails the batches that cannot be delivered: their deadline has passed, their topic was deleted,
+//! or their leader refuses this client.
+//!
+//! Each case visits the three places of a partition's batches: *in flight* (with sequences),
+//! *requeued* (waiting for new sequences) and *gathered* (still in the buffer).
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -54,7 +58,7 @@ impl Sender {
             queue.inflight.expire(expired, tell, &mut effects);
         }
         for (outcome, records, attempts) in late {
-            let error = self.late(index, attempts, millis(timeout).into(), true);
+            let error = self.deadline_error(index, attempts, millis(timeout).into(), true);
             self.failures.add(records, &error);
             outcome.resolve(Err(error));
         }
@@ -64,7 +68,7 @@ impl Sender {
             self.fail(index, &batch, error);
         }
         while let Some(batch) = self.pop_gathered(index, |started_at| started_at + timeout <= now) {
-            let error = self.late(index, 0, millis(timeout).into(), false);
+            let error = self.deadline_error(index, 0, millis(timeout).into(), false);
             self.fail_gathered(index, &batch, error);
         }
     }
@@ -190,10 +194,10 @@ impl Sender {
         maybe_stored: bool,
     ) -> SendError {
         let waited_ms = u64::from(millis(now() - batch.started_at));
-        self.late(index, batch.attempts, waited_ms, maybe_stored)
+        self.deadline_error(index, batch.attempts, waited_ms, maybe_stored)
     }
 
-    fn late(&self, index: usize, attempts: u32, waited_ms: u64, maybe_stored: bool) -> SendError {
+    fn deadline_error(&self, index: usize, attempts: u32, waited_ms: u64, maybe_stored: bool) -> SendError {
         let (topic, partition) = self.topic_partition(index);
         let queue = self.queues.get(&index).map(|queue| queue.last_trouble.as_str());
         let known = queue.into_iter().chain([self.last_trouble.as_str()]);

@@ -1,4 +1,7 @@
 //! Applies a response to each batch of its request.
+//!
+//! Each result becomes a `Verdict` for the partition's state machine (`sequence.rs`). That returns
+//! effects, which are executed here: resolve a batch as stored or failed, or queue it again.
 
 use std::sync::Arc;
 
@@ -46,13 +49,13 @@ impl Sender {
                 if let Some(broker) = self.brokers.get_mut(address) {
                     broker.backoff.reset();
                 }
-                self.walk(sent, response);
+                self.apply_response(sent, response);
             }
             Err(error) => self.request_failed(address, sent, &error),
         }
     }
 
-    fn walk(&mut self, sent: &InflightRequest, response: ProduceResponse) {
+    fn apply_response(&mut self, sent: &InflightRequest, response: ProduceResponse) {
         let mut answers = response.topics.into_iter().flat_map(|topic| {
             let id = topic.topic;
             topic.partitions.into_iter().map(move |one| (id, one))
@@ -92,16 +95,16 @@ impl Sender {
             self.apply_verdict(queue, batch_id, verdict, &BatchResult::Stored(StoredAt::UNKNOWN));
             return;
         }
-        let mut knows_better = false;
+        let mut has_new_leader = false;
         if let (Some(hint), Some(queue)) = (one.leader, self.queues.get(&queue)) {
             let topic = &queue.buffer.topic;
             let partition = queue.buffer.partition;
-            knows_better = self.router.metadata().hint(topic, partition, hint);
+            has_new_leader = self.router.metadata().hint(topic, partition, hint);
         }
-        if error.code.retry() == Retry::AfterRefresh && !knows_better {
+        if error.code.retry() == Retry::AfterRefresh && !has_new_leader {
             self.refresh.want();
         }
-        let is_pausing = !knows_better && error.code != ErrorCode::BatchTooLarge;
+        let is_pausing = !has_new_leader && error.code != ErrorCode::BatchTooLarge;
         if let (Some(queue), true) = (self.queues.get_mut(&queue), is_pausing) {
             queue.pause(error.code);
         }
@@ -202,7 +205,7 @@ impl Sender {
                     self.fail(index, &batch, error);
                 }
                 Effect::Broken { batch, maybe_stored } => {
-                    let error = self.broken(index, &batch, result, maybe_stored);
+                    let error = self.sequence_error(index, &batch, result, maybe_stored);
                     self.fail(index, &batch, error);
                 }
                 Effect::Lost(batch) => self.lost(index, &batch),
@@ -296,7 +299,7 @@ impl Sender {
         SendError::Refused { topic, partition, records, code, message }
     }
 
-    fn broken(
+    fn sequence_error(
         &self,
         index: usize,
         batch: &Batch,

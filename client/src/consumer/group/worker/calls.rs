@@ -66,10 +66,10 @@ impl Worker {
     /// Forgets the coordinator's address if it has moved or cannot be reached. The next request
     /// waits for a new lookup.
     pub(super) fn lose_coordinator(&mut self, error: &CallError) {
-        let answered = matches!(error, CallError::Refused { error, .. }
+        let is_still_coordinator = matches!(error, CallError::Refused { error, .. }
             if !matches!(error.code, ErrorCode::NotCoordinator | ErrorCode::LeaderNotAvailable
                 | ErrorCode::ShuttingDown | ErrorCode::UnknownTopic));
-        if !answered && self.coordinator.take().is_some() {
+        if !is_still_coordinator && self.coordinator.take().is_some() {
             self.find_at = now() + self.find_backoff.soon(fastrand::f64());
         }
     }

@@ -183,19 +183,19 @@ impl Worker {
     /// Finished records that are not committed yet, of the given slots of the fetch buffer or of
     /// all.
     pub(super) fn uncommitted(&self, slots: Option<&[usize]>) -> Vec<CommitItem> {
-        let revoking_slot: Vec<usize> =
+        let revoking_slots: Vec<usize> =
             self.owned.values().filter_map(OwnedPartition::revoking_slot).collect();
         let buffer = self.shared.buffer();
         let mut items = Vec::new();
         for (slot, state) in buffer.partitions.iter().enumerate() {
-            let is_meant = match slots {
+            let is_selected = match slots {
                 Some(slots) => slots.contains(&slot),
-                None => state.activity != Activity::Gone || revoking_slot.contains(&slot),
+                None => state.activity != Activity::Gone || revoking_slots.contains(&slot),
             };
             // Commit the start offset, too. Otherwise the next owner could start at a later log end
             // if this member dies before its first commit.
             let done = state.progress.done();
-            if is_meant && done != state.progress.committed() && state.has_position() {
+            if is_selected && done != state.progress.committed() && state.has_position() {
                 items.push(CommitItem {
                     at: TopicPartition::new(state.id, state.partition),
                     topic: state.topic.clone(),

@@ -1,5 +1,8 @@
 //! Starts to read assigned partitions and stops to read revoked ones.
 //!
+//! `owned.rs` lists the stages of a partition. A partition's *slot* is its index in the fetch
+//! buffer.
+//!
 //! A revocation waits for the application, commits, and then releases the partitions. Lost
 //! partitions are dropped at once.
 
@@ -102,7 +105,7 @@ impl Worker {
                 }
             }
         }
-        let mut is_good = true;
+        let mut has_all_offsets = true;
         for (at, assignment) in asked {
             let offset = found.remove(at).filter(|one| one.error.is_none());
             match (offset, self.owned.get(at)) {
@@ -112,14 +115,14 @@ impl Worker {
                     self.find_start(*at, *assignment, topic, &offset);
                 }
                 _ => {
-                    is_good = false;
+                    has_all_offsets = false;
                     if let Some(owned) = self.owned.get_mut(at) {
                         owned.stage = Stage::New;
                     }
                 }
             }
         }
-        if is_good {
+        if has_all_offsets {
             self.fetch_backoff.reset();
         } else {
             self.fetch_offsets_at = now() + self.fetch_backoff.next(fastrand::f64());
@@ -250,9 +253,9 @@ impl Worker {
                 .is_some_and(|state| !matches!(state.activity, Activity::Gone)),
             _ => false,
         };
-        let has_its_end =
+        let ends_with_owned =
             self.options.stop_at_end && !self.owned.is_empty() && self.owned.values().all(is_read);
-        let is_open = !member.is_failed() && !self.is_ending() && !has_its_end;
+        let is_open = !member.is_failed() && !self.is_ending() && !ends_with_owned;
         buffer.set_open(is_open);
     }
 
@@ -332,14 +335,14 @@ impl Worker {
         in_time: bool,
         now: Instant,
     ) {
-        let mut ats = Vec::new();
+        let mut committing = Vec::new();
         let mut names = Vec::new();
         let until = now + self.options.group.close_timeout;
         for (at, _) in partitions {
             if let Some(owned) = self.owned.get_mut(at) {
                 owned.stage = Stage::Committing { until };
                 names.push(owned.group_partition(*at));
-                ats.push(*at);
+                committing.push(*at);
             }
         }
         self.wake_at = self.wake_at.min(until);
@@ -349,9 +352,9 @@ impl Worker {
         let slots: Vec<_> = partitions.iter().map(|(_, slot)| *slot).collect();
         let items = self.uncommitted(Some(&slots));
         if items.is_empty() || self.commits.are_manual() {
-            self.release(&ats);
+            self.release(&committing);
         } else {
-            self.queue_commit(items, Purpose::Revoking(ats), until);
+            self.queue_commit(items, Purpose::Revoking(committing), until);
         }
     }
 
