@@ -13,8 +13,8 @@ use tracing_subscriber::util::SubscriberInitExt;
 use crate::console::wants_colour;
 use crate::escape;
 
-/// The names in released log filters whose code lies elsewhere, each with the paths under which it
-/// logs there.
+/// Former module paths, which users may have in `log.level`, each with the present paths of that
+/// code. The first present path contains the others.
 const PACKAGES: &[(&str, &[&str])] = &[
     ("thalweg_broker::auth", &["thalweg_auth"]),
     ("thalweg_broker::base", &["thalweg_base"]),
@@ -40,7 +40,7 @@ const PACKAGES: &[(&str, &[&str])] = &[
     ),
 ];
 
-/// Applies the levels of those names to their paths, unless these have levels of their own.
+/// Applies the level of a former path to its present paths, unless these have levels of their own.
 fn with_packages(wanted: Targets) -> Targets {
     let mut levels: Vec<_> = wanted.iter().collect();
     // A later level for the same target wins, so the most specific target comes last.

@@ -1,4 +1,11 @@
 //! `thalweg serve`: runs a broker from reading its options to its last sync.
+//!
+//! The main thread combines the settings, starts the broker, prints its addresses (`Ready`), and
+//! blocks until a `Stop` arrives: from a signal, from the end of the parent process, or because the
+//! cluster has retired this broker.
+//!
+//! A broker that joins another broker on the same machine needs other ports and another folder. The
+//! `candidates` are the defaults for these, and are tried until a set is free.
 
 mod add_one;
 mod beside;
@@ -163,14 +170,14 @@ impl ServeArgs {
         let format = log.format;
         let logs = logging::for_broker(&log)
             .map_err(|error| Failure::usage(format!("log.level {:?}: {error}", log.level)));
-        let result = logs.and(config).and_then(|config| self.run_as(config, candidates, console));
+        let result = logs.and(config).and_then(|config| self.run_until_stopped(config, candidates, console));
         match format {
             LogFormat::Human => result,
             LogFormat::Json => result.map_err(crate::exit::logged),
         }
     }
 
-    fn run_as(
+    fn run_until_stopped(
         &self,
         config: BrokerConfig,
         candidates: impl Iterator<Item = InstanceDefaults>,

@@ -37,6 +37,7 @@ pub(crate) fn obey_as_first_process() -> Result<(), Failure> {
     let within = runtime.handle().enter();
     let mut signals = EndSignals::watch()?;
     drop(within);
+    // `watch` has just set the flag, but only a command's own watch counts.
     ARE_WATCHED.store(false, Ordering::Relaxed);
     let watch = move || {
         runtime.block_on(async move {

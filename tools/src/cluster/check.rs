@@ -1,4 +1,8 @@
 //! `thalweg cluster check`: whether the cluster is healthy, or can spare a broker, as an exit code.
+//!
+//! `--unreachable-max` serves the check that Kubernetes runs before it stops a broker. If the whole
+//! cluster is being deleted, that check can never pass. So the wait ends when the broker is
+//! *alone*: no other broker answers, and none of their DNS names resolves.
 
 use std::time::Duration;
 
@@ -56,7 +60,7 @@ pub(crate) struct Shown<'a> {
 /// The result of one check.
 struct Round {
     result: Health,
-    /// Whether the other brokers have lost their names. Only looked up with `--stop` and
+    /// Whether no other broker's DNS name resolves. Only looked up with `--stop` and
     /// `--unreachable-max`.
     is_alone: bool,
 }
@@ -65,9 +69,8 @@ struct Round {
 enum Admins {
     /// Follows the cluster, also while the given addresses do not answer.
     Same(Admin),
-    /// Begins at the given addresses each time. An open connection would outlast their names: when
-    /// a cluster is deleted as a whole, its last brokers would wait in vain for the others to
-    /// return.
+    /// Resolves and connects to the given addresses for each check. An open connection would hide
+    /// that their DNS names are gone, and the last brokers of a deleted cluster would wait in vain.
     New(Box<ClientBuilder>),
 }
 

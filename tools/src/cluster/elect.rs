@@ -66,6 +66,8 @@ impl ElectArgs {
             None => LeaderChoice::Preferred,
             Some(broker) => LeaderChoice::Broker(broker),
         };
+        // Electing a named broker also pins the partition, in clusters whose metadata version has
+        // moves.
         let pins = matches!(choice, LeaderChoice::Broker(broker) if broker != BrokerId::NONE)
             && admin.describe_cluster().await?.metadata_version >= OPERATIONS_SINCE;
         let elected = admin.elect_leader(topic, *partition, choice).await.map_err(failure)?;
@@ -104,7 +106,7 @@ impl ElectArgs {
         }
         let copies = admin.describe_copies(topic, *number).await?;
         for (broker, copy) in &copies {
-            console.note(&format!("broker {broker} {}", held(copy.as_ref())));
+            console.note(&format!("broker {broker} {}", describe_copy(copy.as_ref())));
         }
         let ends: Vec<_> = copies
             .iter()
@@ -170,7 +172,7 @@ fn failure(error: AdminError) -> Failure {
     }
 }
 
-fn held(copy: Option<&DescribedPartition>) -> String {
+fn describe_copy(copy: Option<&DescribedPartition>) -> String {
     match copy {
         Some(copy) if copy.log_end.get() >= 0 => {
             let start = copy.log_start.get();

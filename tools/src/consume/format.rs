@@ -82,8 +82,8 @@ impl Format {
         }
     }
 
-    /// The parts of a record that this format prints decoded. Without `decodes_raw`, exact bytes
-    /// stay exact.
+    /// The parts of a record that are decoded with their schemas before printing. Parts that the
+    /// format prints as exact bytes (`value`, `%k`, `%v`) are decoded only with `decodes_raw`.
     pub(crate) fn parts(&self, decodes_raw: bool) -> Parts {
         match self {
             Self::Value => Parts { key: false, value: decodes_raw },
@@ -121,11 +121,11 @@ fn pieces(pattern: &str) -> Result<Vec<Piece>, String> {
     let mut pieces = Vec::new();
     let mut text = String::new();
     let mut chars = pattern.chars();
-    let mut is_ended = false;
+    let mut omits_line_break = false;
     while let Some(char) = chars.next() {
         let piece = match char {
             '\\' if chars.as_str() == "c" => {
-                is_ended = true;
+                omits_line_break = true;
                 break;
             }
             '\\' => {
@@ -146,7 +146,7 @@ fn pieces(pattern: &str) -> Result<Vec<Piece>, String> {
             None => text.push(char),
         }
     }
-    if !is_ended && !text.ends_with(['\n', '\0']) {
+    if !omits_line_break && !text.ends_with(['\n', '\0']) {
         text.push('\n');
     }
     pieces.push(Piece::Text(text));

@@ -89,7 +89,7 @@ pub(super) async fn read(
         Err(Failure::OutputClosed) => Err(Failure::OutputClosed),
         result if member.has_unprinted => result,
         result => {
-            let done = timeout(CLOSE_MAX, member.done(console)).await;
+            let done = timeout(CLOSE_MAX, member.flush_and_commit(console)).await;
             let unanswered = |_| {
                 console.note(
                     "warning: the last commit was not acknowledged; its records may be read again",
@@ -155,7 +155,7 @@ impl Member<'_> {
                 Step::Commit => {
                     // Do not let an unreachable coordinator delay an interrupt.
                     tokio::select! {
-                        done = self.done(console) => done?,
+                        done = self.flush_and_commit(console) => done?,
                         () = interrupted.as_mut() => break,
                     }
                     if self.args.ends() && self.has_nothing_to_read().await {
@@ -211,7 +211,7 @@ impl Member<'_> {
 
     /// Flushes the output and commits the offsets of all printed records. A failed commit is
     /// repeated with the next one.
-    async fn done(&mut self, console: &mut Console) -> Result<(), Failure> {
+    async fn flush_and_commit(&mut self, console: &mut Console) -> Result<(), Failure> {
         console.flush()?;
         match self.consumer.commit().await {
             Ok(()) => {}
@@ -245,7 +245,7 @@ impl Member<'_> {
                 }
             }
             GroupEvent::Revoking { partitions, .. } => {
-                self.done(console).await?;
+                self.flush_and_commit(console).await?;
                 console.note(&format!("group {group}: gives up {}", named(partitions)));
             }
             GroupEvent::Revoked { in_time: true, .. } => {}

@@ -119,7 +119,8 @@ impl ConsumeArgs {
         let mut records = 0;
         let mut reader = Reader::open(client, &self.request()).await?;
         printer.begin(console.out())?;
-        // A reader that may wait for ever must not keep the reason until its end.
+        // Gaps are usually reported after the last record. A read that may never end reports them
+        // first.
         let waits = !self.ends();
         if waits {
             self.note_gaps(console, reader.gaps());

@@ -1,6 +1,10 @@
-//! Stores the context of a broker or cluster that another command has just secured.
+//! Stores the admin's *context*, a named connection with its credentials, for `security init` and
+//! `serve --secure`.
 //!
-//! Invariant: a context that leads to another cluster than before says so in the returned text.
+//! Several local clusters may want the same name. The *owner* of a context is the cluster for which
+//! it was stored; an owner is *gone* if its data no longer exists.
+//!
+//! Invariant: if a name now leads to another cluster than before, the returned text tells the user.
 
 use std::path::PathBuf;
 

@@ -12,25 +12,25 @@ use super::publish::EventId;
 use super::read::Seen;
 
 /// Maximum number of errors of one kind that are printed.
-const TOLD_MAX: usize = 3;
+const PRINTED_MAX: usize = 3;
 
 /// The errors that were found; empty if there are none.
 pub(super) fn complaints(acknowledged: &[(EventId, Delivered)], seen: &[Seen]) -> Vec<String> {
     let mut found = Vec::new();
-    found.extend(told(each_once(acknowledged, seen)));
-    found.extend(told(unchanged(seen)));
-    found.extend(told(in_order(seen)));
-    found.extend(told(where_said(acknowledged, seen)));
+    found.extend(first_few(each_once(acknowledged, seen)));
+    found.extend(first_few(unchanged(seen)));
+    found.extend(first_few(in_order(seen)));
+    found.extend(first_few(at_acknowledged_offsets(acknowledged, seen)));
     found
 }
 
-fn told(all: Vec<String>) -> Vec<String> {
-    let more = all.len().saturating_sub(TOLD_MAX);
-    let mut told: Vec<String> = all.into_iter().take(TOLD_MAX).collect();
+fn first_few(all: Vec<String>) -> Vec<String> {
+    let more = all.len().saturating_sub(PRINTED_MAX);
+    let mut printed: Vec<String> = all.into_iter().take(PRINTED_MAX).collect();
     if more > 0 {
-        told.push(format!("and {more} more like it"));
+        printed.push(format!("and {more} more like it"));
     }
-    told
+    printed
 }
 
 fn named(event_id: EventId) -> String {
@@ -94,7 +94,7 @@ fn in_order(seen: &[Seen]) -> Vec<String> {
     found
 }
 
-fn where_said(acknowledged: &[(EventId, Delivered)], seen: &[Seen]) -> Vec<String> {
+fn at_acknowledged_offsets(acknowledged: &[(EventId, Delivered)], seen: &[Seen]) -> Vec<String> {
     let said: HashMap<EventId, &Delivered> =
         acknowledged.iter().map(|(event_id, it)| (*event_id, it)).collect();
     let mut found = Vec::new();

@@ -30,7 +30,7 @@ const WAIT_MAX: Duration = Duration::from_secs(20);
 /// How often each event was printed, by partition and offset.
 type Counts = BTreeMap<(i32, i64), u64>;
 
-type Counted = Arc<Mutex<Counts>>;
+type SharedCounts = Arc<Mutex<Counts>>;
 
 /// A member in a separate process, which is killed when this is dropped.
 struct Member {
@@ -41,7 +41,7 @@ struct Member {
 
 pub(super) struct Members {
     members: Vec<Member>,
-    counted: Counted,
+    counted: SharedCounts,
 }
 
 /// The result as JSON.
@@ -60,7 +60,7 @@ pub(super) struct Summed {
 impl Members {
     /// Starts three processes of this program.
     pub(super) async fn start(address: &str) -> Result<Self, Failure> {
-        let counted = Counted::default();
+        let counted = SharedCounts::default();
         let mut starting = Vec::new();
         for _ in 0..MEMBERS {
             starting.push(Joining::start(address, &counted)?);
@@ -115,12 +115,12 @@ impl Members {
         Ok(summed)
     }
 
-    /// Polls the description of the group until `is_so` returns true.
+    /// Polls the description of the group until `condition` returns true.
     async fn until(
         &self,
         client: &Client,
         what: &str,
-        is_so: impl Fn(&DescribedGroup, &Counts) -> bool,
+        condition: impl Fn(&DescribedGroup, &Counts) -> bool,
     ) -> Result<DescribedGroup, Failure> {
         let mut ticks = interval(Duration::from_millis(20));
         let admin = client.admin();
@@ -129,7 +129,7 @@ impl Members {
                 ticks.tick().await;
                 let group = admin.describe_group(GROUP).await?;
                 let counted = self.counted.locked();
-                if is_so(&group, &counted) {
+                if condition(&group, &counted) {
                     return Ok::<_, AdminError>(group.clone());
                 }
             }
@@ -232,7 +232,7 @@ struct Joining {
 }
 
 impl Joining {
-    fn start(address: &str, counted: &Counted) -> Result<Self, Failure> {
+    fn start(address: &str, counted: &SharedCounts) -> Result<Self, Failure> {
         let failed = |error| Failure::failed(format!("cannot start a member: {error}"));
         let program = std::env::current_exe().map_err(failed)?;
         let mut child = Command::new(program)
@@ -287,8 +287,8 @@ fn owners(group: &DescribedGroup) -> BTreeSet<&str> {
     partitions(group).map(|it| it.owner.as_str()).collect()
 }
 
-/// Whether the remaining members own all partitions that were owned `before`, and have read them to
-/// the end.
+/// Whether the members other than the killed member `gone` own all partitions that were owned
+/// `before`, and have read them to the end. A partition without an owner has an empty `owner`.
 fn is_taken_over(
     before: &DescribedGroup,
     group: &DescribedGroup,

@@ -118,7 +118,7 @@ pub(super) fn micros(started: Started) -> u64 {
     u64::try_from(started.elapsed().as_micros()).unwrap_or(u64::MAX)
 }
 
-/// Waits until `count` events are acknowledged.
+/// Waits until this number of events is acknowledged.
 pub(super) async fn reached(tally: &Tally, acknowledged: u64) -> Result<(), Failure> {
     const WAIT_MAX: Duration = Duration::from_secs(20);
     let mut ticks = interval(Duration::from_millis(1));

@@ -140,7 +140,7 @@ impl Live {
         }
     }
 
-    /// Waits until `count` events were read, and returns them.
+    /// Waits until this number of events was read, and returns them.
     pub(super) async fn wait_for(&mut self, events: usize) -> Result<Vec<Seen>, Failure> {
         let waited = self.count.wait_for(|count| *count >= events);
         // Release the guard of the count before the lock.

@@ -1,4 +1,9 @@
-//! The steps of the demo.
+//! `thalweg demo`: chooses among the demos, and runs the demo with one broker.
+//!
+//! The events are earthquakes, keyed by the seismic network that has reported them. A *round*
+//! publishes each event once. The first round measures latency. During the second round the broker
+//! is killed and restarted; then all records are read back and compared with the acknowledgements.
+//! During the third round a member of a consumer group is killed.
 
 use std::collections::BTreeSet;
 use std::path::Path;

@@ -139,19 +139,21 @@ pub(super) fn continues_after(bytes: &[u8], position: usize) -> bool {
 
 /// Decodes a snapshot as one entry.
 pub(super) fn snapshot(bytes: &[u8]) -> Content {
-    match whole(bytes) {
+    match snapshot_entry(bytes) {
         Ok(entry) => Content { entries: vec![entry], trouble: None },
         Err(reason) => Content { entries: Vec::new(), trouble: Some((0, reason.to_owned())) },
     }
 }
 
-fn whole(bytes: &[u8]) -> Result<Entry, &'static str> {
+fn snapshot_entry(bytes: &[u8]) -> Result<Entry, &'static str> {
     let (covered, crc) = bytes.split_last_chunk::<4>().ok_or("the file is truncated")?;
     if *crc != crc32fast::hash(covered).to_be_bytes() {
         return Err("the file's checksum is wrong");
     }
     let mut cursor = Cursor { left: covered };
     let mut head = || {
+        // Skips the magic, two zero bytes and, since format 2, the last entry's CRC-32 and the
+        // index of the last change. `docs/formats/disk-format.md` has the layout.
         cursor.take(8)?;
         let format = cursor.number(2)?;
         cursor.take(2)?;

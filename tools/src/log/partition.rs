@@ -3,6 +3,13 @@
 //!
 //! Offsets in Thalweg's logs have no gaps. Kafka's logs may have gaps where compaction has removed
 //! records.
+//!
+//! A *native* folder was written by Thalweg. A finding is *damage*, or only a *note* if the next
+//! start of a broker repairs or ignores it.
+//!
+//! Each segment is read once, and its offset index and time index advance in step with its batches.
+//! Bytes that form no batch are reported only at the next valid batch or at the end of the segment,
+//! which tells which offsets they held.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -54,7 +61,9 @@ struct Check<'a> {
     findings: &'a mut Findings,
     progress: &'a dyn Fn(u64),
     sum: Sum,
+    /// The offset at which the next batch should begin; `None` before the first segment.
     expected: Option<Offset>,
+    /// The highest leader epoch so far.
     epoch: LeaderEpoch,
     scratch: Scratch,
     transactions: Transactions,
@@ -70,7 +79,7 @@ struct SegmentCheck<'a> {
     bad: Option<BadRange>,
     index: IndexCheck<OffsetEntry>,
     times: IndexCheck<TimeEntry>,
-    largest: TimestampMs,
+    timestamp_max: TimestampMs,
     /// The valid entries of the checksum list.
     listed: Vec<ListedBatch>,
 }
@@ -108,8 +117,9 @@ impl<E> IndexCheck<E> {
         self.wrong + u64::from(self.next.take().is_some()) + self.entries.by_ref().count() as u64
     }
 
-    /// Checks the length of the file, and returns a description of an error. Kafka's index of an
-    /// active segment has zeros after its entries; Thalweg's index ends with its last entry.
+    /// Describes the wrong entries and the surplus bytes of the index, if there are any. Kafka's
+    /// index of an active segment has zeros after its entries; Thalweg's index ends with its last
+    /// entry.
     fn trouble(&mut self, is_native: bool) -> Option<String> {
         let half = self.rest % self.entry_bytes;
         let mut troubles = Vec::new();
@@ -178,6 +188,7 @@ impl Partition {
         logs.map(|((base, _), path)| (Offset::new(*base), path))
     }
 
+    /// The segment's checksum list: a separate file that identifies the batches that were written.
     fn listed(&self, base: Offset) -> Option<Vec<ListedBatch>> {
         let format = ChecksumFormat { segment: base, tag: FileTag::of(self.identity?, base) };
         let bytes = files::read_small(self.file(base, FileKind::Checksums)?).ok()?;
@@ -207,7 +218,7 @@ impl Check<'_> {
                     found => found,
                 }
             }),
-            largest: TimestampMs::NONE,
+            timestamp_max: TimestampMs::NONE,
             listed: self.partition.listed(base).unwrap_or_default(),
         };
         self.sum.segments += 1;
@@ -441,7 +452,7 @@ impl SegmentCheck<'_> {
     fn compare_indexes(&mut self, found: &Found, is_native: bool) {
         let header = &found.batch.header;
         let offset = |relative: u32| self.base.plus(i64::from(relative));
-        self.largest = self.largest.max(header.max_timestamp);
+        self.timestamp_max = self.timestamp_max.max(header.max_timestamp);
         while let Some(entry) =
             self.index.next.filter(|entry| u64::from(entry.position) <= found.position)
         {
@@ -461,7 +472,7 @@ impl SegmentCheck<'_> {
             } else {
                 offset(entry.relative) >= header.base_offset
             };
-            let is_same = entry.timestamp == self.largest.get();
+            let is_same = entry.timestamp == self.timestamp_max.get();
             self.times.wrong += u64::from(!(is_here && is_same));
             self.times.advance();
         }

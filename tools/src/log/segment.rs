@@ -94,7 +94,7 @@ impl Segment {
         let from = self.position;
         match self.batch_at(from)? {
             Ok(batch) => {
-                self.pass(&batch);
+                self.advance_past(&batch);
                 Ok(Some(Step::Batch(Found { position: from, batch })))
             }
             Err(reason) => {
@@ -107,7 +107,7 @@ impl Segment {
         }
     }
 
-    fn pass(&mut self, batch: &Batch) {
+    fn advance_past(&mut self, batch: &Batch) {
         self.position += u64::try_from(batch.header.total_bytes()).unwrap_or(u64::MAX);
         self.expected = batch.header.next_offset();
     }
@@ -184,7 +184,8 @@ impl Segment {
         while position + header_bytes <= self.end {
             let block = self.bytes(position, WINDOW_BYTES / 2)?;
             let candidates = block.windows(HEADER_BYTES);
-            // Checking the magic byte first excludes nearly every position.
+            // Checking the magic byte first excludes nearly every position. A first byte below 128
+            // means that the base offset is not negative.
             let found = candidates.enumerate().find_map(|(place, head)| {
                 let is_batch = head.get(MAGIC_AT) == Some(&2)
                     && head.first().is_some_and(|byte| *byte < 128)

@@ -1,5 +1,9 @@
 //! Compares the aborted index of each segment with the markers of its partition.
 //!
+//! A *marker* is the control batch that commits or aborts a transaction. The *aborted index* has an
+//! entry for each abort in its segment: the producer, the transaction's first offset, and the
+//! marker's offset.
+//!
 //! An entry may begin before the first remaining batch of its transaction, or have no batch at all,
 //! because deletion and compaction remove batches without changing the indexes of later segments.
 
@@ -36,6 +40,7 @@ impl Transactions {
         if header.attributes.is_lost() {
             self.skip_damage();
         } else if header.is_seal() {
+            // A seal, which a promoted mirror writes, ends all open transactions.
             self.producers.clear();
         } else if let Some(control) =
             ControlRecord::from_batch(batch).map_err(|it| it.to_string())?

@@ -1,5 +1,10 @@
 //! `thalweg log verify`: checks every checksum, record and index entry; if it finds damage, the
 //! exit code is 1.
+//!
+//! The files are checked folder by folder: first each file that has a checksum of its own, then the
+//! segments and indexes together, in `partition.rs`. A folder is *native* if its name has Thalweg's
+//! form; any other folder is checked by the rules for Kafka's logs. An error in a *vital* file is
+//! damage. An error in another file is only a note, because a broker rebuilds or ignores that file.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -163,7 +168,7 @@ fn check_file(path: &Path, findings: &mut Findings) -> Result<(), Failure> {
         FileType::KeyIndex => {
             (key_index::check(path, findings).map_err(|it| it.to_string()), false)
         }
-        FileType::MetadataSnapshot => (whole(&metadata::snapshot(&bytes)), true),
+        FileType::MetadataSnapshot => (require_intact(&metadata::snapshot(&bytes)), true),
         FileType::VoterLog => (check_voter_log(&bytes.into()), true),
         FileType::MetadataLog => {
             check_metadata_log(path, &bytes, findings);
@@ -208,7 +213,7 @@ pub(super) fn is_kafkas(identity: &[u8]) -> bool {
     !String::from_utf8_lossy(identity).contains("crc32=")
 }
 
-fn whole(content: &Content) -> Result<(), String> {
+fn require_intact(content: &Content) -> Result<(), String> {
     content.trouble.clone().map_or(Ok(()), |(_, reason)| Err(reason))
 }
 
@@ -264,8 +269,9 @@ fn recovery_point(folder: &Path, name: FolderName) -> Option<Offset> {
     dir.join("meta.properties").exists().then(|| Offset::new(value.unwrap_or(0)))
 }
 
-/// The recovery point, if `segments` must reach it. They need not if the folder was set aside, or
-/// has other segments: the user may have named single files, or a broker may be running.
+/// The offset that `segments` must reach: the recovery point, below which all records were synced.
+/// `None` if a broker has set the folder aside under another name, or if `segments` are not all
+/// segments of the folder: the user may have named single files, or a broker may be running.
 fn end_min(folder: &Path, name: FolderName, segments: &[&PathBuf]) -> Option<Offset> {
     let point = checkpoint_of(folder.parent()?, name, "recovery-point.checkpoint").ok()??;
     let present = files::below(folder).ok()?;

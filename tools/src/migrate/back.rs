@@ -1,4 +1,8 @@
 //! `thalweg migrate back`: prints what Kafka's tools need for the way back to the source.
+//!
+//! The *source* is the cluster from which the topics were migrated. Their *promotion* has made them
+//! writable here. To undo the migration, the records since then must be copied back, and the groups
+//! need their offsets in the source.
 
 use clap::{Args, Subcommand};
 use serde::Serialize;

@@ -1,4 +1,7 @@
 //! `thalweg migrate` without a command: runs a copier, and shows its progress.
+//!
+//! A *copier* fills *mirrors*: read-only topics with the records of another cluster, the *source*.
+//! It follows the source until a signal arrives; with `--once` it ends when it has caught up.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -109,15 +112,15 @@ impl CopyArgs {
                 copier.follow().await.map(|()| Vec::new())
             }
         };
-        let left = tokio::select! {
-            left = work => left.map(Some),
+        let unmirrored = tokio::select! {
+            unmirrored = work => unmirrored.map(Some),
             shown = show(copier, &line, !self.once, console) => shown.map(|()| None),
             _ = signals.next() => Ok(None),
         };
         let reported = copier.stop().await;
         drop(line);
-        match left? {
-            Some(left) => finish(copier, &left, started, console).and(reported),
+        match unmirrored? {
+            Some(unmirrored) => finish(copier, &unmirrored, started, console).and(reported),
             None if self.once => Err(Failure::failed("interrupted; the next run continues here")),
             None => Ok(()),
         }
@@ -175,10 +178,10 @@ fn summary(status: &MigrationStatus, bytes_per_second: u64) -> String {
     parts.join("; ")
 }
 
-/// Prints the result of `--once`. `left` are the topics without a mirror.
+/// Prints the result of `--once`. `unmirrored` are the topics without a mirror.
 fn finish(
     copier: &Copier,
-    left: &[String],
+    unmirrored: &[String],
     started: Started,
     console: &mut Console,
 ) -> Result<(), Failure> {
@@ -192,7 +195,7 @@ fn finish(
     ));
     let troubled =
         status.topics.iter().filter(|it| it.problem.is_some()).map(|it| it.topic.as_str());
-    let names: Vec<_> = troubled.chain(left.iter().map(String::as_str)).collect();
+    let names: Vec<_> = troubled.chain(unmirrored.iter().map(String::as_str)).collect();
     match names[..] {
         [] => copier.differing_groups().first().map_or(Ok(()), |group| {
             Err(Failure::failed(format!(

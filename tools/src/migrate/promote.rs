@@ -1,4 +1,8 @@
-//! `thalweg migrate promote`: the cut-over, or a failover.
+//! `thalweg migrate promote`: turns mirrors, the read-only copies of a source cluster's topics,
+//! into writable topics.
+//!
+//! A planned cut-over first copies the last records and offsets. A failover (`--force`) does not
+//! contact the source, and loses the records that are not copied.
 
 use std::time::Duration;
 

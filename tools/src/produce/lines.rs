@@ -1,8 +1,8 @@
 //! Reads lines from files or standard input on a separate thread, and passes them on in chunks.
 //!
-//! A chunk contains all complete lines of one read: lines typed on a terminal are passed on at
-//! once, and large files in large chunks. Lines end with LF or CR LF; in a file without any LF,
-//! with CR.
+//! A chunk (`Piece`) contains all complete lines of one read: lines typed on a terminal are passed
+//! on at once, and large files in large chunks. Lines end with LF or CR LF; in a file without any
+//! LF, with CR.
 
 use std::fs::File;
 use std::io::{self, Read};
@@ -143,7 +143,8 @@ struct Reader {
 }
 
 impl Reader {
-    /// An error comes with the name of its file.
+    /// Reads all files. Regular CSV files are checked first, so that their errors appear before any
+    /// row is sent. An error comes with the name of its file.
     fn read_all<'a>(
         &self,
         files: &[File],
@@ -213,7 +214,8 @@ impl Reader {
         let is_exact = self.shape.format == Format::Bytes;
         let bytes_max =
             LINE_BYTES_MAX * if self.shape.format == Format::Json { JSON_FACTOR } else { 1 };
-        // Lines that must be JSON cannot be misread silently.
+        // Collect the first lines, to warn if the input does not look like one record per line.
+        // Lines that must be JSON need no warning, because they fail to parse.
         let mut sample =
             (self.shape.format == Format::Value && !self.shape.is_json()).then(Vec::new);
         loop {

@@ -1,4 +1,8 @@
-//! The options of `thalweg produce`, and the producer that they configure.
+//! `thalweg produce`: its options, and the setup of a run with a plain producer or in one
+//! transaction.
+//!
+//! The options become a `Shape`, which turns a line into a record. `Input` reads the lines, and
+//! `Run` sends them.
 
 use std::io::IsTerminal;
 use std::path::PathBuf;

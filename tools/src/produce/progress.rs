@@ -14,7 +14,7 @@ use super::timeout::Reminder;
 use crate::stderr;
 
 /// The interval between two checks of the number of delivered records.
-const LOOK: Duration = Duration::from_millis(250);
+const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Time without a delivery after which a message is printed; it is repeated each time this time has
 /// doubled.
@@ -38,10 +38,10 @@ pub(super) struct Progress {
     bar: ProgressBar,
     /// `None` in a transaction, which has the only access to its producer.
     producer: Option<Producer>,
-    looks: Interval,
+    checks: Interval,
     delivered: u64,
     /// The time of the last observed delivery.
-    still: Started,
+    last_delivery: Started,
     /// The time without a delivery at which the next message is due.
     tell_after: Duration,
     /// `None` without a given `--timeout`, and after its note.
@@ -66,11 +66,11 @@ impl Progress {
         if let Ok(style) = ProgressStyle::with_template(template) {
             bar.set_style(style);
         }
-        let mut looks = interval(LOOK);
-        looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        let still = Started::now();
+        let mut checks = interval(CHECK_INTERVAL);
+        checks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let last_delivery = Started::now();
         let tell_after = PATIENCE;
-        Self { audience, bar, producer, looks, delivered: 0, still, tell_after, reminder }
+        Self { audience, bar, producer, checks, delivered: 0, last_delivery, tell_after, reminder }
     }
 
     /// Adds to the number of bytes read.
@@ -97,7 +97,7 @@ impl Progress {
             tokio::select! {
                 biased;
                 done = &mut waiting => return done,
-                _ = self.looks.tick() => self.look(oldest),
+                _ = self.checks.tick() => self.look(oldest),
             }
         }
     }
@@ -112,10 +112,10 @@ impl Progress {
         self.bar.set_message(message(&stats));
         if stats.records > self.delivered || stats.buffered_bytes == 0 {
             self.delivered = stats.records;
-            self.still = Started::now();
+            self.last_delivery = Started::now();
             self.tell_after = PATIENCE;
         }
-        let waited = self.still.elapsed();
+        let waited = self.last_delivery.elapsed();
         if waited >= self.tell_after
             && let Some(trouble) = producer.last_trouble()
         {

@@ -1,4 +1,9 @@
 //! Publishes the input, from the first line to the last receipt.
+//!
+//! The input arrives in chunks of lines (`Piece`). Each line becomes a record for the `Sink`, which
+//! is a producer or a transaction; `KEEPS_DELIVERED` is false for a transaction. A *receipt* is the
+//! future result of one record. Receipts are awaited in the order of the lines, so that an error
+//! can name its line.
 
 use std::collections::VecDeque;
 use std::pin::pin;
@@ -113,10 +118,12 @@ impl<'a, S: Sink> Run<'a, S> {
         for warning in &piece.warnings {
             self.progress.note(warning);
         }
-        // An odd line of JSON is an error.
+        // An *odd* line is not valid UTF-8 text. JSON needs no check here, because such a line
+        // fails to parse below.
         let odd_lines = (!self.shape.is_json()).then(|| piece.odd_lines());
         for (position, line) in odd_lines.into_iter().flatten() {
-            // The first odd line decides, because some lines of binary data look like text.
+            // Text in another encoding is an error, while binary data gets only a warning. The
+            // first odd line decides, because some lines of binary data look like text.
             if self.counts.odd == 0 {
                 let problem = text::problem(line);
                 if !text::is_binary(line) {
@@ -188,11 +195,13 @@ impl<'a, S: Sink> Run<'a, S> {
                 Ok(())
             }
             Err(error) => {
-                let index = culprit(&error).filter(|index| *index > 0);
-                let of_it = index.and_then(|index| {
-                    self.waiting.iter().find(|sent| is_of(&sent.receipt, index, &error))
+                // A refused batch fails all its records. Name the line that has caused the refusal,
+                // which may be a later line than this.
+                let index = offending_index(&error).filter(|index| *index > 0);
+                let offending = index.and_then(|index| {
+                    self.waiting.iter().find(|sent| is_receipt_of(&sent.receipt, index, &error))
                 });
-                let position = of_it.map_or(position, |sent| sent.position);
+                let position = offending.map_or(position, |sent| sent.position);
                 Err(self.failed(position, &undelivered(&error)))
             }
         }
@@ -230,7 +239,7 @@ async fn oldest(waiting: &mut VecDeque<Sent>) -> (LinePosition, Result<Delivered
 }
 
 /// The index in its batch of the record because of which the broker rejected the batch, if named.
-fn culprit(error: &SendError) -> Option<u32> {
+fn offending_index(error: &SendError) -> Option<u32> {
     let SendError::Refused { message, .. } = error else { return None };
     let (_, rest) = message.split_once("record ")?;
     rest.split_once(':')?.0.parse().ok()
@@ -238,7 +247,7 @@ fn culprit(error: &SendError) -> Option<u32> {
 
 /// Whether this receipt belongs to the record with index `place` in the batch that failed with
 /// `error`.
-fn is_of(receipt: &Receipt, place: u32, error: &SendError) -> bool {
+fn is_receipt_of(receipt: &Receipt, place: u32, error: &SendError) -> bool {
     let failed = receipt.try_get().and_then(Result::err);
     receipt.index_in_batch() == place
         && failed.is_some_and(|failed| failed.to_string() == error.to_string())

@@ -1,4 +1,5 @@
-//! `thalweg queue letters` and `redrive`.
+//! `thalweg queue letters` lists the dead letters of a queue, and `redrive` runs their jobs again.
+//! A letter is *stranded* if its job cannot be redriven, not even by a repetition.
 
 use clap::Args;
 use indicatif::{ProgressBar, ProgressStyle};

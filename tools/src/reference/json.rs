@@ -91,7 +91,7 @@ fn sections(output: &Output) -> String {
 }
 
 /// Heading, path and type of each field in a generated text.
-fn promises(text: &str) -> BTreeSet<Vec<&str>> {
+fn documented_fields(text: &str) -> BTreeSet<Vec<&str>> {
     let mut found = BTreeSet::new();
     for section in text.split("\n### ") {
         for row in section.lines().filter(|line| line.starts_with("| `")) {
@@ -110,7 +110,7 @@ fn page_of_json_is_current_and_keeps_its_fields() {
     }
     let text = parts.concat();
     let page = Page::read("json-output");
-    let lost = &promises(page.generated()) - &promises(&text);
+    let lost = &documented_fields(page.generated()) - &documented_fields(&text);
     assert!(
         lost.is_empty(),
         "released fields keep their names and types; delete a row from the page only if no release has it: {lost:#?}"

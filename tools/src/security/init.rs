@@ -176,15 +176,16 @@ impl InitArgs {
         }
     }
 
-    /// An empty content stands for brokers without a secret.
+    /// The content of `previous.secret`; `None` without `--migrate`. It is empty if the running
+    /// brokers have no secret.
     fn previous_secret(&self) -> Result<Option<Vec<u8>>, Failure> {
-        let is_spread =
+        let spans_machines =
             self.hosts.len() > 1 && !self.hosts.iter().all(|it| it.address.is_loopback());
         match &self.previous_secret_file {
             Some(path) => fs::read(path).map(Some).map_err(|error| {
                 Failure::usage(format!("cannot read {}: {error}", path.display()))
             }),
-            None if self.migrate && is_spread => Err(Failure::usage(
+            None if self.migrate && spans_machines => Err(Failure::usage(
                 "running brokers on several machines have a cluster secret: name its file with \
                  --previous-secret-file",
             )),
@@ -196,11 +197,13 @@ impl InitArgs {
         self.hosts.iter().map(|host| host.address.to_string()).collect()
     }
 
+    /// The path that the folder `own` will have on its broker's machine.
     fn installed(&self, own: &Folder) -> Result<Folder, Failure> {
         Folder::at(self.install_dir.as_deref().unwrap_or(own.path()))
     }
 
-    /// The text of a broker's configuration. It has no table, so that it can precede another file.
+    /// The text of a broker's configuration. It has no TOML table, so that it can be pasted at the
+    /// top of an existing configuration.
     fn config(&self, index: usize, files: &Folder) -> String {
         let (comment, tls, access) = if self.migrate {
             (MIGRATION, "optional", "report")
@@ -235,11 +238,11 @@ impl InitArgs {
         if self.hosts.len() > 1 {
             settings.push(("join", self.addresses().into()));
         }
-        let is_beside = |other: &&Host| {
+        let shares_machine = |other: &&Host| {
             other.address.host == address.host
                 || other.address.is_loopback() && address.is_loopback()
         };
-        let earlier = self.hosts[..index].iter().filter(is_beside).count();
+        let earlier = self.hosts[..index].iter().filter(shares_machine).count();
         if earlier > 0 {
             let http = format!("127.0.0.1:{}", DEFAULT_HTTP_PORT + earlier);
             settings.push(("http_address", http.into()));

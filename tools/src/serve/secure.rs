@@ -61,7 +61,7 @@ fn check(folder: &Folder, config: &BrokerConfig) -> Result<(), Failure> {
 /// Creates the missing files. Renews a certificate that expires soon, or lacks an advertised host.
 pub(super) fn prepare(folder: &Folder, config: &BrokerConfig) -> Result<(), Failure> {
     check(folder, config)?;
-    if is_copy(folder) {
+    if lacks_ca_key(folder) {
         return Ok(());
     }
     let issuer = folder.create_authority()?;
@@ -83,7 +83,7 @@ pub(super) fn prepare(folder: &Folder, config: &BrokerConfig) -> Result<(), Fail
 }
 
 /// Whether the CA's key is kept elsewhere, as for a broker's folder of `thalweg security init`.
-fn is_copy(folder: &Folder) -> bool {
+fn lacks_ca_key(folder: &Folder) -> bool {
     folder.ca().exists() && !folder.ca_key().exists()
 }
 
@@ -101,7 +101,8 @@ pub(super) fn introduce(
         "{files}\n  login    admin, with the password in {}",
         folder.admin_password().display()
     );
-    if is_copy(folder) || config.join.len() == 1 {
+    // A single address is that of a running broker, which has given the admin a context already.
+    if lacks_ca_key(folder) || config.join.len() == 1 {
         return files;
     }
     let address_without = |protocol: Protocol| -> Vec<String> {

@@ -1,4 +1,8 @@
 //! Joins a broker with the HTTP API and the console. Neither package knows the other.
+//!
+//! The web package reaches the cluster as an ordinary client. This file builds the options of these
+//! clients, and implements the package's traits `Logins` (checking credentials) and `Waits`
+//! (counting long waits apart from other requests) with the broker's `HttpCaller`.
 
 use std::net::SocketAddr;
 use std::path::PathBuf;

@@ -12,6 +12,15 @@ use super::pages::{self, Page, Row};
 /// The period over which rates are computed.
 const RATE_WINDOW: Duration = Duration::from_secs(5);
 
+// The columns by which the pages are sorted at first, as indexes into the tables of `pages.rs`.
+const TOPIC_RATE: usize = 2;
+const PARTITION_RATE: usize = 6;
+const BROKER_RATE: usize = 3;
+const GROUP_STATUS: usize = 1;
+const GROUP_LAG_AGE: usize = 4;
+const QUEUE_LAG_AGE: usize = 7;
+const MOVE_BYTES_LEFT: usize = 2;
+
 /// A page of the view.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Route {
@@ -65,7 +74,7 @@ impl Model {
             route: Route::Topics,
             filter: String::new(),
             is_typing: false,
-            sort: Sort { column: 2, is_reversed: false },
+            sort: Sort { column: TOPIC_RATE, is_reversed: false },
             chosen: None,
             has_quit: false,
             shows_internal: false,
@@ -77,8 +86,7 @@ impl Model {
         self.monitor.apply(result);
     }
 
-    /// The tables of the current page, filtered and sorted. For an open group, the table of its
-    /// members comes first.
+    /// The main table of the current page, filtered and sorted.
     pub(super) fn page(&self) -> Page {
         let mut page = match &self.route {
             Route::Topics => pages::topics(&self.monitor.figures, self.shows_internal),
@@ -118,11 +126,11 @@ impl Model {
         }
         match key {
             Key::Char('q') => self.has_quit = true,
-            Key::Char('1') => self.go(Route::Topics, 2),
-            Key::Char('2') => self.go(Route::Groups, 1),
-            Key::Char('3') => self.go(Route::Slowest, 4),
-            Key::Char('4') => self.go(Route::Brokers, 3),
-            Key::Char('5') => self.go(Route::Moves, 2),
+            Key::Char('1') => self.go(Route::Topics, TOPIC_RATE),
+            Key::Char('2') => self.go(Route::Groups, GROUP_STATUS),
+            Key::Char('3') => self.go(Route::Slowest, GROUP_LAG_AGE),
+            Key::Char('4') => self.go(Route::Brokers, BROKER_RATE),
+            Key::Char('5') => self.go(Route::Moves, MOVE_BYTES_LEFT),
             Key::Tab => self.press(Key::Char(self.next_page())),
             Key::Char('s') => {
                 self.sort.column = (self.sort.column + 1) % self.page().columns.len().max(1);
@@ -132,7 +140,7 @@ impl Model {
             Key::Char('/') => self.is_typing = true,
             Key::Up | Key::Char('k') => self.choose(|at| at.saturating_sub(1)),
             Key::Down | Key::Char('j') => self.choose(|at| at + 1),
-            Key::Enter => self.drill(),
+            Key::Enter => self.open_selected(),
             Key::Back | Key::Escape => self.leave(),
             Key::Char(_) => {}
         }
@@ -181,12 +189,12 @@ impl Model {
         }
     }
 
-    fn drill(&mut self) {
+    fn open_selected(&mut self) {
         let page = self.page();
         let selected = self.selected(&page);
         let Some(Row { name, cells }) = page.rows.into_iter().nth(selected) else { return };
         match self.route {
-            Route::Topics => self.go(Route::Topic(name), 6),
+            Route::Topics => self.go(Route::Topic(name), PARTITION_RATE),
             Route::Groups => self.open_group(name),
             Route::Slowest => {
                 let group = cells.into_iter().next().map(|cell| cell.text).unwrap_or_default();
@@ -199,13 +207,13 @@ impl Model {
     /// Sorts the partitions by the age of their lag.
     fn open_group(&mut self, name: String) {
         let is_queue = self.monitor.figures.group(&name).is_some_and(|it| it.queue.is_some());
-        self.go(Route::Group(name), if is_queue { 7 } else { 4 });
+        self.go(Route::Group(name), if is_queue { QUEUE_LAG_AGE } else { GROUP_LAG_AGE });
     }
 
     fn leave(&mut self) {
         match self.route {
-            Route::Topic(_) => self.go(Route::Topics, 2),
-            Route::Group(_) => self.go(Route::Groups, 1),
+            Route::Topic(_) => self.go(Route::Topics, TOPIC_RATE),
+            Route::Group(_) => self.go(Route::Groups, GROUP_STATUS),
             _ => self.filter.clear(),
         }
     }

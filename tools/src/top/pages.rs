@@ -1,4 +1,8 @@
 //! Arranges figures in tables: the columns of each page, and the cells of each row.
+//!
+//! The figures are the latest sample of the cluster. A `Diagnosed` is a group with the cause of its
+//! lag, and a `Followed` is a partition as one group reads it. `model.rs` refers to columns by
+//! their indexes.
 
 use std::time::Duration;
 
@@ -21,7 +25,8 @@ pub(super) struct Cell {
     pub(super) key: Key,
 }
 
-/// A column with its title, its width (0: the remaining space), and whether it contains numbers.
+/// A column with its title and its width. A column of texts has the width 0, and shares the
+/// remaining space; a column of numbers has a fixed width.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Column {
     pub(super) head: &'static str,
@@ -57,8 +62,8 @@ pub(super) struct Page {
 }
 
 impl Page {
-    /// Whether its texts are useless when they are shortened, as those about brokers are. The last
-    /// columns are omitted instead.
+    /// Whether a narrow terminal omits the last columns instead of shortening texts. That applies
+    /// to the page of brokers, whose addresses are useless when shortened.
     pub(super) fn keeps_texts_whole(&self) -> bool {
         self.columns.iter().any(|column| column.head == "address")
     }
@@ -78,7 +83,7 @@ fn number(number: impl TryInto<i64>) -> Cell {
     Cell { text: short(number), key: Key::Number(number) }
 }
 
-fn maybe<T: Copy>(value: Option<T>, cell: impl Fn(T) -> Cell) -> Cell {
+fn or_dash<T: Copy>(value: Option<T>, cell: impl Fn(T) -> Cell) -> Cell {
     value.map_or_else(|| Cell { text: "-".to_owned(), key: Key::Number(i64::MIN) }, cell)
 }
 
@@ -98,13 +103,13 @@ fn connections(native: u32, kafka: u32) -> Cell {
     Cell { text, key: Key::Number(i64::from(native) + i64::from(kafka)) }
 }
 
-fn behind(ms: i64) -> Cell {
+fn duration_cell(ms: i64) -> Cell {
     let age = Duration::from_millis(u64::try_from(ms).unwrap_or(0));
     Cell { text: values::age(age), key: Key::Number(ms) }
 }
 
 fn oldest_due(findings: Option<QueueFindings>) -> Cell {
-    maybe(findings.and_then(|it| it.oldest_due_ms), behind)
+    or_dash(findings.and_then(|it| it.oldest_due_ms), duration_cell)
 }
 
 /// Brokers with their disks and connections.
@@ -126,10 +131,10 @@ pub(super) fn brokers(figures: &Figures) -> Page {
             number(broker.id),
             text(&broker.address),
             text(state),
-            maybe(broker.records_per_second, rate(Rate::records)),
+            or_dash(broker.records_per_second, rate(Rate::records)),
             number(broker.leaders),
             number(broker.replicas),
-            maybe((broker.total_bytes > 0).then_some(broker.free_bytes), size),
+            or_dash((broker.total_bytes > 0).then_some(broker.free_bytes), size),
             connections(broker.native_connections, broker.kafka_connections),
         ];
         Row { name: broker.id.to_string(), cells }
@@ -152,9 +157,9 @@ pub(super) fn moves(figures: &Figures) -> Page {
         let cells = vec![
             text(&name),
             text(&format!("{} → {}", values::brokers(&moving.from), values::brokers(&moving.to))),
-            maybe((moving.total_bytes > 0).then_some(moving.remaining_bytes), size),
-            maybe(Some(moving.bytes_per_second).filter(|rate| *rate > 0), size),
-            maybe(moving.remaining_ms.and_then(|ms| i64::try_from(ms).ok()), behind),
+            or_dash((moving.total_bytes > 0).then_some(moving.remaining_bytes), size),
+            or_dash(Some(moving.bytes_per_second).filter(|rate| *rate > 0), size),
+            or_dash(moving.remaining_ms.and_then(|ms| i64::try_from(ms).ok()), duration_cell),
             text(moving.waits_for.as_ref().unwrap_or(&moving.reason)),
         ];
         Row { name, cells }
@@ -181,12 +186,12 @@ pub(super) fn topics(figures: &Figures, with_internal: bool) -> Page {
         let mut cells = vec![
             text(&topic.topic),
             number(topic.partitions.len()),
-            maybe(topic.records_per_second, rate(Rate::records)),
-            maybe(topic.bytes_per_second, rate(Rate::bytes)),
+            or_dash(topic.records_per_second, rate(Rate::records)),
+            or_dash(topic.bytes_per_second, rate(Rate::bytes)),
             number(topic.records),
             size(topic.bytes),
         ];
-        cells.extend(has_store.then(|| maybe(topic.remote_bytes.map(u64::cast_signed), size)));
+        cells.extend(has_store.then(|| or_dash(topic.remote_bytes.map(u64::cast_signed), size)));
         Row { name: topic.topic.clone(), cells }
     }));
     page
@@ -214,8 +219,8 @@ pub(super) fn partitions(topic: &Topic) -> Page {
             text(&in_sync),
             number(partition.log_start),
             number(partition.high_watermark),
-            maybe(partition.records_per_second, rate(Rate::records)),
-            maybe(partition.bytes_per_second, rate(Rate::bytes)),
+            or_dash(partition.records_per_second, rate(Rate::records)),
+            or_dash(partition.bytes_per_second, rate(Rate::bytes)),
             size(partition.bytes),
         ];
         Row { name: partition.partition.to_string(), cells }
@@ -247,9 +252,9 @@ pub(super) fn groups(figures: &Figures) -> Page {
             text(&group.group),
             Cell { text: group.status.name().to_owned(), key: Key::Number(rank) },
             number(group.members.len()),
-            maybe(group.lag_records, number),
-            maybe(group.lag_ms, behind),
-            maybe(group.lag_trend, rate(Rate::signed)),
+            or_dash(group.lag_records, number),
+            or_dash(group.lag_ms, duration_cell),
+            or_dash(group.lag_trend, rate(Rate::signed)),
             number(group.commits_per_minute),
         ];
         if has_findings {
@@ -277,7 +282,7 @@ pub(super) fn members(group: &Group) -> Page {
             text(&member.client),
             text(&member.host),
             number(member.epoch),
-            behind(i64::try_from(member.heartbeat_age_ms).unwrap_or(i64::MAX)),
+            duration_cell(i64::try_from(member.heartbeat_age_ms).unwrap_or(i64::MAX)),
             number(member.partitions_owned),
             number(member.partitions_target),
         ];
@@ -310,9 +315,9 @@ pub(super) fn queue(group: &Group) -> Page {
     page.rows.extend(group.partitions.iter().map(|partition| {
         let counts = partition.queue.map_or([None; 5], |records| records.counts().map(Some));
         let mut cells = vec![text(&partition.topic), number(partition.partition)];
-        cells.extend(counts.map(|count| maybe(count, number)));
+        cells.extend(counts.map(|count| or_dash(count, number)));
         cells.extend([
-            maybe(partition.lag_ms, behind),
+            or_dash(partition.lag_ms, duration_cell),
             oldest_due(partition.queue_findings),
             text(&partition.note()),
         ]);
@@ -339,9 +344,9 @@ pub(super) fn followed<'a>(groups: impl Iterator<Item = &'a Diagnosed>) -> Page 
                 text(&group.group),
                 text(&partition.topic),
                 number(partition.partition),
-                maybe(partition.lag_records, number),
-                maybe(partition.lag_ms, behind),
-                maybe(partition.lag_trend, rate(Rate::signed)),
+                or_dash(partition.lag_records, number),
+                or_dash(partition.lag_ms, duration_cell),
+                or_dash(partition.lag_trend, rate(Rate::signed)),
                 text(partition.owner.as_deref().unwrap_or("-")),
                 text(&note(partition)),
             ];

@@ -1,4 +1,7 @@
 //! Draws the model: first problems, then the table, then the keys.
+//!
+//! `monitor.silence` is the reason why the latest poll has failed. The former figures then stay,
+//! dimmed.
 
 use std::time::Duration;
 
@@ -20,7 +23,7 @@ const SPACING: u16 = 2;
 /// The minimum width of a name: a shorter part would not identify it.
 const NAME_WIDTH_MIN: u16 = 10;
 
-/// Longer addresses and states are shortened after all.
+/// The most width that a column claims on a page that keeps its texts whole.
 const WHOLE_WIDTH_MAX: u16 = 24;
 
 /// The number of problems above the figures. A further line counts the others.
@@ -31,7 +34,7 @@ const HELP: &str =
 
 pub(super) fn draw(model: &Model, now: Duration, frame: &mut Frame<'_>) {
     let members = model.members();
-    let above = members.as_ref().map_or(0, |page| {
+    let members_height = members.as_ref().map_or(0, |page| {
         u16::try_from(page.rows.len()).unwrap_or(u16::MAX).saturating_add(2).min(8)
     });
     let mut condition = condition(model, now, frame.area().width);
@@ -44,7 +47,7 @@ pub(super) fn draw(model: &Model, now: Duration, frame: &mut Frame<'_>) {
         Constraint::Length(1),
         Constraint::Length(lines),
         Constraint::Length(1),
-        Constraint::Length(above),
+        Constraint::Length(members_height),
         Constraint::Min(1),
         Constraint::Length(1),
     ])
@@ -144,7 +147,7 @@ fn route_line(model: &Model) -> Line<'static> {
 }
 
 fn table(model: &Model, page: &Page, chosen: Option<usize>, area: Rect, frame: &mut Frame<'_>) {
-    let shown = fitting(page, area.width);
+    let shown = fitting_columns(page, area.width);
     let widths =
         page.columns.iter().take(shown).enumerate().map(|(at, column)| match column.width {
             0 if page.keeps_texts_whole() => Constraint::Min(width_min(page, at, *column)),
@@ -176,7 +179,7 @@ fn table(model: &Model, page: &Page, chosen: Option<usize>, area: Rect, frame: &
 
 /// The number of columns that fit. In a narrow window the last ones are omitted, so that the others
 /// stay readable.
-fn fitting(page: &Page, width: u16) -> usize {
+fn fitting_columns(page: &Page, width: u16) -> usize {
     let mut left = width;
     let fits = |(at, column): &(usize, &Column)| {
         let needed = width_min(page, *at, **column);

@@ -3,8 +3,9 @@
 //! The system refuses to start a program with too large an environment, so the headers have a
 //! budget.
 //!
-//! The variable of a name has its last header, unless the value is null or has a zero byte. A name
-//! is written in capitals, with `_` for each byte that is neither a letter nor a digit.
+//! `THALWEG_HEADER_<NAME>` has the value of the last header with that name, unless the value is
+//! null or has a zero byte. A name is written in capitals, with `_` for each byte that is neither a
+//! letter nor a digit.
 
 use std::borrow::Cow;
 use std::collections::HashSet;

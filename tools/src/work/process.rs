@@ -62,7 +62,8 @@ pub(super) struct JobCommand {
     program: OsString,
     arguments: Vec<OsString>,
     time_limit: Duration,
-    /// The variables of this process that a command would take for those of its job.
+    /// The job variables, such as `THALWEG_KEY`, that the worker itself has inherited. They are
+    /// removed for each command, which would otherwise mistake them for those of its job.
     inherited: Vec<OsString>,
 }
 
@@ -116,8 +117,8 @@ impl JobCommand {
         // Dropping the set ends its task.
         let mut forwarding = JoinSet::new();
         let (sender, tail) = watch::channel(Vec::new());
-        let over = CancellationToken::new();
-        forwarding.spawn(forward(child.stderr.take(), sender, over.clone()));
+        let command_ended = CancellationToken::new();
+        forwarding.spawn(forward(child.stderr.take(), sender, command_ended.clone()));
         let ended = tokio::select! {
             biased;
             status = child.wait() => status.map_err(|error| Ending::Failed(error.to_string())),
@@ -131,7 +132,7 @@ impl JobCommand {
         if let Some(group) = group.filter(|_| !has_succeeded) {
             terminate(&mut child, group).await;
         }
-        over.cancel();
+        command_ended.cancel();
         // Only a slow reader of our standard error makes this wait long.
         let given_up = async {
             tokio::select! {
@@ -145,7 +146,7 @@ impl JobCommand {
             () = given_up => {}
         }
         let tail = tail.borrow().clone();
-        ended.map_or_else(|ending| ending, |status| judge(status, &tail))
+        ended.map_or_else(|ending| ending, |status| ending_of(status, &tail))
     }
 
     async fn start(&self, job: &Job, decoded: &DecodedRecord) -> Result<Child, Ending> {
@@ -224,16 +225,16 @@ fn is_executable(program: &OsStr) -> bool {
         .is_none_or(|path| std::env::split_paths(&path).any(|it| can_run(&it.join(program))))
 }
 
-/// Copies the command's standard error to ours, and keeps its end. `over` says that the command has
-/// ended.
+/// Copies the command's standard error to ours, and keeps its end. `command_ended` says that the
+/// command has ended.
 async fn forward(
     errors: Option<ChildStderr>,
     tail: watch::Sender<Vec<u8>>,
-    over: CancellationToken,
+    command_ended: CancellationToken,
 ) {
     let Some(mut errors) = errors else { return };
     let mut waited = pin!(async {
-        over.cancelled().await;
+        command_ended.cancelled().await;
         sleep(TAIL_WAIT_MAX).await;
     });
     loop {
@@ -259,14 +260,14 @@ async fn terminate(child: &mut Child, group: Pid) {
     for signal in [Signal::TERM, Signal::KILL] {
         // An error means that no process of the group is left.
         if kill_process_group(group, signal).is_err()
-            || timeout(TERMINATION_GRACE, emptied(child, group)).await.is_ok()
+            || timeout(TERMINATION_GRACE, wait_until_group_is_empty(child, group)).await.is_ok()
         {
             return;
         }
     }
 }
 
-async fn emptied(child: &mut Child, group: Pid) {
+async fn wait_until_group_is_empty(child: &mut Child, group: Pid) {
     drop(child.wait().await);
     loop {
         // The first process of a container inherits the orphans, which stay in the group until it
@@ -280,7 +281,7 @@ async fn emptied(child: &mut Child, group: Pid) {
 }
 
 /// The reason of a failure ends with the last line of standard error.
-fn judge(status: ExitStatus, tail: &[u8]) -> Ending {
+fn ending_of(status: ExitStatus, tail: &[u8]) -> Ending {
     let mut why = match status.code() {
         Some(0) => return Ending::Succeeded,
         // Not only SIGPIPE: a shell reports it as exit code 141, and many programs as an ordinary

@@ -1,4 +1,8 @@
-//! The options of `thalweg work`, and its loop over jobs, their ends and signals.
+//! `thalweg work`: takes jobs from a queue, runs a command for each, and reports the results to the
+//! queue.
+//!
+//! After the first signal the worker takes no more jobs, and waits for the running commands. The
+//! second signal terminates them. Other cases:
 //!
 //! - If a command cannot start, or the reader of standard output is gone, the worker takes no more
 //!   jobs, returns those that fail for this reason, and ends.
@@ -117,7 +121,7 @@ struct Handler {
 
 /// The running jobs, and the results of the ended jobs.
 #[derive(Default)]
-struct Shift {
+struct WorkerState {
     running: JoinSet<Report>,
     stops: Stops,
     has_signal: bool,
@@ -130,14 +134,14 @@ struct Shift {
     failure: Option<Failure>,
 }
 
-/// The steps of the worker's end, which the jobs share.
+/// The stages of the shutdown, by which the main loop and the tasks of the jobs notify each other.
 #[derive(Clone, Default)]
 struct Stops {
     /// Cancelled by a job that finds that no command can succeed.
-    wanted: CancellationToken,
+    close_requested: CancellationToken,
     /// Cancelled when the worker locks no more jobs.
     closed: CancellationToken,
-    /// Cancelled by the first signal or error.
+    /// Cancelled by the first signal or error. Ends the waits of jobs for the schema registry.
     ending: CancellationToken,
     /// Cancelled to terminate all commands.
     abort: CancellationToken,
@@ -155,7 +159,7 @@ struct Report {
 impl WorkArgs {
     pub(crate) fn run(self, console: &mut Console) -> Result<(), Failure> {
         let command = JobCommand::new(&self.group, &self.command, self.time_limit)?;
-        provide_files(self.jobs)?;
+        ensure_open_files(self.jobs)?;
         let runtime = runtime()?;
         let result = runtime.block_on(self.work(command, console));
         // A write to standard error may still wait for its reader.
@@ -191,27 +195,27 @@ impl WorkArgs {
         let mut obstacles = Obstacles::new(&self.group);
         obstacles.update(&details);
         let mut watching = pin!(obstacles.watch(admin, &self.group));
-        let mut shift = Shift::default();
+        let mut state = WorkerState::default();
         if console.errors_are_terminal() {
             console.note(&format!("working on queue {}; Ctrl-C ends", self.group));
         }
         let mut is_signalled = false;
-        while shift.failure.is_none() {
-            let idle_max = self.exit_when_idle.filter(|_| shift.running.is_empty());
+        while state.failure.is_none() {
+            let idle_max = self.exit_when_idle.filter(|_| state.running.is_empty());
             tokio::select! {
                 biased;
                 _ = signals.next() => {
                     is_signalled = true;
                     break;
                 }
-                () = shift.stops.wanted.cancelled() => break,
-                error = poll_fn(|context| console.poll_closed(context)) => shift.fail(error.into()),
-                Some(report) = shift.running.join_next() => shift.count(report, console),
+                () = state.stops.close_requested.cancelled() => break,
+                error = poll_fn(|context| console.poll_closed(context)) => state.fail(error.into()),
+                Some(report) = state.running.join_next() => state.count(report, console),
                 job = worker.next() => match job {
                     Some(Ok(job)) => {
-                        shift.running.spawn(run_job(job, Arc::clone(&handler), shift.stops.clone()));
+                        state.running.spawn(run_job(job, Arc::clone(&handler), state.stops.clone()));
                     }
-                    Some(Err(error)) => shift.fail(error.into()),
+                    Some(Err(error)) => state.fail(error.into()),
                     None => break,
                 },
                 () = tokio::time::sleep(idle_max.unwrap_or_default()), if idle_max.is_some() => break,
@@ -221,21 +225,21 @@ impl WorkArgs {
         // Close before the note about the signal, so that no job is locked after that note.
         let closing = worker.close();
         if is_signalled {
-            shift.on_signal(console);
+            state.on_signal(console);
         }
-        shift.end(closing, signals, console).await
+        state.end(closing, signals, console).await
     }
 }
 
 /// Raises the limit of open files only if `jobs` needs that, because the commands inherit it.
-fn provide_files(jobs: u16) -> Result<(), Failure> {
+fn ensure_open_files(jobs: u16) -> Result<(), Failure> {
     let needed = u64::from(jobs) * FILES_PER_JOB + OTHER_FILES;
-    let short_limit = || getrlimit(Resource::Nofile).current.filter(|limit| *limit < needed);
-    if short_limit().is_some() {
-        // After an error the limit is still short.
+    let insufficient_limit = || getrlimit(Resource::Nofile).current.filter(|limit| *limit < needed);
+    if insufficient_limit().is_some() {
+        // After an error the limit is still too low.
         _ = raise_open_files_max();
     }
-    let Some(limit) = short_limit() else { return Ok(()) };
+    let Some(limit) = insufficient_limit() else { return Ok(()) };
     Err(Failure::usage(format!(
         "--jobs {jobs} needs {needed} open files, but the limit is {limit}\n  \
          hint: lower --jobs, or raise the hard limit (`ulimit -Hn`, or LimitNOFILE of systemd)"
@@ -250,7 +254,7 @@ impl Stops {
     }
 }
 
-impl Shift {
+impl WorkerState {
     /// Waits for the running commands, and leaves the queue. The second signal terminates the
     /// commands.
     async fn end(
@@ -348,9 +352,9 @@ async fn run_job(job: Job, handler: Arc<Handler>, stops: Stops) -> Report {
         Ending::Rejected(why) => job.reject(why),
         Ending::LockLost => job.release("the worker has lost the lock"),
         Ending::NotStarted(_) | Ending::Returned | Ending::OutputClosed => {
-            // Otherwise the request that returns the record would lock it again, which uses another
-            // attempt.
-            stops.wanted.cancel();
+            // Return the job only after the worker has stopped taking jobs. Otherwise the request
+            // that returns the record would lock it again, which uses another attempt.
+            stops.close_requested.cancel();
             stops.closed.cancelled().await;
             job.put_back()
         }

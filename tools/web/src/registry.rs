@@ -19,8 +19,8 @@ pub(crate) const REGISTRY_PREFIX: &str = "/registry";
 
 const MEDIA_TYPE: &str = "application/vnd.schemaregistry.v1+json";
 
-/// The header of clients that ignore unknown members of responses. A call has no headers, so its
-/// absence becomes a parameter.
+/// The header of clients that ignore unknown fields in responses. The request to the broker carries
+/// no HTTP headers, so the absence of this header is passed on as a parameter of the query.
 const ACCEPTS_UNKNOWN: &str = "confluent-accept-unknown-properties";
 const REFUSES_UNKNOWN: &str = "acceptUnknownProperties=false";
 

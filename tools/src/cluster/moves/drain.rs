@@ -112,7 +112,7 @@ pub(super) fn remaining(
     let copied =
         leaving().map(|moving| moving.total_bytes.saturating_sub(moving.remaining_bytes)).sum();
     let moving = Remaining::of(leaving());
-    // The broker gives up such a replica only after the present move of its partition.
+    // A move that targets this broker must end before the drain can move that replica away.
     let earlier = Remaining::of(moves.moves.iter().filter(|it| it.to.contains(&broker)));
     let obstacle = balancer.obstacles.iter().find(|obstacle| obstacle.reason == "drain");
     Ok(Some(Remaining {

@@ -1,5 +1,9 @@
 //! `thalweg cluster move`: moves replicas to the brokers that an operator names, cancels moves, or
 //! unpins partitions.
+//!
+//! The controller validates all moves before any is started. A partition that was moved by hand is
+//! *pinned*: the balancer keeps its placement. A cancelled move is a move back, so its `to` equals
+//! its `from`.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -296,9 +300,9 @@ fn check_results(results: &[MovedPartition], consequence: &str) -> Result<(), Fa
     Err(Failure::failed(lines.join("\n")))
 }
 
-/// Fails unless `repeated`, the controller's check of the same moves after their end, has found
-/// nothing to change. Any other broker could still describe the partitions as they were before the
-/// moves.
+/// Fails if a partition has not reached its target. `repeated` is the result of validating the same
+/// moves again after their end: a move that would still change something has not arrived. This asks
+/// the controller, because another broker could still describe the former placement.
 fn check_arrival(repeated: &[MovedPartition]) -> Result<(), Failure> {
     let mut astray =
         repeated.iter().filter(|moved| moved.changed || moved.error.is_some()).peekable();
@@ -330,8 +334,8 @@ fn table(changes: &[Change]) -> Table {
     table
 }
 
-/// The metadata does not keep whether a factor was automatic before its change, so a cancellation
-/// can restore only the number.
+/// Tells the user if cancelling a change of the replication factor has left a fixed factor. The
+/// metadata does not keep whether the former factor was automatic, so only its number is restored.
 async fn note_fixed_factors(
     admin: &Admin,
     before: &BTreeMap<String, DescribedTopic>,

@@ -95,6 +95,7 @@ impl WaitLimit {
                     Some(remaining) => display.advance(&remaining),
                     None => return Ok(moves),
                 },
+                // The cluster's metadata version has no moves, so there is nothing to wait for.
                 None if moves.balance.is_none() => return Ok(moves),
                 None => State::without_controller(),
             };

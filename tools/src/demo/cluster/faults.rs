@@ -1,4 +1,7 @@
 //! Injects one fault after the other into a leader, measures the outage, and repairs the cluster.
+//!
+//! `place` and `victim` are indexes of brokers, from 0. `Outcome::broker` is the broker's id, from
+//! 1.
 
 use std::time::Duration;
 
@@ -76,8 +79,8 @@ impl Faults<'_> {
         let controller = self.admin.describe_cluster().await?.controller;
         let topic = self.admin.describe_topic(TOPIC).await?;
         let is_kill = fault == Fault::Killed;
-        let busiest = (0..BROKERS).filter(|place| !is_kill || id(*place) == controller);
-        let victim = busiest.max_by_key(|place| self.flow.busiest(&led(&topic, id(*place))));
+        let candidates = (0..BROKERS).filter(|place| !is_kill || id(*place) == controller);
+        let victim = candidates.max_by_key(|place| self.flow.busiest(&led(&topic, id(*place))));
         let victim = victim.unwrap_or(BROKERS - 1);
         let partitions = led(&topic, id(victim));
         if partitions.is_empty() {

@@ -100,7 +100,7 @@ impl Nodes {
         self.brokers[place].as_ref().map_or(Ok(()), |broker| broker.signal(signal))
     }
 
-    /// Stops all brokers, the controller last. Returns whether all stops were clean.
+    /// Stops all brokers, from the highest id down. Returns whether all stops were clean.
     pub(super) async fn stop(mut self) -> Result<bool, Failure> {
         let mut is_clean = true;
         for broker in self.brokers.iter_mut().rev().filter_map(Option::take) {

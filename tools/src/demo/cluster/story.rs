@@ -1,4 +1,6 @@
-//! The steps of the cluster demo.
+//! `thalweg demo --brokers 3`: publishes events without pause while a leader is killed, paused and
+//! isolated, and a fourth broker joins. Then reads everything back, and compares it with the
+//! acknowledgements.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -89,18 +91,18 @@ async fn with_cluster(
     step(console, 2, "Events flow", text)?;
 
     let strikes = Faults { nodes, admin: &admin, flow: &flow, view: &view };
-    let (faults, mut unhealed) = strike_each(strikes, console).await?;
+    let (faults, mut cluster_problem) = strike_each(strikes, console).await?;
     let mut shares = Vec::new();
-    if unhealed.is_none() {
+    if cluster_problem.is_none() {
         step(console, 6, "A fourth broker joins", "the balancer moves replicas and leaders to it")?;
         match grow(nodes, &admin, &view, &flow).await? {
             Some(even) => shares = even,
-            None => unhealed = Some("the fourth broker does not get its share".to_owned()),
+            None => cluster_problem = Some("the fourth broker does not get its share".to_owned()),
         }
         view.pause();
         show_shares(console, &shares)?;
     }
-    let (acknowledged, unsent) = flow.finish().await;
+    let (acknowledged, publishing_problem) = flow.finish().await;
     drop(view);
 
     let seen = read::everything(&client, events, started).await?;
@@ -108,7 +110,7 @@ async fn with_cluster(
     step(console, 7, "Everything is read back", &text)?;
     let (lost, duplicated) = lost_and_doubled(&acknowledged, &seen);
     let mut complaints = complaints(&acknowledged, &seen);
-    complaints.extend(unhealed.into_iter().chain(unsent));
+    complaints.extend(cluster_problem.into_iter().chain(publishing_problem));
     if complaints.is_empty() {
         let read = live.wait_for_each(&acknowledged).await? as u64;
         good(console, &format!("the group has read each of them, {} in all", grouped(read)))?;
@@ -138,7 +140,7 @@ async fn strike_each(
         let outcome = strikes.strike(fault).await?;
         strikes.view.pause();
         show_fault(console, number, &outcome)?;
-        let is_whole = strikes.mend(&outcome).await?;
+        let has_recovered = strikes.mend(&outcome).await?;
         strikes.view.pause();
         let Outcome { broker, partitions, served_again, .. } = outcome;
         faults.push(outcome);
@@ -148,7 +150,7 @@ async fn strike_each(
             let text = format!("nobody took over the {partitions} partitions of broker {broker}");
             return Ok((faults, Some(text)));
         }
-        if !is_whole {
+        if !has_recovered {
             let text = format!("broker {broker} is back, and does not get in sync");
             return Ok((faults, Some(text)));
         }

@@ -16,8 +16,9 @@ pub(super) struct Cookie {
 
 impl Cookie {
     pub(super) fn read(name: &str, headers: &HeaderMap, is_https: bool) -> Self {
-        // A login has an origin even if the proxy adds no header. Other requests have none, so the
-        // name cannot depend on it.
+        // The header `Origin` of a login reveals HTTPS even behind a proxy that adds no header.
+        // Other requests lack `Origin`, so it decides only the attribute `Secure`, not the cookie's
+        // name.
         let is_secure = is_https
             || headers.get(ORIGIN).is_some_and(|origin| origin.as_bytes().starts_with(b"https://"));
         let host = headers.get(HOST).and_then(|host| host.to_str().ok());

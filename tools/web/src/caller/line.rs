@@ -1,9 +1,9 @@
 //! The requests of one caller that wait for the jobs of one queue, in the order of their arrival.
 //!
-//! A request at the front of the line asks the brokers once. If there is no job, it waits for its
-//! turn to watch the queue. So an idle queue costs one poll, however long its line is, while a busy
-//! queue serves the whole front at a time. A deadline never cancels a request to a broker, which
-//! may have locked records.
+//! The first `FRONT_MAX` requests are the *front* of the line. Each of them asks the brokers once.
+//! If there is no job, it waits for its turn to *watch* the queue with a long poll. So an idle
+//! queue costs one poll, however long its line is, while a busy queue serves the whole front at a
+//! time. A deadline never cancels a request to a broker, which may have locked records.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -57,7 +57,8 @@ impl Line {
         let Some(_front) = until(&mut interruption, self.reach_front(deadline)).await? else {
             return Ok(Vec::new());
         };
-        // An interruption also empties the front, and a stopping broker would not answer.
+        // The place at the front may be free only because the earlier requests were interrupted.
+        // Check again, because a stopping broker would not answer.
         if let Some(reason) = (&mut interruption).now_or_never() {
             return Err(reason);
         }
@@ -77,6 +78,8 @@ impl Line {
         if let Ok(permit) = timeout_at(deadline, &mut turn).await {
             return Ok(permit.ok());
         }
+        // A request that watches has found the queue empty. Without such a request, jobs may exist,
+        // so wait beyond the deadline instead of reporting none.
         if self.watch.available_permits() == 0 {
             return Ok(None);
         }

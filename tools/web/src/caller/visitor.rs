@@ -1,4 +1,9 @@
-//! A request before its credentials are checked, and the check.
+//! Authenticates requests, and begins and ends the sessions of the console.
+//!
+//! A `Visitor` is the unchecked sender of a request. The check turns it into a `Caller`, which has
+//! a client with the sender's rights. Depending on `Access`, that needs nothing, the one token of
+//! `thalweg console`, or a login. The `Proof` of a login is a password or token, from the header
+//! `Authorization` or else from the cookie's session. The *provider* is an OIDC provider.
 
 use std::sync::Arc;
 
@@ -122,7 +127,7 @@ impl Visitor {
 
     async fn caller(&self) -> Result<Caller, HttpError> {
         match &self.web.options().access {
-            Access::Token { token, .. } if !self.knows(token) => Err(missing_token()),
+            Access::Token { token, .. } if !self.presents_token(token) => Err(missing_token()),
             Access::Open(_) | Access::Token { .. } => {
                 self.web.anonymous().ok_or_else(incomplete_setup)
             }
@@ -131,7 +136,8 @@ impl Visitor {
                 let session = id.and_then(|id| self.web.sessions().resume(id, clock::now()));
                 let (stored, ended) = session.unzip();
                 let checked = self.check(self.given()?.or(stored)).await;
-                // An open page would repeat a former password every few seconds.
+                // End the session, or an open page would repeat the refused password every few
+                // seconds.
                 if checked.as_ref().is_err_and(|error| error.status == StatusCode::UNAUTHORIZED) {
                     self.end_session();
                 }
@@ -140,7 +146,7 @@ impl Visitor {
         }
     }
 
-    fn knows(&self, token: &str) -> bool {
+    fn presents_token(&self, token: &str) -> bool {
         match self.authorization.as_ref().and_then(Credentials::parse) {
             Some(Credentials::Token(given)) => is_equal(token, &given),
             _ => self.cookie.value.as_ref().is_some_and(|given| is_equal(token, given)),

@@ -1,4 +1,8 @@
 //! The page `/`, which answers whether the cluster is healthy.
+//!
+//! It is rendered from the sampler's latest snapshot, without a request to a broker. `silence` is
+//! the reason why the latest sample has failed; the figures are then marked as old. The browser's
+//! script refreshes the element with `data-live`.
 
 use std::cmp::Reverse;
 

@@ -5,8 +5,9 @@
 //! its user may see. With logins, a sampler runs from the first visit until an hour after the last.
 //! Without logins, the only sampler always runs.
 //!
-//! That sampler asks every 2 seconds while a page is open. Otherwise it pauses 3 seconds for each
-//! broker, but at least 10, plus 20 ms for each partition.
+//! A *round* polls the brokers, and publishes a `Snapshot`. A sampler runs a round every 2 seconds
+//! while a page is open. Otherwise it pauses 3 seconds for each broker, but at least 10, plus 20 ms
+//! for each partition.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -27,10 +28,10 @@ use crate::caller::Caller;
 use crate::clock;
 use crate::web::Web;
 
-/// The pause between rounds while somebody has a page open, which is assumed for `WATCHED` after
-/// each request.
+/// The pause between rounds while somebody has a page open, which is assumed for
+/// `WATCHED_AFTER_VISIT` after each request.
 const PAUSE: Duration = Duration::from_secs(2);
-const WATCHED: Duration = Duration::from_secs(30);
+const WATCHED_AFTER_VISIT: Duration = Duration::from_secs(30);
 
 /// The pause at other times. It grows with the cost of a round, which keeps an idle broker idle.
 const IDLE_PAUSE_MIN: Duration = Duration::from_secs(10);
@@ -78,7 +79,8 @@ pub(super) struct Sampler {
 struct State {
     is_running: bool,
     visited_at: Option<Instant>,
-    /// The number of requests for a new sample.
+    /// Counts the calls of `resample`. A snapshot carries the count from the start of its round, by
+    /// which a caller recognises a round that began after its call.
     requests: u64,
     timeline: Timeline,
 }
@@ -87,7 +89,7 @@ impl Sampler {
     /// Notes a visit. After a time without visits, waits for a new sample.
     pub(super) async fn visit(caller: &Caller, web: &Web) -> Arc<Self> {
         let sampler = caller.cached::<Self>();
-        let was_watched = sampler.was_visited_within(WATCHED);
+        let was_watched = sampler.was_visited_within(WATCHED_AFTER_VISIT);
         sampler.state().visited_at = Some(clock::now());
         sampler.ensure_running(caller, web);
         if !was_watched || sampler.snapshot().requests == 0 {
@@ -144,6 +146,8 @@ impl Sampler {
             let ended = stopping.run_until_cancelled(Box::pin(worker.run())).await;
             RUNNING.fetch_sub(1, Ordering::Relaxed);
             let silence = ended.and_then(Result::err).map(|error| for_http(error.to_string()));
+            // Reset the state, so that the next visit starts a new worker. Only the count of
+            // requests stays, because callers of `resample` compare it.
             let requests = std::mem::take(&mut *sampler.state()).requests;
             sampler.state().requests = requests;
             let last = Snapshot { silence, requests, ..Snapshot::default() };
@@ -167,7 +171,7 @@ impl Worker {
     /// Fails if the brokers no longer accept the credentials.
     async fn run(mut self) -> Result<(), AdminError> {
         while self.is_wanted() {
-            let is_watched = self.sampler.was_visited_within(WATCHED);
+            let is_watched = self.sampler.was_visited_within(WATCHED_AFTER_VISIT);
             let pause = if is_watched { PAUSE } else { idle_pause(&self.monitor.figures) };
             let _ = timeout(pause, self.sampler.wake.notified()).await;
             self.round().await?;
@@ -191,11 +195,12 @@ impl Worker {
         let can_check = self.monitor.silence.is_none() && self.refusal.is_none();
         let is_recent = self.checked_at.is_some_and(|at| clock::now() - at < CHECK_INTERVAL);
         let has_passed = self.monitor.health.as_ref().is_some_and(|health| health.passes());
-        if !can_check || !self.sampler.was_visited_within(WATCHED) {
+        if !can_check || !self.sampler.was_visited_within(WATCHED_AFTER_VISIT) {
             // The next visitor must not get an old verdict.
             self.monitor.health = None;
         } else if !has_passed || !is_recent {
-            // A check is slow while a broker is silent, and must not delay that news.
+            // The health check is slow while a broker does not answer, so publish bad figures
+            // before it.
             if self.monitor.figures.show_trouble() {
                 self.publish(requests);
             }

@@ -26,10 +26,10 @@ pub(crate) struct Viewer {
     pub(crate) decoder: Decoder,
     pub(crate) snapshot: Arc<Snapshot>,
     pub(crate) may_change: bool,
-    /// Whether the script asks, to update the live parts of an open page. It ignores all other
-    /// parts.
+    /// Whether this is the periodic request with which the browser's script refreshes an open page.
+    /// The script takes only the elements with `data-live`, so a handler may leave out all others.
     pub(crate) is_refresh: bool,
-    /// The answer to a form cannot be fetched again.
+    /// Whether the script may fetch the page again. False for the response to a POST.
     is_repeatable: bool,
     caller: Caller,
     sampler: Arc<Sampler>,

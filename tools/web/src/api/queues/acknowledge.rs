@@ -1,4 +1,8 @@
 //! Accepts, releases and rejects records by their receipts, and renews their locks.
+//!
+//! A *receipt* is the token that `receive` returns with each locked record. A request has its
+//! receipts in the query, in the body, or in both. Without a receipt in the query, the body must be
+//! a valid `ReceiptList`. Otherwise the usable parts of the body count, and the rest is ignored.
 
 use std::time::Duration;
 
@@ -21,7 +25,8 @@ use crate::web::Web;
 
 const RECEIPTS_MAX: usize = 500;
 
-/// Thousands of requests with so few bytes of receipts may wait for their turns.
+/// The most bytes of receipts in a request that is exempt from the limit of ordinary requests.
+/// Thousands of such requests may wait, so each must be small.
 const SMALL_BYTES_MAX: usize = 4 * 1024;
 
 #[derive(Deserialize, JsonSchema)]
@@ -174,8 +179,9 @@ impl FromRequestParts<Web> for Sender {
 }
 
 impl Sender {
-    /// A burst of jobs ends in a burst of acknowledgements, which must not be refused, nor keep
-    /// other requests out.
+    /// Sends the acknowledgements when their turn comes. A burst of jobs ends in a burst of these
+    /// requests, so a small request moves from the server's limit of ordinary requests to its
+    /// separate limit of waits. Then it is neither refused nor keeps other requests out.
     async fn acknowledge(
         &self,
         group: &str,
@@ -212,7 +218,7 @@ impl Decision {
             );
             return Err(HttpError::invalid(message));
         }
-        let all = receipts.iter().map(|text| self.about(text)).collect::<Result<_, _>>()?;
+        let all = receipts.iter().map(|text| self.acknowledgement_for(text)).collect::<Result<_, _>>()?;
         let mut acknowledged = sender.acknowledge(group, all, receipts).await?;
         acknowledged.lock_ms.take_if(|_| self.verdict != Verdict::Renew);
         // A failure that a repetition may end takes precedence.
@@ -228,7 +234,7 @@ impl Decision {
         Ok((error.status, Json(Incomplete { error, acknowledged })).into_response())
     }
 
-    fn about(&self, text: &str) -> Result<(LockReceipt, Acknowledgement), HttpError> {
+    fn acknowledgement_for(&self, text: &str) -> Result<(LockReceipt, Acknowledgement), HttpError> {
         let receipt = parsed("receipt", text, |text| {
             text.parse::<LockReceipt>().map_err(|it| it.to_string())
         })?;

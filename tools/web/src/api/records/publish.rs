@@ -201,6 +201,7 @@ fn error_of(publication: &Publication) -> Option<HttpError> {
         cause.message,
     );
     let mut error = HttpError::from(Failure::new(cause.kind, message));
+    // A repetition would duplicate the records that were acknowledged.
     error.retriable &= totals.records == 0;
     Some(error)
 }

@@ -1,11 +1,16 @@
-//! Reads a range of records, follows a topic, or downloads one value.
+//! The HTTP handlers that stream a range of records, follow a topic, or download one value.
 //!
-//! No state outlives a request: the id of an event is all that another broker needs to continue the
-//! stream.
+//! Records are sent as JSON lines, as a file, or as server-sent events with one record each. The id
+//! of an event holds the next offset of every partition. With that id any broker can continue the
+//! stream, so no state outlives a request. The stream begins with an id; after that, only the last
+//! event of each chunk (the records that are sent together) has an id.
 //!
-//! A client that reads slowly holds about 1 MiB of prefetched records and one batch, and the
-//! records of `last`. A stream notices a new partition within about 3 s. It begins with an id, and
-//! the last event of each burst has an id.
+//! A *gap* is a range of requested offsets that cannot be read, for example because they are
+//! deleted. Gaps are reported in the header `thalweg-left-out`, in the event `gaps`, and in the
+//! last line of a file.
+//!
+//! A slow client holds about 1 MiB of prefetched records and one batch. With `?last=N` it also
+//! holds these N newest records. A stream notices a new partition within about 3 s.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -37,8 +42,8 @@ use crate::web::Web;
 /// The largest `last`. These records are collected before the response begins.
 const LAST_MAX: usize = 10_000;
 
-/// How long the headers of a followed topic wait for a refusal of the first fetch. No record may
-/// come for hours.
+/// With `follow`, how long the response is held back so that a refusal of the first fetch can
+/// become its HTTP status. It cannot wait for the first record, which may take hours.
 const FOLLOW_PATIENCE: Duration = Duration::from_millis(250);
 
 #[derive(Deserialize, JsonSchema)]
@@ -155,7 +160,7 @@ pub(super) async fn read(
         decoder: web.decoder(&caller),
         encoding,
         file: file.clone(),
-        left: query.count.unwrap_or(u64::MAX),
+        remaining: query.count.unwrap_or(u64::MAX),
         follows: query.follow,
     };
     let patience = if query.follow { FOLLOW_PATIENCE } else { SILENCE_MAX };
@@ -175,6 +180,8 @@ pub(super) async fn read(
 fn left_out(gaps: &[Gap]) -> Option<HeaderValue> {
     let mut offsets: BTreeMap<Reason, i64> = BTreeMap::new();
     for gap in gaps {
+        // The gaps of a reader have both bounds; only a search leaves a bound open. Such a gap
+        // would have no count, so `?` would omit the whole header.
         *offsets.entry(gap.reason).or_default() += gap.end? - gap.start?;
     }
     let entry = |(reason, count)| Some(format!("{}={count}", json!(reason).as_str()?));
@@ -188,17 +195,17 @@ struct Records {
     encoding: Encoding,
     file: Option<Download>,
     /// The number of records that may still be returned.
-    left: u64,
+    remaining: u64,
     follows: bool,
 }
 
 impl Source for Records {
     /// Waits for one record, and adds those that have arrived with it.
     async fn fill(&mut self, chunk: &mut Chunk) -> Result<bool, Failure> {
-        let left_before = self.left;
+        let remaining_before = self.remaining;
         let mut has_more = true;
-        while self.left > 0 && has_more && !chunk.is_full() {
-            let next = if self.left == left_before {
+        while self.remaining > 0 && has_more && !chunk.is_full() {
+            let next = if self.remaining == remaining_before {
                 self.reader.next().await
             } else {
                 let Some(next) = self.reader.next().now_or_never() else { break };
@@ -211,7 +218,7 @@ impl Source for Records {
                         Some(file) => file.push(chunk, &record, &decoded, self.encoding)?,
                         None => chunk.push(&JsonRecord::new(&record, &decoded, self.encoding))?,
                     }
-                    self.left -= 1;
+                    self.remaining -= 1;
                 }
                 // The reader keeps retrying, and continues after the outage.
                 Some(Err(ConsumeError::Unreachable { .. })) if self.follows => {}
@@ -219,10 +226,10 @@ impl Source for Records {
                 None => has_more = false,
             }
         }
-        if self.left < left_before {
+        if self.remaining < remaining_before {
             chunk.identify(|| event_id::print(&self.reader.positions()));
         }
-        let goes_on = has_more && self.left > 0;
+        let goes_on = has_more && self.remaining > 0;
         if let (Some(file), false) = (&self.file, goes_on) {
             file.finish(chunk, &Gap::describe_all(file.topic(), self.reader.gaps()))?;
         }

@@ -151,6 +151,8 @@ pub(super) async fn respond(
     let frames = stream::unfold(Some(transfer), |transfer| async move {
         // Let other connections run, and let this connection send what precedes an abort.
         yield_now().await;
+        // The state is `None` after a chunk that must be followed by an abort. An error of the body
+        // makes the server abort the transfer.
         let Some(mut transfer) = transfer else {
             return Some((Err(io::Error::other("the stream has failed")), None));
         };

@@ -1,7 +1,8 @@
 //! The tab `/groups/G/jobs`: the locked, delayed and blocking jobs of a queue, and the retry of a
 //! job.
 //!
-//! A listing makes every leader read its log, so the script's updates leave the list alone.
+//! A listing makes every leader read its log, so the browser's periodic refresh (`is_refresh`) gets
+//! the page without the list. A job is *blocking* if later jobs of its key wait for it.
 
 use axum::response::Response;
 use maud::{Markup, html};

@@ -1,7 +1,8 @@
 //! The tab `/groups/G/letters`: the newest dead letters of a queue with their reasons, and their
 //! redrive.
 //!
-//! A listing reads the dead-letter topic, so the script's updates leave the list alone.
+//! A listing reads the dead-letter topic, so the browser's periodic refresh (`is_refresh`) gets the
+//! page without the list. A *redrive* runs the job of a letter again.
 
 use axum::response::Response;
 use maud::{Markup, html};

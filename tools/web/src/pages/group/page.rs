@@ -21,7 +21,8 @@ use crate::pages::ui::{self, Paging, Tone, links};
 use crate::pages::viewer::Viewer;
 use crate::route::Route;
 
-/// A greater age is more likely that of an old event than the delay of a group.
+/// From this age of the lag on, the page explains that the age goes by the records' timestamps:
+/// they are more likely those of old events than a real delay of the group.
 const EXPLAINED_AGE_MS_MIN: i64 = 7 * 24 * 60 * 60 * 1_000;
 
 pub(in crate::pages) fn routes() -> Vec<Route> {

@@ -2,6 +2,10 @@
 //! as an integer or in hex.
 //!
 //! Never converts a number or reorders a field: the page shows the digits that the producer wrote.
+//!
+//! Bytes that were decoded with a schema are shown as the resulting JSON. Their `Annotations` name
+//! the record types, the fields that do not fit the schema, and a second reading if the bytes are
+//! ambiguous.
 
 use std::fmt::Write as _;
 
@@ -115,7 +119,7 @@ impl<'a> Content<'a> {
                 let start = bytes.get(..DUMPED_BYTES_MAX).unwrap_or(bytes);
                 html! {
                     @if let Some(integer) = self.integer() { p.mono { (number(integer, bytes)) } }
-                    pre.code.dump { (dump(start)) } (rest(start.len(), bytes.len()))
+                    pre.code.dump { (dump(start)) } (truncation_note(start.len(), bytes.len()))
                 }
             }
         };
@@ -142,7 +146,8 @@ impl<'a> Content<'a> {
     }
 }
 
-/// The type in a row, without its namespace. Of an envelope, the type inside says more.
+/// The type for a row, without its namespace. If the value wraps another record, the inner type is
+/// shown, because it is more specific.
 fn type_label(annotations: &Annotations) -> Markup {
     let inner = annotations.inner_records().next().map(|branch| &branch.type_name);
     let name = inner.or(annotations.type_name.as_ref()).and_then(|it| it.rsplit('.').next());
@@ -206,12 +211,12 @@ fn full_text(text: &str) -> Markup {
                     (ui::name(line))
                 }
             } }
-            (rest(start.len(), text.len()))
+            (truncation_note(start.len(), text.len()))
         }
     })
 }
 
-fn rest(shown: usize, all: usize) -> Markup {
+fn truncation_note(shown: usize, all: usize) -> Markup {
     let [shown_size, all_size] = [shown, all].map(|bytes| values::size(bytes as u64));
     html! { @if shown < all { p.dim { "These are the first " (shown_size) " of " (all_size) "." } } }
 }

@@ -1,6 +1,7 @@
 //! The pages that delete a version or a whole subject: at first softly, and then permanently.
 //!
-//! The version is in the path, because the log of changes has no query.
+//! The version is in the path, because the server logs each change with its path, but without its
+//! query.
 
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Redirect, Response};

@@ -44,8 +44,8 @@ pub(super) struct Fields {
     pub(super) original_partition: String,
 }
 
-/// Text if a field keeps all of these parts unchanged. It keeps only the control characters in
-/// `controls`.
+/// `Text` if a form's field keeps all `parts` unchanged, or else `Base64`. `controls` are the
+/// control characters that this field keeps.
 fn encoding_for<'a>(parts: impl IntoIterator<Item = &'a [u8]>, controls: &str) -> Encoding {
     let is_kept = |char: char| !char.is_control() || controls.contains(char);
     let is_text = |bytes| str::from_utf8(bytes).is_ok_and(|text| text.chars().all(is_kept));
@@ -64,11 +64,11 @@ fn decode(label: &str, text: &str, encoding: Encoding) -> Result<Cow<'static, [u
         return Ok(text.as_bytes().to_vec().into());
     }
     let invalid = |error| HttpError::invalid(format!("the {label} is not Base64: {error}"));
-    STANDARD.decode(digits(text)).map(Cow::Owned).map_err(invalid)
+    STANDARD.decode(without_whitespace(text)).map(Cow::Owned).map_err(invalid)
 }
 
 /// Base64 without the line breaks that programs put into it.
-fn digits(base64: &str) -> String {
+fn without_whitespace(base64: &str) -> String {
     base64.split_whitespace().collect()
 }
 
@@ -124,7 +124,8 @@ impl Fields {
         self.headers_encoding.unwrap_or(self.encoding)
     }
 
-    /// False for an empty key, and for names of headers that a line cannot hold.
+    /// Whether publishing these fields would reproduce the key and the headers of `record`. A form
+    /// cannot hold an empty key, nor a header's name with `=` or a control character.
     pub(super) fn is_copy_of(&self, record: &ConsumedRecord) -> bool {
         self.draft().is_ok_and(|draft| {
             let headers =
@@ -175,18 +176,18 @@ impl Fields {
         let mut record = json!({ "value": null });
         match self.key_encoding() {
             Encoding::Text => record["key"] = json!(self.key()),
-            Encoding::Base64 => record["key_base64"] = json!(self.key().map(digits)),
+            Encoding::Base64 => record["key_base64"] = json!(self.key().map(without_whitespace)),
         }
         match self.encoding {
             Encoding::Text => record["value"] = json!(self.value()),
-            Encoding::Base64 => record["value_base64"] = json!(self.value().as_deref().map(digits)),
+            Encoding::Base64 => record["value_base64"] = json!(self.value().as_deref().map(without_whitespace)),
         }
         let headers = self.header_pairs();
         match self.headers_encoding() {
             Encoding::Text => record["headers"] = headers.map(|header| json!(header)).collect(),
             Encoding::Base64 => {
                 record["headers_base64"] =
-                    headers.map(|(name, value)| json!([name, value.map(digits)])).collect();
+                    headers.map(|(name, value)| json!([name, value.map(without_whitespace)])).collect();
             }
         }
         record

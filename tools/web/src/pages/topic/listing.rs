@@ -20,8 +20,8 @@ use crate::pages::ui::{self, Icon, links};
 use crate::pages::viewer::Viewer;
 use crate::pages::{form, record};
 
-/// A page reads each partition, and its link names each. A page does not wait for that in a larger
-/// topic.
+/// With more partitions, the user must choose a partition: a page of records reads every partition,
+/// and the link to the next page holds an offset for each.
 const PARTITIONS_MAX: usize = 500;
 
 /// After this time the page is shown without its records.
@@ -108,7 +108,7 @@ async fn list(
     let is_newest = from.is_none() && until.is_none() && cursor.is_none();
     let status = html! {
         (heading(&page, direction, is_newest))
-        (steps(&topic.name, search, &page, direction, is_newest))
+        (paging_links(&topic.name, search, &page, direction, is_newest))
         @if !page.records.is_empty() { (search.downloads(&topic.name)) }
         (left_out(&Gap::describe_all(&topic.name, &page.gaps)))
     };
@@ -137,7 +137,7 @@ fn heading(page: &Page, direction: Direction, is_newest: bool) -> Markup {
 }
 
 /// The links to the next page, and back to the newest records.
-fn steps(
+fn paging_links(
     topic: &str,
     search: &Search,
     page: &Page,

@@ -1,4 +1,8 @@
 //! The search form of a topic, and the stream of its hits and its progress.
+//!
+//! A search that stops early returns a cursor, with which the button "Continue" resumes it. A *gap*
+//! is a range of offsets that was not searched. The route `/command` returns the equivalent command
+//! line while the user types.
 
 use std::time::Duration;
 
@@ -285,10 +289,10 @@ impl Running {
 /// continued search, so the verdict also covers the records that were `skipped` then.
 fn result(topic: &str, search: &Search, summary: &Summary) -> Update {
     let skipped = search.skipped;
-    let is_passed =
+    let is_skipped_for_good =
         |reason| matches!(reason, Reason::Damaged | Reason::Deleted | Reason::OpenTransaction);
     let has_skipped = skipped
-        || summary.gaps.iter().any(|gap| is_passed(gap.reason))
+        || summary.gaps.iter().any(|gap| is_skipped_for_good(gap.reason))
         || summary.undecoded.is_some();
     let (state, badge) = if summary.complete && !skipped {
         (State::Complete, ui::badge(Tone::Good, "Complete"))

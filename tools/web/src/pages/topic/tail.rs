@@ -1,4 +1,7 @@
 //! The live tail: the newest records, then new records as they arrive, at most 50 a second.
+//!
+//! A token bucket limits the rows: time adds to the *allowance*, and each row takes from it. Beyond
+//! the allowance, an update keeps its newest records and counts the others as skipped.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -72,7 +75,7 @@ async fn follow(
     let request = ReadRequest { start: Start::Resume(newest.ends), end: End::Never, ..request };
     let reader = Reader::open(&client, &request).await?;
     let rows = rows(&table, &newest.records).await;
-    let tail = Tail { client, table, request, reader, count: Count::default() };
+    let tail = Tail { client, table, request, reader, count: RowLimiter::default() };
     let status =
         html! { (tail.count.status()) (left_out(&Gap::describe_all(&topic, &newest.gaps))) };
     let first = Update { state: State::Live, status, rows };
@@ -90,7 +93,7 @@ struct Tail {
     table: record::Table,
     request: ReadRequest,
     reader: Reader,
-    count: Count,
+    count: RowLimiter,
 }
 
 impl Tail {
@@ -138,7 +141,7 @@ impl Tail {
 
 /// Limits the rows, and counts the records that are not shown.
 #[derive(Debug)]
-struct Count {
+struct RowLimiter {
     /// The number of further rows that may be shown now.
     allowance: usize,
     received: u64,
@@ -147,13 +150,13 @@ struct Count {
     has_jumped: bool,
 }
 
-impl Default for Count {
+impl Default for RowLimiter {
     fn default() -> Self {
         Self { allowance: ROWS_MAX, received: 0, skipped: 0, has_jumped: false }
     }
 }
 
-impl Count {
+impl RowLimiter {
     fn allow(&mut self, elapsed: Duration) {
         let intervals = usize::try_from(elapsed.as_millis() / INTERVAL.as_millis());
         let earned = intervals.unwrap_or(ROWS_MAX).min(ROWS_MAX) * ROWS_PER_INTERVAL;
@@ -189,7 +192,7 @@ mod tests {
 
     #[test]
     fn flood_keeps_the_newest_records_and_counts_the_others() {
-        let mut count = Count::default();
+        let mut count = RowLimiter::default();
         let mut interval = |records: std::ops::Range<u32>, elapsed| {
             let mut kept = VecDeque::new();
             count.allow(elapsed);

@@ -11,9 +11,11 @@ use super::{links, text};
 /// With more partitions, a cell stands for several neighbours.
 const CELLS_MAX: usize = 500;
 
-/// The number of shades for the write rates of healthy partitions.
+/// The number of shades for the write rates of healthy partitions. An idle partition has shade 0;
+/// any other rate is rounded up to its share of the fastest rate.
 const SHADES: i64 = 3;
 
+/// Ordered from the best to the worst.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Health {
     InSync,

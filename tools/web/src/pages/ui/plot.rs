@@ -1,4 +1,7 @@
 //! The geometry of charts: scales with round numbers, and the paths of lines.
+//!
+//! A point is a time or an x coordinate, with its value if that is known. Rates are in tenths per
+//! second.
 
 use std::fmt::Write as _;
 
@@ -66,6 +69,8 @@ pub(super) struct Scale {
 impl Scale {
     /// The smallest scale of at most four round steps that reaches beyond `highest`.
     pub(super) fn reaching(highest: i64, unit: Unit) -> Self {
+        // The units in which a step should be round, such as 1 B/s, 1 KiB/s and 1 MiB/s in tenths.
+        // A step is such a unit times 1, 2 or 5 times a power of ten.
         let bases: &[i64] = match unit {
             Unit::Records => &[1],
             Unit::RecordsPerSecond => &[10],
