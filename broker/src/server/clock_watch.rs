@@ -1,5 +1,9 @@
 //! Drives the broker's [`GuardedClock`]: compares it with the other brokers, reports its pauses,
 //! and stores its state.
+//!
+//! A wrong clock would delete records too early. So expiry by age *pauses* while the clock has
+//! jumped, differs from the other brokers, or is not confirmed yet. A clock without a pause is
+//! *trusted*.
 
 mod file;
 mod schedule;
@@ -98,7 +102,8 @@ impl ClockWatch {
         self.options.clock.compared(&self.read(|_| true).await);
     }
 
-    /// Asks only the voters while they confirm a trusted clock. Their word changes no state.
+    /// Asks all brokers, unless the clock is trusted, the schedule allows a shortcut, and the
+    /// voters confirm the time. Only the answers of all brokers change the clock's state.
     async fn compare_regularly(&self, schedule: &mut Schedule) {
         let ClockWatchOptions { clock, service, .. } = &self.options;
         let image = service.image();

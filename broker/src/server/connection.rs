@@ -1,6 +1,10 @@
 //! One connection after its handshake: receives requests, begins them in their order, and sends
 //! each response when it is ready.
 //!
+//! A request that has to wait is *pending* if later requests may begin meanwhile, and *blocking* if
+//! they may not. This file has the loop; `connection/request_path.rs` takes each request from its
+//! frame to its response.
+//!
 //! One task does all of it, and reads nothing while too many requests or bytes are in flight. When
 //! the connection ends, requests that have begun are still carried out, but get no response.
 
@@ -83,12 +87,15 @@ pub(super) struct Connection {
     /// The request that keeps others from beginning, such as one with a large compressed batch that
     /// is not appended yet.
     blocking: Option<OpenRequest>,
-    /// Empty whenever the connection waits.
+    /// The batches of consecutive produce requests, which are appended together. Empty whenever the
+    /// connection waits.
     append_queue: AppendQueue,
+    /// The state that is kept between fetches, and its share of the memory.
     standing: StandingMemory,
     pending: PendingRequests,
     order: ResponseOrder<UnsentResponse>,
-    /// Cancelled when a response waits for earlier ones; only if the protocol orders responses.
+    /// Asks waiting requests to respond early, because a later response is held up behind them. Set
+    /// only if the protocol orders responses.
     early_end: Option<CancellationToken>,
     unsent: SendQueue,
     inactivity: Inactivity,
@@ -173,7 +180,7 @@ impl Connection {
         }
     }
 
-    /// The socket for the gate, which closes it from another thread.
+    /// The socket for the `ClientGate`, with which a sick broker closes it from another thread.
     pub(super) fn socket(&self) -> Arc<OwnedWriteHalf> {
         self.stream.shared_socket()
     }
@@ -315,7 +322,7 @@ impl Connection {
 
     /// Receives more without waiting, if queued batches may share their write or their sync with
     /// the next request.
-    fn read_on(&mut self, stop: &CancellationToken) -> Result<bool, Closed> {
+    fn receive_for_queued_appends(&mut self, stop: &CancellationToken) -> Result<bool, Closed> {
         let has_memory = self.memory.covers(self.frames.announced_bytes());
         if self.append_queue.is_empty() || !has_memory || stop.is_cancelled() {
             return Ok(false);
@@ -333,13 +340,14 @@ impl Connection {
         while self.may_begin() {
             let frame = self.frames.next_frame().map_err(|error| self.refuse_frame(error));
             let Some(frame) = frame? else {
-                if self.read_on(stop)? {
+                if self.receive_for_queued_appends(stop)? {
                     continue;
                 }
                 break;
             };
             self.inactivity.frame_ended();
-            // A short fetch stands for its whole session.
+            // A fetch in a session has a short frame, but causes work for all partitions of the
+            // session.
             begun_bytes += frame.len() + self.standing.session_bytes();
             if self.login.as_ref().is_none_or(|login| login.lets_pass(&frame, self.arrived)) {
                 self.begin(frame)?;

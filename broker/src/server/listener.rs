@@ -1,5 +1,9 @@
 //! Accepts connections, reads their handshakes, and moves each one to the runtime for its purpose.
 //!
+//! The runtime for *data* serves appends and reads; the runtime for *control* never touches a log.
+//! A sick broker shuts its *gate* (`client_gate.rs`), and then serves only control connections.
+//! Until its handshake, a connection has a *slot* from which newer connections may evict it.
+//!
 //! Accepts as soon as the broker listens, so that other brokers can probe it. Clients wait until
 //! the broker has started. Accepts on the runtime for control, so that a broker of a cluster still
 //! answers probes and votes after it has noticed that a disk blocks all other threads.
@@ -268,7 +272,8 @@ async fn run(stream: Stream, ready: Ready, listener: Arc<ListenerContext>, count
     let is_gated = !is_for_control(purpose) && !purpose.is_between_brokers();
     let gate = listener.clients.get().filter(|_| is_gated).map(|service| &service.gate);
     let pass = gate.map(|gate| gate.pass(connection.socket()));
-    // The secret makes a broker, and not its certificate.
+    // Only a client's connection ends with its certificate: brokers are authenticated by the
+    // cluster secret.
     let is_rechecked = channel.has_certificate() && !purpose.is_between_brokers();
     let invalidated = async {
         if !is_rechecked {

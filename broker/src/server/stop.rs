@@ -62,8 +62,8 @@ impl Broker {
         closed
     }
 
-    /// Serves on while `/readyz` reports that the broker stops, so that load balancers can direct
-    /// clients elsewhere.
+    /// Keeps serving while `/readyz` reports that the broker stops, so that load balancers can
+    /// direct clients elsewhere.
     fn await_stop_delay(&self) {
         let Some(control) = self.control.as_ref().filter(|_| !self.stop_delay.is_zero()) else {
             return;
@@ -95,12 +95,12 @@ impl Broker {
     /// still ask this broker for the new leaders.
     fn hand_over(&self, membership: &Membership) {
         let Some(control) = &self.control else { return };
-        let has_heir = || {
+        let has_successor = || {
             let image = membership.metadata.image();
             image.live_brokers().any(|other| other.id != membership.broker && !other.stopping)
         };
         // A retired broker has resigned already.
-        if !has_heir() || self.stop.is_cancelled() {
+        if !has_successor() || self.stop.is_cancelled() {
             return;
         }
         let elected = async {
@@ -110,7 +110,7 @@ impl Broker {
             tracing::warn!(waited = ?ELECTION_MAX, "the voters have not elected another controller, so no leaderships can move");
             return;
         }
-        if !has_heir() {
+        if !has_successor() {
             return;
         }
         let hand_over = hand_over(membership, &self.table);

@@ -1,4 +1,5 @@
-//! Decides when the controller writes a catalog. Pure.
+//! Reads and stores catalogs, and decides in the pure `CatalogWriter` when the controller writes
+//! the next catalog.
 //!
 //! ```text
 //!     idle     -> checking : the interval is over, and the topics or heads have changed
@@ -8,6 +9,11 @@
 //!     stored   -> idle     : an image has the catalog as written
 //!     any      -> idle     : the image has another last catalog, or another controller
 //! ```
+//!
+//! A *catalog* is a copy, in the store, of the tiered topics and their *heads*, which name the
+//! uploaded objects. The cluster that knows the newest catalog owns the store. So the *claim*, a
+//! part of the metadata image, records each catalog before it is stored (*begun*) and afterwards
+//! (*written*).
 //!
 //! A new controller always writes a catalog, because its predecessor may have ended just after the
 //! last change.

@@ -1,4 +1,13 @@
 //! Finds the records that readers will not get after an attachment of the store.
+//!
+//! An *attachment* continues the tiered topics from a *catalog*, the copy of their metadata in the
+//! store, after a loss of metadata or in a new cluster. The cluster's own records, the catalog and
+//! the objects in the store may disagree. This file only reports the affected offsets, each with
+//! its cause, and changes nothing.
+//!
+//! A partition's *head* has its log start and the *remote end* of its uploads; its *chain* is the
+//! objects between the two. A *loss mark* is a small object whose name has the offsets that another
+//! object has lost.
 
 use std::ops::Range;
 
@@ -95,12 +104,13 @@ impl Continued {
         let start =
             own.map(|head| head.log_start).or(reader.as_ref().map(LogReader::local_start))?;
         let stored_end = own.map_or(start, |head| head.remote_end);
-        let own_end = reader.as_ref().map(|reader| reader.log_end().max(stored_end));
-        let end = own_end.map_or(self.head.log_start, |end| end.min(self.head.log_start));
+        let held_end = reader.as_ref().map(|reader| reader.log_end().max(stored_end));
+        let end = held_end.map_or(self.head.log_start, |end| end.min(self.head.log_start));
         let hidden = self.hides(start..end, Hiding::Deleted)?;
         let local = reader
             .as_ref()
             .map(|reader| start.max(reader.local_start())..end.min(reader.log_end()));
+        // The newest time among the hidden records: from the disk, or else from their last object.
         let mut newest = None;
         if let Some((reader, local)) = reader.zip(local.clone()).filter(|it| !it.1.is_empty()) {
             let found = run_blocking(move || reader.max_timestamp(local)).await;
@@ -150,6 +160,8 @@ impl Continued {
     ) -> Result<Vec<HiddenRange>, RemoteError> {
         let mut head = self.head;
         let has_limit = self.retention.ms.is_some() || self.retention.bytes.is_some();
+        // Apply retention until the log start stops rising, because one read may not return all
+        // objects.
         while let Some(chain) = Chain::of(self.at, &head).filter(|_| has_limit) {
             let oldest = match objects.oldest(&chain).await {
                 // The store is empty. The names below show what is lost.
@@ -175,6 +187,7 @@ impl Continued {
                     .extend(self.hides(mark.first.max(head.log_start)..mark.end, Hiding::Missing));
             }
         }
+        // The names are sorted by their first offsets, so each gap between them is missing.
         let mut covered_end = head.log_start;
         for name in &names {
             hidden

@@ -1,9 +1,15 @@
 //! Creates the heads of the partitions that this broker leads, and raises their log starts by
 //! retention. Pure.
 //!
+//! A partition's *head* is its entry in the metadata, with its log start, its last uploaded object,
+//! and the *remote end*, up to which the store has its records. Each *round* returns the log starts
+//! that the controller should raise, and the partitions whose lists of objects the driver should
+//! read. A *suspicion* is a report that the store may lack objects of a partition.
+//!
 //! Retention sees the objects, followed by the local records above the remote end, so no byte
-//! counts twice. Between rounds only the oldest object is remembered. All other objects count as
-//! one, with the head's newest time. So when all objects expire, retention needs no store.
+//! counts twice. Between rounds only the oldest object is remembered. All other objects count as a
+//! single segment, with the head's newest time. So the expiry of all objects needs no request to
+//! the store.
 
 #[cfg(test)]
 mod tests;
@@ -77,8 +83,9 @@ enum List {
     /// It is read again in the next round.
     Failed,
     Read {
-        /// All that were read, until a round has seen them.
+        /// The oldest objects. After the first round, only the first of them remains.
         oldest: Vec<ObjectRef>,
+        /// Whether no round has used the list yet.
         is_new: bool,
     },
 }
@@ -96,8 +103,9 @@ struct Known {
     is_outdated: bool,
 }
 
-/// The records below `end` were in the store at `time`. An object cannot be changed, so this lowers
-/// the time of its last append, which a clock may have stamped while it was ahead.
+/// The records below `end` were in the store at `time`. Retention uses this as an upper bound for
+/// the time of their last append, which a clock may have stamped while it was ahead, and which
+/// cannot be corrected in the object.
 #[derive(Clone, Copy, Debug)]
 struct Uploaded {
     end: Offset,

@@ -1,5 +1,11 @@
 //! Stores the records again that the store has lost, as far as the leader's disk has them.
 //!
+//! A partition's *head* is its entry in the metadata, with its log start, its last uploaded object,
+//! and the *remote end*, up to which the store has its records. A *suspicion* is a report that the
+//! store may lack objects of a partition. It makes the leader run this check. A *hole* stands for
+//! missing objects whose names are unknown. A *loss mark* is a small object whose name has the
+//! offsets that another object has lost.
+//!
 //! | the object | what is stored |
 //! |---|---|
 //! | is missing or damaged, and the disk has all its records | the same object, under its name |
@@ -75,6 +81,8 @@ impl<B: Fn(BuildOrder) -> F, F: Future<Output = Result<BuiltObject, String>>> Me
         first_error.map_or(Ok(Mended::Wholly { stored_objects }), Err)
     }
 
+    /// Applies the table at the top of this file to one object. Returns the number of stored
+    /// objects.
     async fn store_again(&self, chain: &Chain, object: &ObjectRef) -> Result<u64, String> {
         let name = object.name;
         let mut order = BuildOrder {
@@ -100,6 +108,7 @@ impl<B: Fn(BuildOrder) -> F, F: Future<Output = Result<BuiltObject, String>>> Me
             _ => {}
         }
         if !object.is_hole() {
+            // Bytes besides the batches and the trailer show that the original had a key index.
             let indexes_keys = object.batch_bytes + u64::from(object.trailer_bytes) < object.bytes;
             order.limits = ObjectLimits { bytes_max: usize::MAX, indexes_keys, ..self.limits };
             order.name_random = name.random;

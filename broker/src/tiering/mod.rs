@@ -1,6 +1,10 @@
 //! Tiered storage: copies the records of leaders to the store, raises log starts, writes catalogs,
 //! and deletes needless objects.
 //!
+//! A partition's *head* is its entry in the metadata, with its log start, its last uploaded object,
+//! and the *remote end*, up to which the store has its records. A *catalog* is a copy, in the
+//! store, of the metadata of all tiered topics.
+//!
 //! | planner | runs on | decides |
 //! |---|---|---|
 //! | [`Uploads`] | leaders | which objects are built, stored and committed |

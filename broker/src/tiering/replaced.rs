@@ -1,6 +1,13 @@
-//! Finds the records that the disks lose when a leader agrees with the store after an attachment.
+//! Predicts which records on the disks an attachment of the store would cost. Changes nothing.
 //!
-//! Heads alone cannot tell that, so this broker's replica is compared with the objects. The
+//! An *attachment* continues the tiered topics from a *catalog*, the copy of their metadata in the
+//! store, after a loss of metadata or in a new cluster. Each leader then aligns its log with the
+//! store. Its records are *replaced* where the store has other records at the same offsets, and
+//! *dropped* where the store should have them but does not. A partition's *head* has its log start
+//! and the *remote end* of its uploads; its *chain* is the objects between the two. A *seam* marks
+//! where an earlier attachment has continued the chain.
+//!
+//! Heads alone do not show these losses, so this broker's replica is compared with the objects. The
 //! replicas of other brokers cannot be read here, and count as having all records that they may
 //! have.
 
@@ -98,6 +105,7 @@ impl<'a> OwnCopy<'a> {
         }
         let estimate = planned.as_ref().map(|offsets| offsets.start);
         let is_abandoned = own_last.is_some_and(|last| !self.chain.seams.admit(&last.name));
+        // The offset from which records may differ although this broker cannot compare them.
         let unproven = match self.shared_end().await? {
             Some(_) if self.is_sole => None,
             Some(shared_end) => estimate.or(self.fork()).map(|start| start.max(shared_end)),

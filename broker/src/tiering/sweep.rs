@@ -1,6 +1,12 @@
 //! Deletes the objects that no catalog will need again. Only the controller sweeps, from a catalog
 //! that it has written.
 //!
+//! A *catalog* is a copy, in the store, of the metadata of all tiered topics. A partition's *head*
+//! is its entry in the metadata, with its log start, its last uploaded object, and the *remote
+//! end*, up to which the store has its records. In a *take-over*, a cluster becomes the owner of a
+//! store that has catalogs already. That begins a new *era* of catalogs, and a *hold*, a time in
+//! which no records are swept.
+//!
 //! | object | decision |
 //! |---|---|
 //! | any, during the hold after a take-over | keep |
@@ -69,7 +75,8 @@ impl Sweep {
     /// The request that makes the disks keep the records of the incomplete partitions.
     pub fn report(&self, image: &Image) -> Option<ControllerRequest> {
         let mut partitions = self.incomplete.clone();
-        // A new report would keep a check that is under way from ending the suspicion.
+        // Leave out the partitions that are reported already: after a new report, the check that
+        // their leader has begun could no longer clear the suspicion.
         partitions
             .retain(|at| image.tiering().head(*at).is_some_and(|head| head.suspicion.is_none()));
         let is_news = !partitions.is_empty();
@@ -82,6 +89,7 @@ impl Sweep {
 pub struct Sweeper {
     options: SweepOptions,
     take_overs: TakeOvers,
+    /// Whether the hold applied when the current or last sweep began.
     was_held: bool,
     /// The partitions in which the last sweep has left nothing to do.
     examined: BTreeMap<TopicPartition, Examined>,
@@ -138,7 +146,7 @@ impl Sweeper {
                 run.result.problem = Some(problem);
             }
             for deletion in std::mem::take(&mut run.batch) {
-                run.leave(&deletion);
+                run.postpone(&deletion);
             }
             run.result
         })
@@ -161,6 +169,7 @@ struct Deletion {
     partition: Option<TopicPartition>,
 }
 
+/// The state of one sweep.
 struct Run<'a> {
     sweeper: &'a mut Sweeper,
     objects: &'a Objects,
@@ -301,7 +310,7 @@ impl Run<'_> {
                     self.result.deleted_objects += 1;
                     continue;
                 };
-                self.leave(deletion);
+                self.postpone(deletion);
                 // After another error the sweep goes on: a retention policy of the bucket may hold
                 // only this object.
                 self.result.problem = Some(error.to_string());
@@ -313,7 +322,7 @@ impl Run<'_> {
     }
 
     /// Leaves a deletion to the next sweep.
-    fn leave(&mut self, deletion: &Deletion) {
+    fn postpone(&mut self, deletion: &Deletion) {
         if let Some(at) = deletion.partition {
             self.sweeper.examined.remove(&at);
         }

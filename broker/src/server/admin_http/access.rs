@@ -51,6 +51,7 @@ pub(super) async fn check_access(
         .get(AUTHORIZATION)
         .map(|header| HttpCredentials::from_header(header.as_bytes()));
     let caller = Caller { applicant: access.applicant(&peer), authorization };
+    // The name under which the caller's right is checked; `None` if the path needs no right.
     let name = match request.uri().path() {
         _ if access.mode == AccessMode::Open => None,
         "/healthz" => None,

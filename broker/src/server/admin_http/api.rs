@@ -1,5 +1,9 @@
 //! Passes requests to the routes of the HTTP API and the console, within the limits of
 //! `permits.rs`.
+//!
+//! A request gets a *ticket* at once, and through it a *permit* when its login succeeds. The permit
+//! lasts until the body of the response is sent. Meanwhile the connection leaves the *slots* of
+//! `guarded.rs`, in which newer connections evict older connections.
 
 use std::sync::Arc;
 
@@ -50,7 +54,7 @@ impl Api {
             return unavailable("unavailable", "the broker is starting; /readyz says more");
         }
         let ticket = self.permits.ticket(peer.address.ip().to_canonical(), &peer.wait_permit);
-        // No login will follow.
+        // In `open` mode no login will follow, so take the permit now.
         if self.access.mode == AccessMode::Open
             && let Err(reason) = ticket.admit(false)
         {
@@ -73,8 +77,8 @@ impl Api {
             Ok(handled) => handled,
             Err(reason) => return unavailable("overloaded", &reason),
         };
-        // A worker soon sends its next request, before which thousands of others would evict its
-        // connection.
+        // The worker of a queue soon sends its next request, before which thousands of others would
+        // evict its connection.
         let vacated = peer.stay_out_if_permitted(vacated);
         // Without a permit nothing else limits the connection, so it returns to the slots.
         let held = (!permit.is_empty()).then_some((permit, vacated, counted));

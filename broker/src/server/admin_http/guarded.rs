@@ -1,4 +1,8 @@
-//! Accepts HTTP connections: few at once, none that is idle, and always one more.
+//! Accepts a bounded number of HTTP connections, and closes those that are idle.
+//!
+//! Each connection has a *slot*. When all slots are taken, a new connection evicts an older
+//! connection. Requests to the HTTP API *vacate* their slots, because `permits.rs` limits them
+//! instead.
 //!
 //! Without these limits, clients that send a byte now and then could occupy all connections and
 //! keep out health checks. The handshake of TLS runs in the task of its connection, under the same
@@ -194,6 +198,7 @@ pub(super) struct HttpPeer {
     channel: Arc<OnceLock<Channel>>,
     /// Set while the client waits for the broker.
     is_busy: Arc<AtomicBool>,
+    /// Held by the connection of a queue's worker from its first wait for jobs.
     pub(super) wait_permit: WaitPermit,
     /// Keeps a connection with that permit out of the slots between its requests.
     vacated: Arc<Mutex<Option<Vacated>>>,

@@ -12,8 +12,8 @@
 //!                        wait ends after the token has expired
 //! ```
 //!
-//! A client that must log in has until then what it had before its handshake: a slot, a deadline
-//! and small frames.
+//! Until a required login succeeds, the limits of a handshake still apply: newer connections may
+//! evict this connection, it has a deadline, and its frames must be small.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -296,7 +296,7 @@ impl Login {
             return Ok(());
         }
         let authenticator = Arc::clone(&self.services.auth.authenticator);
-        // In `open` mode a quota could not be removed.
+        // Quotas do not apply in `open` mode, because nobody could remove them there.
         let has_quotas = self.services.config.access.mode() != AccessMode::Open;
         let count = || authenticator.count_connection(&session, &self.services.metadata.image());
         let counted = has_quotas.then(count).transpose()?;
@@ -328,6 +328,7 @@ impl Login {
         if matches!(closed, Closed::SessionEnded(_)) {
             self.audit_end(&closed);
         }
+        // Only the timer matters: `watch` returns the cause in `closing`.
         self.end = sleep(CLOSING_MAX).map(|()| Closed::Stopping).boxed();
         self.closing = Some(closed);
     }

@@ -1,11 +1,11 @@
 //! The path of one request through its connection: from a complete frame to a response in the send
 //! queue.
 //!
-//! Never waits and never uses the socket. A request that has to wait becomes pending or blocking,
-//! and the connection's loop resumes it.
+//! Never uses the socket, and waits only for a login. A request that has to wait becomes *pending*,
+//! or *blocking* if no later request may begin meanwhile. The connection's loop resumes it.
 //!
-//! The login holds some frames back: its own requests, the first request of a session, and a
-//! request without a valid session.
+//! Some frames go through `screen` before `begin`: the requests of a login, the first request of a
+//! session, and a request without a valid session.
 
 use std::sync::Arc;
 

@@ -1,5 +1,9 @@
 //! Charges what a connection keeps between its fetches to the memory of all connections: its
 //! standing fetch, and its fetch session. Without either, fetches are only slower.
+//!
+//! The *standing fetch* watches the partitions of the last fetch, so that the next fetch need not
+//! visit all of them. The *fetch session* of Kafka's protocol lets a client name only the
+//! partitions that have changed.
 
 use std::sync::Arc;
 

@@ -1,7 +1,10 @@
 //! Decides whether this broker is sick, and what that means for its clients.
 //!
-//! Pure. The broker is *out of touch* when nothing has confirmed its image for three seconds longer
-//! than a session.
+//! Pure. The broker is *out of touch* when nothing has confirmed its image of the metadata for
+//! three seconds longer than its session timeout, and *stuck* when it fails to store the
+//! controller's entries. In both cases the image is *outdated*. A leadership is *doubted* if
+//! another broker may have taken it over; its clients are sent away. *Quarantine* is imposed by the
+//! controller.
 //!
 //! | symptoms | ready | doubted leaderships | data connections |
 //! |---|---|---|---|
@@ -138,11 +141,11 @@ impl Diagnosis {
             Doubt::None
         };
         let may_be_isolated = symptoms.other_controller == Some(OtherController::Unknown);
-        let misleads =
+        let may_mislead_clients =
             is_outdated && (may_be_isolated || symptoms.is_stuck() || symptoms.has_doubts);
         let is_urgent = symptoms.has_doubts && image_age < CLOSE_SOON_WITHIN;
         let interval = if is_urgent { CLOSE_SOON } else { CLOSE_RARELY };
-        let closes_again = self.closes_again(misleads.then_some(interval), now);
+        let closes_again = self.closes_again(may_mislead_clients.then_some(interval), now);
         let closes_once = self.closes_once(symptoms);
         Treatment { ailment, doubt, closes: doubt == Doubt::All || closes_again || closes_once }
     }
@@ -160,6 +163,7 @@ impl Diagnosis {
         is_due
     }
 
+    /// Whether a long hang, or a quarantine of a broker that may be unreachable, has just begun.
     fn closes_once(&mut self, symptoms: &Symptoms) -> bool {
         let hangs_long = symptoms.hang.as_ref().is_some_and(|(_, time)| *time >= CLOSE_AFTER_HANG);
         let may_be_unreachable = matches!(

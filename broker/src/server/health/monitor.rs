@@ -1,4 +1,8 @@
 //! Collects this broker's symptoms, and carries out what `diagnosis` decides.
+//!
+//! The decision has three effects: an *ailment* makes the broker unready; a *doubt* sends away the
+//! clients of partitions that another broker may lead by now; and the *gate* closes or refuses data
+//! connections. A directory is *troubled* if it is full or slow.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -92,7 +96,7 @@ impl Monitor {
     /// Runs as long as the broker.
     pub(in crate::server) async fn run(&self) {
         let (found, other_controller) = watch::channel(None);
-        tokio::join!(self.check_regularly(other_controller), self.inquire(found));
+        tokio::join!(self.check_regularly(other_controller), self.ask_for_other_controller(found));
     }
 
     async fn check_regularly(&self, other_controller: watch::Receiver<Option<OtherController>>) {
@@ -192,7 +196,7 @@ impl Monitor {
     }
 
     /// Asks the other brokers for their controller while the heartbeats get no response.
-    async fn inquire(&self, found: watch::Sender<Option<OtherController>>) {
+    async fn ask_for_other_controller(&self, found: watch::Sender<Option<OtherController>>) {
         let mut status = self.heartbeats.status();
         let mut newest = self.metadata.subscribe();
         let is_unanswered = |status: &BrokerStatus| *status == BrokerStatus::NoResponse;
@@ -205,7 +209,8 @@ impl Monitor {
                 loop {
                     tokio::time::sleep(SLOW_INTERVAL).await;
                     let answer = Some(find_other_controller(&self.service).await);
-                    // Other brokers may find a new controller a moment before this broker does.
+                    // Report `Exists` only when it comes twice in a row: other brokers may find a
+                    // new controller a moment before this broker does.
                     if std::mem::replace(&mut last, answer) == answer
                         || answer != Some(OtherController::Exists)
                     {

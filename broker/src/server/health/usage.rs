@@ -85,6 +85,7 @@ struct QuietState {
 }
 
 impl Schedule {
+    /// Whether to omit this report. If so, uses up one of the allowed omissions.
     fn omits(&mut self, changed: MetadataIndex, is_quiet: bool) -> bool {
         let is_idle = is_quiet && self.last.is_some_and(|last| last.changed == changed);
         let left = self.omissions_left.checked_sub(1).filter(|_| is_idle);

@@ -187,13 +187,13 @@ impl StoppedBroker {
     pub fn describe(&self) -> CopiedMetadata {
         let image = self.log.image();
         let controller = image.controller();
-        let made_elsewhere = |partition: &Partition| {
+        let has_replica_elsewhere = |partition: &Partition| {
             let mut replicas = partition.replicas.iter();
             replicas.any(|replica| {
                 replica.broker != controller && replica.directory != DirectoryId::NONE
             })
         };
-        let on_controller = image.partitions().filter(|(_, partition)| !made_elsewhere(partition));
+        let on_controller = image.partitions().filter(|(_, partition)| !has_replica_elsewhere(partition));
         let others = image.brokers().filter(|it| it.id != self.broker);
         let address = |broker: &Arc<crate::cluster::Broker>| {
             let endpoint = broker.endpoints.first();

@@ -75,6 +75,7 @@ async fn authenticate(
                 ));
             }
             Err(failure) => {
+                // A caller that expected another broker at this address is not worth a warning.
                 let is_for_another =
                     failure.code == ErrorCode::NotAuthorized && caller.acceptor.is_expected();
                 let closed = if is_for_another { Closed::OtherBroker } else { Closed::NotAccepted };

@@ -1,4 +1,8 @@
-//! Accepts connections of other brokers, for all listeners.
+//! The state with which all listeners accept other brokers: the secrets, the limits, and the
+//! servers, which become available one by one during a start.
+//!
+//! Also reports two findings about callers, for which this broker may have to stop: another cluster
+//! has a broker at this address, or this cluster was *recovered* from another copy of its metadata.
 
 use std::sync::Arc;
 
@@ -109,7 +113,8 @@ impl BrokerAccess {
     /// Notes a caller that belongs to this cluster.
     pub(super) fn note_caller(&self, caller: PeerIdentity) {
         let PeerIdentity { broker, recovery, cluster, .. } = caller;
-        // A joining broker has no cluster yet.
+        // A caller that this broker's metadata lacks is reported like a caller of another cluster,
+        // unless it is joining and so has no cluster yet.
         let is_known =
             |images: &watch::Receiver<Arc<Image>>| images.borrow().broker(broker).is_some();
         if cluster != ClusterId::NONE && !self.images.get().is_some_and(is_known) {

@@ -1,5 +1,7 @@
-//! Brokers without a cluster: each asks for the others at the addresses of `join`, and tells them
-//! its own plan.
+//! Lets *blank* brokers, which have no cluster yet, find each other at the addresses of `join`.
+//!
+//! Each answers with its *plan*: whether it still waits for the others, has decided on a cluster,
+//! or only joins.
 
 use std::future::ready;
 use std::net::SocketAddr;

@@ -63,9 +63,9 @@ impl Dialed {
 impl Dialing<'_> {
     /// Connects and performs the handshake.
     ///
-    /// The secret makes a broker, so this broker shows its certificate only if one of the two sides
-    /// has the mode `mutual`: certificates of public CAs are not valid for clients. Only `optional`
-    /// falls back to plain TCP, and only to a broker that has no TLS.
+    /// Brokers are authenticated by the cluster secret, so this broker shows its certificate only
+    /// if one of the two sides has the mode `mutual`: certificates of public CAs are not valid for
+    /// clients. Only `optional` falls back to plain TCP, and only to a broker that has no TLS.
     pub(super) async fn dial(self) -> Result<Dialed, Failed> {
         let Some(tls) = self.tls else { return self.attempt(None).await };
         let config = |with_certificate| tls.config(with_certificate).map(Some).map_err(Box::new);
@@ -94,7 +94,8 @@ impl Dialing<'_> {
     async fn attempt(self, tls: Option<Arc<ClientConfig>>) -> Result<Dialed, Failed> {
         let socket = self.step(TcpStream::connect(self.address)).await?;
         prepare(&socket, 1)?;
-        // Connections for calls notice a cut by their pings.
+        // Only connections for records need the kernel to detect a broken network; those for calls
+        // send pings.
         if self.purpose == Purpose::Replica {
             end_when_cut(&socket)?;
         }

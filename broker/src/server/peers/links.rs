@@ -1,4 +1,8 @@
 //! Calls other brokers: finds their addresses and keeps connections to them.
+//!
+//! A `Link` is a connection that is opened on demand. This file has all links and the search for
+//! the controller: a broker that is not the controller replies with a *referral* to it.
+//! `leaders.rs`, `shards.rs` and `voters.rs` use the other links.
 
 use std::collections::HashMap;
 use std::fmt::{self, Debug};
@@ -67,7 +71,7 @@ pub(in crate::server) struct PeerLinks {
     named: Mutex<BrokerId>,
     /// The last broker that was asked and did not know the controller. It is asked again after all
     /// others.
-    clueless: Mutex<BrokerId>,
+    asked_in_vain: Mutex<BrokerId>,
     /// Links to the leaders that this broker follows.
     pub(super) leaders: Mutex<HashMap<(BrokerId, FetchLane), Arc<Link>>>,
     /// Links for calls about transactions.
@@ -96,7 +100,7 @@ impl PeerLinks {
             controller: Link::new("the cluster".to_owned(), Purpose::Broker, control, tasks),
             referral: Mutex::default(),
             named: Mutex::new(BrokerId::NONE),
-            clueless: Mutex::new(BrokerId::NONE),
+            asked_in_vain: Mutex::new(BrokerId::NONE),
             leaders: Mutex::default(),
             shards: Mutex::default(),
             brokers: Mutex::default(),
@@ -150,12 +154,12 @@ impl PeerLinks {
         let mut candidates = self.referral.locked().clone();
         let own = self.credentials().identity.broker;
         if let Some(image) = self.image() {
-            let clueless = *self.clueless.locked();
+            let asked_in_vain = *self.asked_in_vain.locked();
             let mut others: Vec<_> = image.brokers().filter(|broker| broker.id != own).collect();
             // Voters learn of the next controller by themselves, other brokers only from the
             // controller.
             let is_no_voter = |id| image.voters().of(id).is_none();
-            others.sort_by_key(|broker| (broker.id == clueless, is_no_voter(broker.id)));
+            others.sort_by_key(|broker| (broker.id == asked_in_vain, is_no_voter(broker.id)));
             let others = others.into_iter();
             candidates.extend(others.flat_map(|other| self.known(other.id)));
         }
@@ -233,7 +237,7 @@ impl PeerLinks {
             referral.append(&mut known);
             *self.referral.locked() = referral;
             if controller.is_none() {
-                *self.clueless.locked() = asked;
+                *self.asked_in_vain.locked() = asked;
                 return Err(unreachable(None, format!("broker {asked} does not know it")));
             }
             referred = controller;
@@ -287,10 +291,12 @@ fn unreachable(controller: Option<BrokerId>, reason: String) -> PeerError {
     PeerError::Unreachable { peer: format!("the controller{id}"), reason }
 }
 
+/// The candidate for any broker at `address`.
 pub(super) fn at(address: &Address) -> Candidate {
     Candidate { host: address.host.clone(), port: address.port, resolved: None, broker: None }
 }
 
+/// A candidate for each endpoint, at which `broker` must respond if it is given.
 pub(super) fn of(
     broker: Option<BrokerId>,
     endpoints: &[Endpoint],

@@ -1,4 +1,4 @@
-//! Asks for the incarnation of the broker at an address.
+//! Asks the broker at an address for its *incarnation*, the random number of its current start.
 
 use std::io;
 use std::net::SocketAddr;

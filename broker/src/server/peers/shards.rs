@@ -1,7 +1,8 @@
 //! Sends the calls of transactions and queues, over a connection of their own to each broker.
 //!
-//! A permit waits for markers, and a marker waits for replication. On the connection of a follower,
-//! such calls could take all slots, and keep out the fetch for which they wait.
+//! These calls can take long: the permit to begin a transaction waits for the markers that end the
+//! previous transaction, and a marker waits for replication. On the connection of a follower, such
+//! calls could take all slots, and keep out the fetch for which they wait.
 
 use std::time::Duration;
 

@@ -1,4 +1,5 @@
-//! Calls certain brokers, whoever the controller is, and carries the messages between voters.
+//! Calls a broker by its id, whether or not it is the controller, and carries the messages between
+//! voters.
 //!
 //! The connections to the voters stay open, so that an election, and the turn to its winner, need
 //! no lookup and no handshake. Other connections end when they are unused: else each broker would

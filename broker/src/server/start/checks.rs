@@ -34,7 +34,8 @@ impl Joining<'_> {
     /// its disk is an older copy: it has confirmed entries that it no longer has, and could help to
     /// elect a controller that lacks them.
     pub(super) fn keeps_vote(&self, image: &Image, broker: BrokerId) -> Result<bool, StartError> {
-        // Older metadata than this broker's may name a mark that it has dropped since.
+        // Each start registers a new random mark of the disk. Only a broker with newer metadata can
+        // judge the disk by it: older metadata may name a mark that the disk has dropped since.
         let Some((by, last)) = self.broker_ahead(image, broker)? else { return Ok(true) };
         if !self.is_older_copy(image, broker, by) {
             return Ok(true);

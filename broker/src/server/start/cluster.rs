@@ -89,9 +89,10 @@ impl Parts {
         self.spawn("producer ids", reserve);
     }
 
-    /// Retires this broker if brokers of another cluster take it for one of theirs, unless it may
-    /// go on. Its log directories remember that, so that it does not serve clients again for a
-    /// moment after each restart.
+    /// Stops this broker if another cluster has a broker at its address, unless `Claim::check`
+    /// allows that: this broker may have lost its disk and formed a new cluster by mistake. Its log
+    /// directories remember that, so that it does not serve clients again for a moment after each
+    /// restart.
     fn watch_other_clusters(&self, mut others: watch::Receiver<Option<ClusterId>>) {
         let metadata = self.membership.metadata.clone();
         let retire = self.retire();

@@ -1,5 +1,9 @@
 //! Finds the cluster of a broker without one at the addresses of `join`, or forms a new one with
 //! the brokers there.
+//!
+//! A broker without a cluster is *blank*. Blank brokers tell each other their *plans*: to wait for
+//! the others, to form a cluster, or only to join. The pure `Forming` decides; this file asks the
+//! addresses in a loop and executes the decision.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -60,7 +64,8 @@ impl Joining<'_> {
                 let listed = listed();
                 Ok((continue_alone(image, &listed)?, broker_count(&listed)))
             }
-            // It may have stopped before the third broker had joined.
+            // This broker may have formed the cluster, and stopped before the third broker had
+            // joined.
             Ok(role @ StartRole::Controller(_)) if image.brokers().len() == 2 => {
                 let listed = listed();
                 let is_listed = listed.iter().any(|(_, found)| *found == ListedBroker::Itself);
@@ -79,11 +84,11 @@ impl Joining<'_> {
         {
             // One address is one broker, and not this one.
             check_reachable(sockets, [(ip, only.port).into()], is_local)?;
-            self.tell(BlankBroker::OnlyJoins);
+            self.publish_plan(BlankBroker::OnlyJoins);
             return Ok(join);
         }
         let mut forming = self.forming();
-        let plan = self.tell(forming.plan().clone());
+        let plan = self.publish_plan(forming.plan().clone());
         let began = clock.now();
         let mut log = WaitingLog::new(began);
         let mut patient_since = began;
@@ -145,7 +150,7 @@ impl Joining<'_> {
 
     /// Tells `plan` and its later values to other brokers without a cluster, until this one belongs
     /// to a cluster.
-    fn tell(&self, plan: BlankBroker) -> watch::Sender<BlankBroker> {
+    fn publish_plan(&self, plan: BlankBroker) -> watch::Sender<BlankBroker> {
         let plan = watch::Sender::new(plan);
         let server = CallServer::new(
             Arc::new(BlankService(plan.subscribe())),

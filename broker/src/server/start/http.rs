@@ -33,15 +33,15 @@ impl Listening {
     ) -> Result<(), StartError> {
         let config = Arc::clone(&self.config);
         let routes = routes.zip(listeners.first());
-        let of_main =
+        let main_routes =
             routes.filter(|_| config.http_address.is_some() && config.http_api_refusal().is_none());
         let registry = config.schema_registry.listen.as_ref().zip(routes);
-        if of_main.is_some() || registry.is_some() {
+        if main_routes.is_some() || registry.is_some() {
             self.http = Some(runtime()?);
         }
         if let Some(address) = &config.http_address {
             let api =
-                of_main.map(|(routes, first)| (routes, self.api(first, links, HttpPort::Main)));
+                main_routes.map(|(routes, first)| (routes, self.api(first, links, HttpPort::Main)));
             self.http_address = Some(self.serve_port(address, api)?);
         }
         if let Some((address, (routes, first))) = registry {

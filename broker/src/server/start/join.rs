@@ -1,5 +1,9 @@
 //! Finds out which cluster this broker belongs to, and registers it there.
 //!
+//! The broker starts in one of three roles: as the sole *controller*, which keeps the metadata
+//! alone; as a *voter*, which takes part in electing the controller; or as an *observer*, which
+//! only copies the metadata.
+//!
 //! Names may resolve late. A broker without a cluster waits ten minutes for the names in `join`, or
 //! without limit once it has found itself in that list. A member of a cluster waits without limit.
 
@@ -103,29 +107,29 @@ impl Joining<'_> {
         let images = watch::Sender::new(Arc::clone(&image));
         self.links.follow(images.subscribe());
         self.listening.brokers.follow(images.subscribe());
-        let place = start_role(&found, disks, ClusterId::random());
-        let (mut place, listed) = self.role_among_listed(place, &image)?;
-        match place {
+        let role = start_role(&found, disks, ClusterId::random());
+        let (mut role, listed) = self.role_among_listed(role, &image)?;
+        match role {
             StartRole::Controller(cluster) if cluster == image.cluster() => {
                 self.check_others(&image, broker)?;
             }
             StartRole::Voter(cluster) if !self.keeps_vote(&image, broker)? => {
-                place = StartRole::Observer(cluster);
+                role = StartRole::Observer(cluster);
             }
             _ => {}
         }
-        record_loss(self.directories, &image, place)?;
+        record_loss(self.directories, &image, role)?;
         report_loss(self.directories, self.listening);
         add_marks(self.directories);
         if !image.is_empty() {
             self.listening.announce(self.links, image.cluster(), broker);
         }
-        let membership = match place {
+        let membership = match role {
             StartRole::Controller(cluster) => {
-                self.keep_metadata(log, broker, cluster, listed, images)?
+                self.start_as_controller(log, broker, cluster, listed, images)?
             }
-            StartRole::Voter(cluster) => self.vote(log, broker, cluster, images)?,
-            StartRole::Observer(cluster) => self.copy_metadata(log, broker, cluster, images)?,
+            StartRole::Voter(cluster) => self.start_as_voter(log, broker, cluster, images)?,
+            StartRole::Observer(cluster) => self.start_as_observer(log, broker, cluster, images)?,
         };
         if let Some(registered) = membership.metadata.image().broker(membership.broker) {
             keep_marks(self.directories, registered);
@@ -160,7 +164,7 @@ impl Joining<'_> {
     }
 
     /// Registers with this broker's own metadata.
-    fn keep_metadata(
+    fn start_as_controller(
         &self,
         log: FileMetadataLog,
         known: BrokerId,
@@ -187,7 +191,7 @@ impl Joining<'_> {
     }
 
     /// Takes part in elections, and registers with the controller that results.
-    fn vote(
+    fn start_as_voter(
         &self,
         log: FileMetadataLog,
         broker: BrokerId,
@@ -223,7 +227,7 @@ impl Joining<'_> {
     }
 
     /// Registers with the controller and copies its metadata.
-    fn copy_metadata(
+    fn start_as_observer(
         &self,
         mut log: FileMetadataLog,
         broker: BrokerId,
@@ -264,6 +268,8 @@ impl Joining<'_> {
     }
 
     /// Starts the thread of the metadata log, and this broker's part in the quorum.
+    /// `brokers_listed` is the number of brokers in `join` if the cluster may still lack some of
+    /// them, else 0.
     fn run(
         &self,
         log: FileMetadataLog,

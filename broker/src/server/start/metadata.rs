@@ -111,7 +111,8 @@ impl Parts {
     }
 }
 
-/// The addresses of the brokers that can give this broker its metadata; `None` if it is alone.
+/// The addresses of the brokers that can give this broker its metadata; `None` if it is alone, and
+/// empty if it is the sole controller, whose metadata no other broker can replace.
 fn peers_in(image: &Image, table: &Table) -> Option<Vec<String>> {
     let me = table.me();
     let others: Vec<_> = image.brokers().filter(|broker| broker.id != me).collect();

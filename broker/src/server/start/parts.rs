@@ -1,4 +1,8 @@
 //! The last stage of a start: runs the components of a registered broker, and serves clients.
+//!
+//! Most methods build the options of one component and start it; `start.rs` calls them in order. A
+//! parameter `lease` is this broker's heartbeats, which show whether the controller still confirms
+//! it.
 
 use std::sync::Arc;
 use std::thread::JoinHandle;

@@ -1,6 +1,9 @@
 //! Spreads the news that the cluster was recovered from a copy of its metadata. The controller
 //! greets the brokers that do not follow it, and a broker retires if its own metadata is from
 //! before the recovery.
+//!
+//! A *greeting* is a short connection whose handshake carries the number of recoveries. To *retire*
+//! is to stop by itself.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -24,7 +27,7 @@ impl Parts {
         let retire_after_recovery = self.retire_after_recovery();
         let mut met = self.listening.brokers.recovered();
         let meet = async move {
-            // It may have been greeted while it started.
+            // Also handle a greeting that arrived while this broker started.
             met.mark_changed();
             while met.changed().await.is_ok() {
                 let Some(by) = *met.borrow_and_update() else { continue };

@@ -84,8 +84,9 @@ pub(super) fn check_mode(config: &BrokerConfig, image: &Image) -> Result<(), Sta
     Ok(())
 }
 
-/// Notes in the `folder` of the metadata that Kafka's settings have left it open from the
-/// beginning, so that they still do at the next start.
+/// Records in the metadata's `folder` that the broker began with open access although its settings,
+/// in Kafka's form, name an authorizer. The next start with such settings then keeps the access
+/// open.
 pub(super) fn note_opening(
     fs: &dyn FileSystem,
     folder: &Path,

@@ -1,4 +1,8 @@
 //! Reports in `/readyz` what a broker in a cluster waits for.
+//!
+//! There are three reports: the broker's *standing*, which is its state at the controller; its
+//! replicas that still catch up after the start; and its replicas whose disk or log is lost.
+//! `not_ready` fails the check, whereas `limited` only names a problem.
 
 use std::sync::Arc;
 

@@ -1,4 +1,6 @@
-//! Keeps a broker that has lost its disks unready until it has taken the place of its former self.
+//! Keeps a broker that returns with new disks unready until it has its former replicas and its vote
+//! again.
+//!
 //! A rolling restart waits for that, because the cluster cannot spare another broker before.
 
 use std::collections::BTreeSet;
@@ -87,6 +89,8 @@ impl Succession {
 
     fn report_vote(&mut self, image: &Image) {
         let voters = image.voters();
+        // There are two groups of voters until the change from the former vote to the new vote is
+        // complete.
         let is_replaced = self.service.votes(image) && voters.groups.len() == 1;
         self.lacks_vote &= voters.of(self.me).is_some() && !is_replaced;
         if self.lacks_vote {

@@ -53,7 +53,7 @@ fn invalid(OpenError { option, problem, switch }: OpenError) -> StartError {
 }
 
 impl Parts {
-    /// Returns the observations of the tasks.
+    /// Starts the tasks, and returns the report that they keep up to date.
     pub(super) fn tier(&self, registry: Arc<SchemaRegistry>) -> Arc<Mutex<TieringReport>> {
         let options = TieringOptions {
             config: Arc::clone(&self.listening.config),
@@ -73,7 +73,8 @@ impl Parts {
         self.spawn("copies of the schemas", copy_schemas(options.clone(), registry));
         self.spawn("remote retention", retain(options.clone(), surveys));
         self.spawn("catalogs", write_catalogs(options.clone(), written));
-        // The lost changes may have named objects.
+        // The sweep deletes the objects that the metadata does not name, and lost changes of the
+        // metadata may have named some.
         if !self.table.has_lost_metadata() {
             self.spawn("sweep", sweep_store(options.clone(), to_sweep));
         }

@@ -121,10 +121,10 @@ impl Vetting {
         // No client accepts an expired certificate, so nothing is worse.
         if let Some(in_use) = in_use.filter(|in_use| now <= in_use.identity.certificate().expires())
         {
-            let losses = self.losses(in_use, &vetted, &authorities, now);
-            if !losses.is_empty() {
+            let regressions = self.regressions(in_use, &vetted, &authorities, now);
+            if !regressions.is_empty() {
                 let file = self.keys.cert_file.display().to_string();
-                let problem = Problem::Worse(losses);
+                let problem = Problem::Worse(regressions);
                 return Err(TlsError::of_identity(FileError { file, problem }));
             }
         }
@@ -187,7 +187,7 @@ impl Vetting {
             let text = format!("it is for {names}, but not for {host}, a host of the HTTP port");
             flaws.push(Flaw { kind: FlawKind::LacksHttpHost(host.clone()), text });
         }
-        if let Some(text) = self.distrust(identity, &authorities.for_servers, now) {
+        if let Some(text) = self.why_untrusted(identity, &authorities.for_servers, now) {
             flaws.push(Flaw { kind: FlawKind::Untrusted, text });
         }
         if let Some(verifier) = &authorities.for_clients
@@ -202,7 +202,7 @@ impl Vetting {
     }
 
     /// The reason why none of `trusts` verifies the chain, if so.
-    fn distrust(&self, identity: &Identity, trusts: &[Trust], now: SystemTime) -> Option<String> {
+    fn why_untrusted(&self, identity: &Identity, trusts: &[Trust], now: SystemTime) -> Option<String> {
         let verify = |trust| verify_server_chain(trust, identity.chain(), now).err();
         let errors: Vec<_> = trusts.iter().map(verify).collect::<Option<_>>()?;
         if let Some(error) = errors.iter().find(|error| error.cause() != Cause::UnknownIssuer) {
@@ -219,7 +219,7 @@ impl Vetting {
     }
 
     /// The respects in which `new` is worse than `in_use`.
-    fn losses(
+    fn regressions(
         &self,
         in_use: &Vetted,
         new: &Vetted,
@@ -232,9 +232,9 @@ impl Vetting {
             [&in_use.flaws, &present].iter().all(|old| old.iter().any(|it| it.kind == flaw.kind))
         };
         let added = new.flaws.iter().filter(|flaw| !is_old(flaw));
-        let losses: Vec<_> = added.map(|flaw| flaw.text.clone()).collect();
-        if !losses.is_empty() {
-            return losses;
+        let regressions: Vec<_> = added.map(|flaw| flaw.text.clone()).collect();
+        if !regressions.is_empty() {
+            return regressions;
         }
         let former = in_use.identity.last_issuer();
         let issuer = new.identity.last_issuer();

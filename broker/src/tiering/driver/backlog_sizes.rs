@@ -1,4 +1,5 @@
-//! The sizes of the backlogs, which are the only facts of uploads that need the disk.
+//! Measures and caches the size of each partition's *backlog*, the records that are not uploaded
+//! yet. No other input of the uploads needs the disk.
 //!
 //! A size is measured again only after its offsets have changed. While a log directory hangs, its
 //! partitions keep their last sizes, and the age of their backlogs goes on rising.
@@ -11,7 +12,8 @@ use super::directory_reads::DirectoryReads;
 use crate::tiering::led::Led;
 use crate::tiering::uploads::UploadFacts;
 
-/// The values on which the sizes depend.
+/// The values on which the sizes depend: the leader epoch, the remote end, and the local start,
+/// uploadable end and log end.
 type Extent = (LeaderEpoch, Option<Offset>, [Offset; 3]);
 
 type Measure = fn(&Led) -> Option<UploadFacts>;

@@ -1,5 +1,10 @@
 //! The controller's work on the store: executes the steps of the [`CatalogWriter`], and starts the
 //! sweeps.
+//!
+//! A *catalog* is a copy, in the store, of the metadata of all tiered topics. A *sweep* deletes the
+//! objects that a catalog no longer needs, except during the *hold*, the time after this cluster
+//! has taken the store over. The two tasks share the last written catalog through a channel; `None`
+//! there cancels the sweep.
 
 use std::sync::Arc;
 
@@ -93,6 +98,7 @@ pub(crate) async fn sweep_store(options: TieringOptions, mut written: watch::Rec
     let mut sweeper = new_sweeper();
     loop {
         let last = written.wait_for(Option::is_some).await.ok().and_then(|last| last.clone());
+        // `has_changed` fails once the task that writes the catalogs has ended.
         let Some(catalog) = last.filter(|_| written.has_changed().is_ok()) else { return };
         let delayed_sweep = async {
             // After an error, the sweep tries again and reports it.

@@ -1,7 +1,8 @@
 //! Follows up the damage that reads and verifications have found in the store.
 //!
 //! The broker reports such damage until the records are readable again, or deleted. A damaged
-//! object also gets a loss mark, by which the sweeps find it after a restart.
+//! object also gets a *loss mark*, a small object beside it whose name has the damaged offsets. By
+//! that mark the controller's sweeps of the store find the damage after a restart.
 
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -51,7 +52,8 @@ pub(crate) async fn recheck_damage(options: TieringOptions) {
     }
 }
 
-/// A missing object needs no mark, and neither do records that the disk can store again.
+/// Stores a loss mark for `offsets` of the object `key`. A missing object needs no mark, and
+/// neither do records that the disk can store again.
 async fn mark(
     options: &TieringOptions,
     objects: &Objects,

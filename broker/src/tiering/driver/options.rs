@@ -65,7 +65,7 @@ impl Ticks {
     pub(super) async fn next(&mut self) -> Arc<Image> {
         while self.is_idle {
             drop(self.images.changed().await);
-            // The change must outlast a cancellation.
+            // Mark the image as unseen again, in case the caller cancels the wait for the tick.
             self.images.mark_changed();
             self.timer.tick().await;
             let image = Arc::clone(&self.images.borrow_and_update());

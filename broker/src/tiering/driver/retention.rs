@@ -1,5 +1,10 @@
 //! Executes the rounds of [`LogStarts`]. It also runs without a store, and never waits for the
 //! store.
+//!
+//! This is the retention of tiered partitions. Each *survey* brings those that this broker leads. A
+//! *round* decides which log starts the controller should raise, and for which *chains*, the
+//! uploaded objects of one partition, the oldest objects have to be looked up. Those lookups run
+//! beside the rounds.
 
 use std::collections::BTreeMap;
 

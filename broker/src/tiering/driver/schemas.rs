@@ -1,4 +1,7 @@
 //! Keeps the copy of the schema registry in the store current, on the leader of `_schemas`.
+//!
+//! A *catalog* is a copy, in the store, of the metadata of all tiered topics. The controller stores
+//! a catalog only after this task has confirmed that the store has the schemas of its records.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -82,6 +85,7 @@ pub(crate) async fn copy_schemas(options: TieringOptions, registry: Arc<dyn Sche
                     options.submit(confirmation.request(Some(copy))).await;
                 }
                 Ok(Some(_)) => {}
+                // The cluster does not own the store.
                 Ok(None) => tokio::time::sleep(interval).await,
                 Err(reason) => {
                     error = Some(format!("the schemas cannot be stored: {reason}"));

@@ -1,5 +1,5 @@
-//! Finds the tiered partitions that this broker leads, once a tick, for both the uploads and the
-//! retention.
+//! Finds the tiered partitions that this broker leads, once a tick, for the tasks that upload, mend
+//! and apply retention. One such result is a *survey*.
 
 use tokio::sync::watch;
 

@@ -1,5 +1,10 @@
 //! The two accesses of uploads to a log: observing it, and building an object. Both may block on
 //! the disk.
+//!
+//! A partition's *head* is its entry in the metadata, with its log start, its last uploaded object,
+//! and the *remote end*, up to which the store has its records. The records below the *uploadable
+//! end* are synced, committed and outside of open transactions. A *lost range* is an object without
+//! batches, for offsets that no replica has.
 
 use std::ops::Range;
 

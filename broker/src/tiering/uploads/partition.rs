@@ -1,5 +1,11 @@
 //! The uploads of one partition in one leader epoch.
 //!
+//! A partition's *head* is its entry in the metadata, with its log start, its last uploaded object,
+//! and the *remote end*, up to which the store has its records. Each object is built, stored, and
+//! then committed by the controller, which raises the remote end. It contains a *list* of the
+//! earlier objects. The planner in `uploads.rs` asks for the next step with `wish`, grants it with
+//! `start`, and passes the result back.
+//!
 //! Invariant: the objects are consecutive from the remote end on, and the list of each continues
 //! the head's last object.
 
@@ -263,7 +269,7 @@ impl PartitionUploads {
         result.map_err(fail).ok()
     }
 
-    /// The request for the objects that are stored without a gap.
+    /// The request that commits the stored objects, up to the first object that is not stored yet.
     pub(super) fn extension(&mut self) -> Option<Extension> {
         let mut count = self.uploads.iter().take_while(|upload| upload.content.is_none()).count();
         if planted(Defect::CommitUnstored) {

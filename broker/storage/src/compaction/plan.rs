@@ -1,8 +1,8 @@
 //! Decides which segments are compacted, and whether a run is due.
 //!
 //! A pure function of the segments, the settings and the time. Selects closed segments below the
-//! last stable offset and the synced end. Segments that were not compacted yet must be older than
-//! the minimum lag.
+//! last stable offset and the synced end. *Dirty* segments, which were not compacted yet, must be
+//! older than the minimum lag.
 
 use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::{Offset, TimestampMs};

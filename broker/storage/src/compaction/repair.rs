@@ -11,18 +11,22 @@
 //! a power failure; a batch is accepted only with the leader epoch that this log has at its offset,
 //! so both logs had the same records there, whatever has happened to the other one since.
 //!
-//! Each batch of the new file needs a second witness, and if the witness disagrees, the whole log
-//! is copied again:
+//! A valid checksum does not prove that a batch belongs here. So each batch of the new file needs a
+//! second source, its *witness*: usually the segment's list of the checksums that it has written.
+//! If the witness disagrees, the repair fails with `Misfit`, and the whole log must be copied
+//! again:
 //!
 //! | batch | witness | where the checksum list has a gap |
 //! |---|---|---|
 //! | of this replica | the checksum list | the other replica, if it has any of its records |
 //! | of the other replica | the checksum list | the damaged bytes, if either log may be compacted |
 //!
-//! With fewer records this log could lose a tombstone and keep the record that it deletes. With
-//! more it could get back a record whose tombstone or abort it has forgotten.
+//! Replicas are compacted independently. With a batch that has fewer records, this log could lose a
+//! tombstone and keep the record that it deletes. With more it could get back a record whose
+//! tombstone or abort it has forgotten.
 //!
-//! The other replica also decides a dispute about a leader epoch (`recovery/epochs.rs`).
+//! The other replica also decides a *dispute*, in which a batch and the table of epochs name
+//! different leader epochs (`recovery/epochs.rs`).
 
 use std::io;
 use std::ops::Range;

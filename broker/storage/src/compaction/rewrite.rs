@@ -1,4 +1,9 @@
 //! Decides which records of each batch remain, and writes them to the new data file.
+//!
+//! A record is removed if it was aborted, or if a later record has its key. Tombstones and
+//! transaction markers are removed in two steps, so that readers have time to see them: one pass
+//! gives their batch a *delete horizon*, a time that is stored in `base_timestamp`, and a pass
+//! after that time removes them.
 
 use std::collections::HashSet;
 
@@ -42,8 +47,8 @@ pub(super) struct Rules<'a> {
 enum Remainder {
     /// The whole batch, byte for byte.
     Whole,
-    /// The marked records. `horizon` is set if the batch gets a delete horizon for its tombstones
-    /// or its marker.
+    /// The records that `Rewrite::stays` selects. `horizon` is set if the batch gets a delete
+    /// horizon for its tombstones or its marker.
     Part { horizon: Option<TimestampMs> },
     /// The header, because it contains state of its producer.
     Header,
@@ -84,15 +89,15 @@ impl Rewrite {
         segment: &Segment,
         rules: &Rules<'_>,
         to: (&mut Output, &Segment),
-        sum: &mut CompactionStats,
+        totals: &mut CompactionStats,
         pace: &mut dyn FnMut(u64) -> bool,
     ) -> Result<(), CompactionError> {
         let (output, first) = to;
         while let Some(batch) = source.next()? {
             let header = &batch.header;
             let bytes = u64::try_from(header.total_bytes()).unwrap_or(u64::MAX);
-            sum.read_bytes += bytes;
-            let (remainder, records) = self.decide(&batch, segment, rules, sum, source)?;
+            totals.read_bytes += bytes;
+            let (remainder, records) = self.decide(&batch, segment, rules, totals, source)?;
             let before = output.bytes();
             let written = match (remainder, records) {
                 (Remainder::Whole, _) | (Remainder::Part { .. }, None) => {
@@ -152,7 +157,7 @@ impl Rewrite {
         batch: &Batch,
         segment: &Segment,
         rules: &Rules<'_>,
-        sum: &mut CompactionStats,
+        totals: &mut CompactionStats,
         source: &Source<'_>,
     ) -> Result<(Remainder, Option<Records>), CompactionError> {
         let header = &batch.header;
@@ -161,13 +166,13 @@ impl Rewrite {
         let remainder = match (content, &records) {
             (Content::Control, _) => {
                 let marker = ControlRecord::from_batch(batch).map_err(|it| source.corrupt(&it))?;
-                marker.map_or(Remainder::Whole, |_| self.decide_marker(header, segment, rules, sum))
+                marker.map_or(Remainder::Whole, |_| self.decide_marker(header, segment, rules, totals))
             }
             (Content::Valid, Some(records)) => {
-                self.decide_records(header, records, segment, rules, sum, source)?
+                self.decide_records(header, records, segment, rules, totals, source)?
             }
             (Content::Valid | Content::Aborted, _) => {
-                sum.removed_records += u64::try_from(header.record_count).unwrap_or(0);
+                totals.removed_records += u64::try_from(header.record_count).unwrap_or(0);
                 empty_batch(header, rules)
             }
         };
@@ -184,7 +189,7 @@ impl Rewrite {
         header: &BatchHeader,
         segment: &Segment,
         rules: &Rules<'_>,
-        sum: &mut CompactionStats,
+        totals: &mut CompactionStats,
     ) -> Remainder {
         let offset = header.base_offset;
         if self.transactions.end(header) || rules.remembered.contains(&offset) {
@@ -205,7 +210,7 @@ impl Rewrite {
             return Remainder::Whole;
         }
         self.removed_tombstones_end = self.removed_tombstones_end.max(offset.next());
-        sum.removed_markers += 1;
+        totals.removed_markers += 1;
         Remainder::Nothing
     }
 
@@ -216,7 +221,7 @@ impl Rewrite {
         records: &Records,
         segment: &Segment,
         rules: &Rules<'_>,
-        sum: &mut CompactionStats,
+        totals: &mut CompactionStats,
         source: &Source<'_>,
     ) -> Result<Remainder, CompactionError> {
         self.stays.clear();
@@ -237,9 +242,9 @@ impl Rewrite {
             self.stays.push(stays);
             removed += u64::from(!stays);
             tombstones += u64::from(stays && is_tombstone);
-            sum.removed_tombstones += u64::from(!stays && is_tombstone);
+            totals.removed_tombstones += u64::from(!stays && is_tombstone);
         }
-        sum.removed_records += removed;
+        totals.removed_records += removed;
         let horizon = new_horizon(header, rules).filter(|_| tombstones > 0);
         if self.stays.iter().all(|stays| !stays) {
             return Ok(empty_batch(header, rules));

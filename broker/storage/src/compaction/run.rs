@@ -2,10 +2,11 @@
 //!
 //! A pass reads keys from the end of the last pass, as many as the memory limit allows, and then
 //! rewrites all segments below that point. Each group of neighbouring segments becomes one segment,
-//! oldest first. So all records older than a tombstone are durably removed before the tombstone's
-//! batch gets its horizon, and so are all batches of a transaction before its marker gets one. A
-//! horizon counts only once a pass has recorded its end above the batch, so the pass after a crash
-//! sets the horizon again.
+//! oldest first. A tombstone or marker may be removed after its *horizon*, a time in its batch.
+//! Because of that order, all records older than a tombstone are durably removed before the
+//! tombstone's batch gets its horizon, and so are all batches of a transaction before its marker
+//! gets one. A horizon counts only once a pass has recorded its end above the batch, so the pass
+//! after a crash sets the horizon again.
 
 use std::collections::HashSet;
 use std::io;
@@ -94,12 +95,12 @@ pub fn compact(
         producers,
         truncation_steps,
         rewrite: Rewrite::default(),
-        sum: CompactionStats::default(),
+        totals: CompactionStats::default(),
     };
     let mut from = plan.from;
     // Run at least one pass: already compacted segments may contain tombstones that have expired
     // since.
-    while from < plan.end || run.sum.passes == 0 {
+    while from < plan.end || run.totals.passes == 0 {
         let segments = reader.shared.segments.load_full();
         let pass = run.pass(&segments, (from, plan.end), &rules, pace);
         if let Err(error) = &pass {
@@ -107,7 +108,7 @@ pub fn compact(
         }
         from = pass.map_err(|error| interrupted_if_deleted(&segments, run.unless_closed(error)))?;
     }
-    Ok(run.sum)
+    Ok(run.totals)
 }
 
 /// The state of a run.
@@ -121,7 +122,7 @@ struct Run<'a> {
     /// The truncation counter of the log when the run began.
     truncation_steps: u64,
     rewrite: Rewrite,
-    sum: CompactionStats,
+    totals: CompactionStats,
 }
 
 impl Run<'_> {
@@ -142,7 +143,7 @@ impl Run<'_> {
         let aborts = Aborts::new(&aborts);
         let (keys, map_end) = map_keys(self.reader, segments, &aborts, memory, (from, end), pace)?;
         shared.pass_end.store(map_end.get(), Ordering::Release);
-        self.sum.passes += 1;
+        self.totals.passes += 1;
         self.rewrite.transactions = KeptTransactions::default();
         let range: Vec<_> =
             segments.as_slice().iter().take_while(|it| it.base_offset() < map_end).collect();
@@ -217,7 +218,7 @@ impl Run<'_> {
         let path = chain.cleaned();
         let output = Output::create(first, &path, self.options.index_interval_bytes);
         let mut output = output.map_err(|error| self.write_failed(&path, error))?;
-        let read_before = self.sum.read_bytes;
+        let read_before = self.totals.read_bytes;
         let written = self.write_group(group, first, rules, &mut output, pace);
         if written.is_err() || (!output.is_changed && group.len() == 1) {
             // If this fails, the next start deletes the file.
@@ -242,9 +243,9 @@ impl Run<'_> {
         let bytes = output.bytes();
         let keeps = |abort: &Abort| self.rewrite.transactions.has_batches(abort);
         exchange(self.reader, self.with_log, group, &chain, output, &[], keeps)?;
-        self.sum.groups += 1;
-        self.sum.before_bytes += self.sum.read_bytes - read_before;
-        self.sum.after_bytes += bytes;
+        self.totals.groups += 1;
+        self.totals.before_bytes += self.totals.read_bytes - read_before;
+        self.totals.after_bytes += bytes;
         Ok(())
     }
 
@@ -265,7 +266,7 @@ impl Run<'_> {
                 );
             }
             let to = (&mut *output, first);
-            let done = self.rewrite.segment(&mut source, segment, rules, to, &mut self.sum, pace);
+            let done = self.rewrite.segment(&mut source, segment, rules, to, &mut self.totals, pace);
             done.map_err(|error| self.report_write_error(error))?;
             expected = source.expected();
         }

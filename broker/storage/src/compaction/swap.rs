@@ -126,14 +126,14 @@ pub(super) fn exchange(
         drop(shared.partition_dir.fs.remove(&path));
         CompactionError::Log(error)
     })?;
-    let mut held: Option<MutexGuard<'_, ()>> = None;
+    let mut exchange_guard: Option<MutexGuard<'_, ()>> = None;
     let open = with_log(&mut |log| {
         let exclusive = shared.exchange();
         if replace_in_list(log, group, &new) {
-            held = Some(exclusive);
+            exchange_guard = Some(exclusive);
         }
     });
-    let Some(exclusive) = held else {
+    let Some(exclusive) = exchange_guard else {
         drop(shared.partition_dir.fs.remove(&path));
         return Err(if open { CompactionError::Interrupted } else { CompactionError::Closed });
     };
@@ -216,7 +216,8 @@ fn rename_files(
     }
     partition_dir.remove_companions(|base| (chain.base..chain.end).contains(&base));
     let offsets = chain.base..chain.end;
-    // A failure costs only a second witness.
+    // The mark records the size of the new file and the checksum of its checksum list. The swap is
+    // complete without the mark, so ignore a failure.
     drop(RewriteMark::create(&*partition_dir.fs, &partition_dir.path, offsets, new.visible()));
     Ok(())
 }

@@ -1,15 +1,16 @@
 //! The checksum list of a segment: which batches the log has written into it.
 //!
 //! A checksum shows that a batch is whole, but not that it belongs here. A sector of another
-//! partition, or the content from before a compaction, has valid checksums, too. The list is the
-//! second witness; `checksum_reader.rs` compares batches with it.
+//! partition, or the content from before a compaction, has valid checksums, too. The list is
+//! independent evidence, a *second witness*; `checksum_reader.rs` compares batches with it. A
+//! *draft* is a new list under a temporary name, which later replaces the list in use.
 //!
 //! ```text
 //!     file:  |0 1|2|3 4 5|     |9|10 11|   memory: |12|13 14|
 //!                          ^ a gap, which the scrub fills
 //! ```
 //!
-//! An append only adds to memory. The file is never synced, and a failed write leaves a gap.
+//! An append only adds to memory. New entries are not synced, and a failed write leaves a gap.
 //!
 //! Invariants: the entries rise, and those in memory follow those in the file; the file lists only
 //! batches that are on stable storage; it is removed durably before other batches take their place.

@@ -2,7 +2,7 @@
 //!
 //! Owns the entries, their files and the search in them. An entry is a hint: the batch at its
 //! position is checked before the entry is used, and a missing, short or wrong index is rebuilt
-//! from the segment. A failed write to an index file is counted, but never fails an append.
+//! from the segment. A failed write to an index file never fails an append.
 //!
 //! `aborted.rs` is the format of the third index, that of aborted transactions. Its entries are no
 //! hints. `keys.rs` is the format of the key index, which `search/` builds and uses.

@@ -1,5 +1,9 @@
 //! `journal.checkpoint`: which entries a replay applies.
 //!
+//! After a crash, the replay copies the entries of the journal's numbered frames to their segments.
+//! It skips the *void* entries, whose log was truncated, rewritten or deleted since. The numbers
+//! below are sizes in bytes.
+//!
 //! ```text
 //!     journal id 16, start 8, end 8,
 //!     then rows: topic id 16, partition 4, first frame that is not void 8

@@ -8,6 +8,10 @@
 //!                     ^ start: a replay begins here      ^ end
 //! ```
 //!
+//! A *frame* is one synced write to the journal, with an *entry* for each tail. The *write-back*
+//! later syncs each log *in place*, in its own files. After a crash, a *replay* copies the entries
+//! to their segments.
+//!
 //! Owns the folder `journal/` and the content of `journal.checkpoint`. Never creates or shortens a
 //! segment, and never reads a batch. ADR 24 has the rules, `ledger.rs` decides by them, and
 //! `journal.rs` carries the decisions out. `scan.rs` and `replay.rs` run at a start.

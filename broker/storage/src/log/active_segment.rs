@@ -1,5 +1,8 @@
 //! The active segment, as its only writer sees it: write position, reserved blocks, and when an
 //! index entry is due.
+//!
+//! A *preparation* reserves further blocks, or creates the next segment's file, on another thread
+//! before an append needs them.
 
 use std::io;
 use std::sync::Arc;
@@ -28,9 +31,9 @@ pub(crate) struct ActiveSegment {
     /// Bytes appended since the last index entry.
     since_entry: u64,
     /// The end of the reservation for which an extension was requested last.
-    asked_behind: Option<u64>,
+    extension_requested_at: Option<u64>,
     /// Whether the next segment's file was requested.
-    asked_next: bool,
+    is_next_file_requested: bool,
 }
 
 impl ActiveSegment {
@@ -43,8 +46,8 @@ impl ActiveSegment {
             newest: TimeEntry { timestamp: TimestampMs::NONE, relative: 0 },
             aborts: 0,
             since_entry: 0,
-            asked_behind: None,
-            asked_next: false,
+            extension_requested_at: None,
+            is_next_file_requested: false,
         }
     }
 
@@ -115,20 +118,20 @@ impl ActiveSegment {
         let reserved = self.segment.reserved_end();
         let step = reserve_step(self.position);
         let last = block_end(segment_bytes);
-        let nearly = self.position + step / 2 >= reserved && reserved < last;
-        let more = reserves && nearly && self.asked_behind != Some(reserved);
-        let next = !self.asked_next && self.position > 0 && self.position + step >= last;
-        if !more && !next {
+        let is_running_out = self.position + step / 2 >= reserved && reserved < last;
+        let wants_blocks = reserves && is_running_out && self.extension_requested_at != Some(reserved);
+        let wants_file = !self.is_next_file_requested && self.position > 0 && self.position + step >= last;
+        if !wants_blocks && !wants_file {
             return None;
         }
-        if more {
-            self.asked_behind = Some(reserved);
+        if wants_blocks {
+            self.extension_requested_at = Some(reserved);
         }
-        self.asked_next |= next;
+        self.is_next_file_requested |= wants_file;
         Some(PreparationRequest {
             segment: Arc::clone(&self.segment),
-            reserve_end: more.then(|| reserve_end(self.position, reserved + 1, segment_bytes)),
-            next_map_bytes: next.then_some(segment_bytes),
+            reserve_end: wants_blocks.then(|| reserve_end(self.position, reserved + 1, segment_bytes)),
+            next_map_bytes: wants_file.then_some(segment_bytes),
             reserves,
         })
     }

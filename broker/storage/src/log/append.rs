@@ -5,6 +5,9 @@
 //!     written:               |the checked header, with base offset and epoch|  the same bytes
 //! ```
 //!
+//! A *marker* commits or aborts one transaction. A *seal* is a control batch at which the log
+//! forgets all producers.
+//!
 //! Owns the order of these steps. Never reads records: batches were validated before they get here.
 //! Invariants: the log end moves only after the batch is written and visible; a batch that fails
 //! leaves log end, epochs and producers unchanged.
@@ -205,9 +208,10 @@ impl Log {
         self.store_marker(pair, number, Marker::Abort, epoch, now).map(Some)
     }
 
-    /// Appends those markers of the store's last transactions that the log lacks, because it has
-    /// started over at `remote_end` or has lost its end. Returns their number. Call it before any
-    /// other append of a new leader.
+    /// Appends the `pending` markers that a tiered log lacks, and returns their number. They end
+    /// transactions whose batches were uploaded, below `remote_end`, while the markers were not. A
+    /// log lacks them if it has started over at `remote_end` or has lost its end. Call it before
+    /// any other append of a new leader.
     pub fn append_pending_markers(
         &mut self,
         pending: &[PendingMarker],
@@ -292,8 +296,8 @@ impl Log {
         let mut appended = 0;
         if let Some(first) = first_within(&self.shared, batches)? {
             if self.active.position > 0 || self.latest_epoch().is_some() {
-                // The records that were deleted here were others than the leader's: its batch does
-                // not end there.
+                // This log had records, all deleted by now, that ended inside the leader's batch.
+                // So they differ from the leader's records, and the log starts over.
                 let reset = self.reset(self.log_end(), now);
                 reset.map_err(|error| self.as_append_error(error))?;
             }

@@ -86,6 +86,8 @@ impl Log {
             RetentionLimits { ms: self.options.retention_ms, bytes: self.options.retention_bytes };
         let state = RetentionState { log_start: self.local_start(), high_watermark, now };
         let mut ages = self.segment_ages();
+        // The store keeps the records of a tiered log, so only the time of the append counts: a
+        // timestamp in the future must not keep a segment on the disk.
         for age in ages.iter_mut().filter(|_| self.options.is_tiered) {
             age.largest_timestamp = TimestampMs::NONE;
         }
@@ -160,11 +162,12 @@ impl Log {
         if count == 0 {
             return Ok(DeletedSegments::default());
         }
-        let (leave, stay) = segments.as_slice().split_at(count);
+        let (obsolete, stay) = segments.as_slice().split_at(count);
         if shared.dir.journal().write_back_of(shared.partition).is_some() {
-            // The write-back will not cover these files. If a crash brought a torn file back, the
-            // log would seem to end there.
-            let synced = self.reader().sync_segments(leave);
+            // Some bytes of this log are durable only in the journal, and the later sync of the log
+            // (its write-back) will not cover removed files. If a crash brought a torn file back,
+            // the log would seem to end there.
+            let synced = self.reader().sync_segments(obsolete);
             synced.map_err(|error| LogError::io("sync", &shared.partition_dir.path, error))?;
         }
         if let [only] = stay
@@ -178,13 +181,13 @@ impl Log {
         let producers = self.producers.below(start, &self.options);
         let producers = producers
             .map_err(|error| self.failed("read", &self.shared.partition_dir.path, error))?;
-        let is_kept = self.producers.snapshots().keep_deleted_producers(start, &producers)?;
+        let has_saved_producers = self.producers.snapshots().keep_deleted_producers(start, &producers)?;
         self.store_segments(Segments::new(stay.to_vec()));
         self.splitter.cancel();
         let mut removed = DeletedSegments::default();
         // The first sync stores the mark of the log start.
         self.shared.folder_names.changed();
-        for segment in leave {
+        for segment in obsolete {
             // A crash can bring back any deleted file whose removal was not synced. Delete one
             // segment at a time, each after a sync, so that there is never a gap.
             self.folder.sync_if_dirty()?;
@@ -195,9 +198,9 @@ impl Log {
             removed.segments += 1;
             removed.bytes += segment.visible();
         }
-        let gone = |base| leave.iter().any(|segment| segment.base_offset() == base);
+        let gone = |base| obsolete.iter().any(|segment| segment.base_offset() == base);
         shared.partition_dir.remove_companions(gone);
-        if !is_kept {
+        if !has_saved_producers {
             // The deletion has made space.
             self.producers.snapshots().keep_deleted_producers(start, &producers)?;
         }

@@ -6,8 +6,9 @@
 //!           ^ log start                 ^ synced end  ^ log end
 //! ```
 //!
-//! Owns the folder, the active segment, the producers and the epochs. Never waits for a sync or
-//! reads a clock. Callers pass in topic names and high watermarks where they are needed.
+//! Owns the folder, the active segment, the producers and the epochs. Ordinary appends and rolls
+//! wait for no sync. Never reads a clock. Callers pass in topic names and high watermarks where
+//! they are needed.
 //!
 //! Invariants: log start <= log end and synced end <= log end; records below the log end change
 //! only by truncation; each published value becomes visible to readers after the data that it
@@ -240,9 +241,9 @@ impl Log {
         self.producers.lower_times(now);
     }
 
-    /// Ends the dispute about one of the [`disputed_batches`](LogReader::disputed_batches). If the
-    /// batch `is_right`, the table takes its epoch, and the batch can be read again. Otherwise it
-    /// is ordinary damage.
+    /// Ends the disagreement between the table of epochs and one of the
+    /// [`disputed_batches`](LogReader::disputed_batches). If the batch `is_right`, the table takes
+    /// its epoch, and the batch can be read again. Otherwise it is ordinary damage.
     pub fn end_dispute(&mut self, batch: &BatchHeader, is_right: bool) -> Result<(), LogError> {
         let reader = self.reader();
         let segment = reader.segment_of(batch.base_offset);

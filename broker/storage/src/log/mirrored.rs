@@ -1,10 +1,12 @@
-//! Prepares the batches of another cluster, and seals, for an append at their offsets.
+//! Prepares the batches of another cluster for an append at their original offsets.
 //!
 //! ```text
 //!     from the source:          |104 105|     |109|            and "fill to 112"
 //!     written:       |100 .. 103|104 105|106 .. 108|109|110 111|
 //!                     empty              empty          empty
 //! ```
+//!
+//! Also builds *seals*: control batches at which a log forgets all producers.
 //!
 //! The batches keep all bytes under their checksums, and get this log's leader epoch. The log then
 //! treats them as a follower treats its leader's batches.
@@ -41,7 +43,8 @@ impl MirroredBatches {
                 return Err(AppendError::OutOfOrder { expected: end, found: header.base_offset });
             }
             end = header.next_offset();
-            // No reader gets such a record, and its header could pass for a seal.
+            // Leave out a control batch that is neither a marker nor a seal: no reader gets its
+            // record, and its header could pass for a seal.
             let is_unknown = header.attributes.is_control()
                 && !header.is_idempotent()
                 && !control::is_seal(&batch);

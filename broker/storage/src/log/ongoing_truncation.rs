@@ -1,8 +1,14 @@
 //! The steps of truncating one log.
 //!
-//! Owns their content; `truncate.rs` owns their order. Never overwrites bytes that a reader may
-//! hold: a truncation inside a segment seals it there and continues in a new segment. The next
-//! start removes the rest of the sealed file.
+//! In order: `open_new_end` creates the new active segment; `sync_new_end` syncs its name;
+//! `exchange` *retires* the segments after the new end, which renames their files for deletion;
+//! `sync_exchange` syncs those names; `forget` updates epochs and producers, and deletes the files.
+//! `abandon` follows a step that has failed.
+//!
+//! `truncate.rs` calls the steps. Never overwrites bytes that a reader may
+//! hold: a truncation inside a segment *seals* it there, which only lowers its visible size, and
+//! continues in a new segment. That segment *hides* the dropped batches, because it has their
+//! offsets. The next start removes the rest of the sealed file.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -213,7 +219,8 @@ impl<'a> OngoingTruncation<'a> {
     }
 
     /// The dropped batches stay in the sealed file until the next start, hidden by the next
-    /// segment. If that segment is lost, they must not take the place of its records.
+    /// segment. If that segment is lost, they must not take the place of its records. So the
+    /// checksum list gets an entry that contradicts them.
     fn disown_sealed_tail(&self) -> Result<(), LogError> {
         let log = &*self.log;
         let segments = self.log.shared.segments.load();

@@ -1,5 +1,11 @@
 //! The producers and transactions of a log, as its writer keeps them.
 //!
+//! A *snapshot* is a file with the table of producers at one offset. A segment's *aborted index*
+//! lists its aborted transactions, and its *doubts*: offsets whose outcome is unknown, because the
+//! marker may lie in damaged or lost records. A *mark* (`read/skipped.rs`) records damaged batches
+//! that the table lacks until their repair. At a *seal*, a control batch, the log forgets all
+//! producers. The *discarded end* is a producer id: the state of lower ids may have been dropped.
+//!
 //! Owns the table of producers, what readers see of it, and when it gets a snapshot. Each appended
 //! batch changes the table. A start, a truncation or a repair rebuilds it: from the newest valid
 //! snapshot, and a replay of the batches after that snapshot.
@@ -245,9 +251,10 @@ impl Producers {
     pub(super) fn below(&self, end: Offset, options: &LogOptions) -> io::Result<ProducerTable> {
         let snapshots = self.shared.snapshot_offsets()?;
         let (older, later) = snapshots.split_at(snapshots.partition_point(|at| *at < end));
-        // Earlier releases kept only the last snapshots. While appends wait, do not read a whole
-        // segment for them. A later snapshot lacks the transactions that were open at `end`, and
-        // the markers that later ones displaced.
+        // Earlier releases kept only the last snapshots, so there may be none at `end`. Then prefer
+        // a later snapshot to a replay of a whole segment, for which appends would wait. That works
+        // only without transactions: a later snapshot lacks the transactions that were open at
+        // `end`, and the markers that later ones displaced.
         let later_suffices = later.len() >= SNAPSHOTS_KEPT && !self.table.has_transactions();
         let next = later.first().filter(|at| **at == end || later_suffices);
         let snapshot = next.and_then(|at| self.shared.read_snapshot(*at));
@@ -339,14 +346,15 @@ impl Producers {
         // Includes records below the log start that still exist, because their producers may
         // continue.
         let first = segments.as_slice().first().map(|segment| segment.base_offset());
-        // Without a snapshot, all batches restore all producers.
+        // Without a known discarded end, any id that the cluster has assigned may have lost its
+        // state, unless the replay covers every batch that the log ever had.
         let is_whole = from.is_none()
             && first == Some(Offset::ZERO)
             && self.shared.reader().unexplained_gap().is_none()
             && self.shared.compaction_progress() == CompactionProgress::NOTHING;
         let known = producers.discarded_end().max(self.table.discarded_end());
-        let lost = || if is_whole { ProducerId::new(0) } else { self.shared.dir.producer_next() };
-        producers.raise_discarded_end(known.or_else(|| Some(lost())));
+        let assumed = || if is_whole { ProducerId::new(0) } else { self.shared.dir.producer_next() };
+        producers.raise_discarded_end(known.or_else(|| Some(assumed())));
         let from = from.or(first).unwrap_or_else(|| self.shared.local_start());
         // An older snapshot has forgotten its open transactions, so this replay would miss their
         // aborts.

@@ -1,9 +1,9 @@
 //! The files with snapshots of a log's producers: which are written, loaded and kept.
 //!
-//! Most snapshots only shorten the next start, because the batches contain the same. That ends with
-//! the batches: from then on a snapshot is the only place where their producers are known. It is on
-//! stable storage before the first segment is removed, and stays until a later deletion replaces
-//! it. It is the oldest one in the folder.
+//! Most snapshots only shorten the next start, because the batches contain the same. Once batches
+//! are deleted, a snapshot is the only record of their producers. Such a snapshot is on stable
+//! storage before the first segment is removed, and stays until a later deletion replaces it. It is
+//! the oldest one in the folder.
 //!
 //! Deleted batches that stay in their segment get a snapshot, too, because no other replica can
 //! repair them.

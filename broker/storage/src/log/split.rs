@@ -8,8 +8,9 @@
 //!     at last:           |42 43 44|  |45 46|
 //! ```
 //!
-//! Each step needs only the space of its piece. A crash leaves what a truncation leaves, too: a
-//! file that goes on into the offsets of the next segment, and that the start shortens.
+//! The batches that one step copies are a *piece*, and the step needs only that much space. A crash
+//! leaves what a truncation leaves, too: a file that goes on into the offsets of the next segment,
+//! and that the start shortens.
 //!
 //! Invariants: a piece is on stable storage before the old file is shortened; the old file is
 //! shortened only when no reader can reach the bytes at its end.
@@ -115,8 +116,8 @@ impl Splitter {
     ) -> io::Result<Option<LocatedBatch>> {
         let log_start = self.shared.local_start();
         let bytes = segment.visible();
-        let has_both = segment.base_offset() < log_start && log_start < end;
-        if !has_both || segment.bad().all().iter().any(|range| range.next_good > log_start) {
+        let contains_log_start = segment.base_offset() < log_start && log_start < end;
+        if !contains_log_start || segment.bad().all().iter().any(|range| range.next_good > log_start) {
             return Ok(None);
         }
         let file = segment.file_to_read()?;

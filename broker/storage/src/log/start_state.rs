@@ -52,6 +52,7 @@ impl StartState {
     pub(super) fn received(at: Offset, state: &[u8]) -> Result<Self, LogError> {
         let decoded = if state.is_empty() { Ok(Self::default()) } else { Self::decode(state) };
         let mut state = decoded.map_err(|reason| LogError::StartState { at, reason })?;
+        // Compaction may have removed the markers that would end these transactions.
         if at.get() < state.removed_tombstones_end {
             state.producers.forget_open_transactions(|_| true);
         }

@@ -1,8 +1,7 @@
-//! Where a truncation ends: at the start of a segment, or at a batch inside one, which is then
-//! sealed.
+//! Plans where a truncation ends: at the start of a segment, or at a batch inside a segment.
 //!
-//! Owns the new log end and the segment with a new size. Changes no file, except for the indexes of
-//! a sealed segment.
+//! In the second case the segment is *sealed*: readers see a smaller size, while its file keeps its
+//! bytes. Changes no file, except for the indexes of a sealed segment.
 
 use std::sync::Arc;
 
@@ -24,8 +23,8 @@ pub(super) struct TruncationPlan {
     pub(super) end: Offset,
     /// Whether the records below the new end go, too.
     pub(super) starts_over: bool,
-    /// Set if the new end is above the old one. The log continues with this state and without
-    /// epochs.
+    /// Set if the log keeps none of its history: it takes a leader's state, or the new end is above
+    /// the old end. The log continues with this state and without epochs.
     pub(super) start_state: Option<StartState>,
 }
 

@@ -1,5 +1,10 @@
 //! Admission of writes to a log directory, depending on its state, its free space and its clean
 //! mark.
+//!
+//! The *clean mark* is a file that a clean stop leaves, and that must be removed before the first
+//! change. The *gate* (`state.rs`) has one flag for each obstacle to a write: `MARKED`, `FULL` and
+//! `OFFLINE`. The *reserve* (`reserve.rs`) is a file whose blocks are released for checkpoints and
+//! deletions on a full disk.
 
 use std::io;
 
@@ -77,6 +82,7 @@ impl LogDir {
         self.refusal_of(OFFLINE).map_or(Ok(()), Err)
     }
 
+    /// Fails if one of the flags in `refused` is set in `closed`. Otherwise removes the clean mark.
     #[cold]
     fn pass(&self, closed: u8, refused: u8) -> Result<(), DirRefusal> {
         if closed & refused != 0
@@ -168,6 +174,7 @@ impl LogDir {
             waiter.wait(Resource::Inodes, &self.path, &mut || {
                 let had_inodes = !self.lacks_inodes();
                 written = write();
+                // Also stop waiting if the write has failed for lack of bytes.
                 had_inodes || !is_full(&written)
             });
         }

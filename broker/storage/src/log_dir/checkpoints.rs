@@ -1,5 +1,9 @@
 //! The checkpoints that a log directory has of its partitions and of the metadata, and the mark of
 //! a clean stop.
+//!
+//! Each kind of value has one file, with a *row* for each partition or segment (`points.rs`). Below
+//! its *recovery point* a log is synced in its own files. Its *synced end* may be higher, because
+//! it includes the records that are durable only in the journal.
 
 use std::collections::BTreeSet;
 use std::io;

@@ -7,7 +7,12 @@
 //!     removal:   all segments synced .... meta.properties version 1 .... files removed
 //! ```
 //!
-//! Invariant: the journal counts exactly while `meta.properties` has version 2.
+//! The journal makes the unsynced ends of many logs durable with one synced write, a *frame*. After
+//! a crash, the *replay* copies them to their segments. A *lost frame* was synced but cannot be
+//! read, so logs may lack acknowledged records; the directory remembers that until the controller
+//! has a report of those logs.
+//!
+//! Invariant: a start replays the journal exactly while `meta.properties` has version 2.
 
 use std::collections::BTreeMap;
 use std::io;

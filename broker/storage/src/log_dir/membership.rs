@@ -1,5 +1,4 @@
-//! The ties of a log directory to its cluster: its marks, its peers, and the mending that relies on
-//! them.
+//! The facts that a log directory stores about its cluster, and their use to repair its own files.
 //!
 //! # Marks
 //!

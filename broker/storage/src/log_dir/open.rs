@@ -1,4 +1,7 @@
-//! Opening a log directory, and its basic properties.
+//! Defines `LogDir`, the folder for logs on one disk, and opens it.
+//!
+//! Opening locks the folder, tests its file system, checks its owner, loads the checkpoints and
+//! replays the journal. The other files of this module have the remaining methods of `LogDir`.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -119,7 +122,7 @@ impl LogDir {
         if Properties::load(&*fs, path)?.is_none() {
             // Check this before the lock file is created in a folder that may belong to something
             // else.
-            refuse_strangers(&*fs, path)?;
+            refuse_foreign_files(&*fs, path)?;
         }
         let guard = lock(&*fs, path)?;
         probe(&*fs, path)?;
@@ -256,8 +259,8 @@ impl LogDir {
     }
 
     /// The first producer id that the cluster had not assigned when logs were opened last. A log
-    /// that has lost the largest id of which it has discarded state assumes that all producers
-    /// below this one may continue.
+    /// that no longer knows which producers it has forgotten assumes that any producer with a lower
+    /// id may continue its sequence.
     pub fn producer_next(&self) -> ProducerId {
         ProducerId::new(self.producer_next.load(Ordering::Acquire))
     }
@@ -358,12 +361,12 @@ fn identify(
 
 /// A folder without `meta.properties` must be empty, except for what a crash can leave before that
 /// file is written.
-fn refuse_strangers(fs: &dyn FileSystem, dir: &Path) -> Result<(), OpenDirError> {
+fn refuse_foreign_files(fs: &dyn FileSystem, dir: &Path) -> Result<(), OpenDirError> {
     let listed = fs.list(dir).map_err(|source| unusable(dir, "list it", source))?;
     for path in listed {
         let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
-        let is_later = name.ends_with(".checkpoint") || name == CLEAN_FILE || is_journal(&name);
-        let expected = is_known(&name) && !is_later;
+        let needs_properties = name.ends_with(".checkpoint") || name == CLEAN_FILE || is_journal(&name);
+        let expected = is_known(&name) && !needs_properties;
         if !expected || FolderName::parse(&name).is_some() {
             return Err(OpenDirError::NotOurs { dir: dir.to_owned(), found: name });
         }

@@ -4,9 +4,10 @@
 //! only when records are deleted, and then before the response. Each file has the rows of all
 //! partitions, sorted by key, so that 10,000 partitions cost one sync per second and not 10,000.
 //!
-//! Changed rows are appended to a large file, until they are as large as the rest. Damage at the
-//! file's end looks like a torn write, and brings older values back. So an offset that falls
-//! and a partition that is forgotten always replace the file.
+//! A small file is replaced for each change. A large file gets the changed rows appended as
+//! *amendments*, until they have doubled its size. Damage at the file's end looks like a torn
+//! write, and brings older values back. So an offset that falls and a partition that is forgotten
+//! always replace the file.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -129,7 +130,8 @@ impl Points {
         match Self::load(fs, dir, kind) {
             Err(damaged @ CheckpointError::Damaged { .. }) => {
                 ignored.push(damaged);
-                // That file stands for a lost frame in all logs, so it has to be replaced.
+                // While the file of lost frames is damaged, each start assumes that all logs have
+                // lost a frame of the journal. So the next write replaces the file.
                 let is_outdated = kind == RowKind::LostFrame;
                 let rows = Mutex::new(Rows { is_outdated, ..Rows::default() });
                 Ok(Self { kind, file: dir.join(kind.file_name()), rows })
@@ -142,7 +144,7 @@ impl Points {
         self.rows.locked().values.get(&(partition, Offset::ZERO)).copied()
     }
 
-    /// The rows of one partition, with the second half of the key.
+    /// The rows of one partition, each as the offset in its key and its value.
     pub(super) fn of(&self, partition: TopicPartition) -> Vec<(Offset, i64)> {
         let range = (partition, Offset::new(i64::MIN))..=(partition, Offset::new(i64::MAX));
         self.rows.locked().values.range(range).map(|((_, base), value)| (*base, *value)).collect()

@@ -1,5 +1,5 @@
-//! The free space of a log directory between two checks, and its lack in the words of all errors
-//! and views of health.
+//! Tracks the free space of a log directory between two checks, and describes a shortage for errors
+//! and health reports.
 
 use std::fmt;
 use std::sync::Mutex;

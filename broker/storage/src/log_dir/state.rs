@@ -61,10 +61,12 @@ impl Gate {
         self.closed.load(Ordering::Acquire)
     }
 
+    /// Call this when the file that marks a clean stop was removed.
     pub(super) fn open_mark(&self) {
         self.closed.fetch_and(!MARKED, Ordering::AcqRel);
     }
 
+    /// Call this when that file was written, so that the next change removes it first.
     pub(super) fn close_mark(&self) {
         self.closed.fetch_or(MARKED, Ordering::AcqRel);
     }

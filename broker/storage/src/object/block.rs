@@ -1,4 +1,8 @@
 //! Reads from one block of an object, with the same results as reads from a log.
+//!
+//! An object holds a range of a tiered partition, and a block is the part that is loaded and
+//! verified at once. A *doubt* covers batches whose outcome is unknown, because their marker may
+//! lie in damaged or lost records; readers of committed records get an error there.
 
 use std::ops::Range;
 
@@ -118,7 +122,7 @@ impl Block {
     ) -> Result<Option<TimedOffset>, ReadError> {
         for batch in self.batches_from(from).filter(|batch| batch.header.max_timestamp >= time) {
             let found = self.times(&batch, from)?.into_iter().find(|it| it.timestamp >= time);
-            if found.is_some() && self.counts(&batch.header, consumer)? {
+            if found.is_some() && self.is_visible_to(&batch.header, consumer)? {
                 return Ok(found);
             }
         }
@@ -170,7 +174,7 @@ impl Block {
         Ok(times)
     }
 
-    fn counts(&self, header: &BatchHeader, consumer: Option<Isolation>) -> Result<bool, ReadError> {
+    fn is_visible_to(&self, header: &BatchHeader, consumer: Option<Isolation>) -> Result<bool, ReadError> {
         match consumer {
             Some(_) if header.attributes.is_control() => Ok(false),
             Some(Isolation::ReadCommitted) if header.attributes.is_transactional() => {

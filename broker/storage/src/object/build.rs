@@ -1,4 +1,8 @@
-//! Builds an object from a range of a log.
+//! Builds an object, the unit of upload in tiered storage, from a range of a log.
+//!
+//! An object has the batches in *blocks*, an optional index of their keys, and a *trailer*, which
+//! describes the blocks and the aborted transactions and lists the earlier objects. *Pending
+//! markers* end transactions whose batches are in objects while their markers are not yet.
 //!
 //! The object will be the only copy of its records. So every batch is verified, even if a read
 //! would trust it as fresh.
@@ -127,13 +131,13 @@ impl LogReader {
         trailer.object.last_epoch = last.leader_epoch;
         let pending_markers = body.unmarked.markers(&trailer);
         let bytes = body.finish(&mut trailer);
-        Ok(Some(BuiltObject { pending_markers, ..seal(bytes, trailer) }))
+        Ok(Some(BuiltObject { pending_markers, ..append_trailer(bytes, trailer) }))
     }
 
     /// Builds an object that marks all requested offsets as lost.
     pub fn build_lost_object(&self, request: &ObjectRequest<'_>) -> BuiltObject {
         assert!(request.offsets.start < request.offsets.end, "a lost range has offsets");
-        seal(Vec::new(), self.empty_trailer(request, request.offsets.end))
+        append_trailer(Vec::new(), self.empty_trailer(request, request.offsets.end))
     }
 
     /// Returns whether more batches may follow.
@@ -325,7 +329,7 @@ impl Body {
 }
 
 /// Appends the trailer, which contains its own size.
-fn seal(mut bytes: Vec<u8>, mut trailer: Trailer) -> BuiltObject {
+fn append_trailer(mut bytes: Vec<u8>, mut trailer: Trailer) -> BuiltObject {
     let length = trailer.encode().len();
     trailer.object.trailer_bytes = u32::try_from(length).expect("a trailer is smaller than 4 GiB");
     trailer.object.bytes = (bytes.len() + length) as u64;

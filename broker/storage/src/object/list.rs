@@ -1,13 +1,13 @@
-//! The list of earlier objects in a trailer.
+//! The list of a tiered partition's earlier objects, which each object has in its trailer.
 //!
 //! ```text
 //!     | 65,536 objects | 256 objects | 256 objects | 1 | 1 | 1 |
 //!       level 2          level 1       level 1       level 0
 //! ```
 //!
-//! 256 entries of one level collapse into an entry of the next level, which points to the last of
-//! their objects. The list of that object still has the other 255 entries. So three trailers reach
-//! 16 million objects.
+//! 256 entries of one level collapse into an entry of
+//! the next level, which points to the last of their objects. The list of that object still has the
+//! other 255 entries. So three trailers reach 16 million objects.
 
 use thalweg_protocol::codec::{DecodeError, Reader, Writer};
 use thalweg_protocol::{Offset, TimestampMs};

@@ -1,4 +1,9 @@
-//! The facts about an object that heads and lists keep.
+//! A reference to an object of a tiered partition, as the metadata and the trailers of later
+//! objects store it.
+//!
+//! Some references have no batches, and count as *lost*. A *gap* is the special case in which the
+//! records were deleted before their upload. A *hole* is the special case without any object: a
+//! placeholder in memory for objects that the store has lost.
 
 use thalweg_protocol::codec::{DecodeError, Reader, Writer};
 use thalweg_protocol::{LeaderEpoch, Offset, TimestampMs};

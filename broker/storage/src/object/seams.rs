@@ -1,5 +1,9 @@
 //! The places at which attachments have continued the objects of a partition.
 //!
+//! An *attachment* continues the tiered topics from a *catalog*, the copy of their metadata in the
+//! store, after a loss of metadata or in a new cluster. It leaves a *seam* at the end of the
+//! objects that the catalog lists.
+//!
 //! ```text
 //!     former owner:  |--a--|--b--|--c--|--d--|
 //!     this cluster:              |---e---|--f--|

@@ -1,5 +1,9 @@
 //! The bytes of one file: the live ones that the process sees, and the durable ones on the disk.
 //!
+//! A sync takes two steps, so that writes can happen in between: `begin_sync` copies the dirty
+//! sectors into a `Flight`, and then `land` makes them durable or `lose` drops them. A crash keeps
+//! or drops dirty sectors in *units* of one sector or one page.
+//!
 //! Invariant: a sector that is neither dirty nor lost is equal in both, up to the shorter length.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -106,7 +110,7 @@ impl Content {
         self.newest_landed = flight.number;
         self.durable.resize(flight.length, 0);
         for DirtySector { sector, write, bytes } in &flight.sectors {
-            lay(&mut self.durable, sector * SECTOR_BYTES, SECTOR_BYTES, bytes);
+            overwrite(&mut self.durable, sector * SECTOR_BYTES, SECTOR_BYTES, bytes);
             if self.dirty.get(sector) == Some(write) {
                 self.dirty.remove(sector);
             }
@@ -130,7 +134,7 @@ impl Content {
         let mut evicted = 0;
         for sector in self.lost.iter().copied().filter(|_| chooses()) {
             let held = sector_of(&self.durable, sector).to_vec();
-            lay(&mut self.live, sector * SECTOR_BYTES, SECTOR_BYTES, &held);
+            overwrite(&mut self.live, sector * SECTOR_BYTES, SECTOR_BYTES, &held);
             evicted += 1;
         }
         evicted
@@ -157,8 +161,8 @@ impl Content {
         } else if length != live {
             stats.lengths_between += 1;
         }
-        let mut left = self.durable.clone();
-        left.resize(durable.max(live), 0);
+        let mut after_crash = self.durable.clone();
+        after_crash.resize(durable.max(live), 0);
         let kept = self.surviving_units(dice, stats);
         let last = kept.last().copied();
         let unit_bytes = dice.unit_sectors * SECTOR_BYTES;
@@ -170,16 +174,16 @@ impl Content {
                 if bytes > start && self.dirty.contains_key(&sector) {
                     let taken = (bytes - start).min(SECTOR_BYTES);
                     let new = sector_of(&self.live, sector);
-                    lay(&mut left, sector * SECTOR_BYTES, taken, new);
+                    overwrite(&mut after_crash, sector * SECTOR_BYTES, taken, new);
                 }
             }
         }
-        left.resize(length, 0);
+        after_crash.resize(length, 0);
         if !dice.keeps_reserve() {
             self.reserved = 0;
         }
-        self.live.clone_from(&left);
-        self.durable = left;
+        self.live.clone_from(&after_crash);
+        self.durable = after_crash;
         self.dirty.clear();
         self.lost.clear();
     }
@@ -204,7 +208,7 @@ fn sector_of(bytes: &[u8], sector: usize) -> &[u8] {
 
 /// Overwrites `bytes` bytes of `target` with `source`, followed by zeros, up to the end of
 /// `target`.
-fn lay(target: &mut [u8], at: usize, bytes: usize, source: &[u8]) {
+fn overwrite(target: &mut [u8], at: usize, bytes: usize, source: &[u8]) {
     let start = at.min(target.len());
     let end = (at + bytes).min(target.len());
     let (copied, zeros) = target[start..end].split_at_mut(source.len().min(end - start));

@@ -1,4 +1,7 @@
 //! An open file of the simulated disk, and its maps.
+//!
+//! The *live* bytes are those that the process sees, synced or not. On a *cold* disk, a file is not
+//! in the page cache until a blocking read has made it *warm*.
 
 use std::io;
 use std::ops::Range;
@@ -35,6 +38,8 @@ impl SimFile {
         Self { open }
     }
 
+    /// Writes as much as the free space allows. A planned crash or failure ends the write at a
+    /// random byte.
     fn write(&self, state: &mut State, position: usize, parts: &[&[u8]]) -> io::Result<()> {
         let wanted: usize = parts.iter().map(|part| part.len()).sum();
         state.writes += 1;
