@@ -1,4 +1,6 @@
-//! The entry of every call, and the order of a change:
+//! Routes each call of the registry's REST API to its handler, and tells the driver in the broker
+//! what to do next. To *replay* is to apply records of `_schemas` to the state. A change takes
+//! these steps:
 //!
 //! ```text
 //! replay to the log end -> decide -> append, if the log still ends there
@@ -11,9 +13,9 @@
 //! The leader parses one schema at a time, and only lookups, checks, registrations and calls with
 //! `format` wait for that.
 //!
-//! Until the first change has created `_schemas`, reads need a controller, and fail with 50002 or
-//! 50004 without one. A broker alone cannot know that no schema was registered meanwhile, and must
-//! not call a new id unknown.
+//! Until the first change has created `_schemas`, reads need a controller, and fail with `TimedOut`
+//! or `NoLeader` without one. A broker alone cannot know that no schema was registered meanwhile,
+//! and must not call a new id unknown.
 
 use base64::Engine;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
@@ -158,9 +160,9 @@ fn conclude(request: &Request<'_>, decision: Decision) -> Result<Step, Error> {
     if is_behind {
         return Ok(Step::Replay(log_end));
     }
-    // The first change in a log needs a mark even without a new id. Otherwise a deletion could
-    // remove the last trace of another registry's id, and a level that is set first would make our
-    // own log look like another registry's.
+    // The first change in a log needs a mark, our record of the highest ids, even without a new id.
+    // Otherwise a deletion could remove the last trace of another registry's id, and a
+    // compatibility level that is set first would make our own log look like another registry's.
     if !request.registry.ids().has_mark()
         && records.iter().all(|record| record.key != Key::Mark.encode())
     {

@@ -1,4 +1,4 @@
-//! The ids that were ever assigned.
+//! Tracks the highest schema ids that were ever assigned, so that no id is assigned twice.
 //!
 //! A permanent deletion and a compaction remove every trace of an id from its versions. So each new
 //! id is written together with a [`Mark`], which has the highest id of each context. Records of
@@ -13,6 +13,7 @@ use thalweg_protocol::{ClusterId, LeaderEpoch, TopicId};
 
 use crate::schema::is_default;
 
+/// The least distance by which ids skip ahead.
 const SKIP_MIN: i32 = 10_000;
 
 /// The number of different skips. It keeps ids far below 2^24, from where the tools take an id for
@@ -83,6 +84,7 @@ impl Highest {
         *self != before
     }
 
+    /// Raises each id by at least `SKIP_MIN`, to the next number that is `target` modulo `SKIPS`.
     fn skip(&mut self, target: i32) {
         for id in self.of_contexts.values_mut().chain([&mut self.floor]) {
             let least = id.saturating_add(SKIP_MIN);
@@ -146,6 +148,8 @@ impl Ids {
         is_log_empty: bool,
         skip_target: i32,
     ) -> Mark {
+        // No id is lost if the last mark is from this log and no unclean election followed it, or
+        // if the log is new.
         let is_whole = match &self.marked {
             Some((marked, epoch)) => *marked == origin && *epoch >= unclean_epoch,
             None => {

@@ -1,4 +1,6 @@
 //! The records of `_schemas`, in Confluent's JSON. `docs/formats/registry-topic.md` specifies them.
+//!
+//! The *mark* is this registry's own addition: a record with the highest ids that were assigned.
 
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;

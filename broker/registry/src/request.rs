@@ -1,4 +1,7 @@
 //! One call with all that its handler may ask, and the checks that the handlers share.
+//!
+//! The registry's memory is limited. Each entry counts against the *share* of its *owners*: its
+//! topic, and the user who has added it.
 
 use serde::Deserialize;
 use thalweg_protocol::access::Operation;
@@ -44,6 +47,7 @@ pub struct Facts {
 }
 
 impl Facts {
+    /// The record of the highest ids that the next change writes; see `ids.rs`.
     pub(crate) fn next_mark(&self, registry: &Registry) -> Mark {
         let Self { cluster, topic, log_end, leader_epoch, unclean_epoch, attachments, .. } = *self;
         let origin = Origin { cluster: cluster.to_string(), topic: topic.to_string(), attachments };
@@ -129,7 +133,8 @@ impl<'a> Request<'a> {
         !self.facts.is_mirror && self.registry.mode(&self.subject) == Mode::ReadWrite
     }
 
-    /// The HTTP side adds the parameter to the calls that lack Confluent's header of that meaning.
+    /// Whether the response must leave out the JSON members that old clients do not know. The HTTP
+    /// server sets the parameter if a call lacks the header `Confluent-Accept-Unknown-Properties`.
     pub(crate) fn is_of_old_client(&self) -> bool {
         self.facts.has_old_clients && self.query.text("acceptUnknownProperties") == Some("false")
     }

@@ -14,7 +14,8 @@ pub struct Need<'a> {
 }
 
 impl<'a> Need<'a> {
-    /// `None` if every caller may do so: subjects without a topic are shared.
+    /// The right for an operation on a subject. `None` if no right is needed: every caller may
+    /// describe a subject without a topic.
     pub(crate) fn on(subject: &'a Subject, operation: Operation) -> Option<Self> {
         let topic = subject.topic();
         (topic.is_some() || operation != Operation::Describe).then_some(Self { operation, topic })
@@ -25,7 +26,8 @@ impl<'a> Need<'a> {
     }
 }
 
-/// The rights that depend on the state: those for ids, lists, references, aliases and imports.
+/// The sender of a call. Handlers ask it for the rights that depend on the registry's state: those
+/// for ids, lists, references, aliases and imports.
 pub trait Caller {
     /// The user against whose share new entries count.
     fn name(&self) -> &str;

@@ -1,5 +1,9 @@
 //! Parses a schema together with the versions to which it refers. Nothing is ever fetched from
 //! elsewhere.
+//!
+//! A *source* is a schema's text with the texts of all these versions. An *identity* is a hash that
+//! different texts of the same schema share. A *family* is the versions with the same context,
+//! format and references.
 
 use std::collections::BTreeSet;
 use std::sync::OnceLock;
@@ -86,8 +90,8 @@ pub(crate) fn with_identity<'a>(
     versions(Some(wanted)).filter(|it| it.context() == context).collect()
 }
 
-/// The size of the texts that are parsed for a version. Without its references, it counts as the
-/// largest source.
+/// The size of the texts that are parsed for a version. If its references cannot be resolved, the
+/// size is the limit for a source.
 pub(crate) fn bytes(registry: &Registry, version: &Version) -> usize {
     let source = source(registry, version.context(), &version.schema.content);
     source.map_or(SOURCE_BYTES_MAX, |it| it.bytes())

@@ -1,5 +1,6 @@
-//! The spellings in which the log has a key. Compaction compares bytes, so each spelling needs its
-//! own tombstone.
+//! Tracks the *spellings* of each key in `_schemas`: the different JSON bytes with which registries
+//! have written the same key. *Our* spelling is that of `Key::encode`. Compaction compares bytes,
+//! so each spelling needs its own tombstone.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -22,12 +23,14 @@ pub(crate) struct Spellings {
 }
 
 impl Spellings {
-    /// Notes a record. `had_value` tells whether the state had the key before it.
+    /// Notes a record. `had_value` tells whether the state had the key before it, and `has_value`
+    /// is false for a tombstone.
     pub(crate) fn replay(&mut self, key: Key, spelling: &[u8], had_value: bool, has_value: bool) {
         let ours = key.encode();
         let mut spellings = match self.with_values.remove(&key) {
             Some(known) => known,
             None if ours == spelling => return,
+            // The key was not tracked, so its earlier value has our spelling.
             None if had_value => {
                 self.bytes += OVERHEAD_BYTES + ours.len();
                 BTreeSet::from([ours])

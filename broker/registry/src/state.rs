@@ -1,4 +1,11 @@
 //! The state that results from the records of `_schemas`, with its indexes.
+//!
+//! A *scope* is a subject, a context or the whole registry. A version's *targets* are the versions
+//! to which it refers. A *spelling* is one of the byte forms of the same key or schema.
+//!
+//! Records of another registry may contradict each other. The replay accepts them and notes a
+//! *fault*, such as an *ambiguous* id, which names different schemas, or an *overwritten* version,
+//! whose former id has lost its schema.
 
 mod invariants;
 
@@ -122,7 +129,7 @@ impl Registry {
         self.ids.forget_mark();
     }
 
-    /// Returns whether the key had a value, as do the other changes.
+    /// Returns whether the key had a value, as do `set_config`, `set_mode` and `delete`.
     fn insert(&mut self, mut version: Version) -> bool {
         let key = version.key.clone();
         // Versions with the same id share the memory and the identity of their schema.
@@ -149,6 +156,7 @@ impl Registry {
     /// Notes the faults that begin or end with `new`, which is not in the indexes yet.
     fn note_faults(&mut self, new: &Version, replaced: Option<&Version>) {
         let context = new.context();
+        // The holder is the first version with this id; `None` if no version has the id.
         let is_like_holder = self.with_id(context, new.id).next().map(|it| it.reads_like(new));
         if is_like_holder == Some(false) {
             self.faults.ambiguous_ids.insert(context_id(new));
@@ -161,6 +169,7 @@ impl Registry {
                 self.faults.note_overwritten(old.key.clone(), old.id);
             }
         } else if is_like_holder.is_none() {
+            // The id has a schema again, so it no longer counts as lost.
             let overwritten = &mut self.faults.overwritten;
             overwritten.retain(|key, id| *id != new.id || key.subject.context() != context);
         }
@@ -414,7 +423,8 @@ impl Registry {
     }
 
     /// The settings that apply. As in Confluent's registry, the nearest scope with any setting
-    /// hides the others. Only the two checks that are on by default there are inherited one by one.
+    /// hides the others. Only `level` and `validate_new_schemas` are inherited one by one, and an
+    /// alias never is.
     pub(crate) fn config(&self, scope: &Subject) -> Config {
         let nearest = scope.scopes().iter().find_map(|it| self.own_config(it));
         let all = || scope.scopes_and_registry().filter_map(|it| self.own_config(&it));

@@ -5,8 +5,10 @@
 //! for anything. So the queue holds no more than one turn of the connection, no write waits for a
 //! timer, and each partition keeps the order of arrival.
 //!
-//! The first batches of a transaction are not queued, because each request waits for its permit.
-//! The queue only passes their gathering on to the next request, so that they share a sync.
+//! The first batches of a transaction are not queued, because each request waits for a *permit*
+//! from the coordinator. Once appended, they are in a `Gathering`, which holds back their sync and
+//! replication until it is released. The queue only passes that gathering on to the next request,
+//! so that both share a sync.
 
 use std::sync::{Arc, Mutex};
 
@@ -110,7 +112,8 @@ impl AppendQueue {
     }
 }
 
-/// Appends the first batch of `batches`, together with the next batches if they form a run.
+/// Appends the first batch of `batches`, together with the next batches if they form a *run*: new
+/// batches for the same log that continue each other, and so can share a write.
 fn append_first(
     first: &QueuedBatch,
     batches: &[QueuedBatch],
@@ -120,8 +123,8 @@ fn append_first(
         Arc::ptr_eq(&queued.partition, partition) && queued.leader_epoch == *leader_epoch
     };
     let alike: Vec<_> = batches.iter().take_while(is_alike).map(|it| &it.batch).collect();
-    // A run is worth a round of its own. After an error, each batch tries by itself and gets its
-    // own error.
+    // A run is large enough for a sync of its own, so it joins no gathering. After an error, each
+    // batch tries by itself and gets its own error.
     if alike.len() > 1
         && let Ok(run) = partition.append_run(&alike, *leader_epoch, *received)
         && !run.is_empty()

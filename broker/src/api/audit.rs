@@ -1,5 +1,8 @@
-//! Writes the effects of a request to the audit log. The rule of the request has audited only the
+//! Writes the effects of a request to the audit log. The check of its rights has audited only the
 //! attempt.
+//!
+//! A handler passes an `Intent` for each requested change to `AuditedChanges::begin`, and later the
+//! `Effect` of each to `conclude`. A *counted* repetition raises a count instead of adding a line.
 //!
 //! | effect | `outcome` | `detail` |
 //! |---|---|---|
@@ -138,8 +141,8 @@ impl AuditedChanges {
         }
     }
 
-    /// Passes on the result of the whole request. After a certain failure, no change remains to be
-    /// audited.
+    /// Passes on the result of the whole request. If its error rules out any change, nothing
+    /// remains to be audited.
     pub(super) fn check<T>(&mut self, result: Result<T, impl Into<Failure>>) -> Result<T, Failure> {
         result.map_err(Into::into).inspect_err(|failure| {
             if !failure.is_uncertain() {

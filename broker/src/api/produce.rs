@@ -1,4 +1,15 @@
 //! Appends record batches, and waits until they are as durable as the producer demands.
+//!
+//! Most batches are checked and appended at once. Three kinds take a detour:
+//!
+//! - A *queued* batch is small and pipelined. It waits in the connection's `AppendQueue`, to share
+//!   a write with the batches of the next requests.
+//! - A *slow* batch is first checked on another thread.
+//! - An *unpermitted* batch begins a transaction in its partition, and first needs a *permit* from
+//!   the transaction's coordinator.
+//!
+//! On a busy broker, small requests are also *paced*: their sync and replication wait in a
+//! `Gathering` for a common *round* (`pacing/`).
 
 mod commits;
 mod permits;
@@ -133,13 +144,14 @@ impl Call for Request {
     fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<Response> {
         let queue = &context.append_queue;
         let is_queued = may_queue(&self) && (context.is_pipelined || queue.has_batches());
+        // This request must not overtake the queued batches of earlier requests.
         if !is_queued && queue.has_batches() {
             queue.append_batches();
         }
         let gather = || services.pacer.gathering(context.silence, &*services.clock);
         let gathering = self.may_be_paced().then(gather).flatten();
         let mut appending = Appending::new(self, context.rights, context.timeout, gathering);
-        match append_together(|| appending.go_on(&services, is_queued.then_some(queue))) {
+        match append_together(|| appending.append_until_slow(&services, is_queued.then_some(queue))) {
             None if appending.unpermitted.is_empty() => appending.finish(services),
             slow => {
                 // Take it before the connection flushes its queue.
@@ -218,7 +230,7 @@ impl Appending {
     }
 
     /// Appends or queues batches up to the next slow one, which it returns, or to the last.
-    fn go_on(&mut self, services: &Services, queue: Option<&AppendQueue>) -> Option<Slow> {
+    fn append_until_slow(&mut self, services: &Services, queue: Option<&AppendQueue>) -> Option<Slow> {
         while let Some(item) = self.left.next() {
             let checked: Result<_, Failure> = SCRATCH.with_borrow_mut(|scratch| {
                 let partition = services.table.get(item.partition)?;
@@ -281,14 +293,14 @@ impl Appending {
                 Ok(Ok(batch)) => {
                     let now = services.clock.stamp();
                     next = self.append(&services, partition, leader_epoch, batch, now);
-                    next = next.or_else(|| self.go_on(&services, None));
+                    next = next.or_else(|| self.append_until_slow(&services, None));
                     continue;
                 }
                 Ok(Err(error)) => error.into(),
                 Err(_elapsed) => not_checked(&partition, self.timeout),
             };
             self.refuse(partition.at(), refused);
-            next = self.go_on(&services, None);
+            next = self.append_until_slow(&services, None);
         }
         if let Some(transaction) = self.transaction.take() {
             let asked = services.clock.now();
@@ -343,6 +355,8 @@ impl Appending {
         batch: CheckedBatch,
         now: TimestampMs,
     ) -> Result<AppendAttempt, Failure> {
+        // Whether the response waits for the commit. For `Acks::Leader`, see
+        // `Idempotence::Lenient`.
         let waits = match self.acks {
             Acks::All => true,
             Acks::Leader => batch.header().is_idempotent(),
@@ -378,11 +392,11 @@ impl Appending {
     ) -> Result<CheckedBatch, Failure> {
         let header = batch.header();
         let is_strict = self.idempotence == Idempotence::Strict;
-        let mut continues = !is_strict;
+        let mut continues_sequence = !is_strict;
         if header.attributes.is_transactional() {
             // A producer that enlists gets a new epoch for each transaction, so its sequences
             // always begin at 0.
-            continues &= !self.check_transactional(partition, header.producer)?.enlists;
+            continues_sequence &= !self.check_transactional(partition, header.producer)?.enlists;
         }
         if is_strict && self.acks != Acks::All && header.is_idempotent() {
             let message = format!(
@@ -399,7 +413,7 @@ impl Appending {
         if is_plain && self.is_foreign(services, header.producer) {
             return Err(foreign(partition, header.producer));
         }
-        Ok(if continues { batch.continuing() } else { batch })
+        Ok(if continues_sequence { batch.continuing() } else { batch })
     }
 
     /// Whether the id belongs to another user, and ACLs limit the client.

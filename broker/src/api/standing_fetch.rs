@@ -1,8 +1,9 @@
-//! The knowledge of one connection about its partitions, from one fetch to the next.
+//! Remembers from one fetch of a connection to the next which partitions are *idle*: without
+//! records at the consumer's position.
 //!
-//! A consumer names the same partitions again and again, and most of them are idle. So their
-//! registrations last, and the result for an idle partition is repeated without a visit to that
-//! partition.
+//! A consumer names the same partitions again and again, and most of them are idle. So the watches
+//! for their changes outlast a fetch, and the result for an idle partition is repeated without a
+//! visit to that partition.
 //!
 //! ```text
 //!     unknown -> idle:    a read finds no records
@@ -10,6 +11,8 @@
 //!     any     -> gone:    no fetch has named the partition for long, or the connection has no
 //!                         memory left
 //! ```
+//!
+//! A *place* is the index of a partition's entry in the fetch request.
 //!
 //! Knows nothing of rights, which each fetch checks anew. Invariant: an idle result equals the
 //! result of another read.
@@ -164,8 +167,8 @@ impl WatchedPartitions {
         slot
     }
 
-    /// Ends the idleness of the partitions that have changed, and of the `doubted` partitions.
-    /// Returns the last place of each in the present fetch.
+    /// Ends the idleness of the partitions that have changed, and of the `doubted` partitions,
+    /// which another broker may lead by now. Returns the last place of each in the present fetch.
     pub(super) fn take_changed(
         &mut self,
         doubted: impl Iterator<Item = TopicPartition>,

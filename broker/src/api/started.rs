@@ -31,7 +31,7 @@ impl<T> Started<T> {
         Self::Ready(Err(Failure::new(ErrorCode::NotAuthorized, message)))
     }
 
-    /// Waits for the response to a read.
+    /// Waits for the response. Only for requests that always get one.
     pub(super) async fn response(mut self) -> Result<T, Failure> {
         loop {
             self = match self {

@@ -116,9 +116,10 @@ async fn create(
     let likely_seconds: Vec<_> = request
         .topics
         .iter()
-        .map(|topic| find_seconds(topic.configs.iter().map(|(key, value)| (key, Some(value)))))
+        .map(|topic| find_likely_seconds(topic.configs.iter().map(|(key, value)| (key, Some(value)))))
         .collect();
     let no_space = no_space(&services);
+    // Without space, still validate: an invalid topic gets its own error, the others `no_space`.
     let validate_only = request.validate_only || no_space.is_some();
     let mut audited =
         AuditedChanges::begin(&context, validate_only, request.topics.iter().map(audit::creation));
@@ -394,7 +395,7 @@ async fn alter(
     let likely_seconds: Vec<_> = request
         .topics
         .iter()
-        .map(|topic| find_seconds(topic.configs.iter().map(|(key, change)| (key, change.text()))))
+        .map(|topic| find_likely_seconds(topic.configs.iter().map(|(key, change)| (key, change.text()))))
         .collect();
     let affects_minimum: Vec<_> = request.topics.iter().map(affects_minimum).collect();
     let adds_partitions = request.topics.iter().any(|topic| topic.partitions.is_some());
@@ -477,8 +478,9 @@ async fn alter_in_parts(
     Ok(results)
 }
 
-/// Without moves in the metadata version, a new replication factor takes effect at once, and an
-/// automatic factor is refused.
+/// Whether the change is sent as `ChangeFactor`, which reaches a new replication factor by moving
+/// replicas. Before the metadata version with moves, a fixed factor is an ordinary change that
+/// takes effect at once, and the controller refuses an automatic factor.
 fn starts_moves(change: &TopicChange, version: u16) -> bool {
     let is_automatic = |factor| factor == AlterTopic::AUTOMATIC_FACTOR;
     change
@@ -507,7 +509,7 @@ pub(super) fn warn_of_minimum(services: &Services, topic: &str) {
 }
 
 /// The settings whose numbers are probably in seconds instead of milliseconds.
-fn find_seconds<'a>(
+fn find_likely_seconds<'a>(
     configs: impl Iterator<Item = (&'a String, Option<&'a String>)>,
 ) -> Vec<LikelySeconds> {
     configs.filter_map(|(key, value)| LikelySeconds::find(key, value?)).collect()

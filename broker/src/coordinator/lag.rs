@@ -5,11 +5,12 @@
 //! are asked about the logs of which this broker has no in-sync replica. The time of a record that
 //! only the store has is that of its block, and is unknown until the object's trailer is loaded.
 //!
-//! The lag of a queue is the unfinished records that its saves have counted, and the records after
-//! their scanned ends.
+//! The lag of a queue is the unfinished records in its saved state, plus the records that it had
+//! not scanned yet when it was saved.
 //!
-//! `broker/base/src/group_position.rs` finds deleted records, an offset beyond the end and a held
-//! reader, both for the metrics and for `tools/operations/src/monitor/diagnosis.rs`.
+//! `broker/base/src/group_position.rs` derives the *findings* from a position, such as unread
+//! records that were deleted, or an offset beyond the end. They need more offsets of a log
+//! (`FOR_FINDINGS`) than the lag alone (`FOR_LAG`).
 
 mod elsewhere;
 mod record_time;
@@ -72,7 +73,7 @@ impl Lag {
     }
 
     /// Runs `look` on a blocking thread, because it may wait for the disk.
-    async fn away<T: Send + 'static>(
+    async fn on_blocking_thread<T: Send + 'static>(
         &self,
         look: impl FnOnce(&Self) -> T + Send + 'static,
     ) -> Option<T> {
@@ -99,7 +100,7 @@ impl Lag {
         let asked = timeout(DESCRIPTION_WAIT_MAX, self.ask_elsewhere(offsets, wanted, !is_queue));
         let ends = asked.await.unwrap_or_default();
         let kept = group.clone();
-        let filled = self.away(move |this| {
+        let filled = self.on_blocking_thread(move |this| {
             let mut group = group;
             let wall = this.clock.wall();
             let settings = is_queue.then(|| this.settings(&group.group));
@@ -148,7 +149,7 @@ impl Lag {
 
     /// The partition, if this broker leads it or is an in-sync follower, and so knows its high
     /// watermark.
-    fn held(&self, at: TopicPartition) -> Option<Arc<Partition>> {
+    fn in_sync(&self, at: TopicPartition) -> Option<Arc<Partition>> {
         self.led(at).or_else(|| self.followed(at))
     }
 
@@ -160,7 +161,7 @@ impl Lag {
         wanted: &[LogEnd],
         trusts_followers: bool,
     ) -> Ends {
-        let replica = if trusts_followers { Self::held } else { Self::led };
+        let replica = if trusts_followers { Self::in_sync } else { Self::led };
         offsets.retain(|(at, _)| replica(self, *at).is_none());
         let partitions: Vec<_> = offsets.iter().map(|(at, _)| *at).collect();
         let ends = self.elsewhere.ends(&partitions, wanted).await;
@@ -168,7 +169,7 @@ impl Lag {
         for (at, committed) in offsets {
             if let Some(position) = ends.position(at, committed)
                 && position.lag_records > 0
-                && self.held(at).is_none()
+                && self.in_sync(at).is_none()
                 && self.known_time(at, position.next_offset()).is_none()
             {
                 unread.insert((at, position.next_offset()));
@@ -219,7 +220,7 @@ impl Lag {
         let next = position.next_offset();
         let time = self.known_time(at, next).or_else(|| {
             let local =
-                self.held(at).and_then(|partition| record_time::read_here(&partition, next));
+                self.in_sync(at).and_then(|partition| record_time::read_here(&partition, next));
             let time = local.or_else(|| self.remote_time(at, next))?;
             self.times.locked().insert((at, next), time);
             Some(time)
@@ -246,7 +247,7 @@ impl Lag {
     ) -> Vec<(Name, TopicPartition)> {
         let offsets = figures.iter().flat_map(|group| &group.offsets).copied().collect();
         let elsewhere = self.ask_elsewhere(offsets, FOR_FINDINGS, true).await;
-        self.away(move |this| this.show_all(&figures, &elsewhere, is_whole, &series))
+        self.on_blocking_thread(move |this| this.show_all(&figures, &elsewhere, is_whole, &series))
             .await
             .unwrap_or_default()
     }
@@ -308,7 +309,7 @@ impl Lag {
             }
         }
         showing.end(is_whole);
-        // Drop the times of offsets that are no longer committed.
+        // Empty the cache once most of its offsets are no longer committed.
         let mut times = self.times.locked();
         if times.len() > 2 * groups.iter().map(|group| group.offsets.len()).sum::<usize>() + 1_000 {
             times.clear();

@@ -103,7 +103,8 @@ impl Router {
         let no_leader = CoordinatorError::NoLeader { shard };
         let Some(topic) = image.topic_named(OFFSETS_TOPIC) else { return Err(no_leader) };
         let Some(entry) = topic.partition(shard) else { return Err(no_leader) };
-        // The shard's worker may outlive the leadership, and would answer with outdated offsets.
+        // The shard's worker may outlive the leadership, and would answer with outdated offsets. So
+        // refuse while the leadership is *doubted*: another broker may lead by now.
         let is_doubted =
             self.options().table.doubts().contains(TopicPartition::new(topic.id, shard));
         if entry.leader == BrokerId::NONE || is_doubted {

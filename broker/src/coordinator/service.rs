@@ -1,4 +1,8 @@
 //! The coordinator's interface for the rest of the broker.
+//!
+//! The coordinator manages groups, transactions and the saved state of queues. Each name hashes to
+//! a *shard*, a partition of `__consumer_offsets`, whose leader handles its requests. A
+//! transaction's *participants* are the partitions and shards to which it writes.
 
 use std::future::Future;
 use std::sync::{Arc, RwLock};
@@ -148,7 +152,7 @@ impl Coordinator {
         tasks.spawn("orphans", &data, Orphans::new(calls.clone()).run(orphan_interval));
         let this = Self { router, permits: Permits::new(calls.clone()), calls, lag };
         let lag_interval = config.groups.lag_interval_ms.duration();
-        tasks.spawn("group lag", &control, this.clone().show(options.series, lag_interval));
+        tasks.spawn("group lag", &control, this.clone().run_periodically(options.series, lag_interval));
         this
     }
 
@@ -345,7 +349,7 @@ impl Coordinator {
 
     /// Updates the metrics of all groups and transactions periodically, and wakes the queues that
     /// have work without a worker. Shards that are loading or busy are left out.
-    async fn show(self, series: Arc<GroupSeries>, interval: Duration) {
+    async fn run_periodically(self, series: Arc<GroupSeries>, interval: Duration) {
         loop {
             tokio::time::sleep(interval).await;
             let asked = self.router.each_shard(|shard| {

@@ -1,5 +1,9 @@
 //! A loaded shard: processes queued requests in rounds with the pure [`ShardState`], and passes
 //! records, responses and markers to its [`Writer`]. Rounds do not wait for the disk.
+//!
+//! A *round* is one step of the state: for the requests that were queued together, for a tick, or
+//! for a change of topics. *Markers* end transactions in their partitions. `counts` and `shares`
+//! tell the other shards how much of the broker's and of each user's limits this shard takes.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -120,6 +124,7 @@ impl Serving {
     /// skips damage repeats both.
     async fn replace_log(&mut self, end: Offset) {
         let (reply, written) = oneshot::channel();
+        // Any answer would do: its arrival shows that the round is committed.
         let answers = vec![Ok(Answer::Deleted)];
         let round = Round { records: self.state.stored(), answers, ..Round::default() };
         self.write(round, vec![reply]).await;

@@ -11,8 +11,8 @@
 //! any     -> gone:     this broker no longer leads the partition
 //! ```
 //! Each shard has a worker on the control runtime, which loads the log and then processes requests
-//! (`serving.rs`). Appends need the one append permit. The log is loaded while holding it, so no
-//! earlier writer can append after the load.
+//! (`serving.rs`). Only the holder of the shard's single *append permit* may append. The log is
+//! loaded while holding it, so no earlier writer can append after the load.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -115,6 +115,7 @@ impl Shard {
         let tasks = self.options.tasks.clone();
         let clock = Arc::clone(&self.options.clock);
         let mut restarts = Restarts::default();
+        // `None` is a panic, and `Some(Err(_))` a violated invariant.
         while tasks.watch("group shard", self.work()).await != Some(Ok(())) {
             self.options.metrics.reloads.increment(1);
             if !restarts.may_after_panic(clock.now()) {

@@ -1,7 +1,8 @@
 //! Wakes the leaders of queues that have work without a worker.
 //!
 //! A leader does not know which queues read its partitions, and an idle queue has no timer. The
-//! coordinator has the saves, so it finds that work, also after a restart of the leader.
+//! coordinator has the saved state of each queue, so it finds that work, also after a restart of
+//! the leader.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

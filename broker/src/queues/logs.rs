@@ -1,4 +1,5 @@
-//! Shows a queue the logs that this broker leads.
+//! Gives the state machine of a queue the offsets, epochs and records of the logs that this broker
+//! leads.
 
 use std::sync::Arc;
 
@@ -31,6 +32,7 @@ impl Logs for LedLogs<'_> {
             // without tiering.
             let local_start = partition.reader().local_start();
             let log_end = partition.reader().log_end();
+            // A fetch of no bytes checks the leadership, and returns the readable range.
             let empty = partition.fetch(&read_request(leader_epoch, self.isolation, log_end, 0))?;
             let log_start = empty.log_start;
             let readable_end = empty.readable_end();
@@ -46,7 +48,7 @@ impl Logs for LedLogs<'_> {
             })
         };
         let facts = self.table.ask(at, facts).map_err(|error| api_error(&error))?;
-        // A queue on its own shard would read its saves for ever.
+        // A queue saves its state to `__consumer_offsets`, so reading that topic would never end.
         if topic.is_some_and(|topic| topic.internal) {
             return Err(ApiError::new(
                 ErrorCode::NotAuthorized,

@@ -1,4 +1,8 @@
 //! The task of one queue: passes events to its state machine, and starts its effects.
+//!
+//! A *queue* is a group whose clients lock and acknowledge single records. The `Worker` here is the
+//! broker's task, and not such a client. The effects are responses, reads of the log, calls to the
+//! shard that saves the queue's state, and appends of dead letters.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex};
@@ -135,6 +139,7 @@ impl Worker {
             match self.step(&mut messages, &mut done) {
                 Ok(Some(next)) => pause = next,
                 Ok(None) => {
+                    // Requests are sent under this lock, so none arrives between check and removal.
                     let mut running = self.workers.running.locked();
                     if inbox.is_empty() {
                         running.remove(&self.group);
@@ -274,8 +279,8 @@ impl Worker {
         });
     }
 
-    /// Registers for changes of the queue's partitions. Returns whether they are others than
-    /// before.
+    /// Registers for changes of the queue's partitions. Returns whether the set of partitions has
+    /// changed.
     fn watch(&mut self) -> bool {
         if self.queue.partitions().eq(self.watched.partitions.iter().copied()) {
             return false;

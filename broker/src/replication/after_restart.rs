@@ -1,6 +1,9 @@
 //! Asks the controller for what this broker's replicas still need after a restart, once the broker
 //! is unfenced.
 //!
+//! A replica that was electable at the start is *recovering*: its disk may have lost records
+//! unnoticed. So it leads only after a *comparison* of its log end with that of a second replica.
+//!
 //! | replica | request |
 //! |---|---|
 //! | its partition waits for a comparison of logs, and the controller lacks its end | report the end |
@@ -44,7 +47,7 @@ pub struct AfterRestart {
     began: Monotonic,
     /// The image for which requests were made last, and which of the [waits](Self::waits) had ended
     /// then.
-    answered: Option<(MetadataIndex, [bool; 2])>,
+    last_requested: Option<(MetadataIndex, [bool; 2])>,
     /// The number of partitions for which the operator was last asked.
     blocked: usize,
     /// The image that `uncompared` describes.
@@ -69,7 +72,7 @@ impl AfterRestart {
             table,
             stored,
             began: now,
-            answered: None,
+            last_requested: None,
             blocked: 0,
             seen: Image::default(),
             uncompared: BTreeSet::new(),
@@ -123,14 +126,14 @@ impl AfterRestart {
         let broker_epoch = self.epoch;
         let known = image.broker(broker).filter(|it| it.epoch == broker_epoch);
         let ended = self.waits(image, now).map(|left| left.is_zero());
-        let [has_waited, may_heal] = ended;
+        let [may_skip_comparison, may_heal] = ended;
         let state = Some((image.index(), ended));
         // The request that unfences this broker must come first: it names the logs that lack
         // records.
-        if known.is_none_or(|broker| broker.fenced || broker.stopping) || self.answered == state {
+        if known.is_none_or(|broker| broker.fenced || broker.stopping) || self.last_requested == state {
             return Vec::new();
         }
-        self.answered = state;
+        self.last_requested = state;
         self.note_changes(image);
         let (reported, unreported): (Vec<_>, Vec<_>) = self
             .waiting(image)
@@ -139,6 +142,7 @@ impl AfterRestart {
         let mut requests = Vec::new();
         if !unreported.is_empty() {
             let replicas = unreported.iter().map(|it| report(&it.replica)).collect();
+            // The broker is unfenced already. The request only carries the reports.
             let fenced = false;
             requests.push(ControllerRequest::ChangeFence {
                 broker,
@@ -147,7 +151,7 @@ impl AfterRestart {
                 replicas,
             });
         }
-        if has_waited {
+        if may_skip_comparison {
             requests.extend(self.end_waiting(reported));
         }
         let partitions = self.newer_than_disk(image);
@@ -163,7 +167,7 @@ impl AfterRestart {
 
     /// Notes that a request has failed, so that it is due again.
     pub const fn failed(&mut self) {
-        self.answered = None;
+        self.last_requested = None;
     }
 
     /// Updates the set of uncompared replicas by the changes since the last call.
@@ -245,14 +249,14 @@ impl AfterRestart {
             let id = directory(entry)?;
             let mut directories = self.table.directories().iter();
             let dir = directories.find(|it| it.dir().directory_id() == id)?.dir();
-            // A copy that was taken since the last start has the right mark, but its metadata lacks
-            // the replica, too.
+            // A copy that was taken since the last start is not among `older_copies`. It shows only
+            // in its metadata, which lacks the replica, too.
             let was_known = self.stored.partition(at).is_some_and(|it| directory(it).is_some());
-            let is_copied = ![me, BrokerId::NONE].contains(&entry.leader)
+            let needs_copy = ![me, BrokerId::NONE].contains(&entry.leader)
                 && (older_copies.contains(&id) || !was_known)
                 && !dir.is_offline()
                 && !dir.fs().exists(&dir.folder(at));
-            is_copied.then_some((at, entry.leader_epoch))
+            needs_copy.then_some((at, entry.leader_epoch))
         });
         newer.collect()
     }

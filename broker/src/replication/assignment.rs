@@ -5,6 +5,9 @@
 //! [jobs](Job), which run on another thread. So no election waits for the folder of another log.
 //! Synchronous: the driver supplies the images, runs the jobs and sends the requests.
 //!
+//! A *folder* holds one replica's log, and lies in a *directory*, which is one disk. A replica's
+//! directory is *committed* once the metadata names it. The *table* has the replicas in service.
+//!
 //! Invariants: images without this start's registration are ignored; a folder is created only for a
 //! replica that never had a directory, or when the controller has ordered a new one; nothing is
 //! appended to a replica before its directory is committed.
@@ -273,6 +276,8 @@ impl Assignment {
             return Vec::new();
         }
         let image = &self.done;
+        // In this order: replace lost shards of groups, replace the replicas of former disks, raise
+        // outdated leader epochs, and commit directories.
         let requests =
             [self.to_replace(), self.to_copy_again(image), self.to_report(image), self.to_assign()];
         requests.into_iter().flatten().collect()
@@ -410,11 +415,11 @@ impl Assignment {
                 if is_unclean { &metrics.unclean_elections } else { &metrics.clean_elections };
             return elections.increment(1);
         };
-        let missing = |from: &[BrokerId], other: &[BrokerId]| {
+        let count_absent = |from: &[BrokerId], other: &[BrokerId]| {
             from.iter().filter(|broker| !other.contains(broker)).count() as u64
         };
-        metrics.joined.increment(missing(&entry.isr, &before.isr));
-        metrics.left.increment(missing(&before.isr, &entry.isr));
+        metrics.joined.increment(count_absent(&entry.isr, &before.isr));
+        metrics.left.increment(count_absent(&before.isr, &entry.isr));
     }
 
     /// Applies `synced` before the roles of the same image, so that a new leader does not commit by
@@ -438,9 +443,9 @@ impl Assignment {
         for entry in &topic.partitions {
             let at = TopicPartition::new(topic.id, entry.index);
             let Ok(partition) = self.options.table.get(at) else { continue };
-            // A replica that is about to be rebuilt, or whose disk hung, may still lead an earlier
-            // epoch. With another durability it could commit records that the next leader need not
-            // have.
+            // `leads_in(epoch)` means in that epoch or a later one. A replica that is about to be
+            // rebuilt, or whose disk hung, may still lead an earlier epoch. With another durability
+            // it could commit records that the next leader need not have.
             if partition.leads_in(LeaderEpoch::FIRST) && !partition.leads_in(entry.leader_epoch) {
                 partition.resign();
             }

@@ -1,7 +1,9 @@
 //! The thread that passes images to the [`Assignment`], its jobs to the [`FolderThread`], and its
 //! results to the controller and the fetchers.
 //!
-//! The [`FolderThread`] runs the jobs of the assignment, one at a time.
+//! An *image* is a snapshot of the cluster's metadata, and the assignment makes this broker's
+//! replicas agree with it. A *job* is the part of that work which blocks on the disks: opening,
+//! creating and removing logs. One job runs at a time.
 
 use std::io;
 use std::sync::Arc;
@@ -249,7 +251,8 @@ fn submit(metadata: MetadataHandle, requests: Vec<ControllerRequest>) -> BoxFutu
     })
 }
 
-/// Its channels are never full, because the next job needs the result of the previous job.
+/// The thread that runs the jobs. Its channels are never full, because the next job needs the
+/// result of the previous job.
 pub(crate) struct FolderThread {
     jobs: mpsc::Sender<Job>,
     finished: mpsc::Receiver<FinishedJob>,

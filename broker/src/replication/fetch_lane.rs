@@ -33,6 +33,7 @@ impl FetchLane {
     pub(super) fn of_partition(at: TopicPartition, count: u8) -> Self {
         // A leader often has every second or third partition, so a remainder would not spread them.
         const GOLDEN_RATIO: u32 = 0x9E37_79B9;
+        // Fibonacci hashing: the product is a fraction of 2^32, which is scaled to `count`.
         let [.., topic] = *at.topic.as_bytes();
         let number = at.partition.get().cast_unsigned().wrapping_add(topic.into());
         let fraction = u64::from(number.wrapping_mul(GOLDEN_RATIO));
@@ -59,6 +60,7 @@ pub(super) struct LanePolicy {
 impl LanePolicy {
     /// Many leaders keep the cores busy with one lane each, and fewer lanes need fewer messages.
     pub(super) fn count(self, brokers: usize, metadata_version: u16) -> u8 {
+        // Below this version, a leader may be of a release that has only one lane.
         if metadata_version < WITNESSES_SINCE {
             return 1;
         }

@@ -1,9 +1,16 @@
 //! The state machine of a follower: which data to fetch from one leader broker, and how to handle
 //! its responses.
 //!
-//! A plain value, one for each lane to a leader. The driver sends the fetches from
-//! [`FetchState::next`], passes responses to [`FetchState::answered`], executes the returned steps,
-//! and reports their results. Does not read clocks, open files or send anything.
+//! A plain value, one for each *lane*, which is one of the parallel connections to a leader. The
+//! driver sends the fetches from [`FetchState::next`], passes responses to
+//! [`FetchState::answered`], executes the returned steps, and reports their results. Does not read
+//! clocks, open files or send anything.
+//!
+//! A log is *behind* while it lacks committed records. These *old* records are fetched in *parts*
+//! of limited size, beside the *live* records of the other logs. The throttle counts only a log's
+//! *backlog*: the records that were committed when the log fell behind.
+//!
+//! Each partition passes through these states:
 //!
 //! ```text
 //!     due       -> told      : a fetch contains its position; the leader responds once there is
@@ -220,7 +227,7 @@ impl FetchState {
         if before.is_some_and(|before| before.position.leader_epoch >= position.leader_epoch) {
             return;
         }
-        self.resume(at);
+        self.cancel_pause(at);
         self.partitions.insert(at, Followed::new(position));
         self.forgotten.remove(&at);
         self.due.insert(at);
@@ -229,7 +236,7 @@ impl FetchState {
 
     /// Removes a partition.
     pub fn forget(&mut self, at: TopicPartition) {
-        self.resume(at);
+        self.cancel_pause(at);
         self.behind.remove(&at);
         self.sync_wait.remove(at);
         if self.partitions.remove(&at).is_some() && self.sequence > 0 {
@@ -324,9 +331,9 @@ impl FetchState {
         self.options.bytes_max + self.catch_up.part_bytes().saturating_sub(FIRST_PART_BYTES)
     }
 
-    /// Exempts logs that have copied their backlogs, and have to overtake the producers now. They
-    /// share one limit of the fetch with the other logs, so they get large parts at once, but still
-    /// pause while another log has a backlog.
+    /// The throttle's allowance, relaxed for logs that are still behind but past their backlogs:
+    /// these logs have to overtake the producers. All logs share one limit in a fetch. So while
+    /// another log has a backlog, the throttle's pauses stay, and only the parts grow.
     fn allowance_in_force(&self, now: Monotonic) -> Allowance {
         if self.allowance == Allowance::UNLIMITED {
             return self.allowance;
@@ -411,7 +418,7 @@ impl FetchState {
     }
 
     fn pause(&mut self, at: TopicPartition, now: Monotonic) {
-        self.resume(at);
+        self.cancel_pause(at);
         self.due.remove(&at);
         if let Some(followed) = self.partitions.get_mut(&at) {
             followed.last_sent = None;
@@ -420,7 +427,7 @@ impl FetchState {
         }
     }
 
-    fn resume(&mut self, at: TopicPartition) {
+    fn cancel_pause(&mut self, at: TopicPartition) {
         if let Some(followed) = self.partitions.get(&at) {
             self.paused.remove(&(followed.backoff.until(), at));
         }

@@ -1,5 +1,9 @@
 //! The task that copies logs from one leader broker: sends the fetches of [`FetchState`], and
 //! executes its steps.
+//!
+//! A *lane* is one of the parallel connections to that broker, with its share of the partitions.
+//! The *inbox* brings changes of these partitions and their synced ends, which a *report* passes on
+//! to the leader between two fetches.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -103,11 +107,11 @@ impl Fetcher {
                 () = self.inbox.changed() => Event::Updated,
                 () = tokio::time::sleep(paused), if !paused.is_zero() => Event::Updated,
             };
-            self.take(event).await;
+            self.handle_event(event).await;
         }
     }
 
-    async fn take(&mut self, event: Event) {
+    async fn handle_event(&mut self, event: Event) {
         match event {
             Event::Updated => return,
             Event::Repaired((partition, Some(done))) => self.executed(&partition, false, done),
@@ -255,6 +259,8 @@ impl Fetcher {
         }
     }
 
+    /// Passes the result of a step to the state machine, and reports a failure. `halts` tells
+    /// whether the step was `FollowerStep::Halt`.
     fn executed(
         &mut self,
         partition: &Arc<Partition>,

@@ -1,4 +1,5 @@
-//! Tells the operator of a replica that has stopped for the rest of the epoch, and what to do.
+//! Logs that a follower has stopped for the rest of the epoch, because its log contradicts the
+//! leader's, and advises the operator which of the two logs to keep.
 //!
 //! An unclean election gives up the records that only the leader has. So it is advised only for a
 //! replica that is intact, and only if the leader confirms that its own log goes no further.
@@ -25,14 +26,16 @@ pub(super) async fn report_halt(
     let ReplicaPosition { leader_epoch: epoch, log_end, .. } =
         run_blocking(move || replica.position()).await;
     let sources = Sources { at: partition.at(), epoch, brokers: vec![leader], absent: None };
-    // The leader answers for damaged or deleted records as for the end of its log, so look further.
+    // `Search::Lost` means that the leader has no record at an offset. That may be the end of its
+    // log, or only damage or a deletion, so probe at doubling distances.
     let mut beyond = Search::Lost;
     for distance in (0..DISTANCE_BITS).map(|bits| (1 << bits) - 1) {
         if matches!(beyond, Search::Lost) {
             beyond = sources.read(log_end.plus(distance), &options).await;
         }
     }
-    // Only the checksum list shows that the last batch is not foreign.
+    // A valid batch may still be misplaced data from elsewhere. Only the segment's list of
+    // checksums confirms that the last batch belongs to this log.
     let replica = Arc::clone(&partition);
     let is_unlisted = run_blocking(move || replica.reader().is_unlisted_at(log_end.plus(-1))).await;
     let is_in_doubt = partition.is_damaged() || is_unlisted.unwrap_or(false);

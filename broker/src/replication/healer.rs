@@ -1,5 +1,9 @@
 //! The task that has damaged replicas of this broker repaired, whether they lead or follow.
 //!
+//! Each such replica has a *case*, which tracks its attempts. A damaged leader *hands over* its
+//! leadership for the repair. A damaged replica outside the ISR waits for its repair before it
+//! joins, unless writes need it or `PATIENT_ATTEMPTS` attempts have failed.
+//!
 //! ```text
 //!     intact   -> damaged : a start, a read, the scrub or compaction has found a damaged range
 //!     damaged  -> damaged : an attempt (`healer/attempt.rs`) has left damage; the pause before the
@@ -37,7 +41,7 @@ use crate::metrics::amount;
 use crate::partition::Partition;
 
 /// The interval at which troubled logs are examined, and the first pause between two attempts.
-const LOOK: Duration = Duration::from_millis(250);
+const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
 /// The longest pause between two attempts.
 const PAUSE_MAX: Duration = Duration::from_secs(8);
@@ -89,7 +93,7 @@ impl Healer {
     /// Runs until the broker stops.
     pub(super) async fn run(mut self) {
         let stop = self.repairer.stop.clone();
-        let mut looks = tokio::time::interval(LOOK);
+        let mut looks = tokio::time::interval(CHECK_INTERVAL);
         looks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         loop {
             tokio::select! {
@@ -186,8 +190,8 @@ impl Healer {
         self.start(partition, attempt.run());
     }
 
-    /// Does not wait for an attempt to end: repairs rewrite one segment at a time, so that may take
-    /// hours.
+    /// Lets a damaged replica join an ISR that is below its minimum. Does not wait for an attempt
+    /// to end: repairs rewrite one segment at a time, so that may take hours.
     fn join_if_needed(&self, partition: &Partition) {
         let image = self.repairer.metadata.image();
         let at = partition.at();
@@ -217,7 +221,7 @@ impl Healer {
     fn ended(&mut self, partition: &Partition, attempted: Attempted) {
         let case = self.cases.get_mut(&partition.at()).expect("a case outlives its job");
         assert!(case.is_running, "only a running job of {partition} ends");
-        let pause = LOOK.saturating_mul(1 << case.attempts.min(16)).min(PAUSE_MAX);
+        let pause = CHECK_INTERVAL.saturating_mul(1 << case.attempts.min(16)).min(PAUSE_MAX);
         case.next_attempt = self.repairer.options.clock.now().plus(pause);
         case.is_running = false;
         case.attempts = case.attempts.saturating_add(1);

@@ -50,12 +50,12 @@ fn change(partition: TopicPartition, proposal: &IsrProposal) -> IsrChange {
 pub struct IsrReporter {
     proposed: IsrBatch,
     is_in_flight: bool,
-    controller: Backoff,
+    backoff: Backoff,
 }
 
 impl Default for IsrReporter {
     fn default() -> Self {
-        Self { proposed: IsrBatch::new(), is_in_flight: false, controller: Backoff::NONE }
+        Self { proposed: IsrBatch::new(), is_in_flight: false, backoff: Backoff::NONE }
     }
 }
 
@@ -67,7 +67,7 @@ impl IsrReporter {
 
     /// The next request, if one is due.
     pub fn next(&mut self, now: Monotonic) -> Option<IsrBatch> {
-        if self.is_in_flight || self.proposed.is_empty() || now < self.controller.until() {
+        if self.is_in_flight || self.proposed.is_empty() || now < self.backoff.until() {
             return None;
         }
         self.is_in_flight = true;
@@ -76,19 +76,19 @@ impl IsrReporter {
 
     /// The time at which the next request is due, if proposals are waiting for the end of a pause.
     pub fn paused_until(&self) -> Option<Monotonic> {
-        (!self.is_in_flight && !self.proposed.is_empty()).then(|| self.controller.until())
+        (!self.is_in_flight && !self.proposed.is_empty()).then(|| self.backoff.until())
     }
 
     /// Records that the controller has decided about the last request.
     pub const fn completed(&mut self) {
         self.is_in_flight = false;
-        self.controller = Backoff::NONE;
+        self.backoff = Backoff::NONE;
     }
 
     /// Records that the last request got no response. It may have taken effect.
     pub fn failed(&mut self, batch: IsrBatch, now: Monotonic) {
         self.is_in_flight = false;
-        self.controller.fail(now);
+        self.backoff.fail(now);
         for (partition, proposal) in batch {
             self.proposed.entry(partition).or_insert(proposal);
         }

@@ -1,5 +1,8 @@
 //! The leader's side of replication: one session for each lane of each following broker.
 //!
+//! A *lane* is one of a follower's parallel connections. An *incarnation* is one run of its
+//! process, which the broker epoch identifies.
+//!
 //! A session stores the position of each follower's log, so that a fetch contains only changed
 //! positions. Appends add their partitions to a queue of the session, so that a fetch checks only
 //! these: idle partitions cost nothing.

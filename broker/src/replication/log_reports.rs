@@ -1,5 +1,10 @@
-//! Reports this broker's logs to the controller, which needs them before it elects one of the
-//! replicas.
+//! Builds the reports from which the controller learns, before it elects one of this broker's
+//! replicas, where that log ends and whether it has lost records. Also lists the log directories
+//! that do not work.
+//!
+//! An *unclean* replica may lack committed records after an unclean stop. A *recovering* replica
+//! was electable when its broker started, but its disk may have lost records. The controller
+//! compares the ends of such logs to choose a leader.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -31,12 +36,13 @@ impl LogReports {
         Self { broker, table, lacking }
     }
 
-    /// Reports replicas that are unclean or recovering, lack records, contain batches of a leader
-    /// epoch that the image does not know, or cannot be opened.
+    /// Reports replicas that are unclean or recovering, lack records, cannot be opened, or have
+    /// reached or passed the image's leader epoch. If a log has passed that epoch, as after a
+    /// restore of older metadata, the controller raises the epoch.
     ///
-    /// Only the first report after a start contains missing records, because a replica may have
-    /// caught up since. A single broker is never fenced and leads with the records that it has,
-    /// because no other replica has more.
+    /// Only the first report after a start (`is_first`) sets `lacks_records`, because a replica may
+    /// have caught up since. A single broker is never fenced and leads with the records that it
+    /// has, because no other replica has more.
     pub fn reports(&self, image: &Image, is_first: bool) -> Vec<ReplicaReport> {
         let is_fenced = image.broker(self.broker).is_some_and(|it| it.fenced);
         let report = |partition: Arc<Partition>| {
@@ -46,25 +52,26 @@ impl LogReports {
             let last_epoch = partition.reader().latest_epoch().unwrap_or(LeaderEpoch::UNCHECKED);
             let lacks_records = is_first && is_fenced && self.lacking.contains(&at);
             let is_needed =
-                lacks_records || self.is_compared(entry) || last_epoch >= entry.leader_epoch;
+                lacks_records || self.needs_comparison(entry) || last_epoch >= entry.leader_epoch;
             is_needed.then_some(ReplicaReport { partition: at, last_epoch, log_end, lacks_records })
         };
         let mut reports: Vec<_> = self.table.online().into_iter().filter_map(report).collect();
         if is_first && is_fenced {
-            reports.extend(self.offline(image));
+            reports.extend(self.unopened_reports(image));
         }
         reports
     }
 
     /// Reports logs that cannot be opened, for example because a folder is missing, so that they
-    /// are not elected. The last electable replica is not reported, because its log may return.
-    fn offline(&self, image: &Image) -> Vec<ReplicaReport> {
+    /// are not elected. The last electable replica is not reported, because its log may return. Nor
+    /// is an unclean replica, which the controller already assumes to lack records.
+    fn unopened_reports(&self, image: &Image) -> Vec<ReplicaReport> {
         let report = |(topic, entry): (&Arc<Topic>, &Arc<PartitionEntry>)| {
             let at = TopicPartition::new(topic.id, entry.index);
-            let mut listed = entry.isr.iter().chain(&entry.eligible);
-            let is_needless = listed.any(|one| *one != self.broker);
-            let is_offline = self.table.contains(at) && self.table.get(at).is_err();
-            (is_offline && is_needless && !entry.unclean.contains(&self.broker)).then_some(
+            let mut electable = entry.isr.iter().chain(&entry.eligible);
+            let has_other_electable = electable.any(|one| *one != self.broker);
+            let is_unopened = self.table.contains(at) && self.table.get(at).is_err();
+            (is_unopened && has_other_electable && !entry.unclean.contains(&self.broker)).then_some(
                 ReplicaReport {
                     partition: at,
                     last_epoch: LeaderEpoch::UNCHECKED,
@@ -76,12 +83,13 @@ impl LogReports {
         image.partitions().filter_map(report).collect()
     }
 
-    fn is_compared(&self, entry: &PartitionEntry) -> bool {
+    fn needs_comparison(&self, entry: &PartitionEntry) -> bool {
         entry.unclean.contains(&self.broker) || entry.recovering.contains(&self.broker)
     }
 }
 
 /// The registered log directories that are missing or offline, and those that are full or hang.
+/// With `all_hang`, the whole broker is stuck, so every directory counts as hanging.
 pub fn directory_trouble(table: &Table, known: &Broker, all_hang: bool) -> DirectoryTrouble {
     let mut offline = Vec::new();
     let mut troubled = Vec::new();
@@ -96,15 +104,22 @@ pub fn directory_trouble(table: &Table, known: &Broker, all_hang: bool) -> Direc
     (offline, troubled)
 }
 
-/// Whether committed or synced records are missing at the end of the log. In a directory that was
-/// considered intact, truncated batches count. Damage before the end does not: it hides no records
-/// from a comparison, and is repaired from other replicas.
+/// Whether committed or synced records may be missing at the end of the log. The signs are:
+///
+/// - Recovery found the log incomplete, although the last stop cannot have lost any write.
+/// - A lost frame of the journal may have held its last synced records.
+/// - A damaged range reaches the log end. An *unexplained gap* is exempt: these records are missing
+///   at the log start, where an earlier release may have deleted them on purpose.
+/// - The log ends below the high watermark in the checkpoint.
+///
+/// Damage before the end does not count: it hides no records from a comparison, and is repaired
+/// from other replicas.
 fn lacks_records(partition: &Partition) -> bool {
     let dir = partition.dir();
     let reader = partition.reader();
-    let is_cut = !reader.was_complete() && dir.last_stop() != LastStop::Unclean;
+    let is_truncated = !reader.was_complete() && dir.last_stop() != LastStop::Unclean;
     let committed = dir.high_watermark(partition.at());
-    is_cut
+    is_truncated
         || dir.has_lost_frame_of(partition.at())
         || reader.damaged_tail().is_some_and(|tail| Some(tail) != reader.unexplained_gap())
         || committed.is_some_and(|committed| reader.log_end() < committed)

@@ -91,6 +91,8 @@ async fn run(repair: Repair, options: FetcherOptions) -> Repaired {
             };
             FollowerStep::Append(epoch, records)
         }
+        // Give the records up only at the second miss. After the first, all replicas may just have
+        // deleted them on purpose.
         Search::Lost if !partition.note_not_found(epoch, from) => return (partition, None),
         Search::Lost => {
             options.metrics.lost_ranges.increment(1);

@@ -1,5 +1,9 @@
 //! The schema in the body of a call, and the search for a version that has the same schema.
 //!
+//! A *contract* is the metadata and the rules that accompany a schema. Two texts of one schema have
+//! the same *identity*, a hash. Protobuf records name their message by its *indexes*, its position
+//! in the text, which normalizing may change.
+//!
 //! A registration with only `metadata`, `ruleSet` or `version` takes the schema of the latest
 //! version. A new version inherits metadata and rules; `{}` removes them. In a reference, the
 //! version -1 is replaced by the newest.
@@ -99,7 +103,8 @@ impl<'a> Submitted<'a> {
             Some(number @ 1..) => Some(Wanted::Number(number)),
             _ => None,
         };
-        // Clients send 0 or -1 for no id, but another registry may have a version with the id 0.
+        // Clients send 0 or -1 for no id, but another registry may have a version with the id 0. So
+        // 0 counts as an id only beside a positive version.
         let id_min = i32::from(fields.version.is_none_or(|number| number <= 0));
         if let Some(id) = fields.id.filter(|id| *id >= id_min)
             && purpose == Purpose::Registration
@@ -159,8 +164,8 @@ impl<'a> Submitted<'a> {
         let normal = given.normalized().map_err(|problem| self.invalid(&problem))?;
         let keeps_indexes = given.has_indexes_of(&normal);
         // A serializer learns of the setting only from the text in the response to a registration.
-        let counts_in_own_text = self.purpose == Purpose::Lookup || self.request.may_read_only_id();
-        if !keeps_indexes && !is_asked && counts_in_own_text {
+        let uses_own_indexes = self.purpose == Purpose::Lookup || self.request.may_read_only_id();
+        if !keeps_indexes && !is_asked && uses_own_indexes {
             self.is_left_unnormalized = true;
             return Ok(());
         }
@@ -262,6 +267,7 @@ impl<'a> Submitted<'a> {
                 return Ok(found);
             }
         }
+        // Without a match, a schema that does not parse is an error.
         self.definition().map(|_| None)
     }
 

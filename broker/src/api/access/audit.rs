@@ -38,7 +38,8 @@ impl AuditedEdits {
         before: &Access,
         lists: &[Vec<AccessEdit>],
     ) -> Self {
-        // An earlier removal in the same request makes `before` outdated.
+        // After an earlier change in the same request, `before` no longer proves that an edit
+        // changes nothing. An added ACL is the exception, because it undoes nothing.
         let mut may_be_outdated = false;
         let mut describe = |edit: &AccessEdit| {
             let mut described = describe(before, edit);

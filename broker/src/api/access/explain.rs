@@ -30,6 +30,7 @@ fn explain(
     let address = host.as_deref().map(parse_address).transpose()?;
     let image = services.metadata.image();
     let authorizer = &services.auth.authorizer;
+    // The first line is the user. Further lines name the groups of its token.
     let mut lines = user.split('\n');
     let user = lines.next().unwrap_or_default();
     // A broker that ignores the groups of tokens must not promise their rights.

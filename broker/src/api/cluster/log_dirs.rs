@@ -47,6 +47,7 @@ impl Call for Request {
     }
 
     fn begin(self, Checked { services, .. }: Checked<Self>) -> Started<Response> {
+        // `usize::MAX` items always run in the read pool.
         answer_all(services, usize::MAX, move |services| Ok(answer(services, &self)))
     }
 }

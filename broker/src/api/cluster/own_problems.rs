@@ -70,8 +70,8 @@ fn offline_replicas(image: &Image, table: &Table) -> Option<OwnProblem> {
     Some(OwnProblem::new(ProblemKind::ReplicasOffline, summary, &reason).with_partitions(lost))
 }
 
-/// The partitions whose only replica is on an older copy of a disk. After a loss of metadata, the
-/// metadata is the older part.
+/// The partitions whose only replica is on an older copy of a disk. None after a loss of metadata:
+/// then the metadata is outdated, and not the disk.
 fn older_disks(image: &Image, table: &Table) -> Option<OwnProblem> {
     let me = table.me();
     let older = &image.broker(me)?.older_copies;
@@ -176,20 +176,21 @@ fn compaction(services: &Services) -> Option<OwnProblem> {
     Some(problem.with_partitions(failed))
 }
 
-/// The metadata already names a broker whose check of the store fails.
+/// The problems with the store of tiered topics. If the metadata already reports that this broker
+/// cannot use the store, the failures of its uploads and sweeps are left out.
 fn store(services: &Services, image: &Image) -> Vec<OwnProblem> {
     let me = services.table.me();
     let report = services.tiering.locked();
     let failing = || report.backlogs.iter().filter(|(_, backlog)| backlog.problem.is_some());
     let upload_error = failing().find_map(|(_, backlog)| backlog.problem.as_ref());
-    let is_named = image.tiering().problems().contains_key(&me);
+    let is_reported = image.tiering().problems().contains_key(&me);
     let mut problems = Vec::new();
-    if let Some(error) = upload_error.or(report.write_error()).filter(|_| !is_named) {
+    if let Some(error) = upload_error.or(report.write_error()).filter(|_| !is_reported) {
         let summary = format!("broker {me} cannot write to the store");
         let problem = OwnProblem::new(ProblemKind::UploadsFail, summary, error);
         problems.push(problem.with_partitions(failing().map(|(at, _)| *at).collect()));
     }
-    if let Some(error) = report.mending_error.as_ref().filter(|_| !is_named) {
+    if let Some(error) = report.mending_error.as_ref().filter(|_| !is_reported) {
         let summary = format!("broker {me} cannot store missing or damaged objects again");
         problems.push(OwnProblem::new(ProblemKind::ObjectsMissing, summary, error));
     }
@@ -207,7 +208,7 @@ fn store(services: &Services, image: &Image) -> Vec<OwnProblem> {
         problems.push(OwnProblem::new(ProblemKind::ObjectsMissing, summary, ""));
     }
     if let Some(reason) =
-        report.sweep.as_ref().and_then(|(_, sweep)| sweep.problem.as_ref()).filter(|_| !is_named)
+        report.sweep.as_ref().and_then(|(_, sweep)| sweep.problem.as_ref()).filter(|_| !is_reported)
     {
         let summary = format!("the last sweep of broker {me} is incomplete");
         problems.push(OwnProblem::new(ProblemKind::SweepFails, summary, reason));

@@ -66,7 +66,7 @@ impl Call for Request {
                     warn_of_minimum(&services, topic.name.as_str());
                 }
             }
-            // A removal has changed the replicas.
+            // After a removal, only the earlier image still shows where the replicas were.
             let image = if removal.is_done { before } else { services.metadata.image() };
             let last_copies = removal.last_copies.iter();
             let last_copies = last_copies.filter_map(|at| last_copy(&image, *at, broker)).collect();

@@ -1,5 +1,9 @@
 //! Reads the partitions of a fetch. Most partitions of a large fetch are idle, so a partition
 //! without records is read again only after it has changed.
+//!
+//! An *item* is one partition entry of the request, and its *place* is its index there. An item is
+//! *idle* if its offset is at the readable end. The *store* is the object store of tiered topics,
+//! from which records are *loaded* into a cache in the background.
 
 use std::cell::Cell;
 
@@ -70,6 +74,7 @@ impl Attempt {
             let idle =
                 named.filter(|_| waits).and_then(|named| named.0.idle_at(position(request, item)));
             active.extend(idle.is_none().then_some(place));
+            // A placeholder: the item is active, so the first update replaces it.
             let unread = || Failure::new(ErrorCode::Internal, String::new());
             items.push((item.partition, idle.ok_or_else(unread)));
         }
@@ -99,6 +104,7 @@ impl Attempt {
     }
 
     fn add_changed(&mut self, table: &Table) {
+        // Partitions that another broker may lead by now are read again, so that they are refused.
         let doubted = table.doubts().get();
         for mut place in self.watched.take_changed(doubted.partitions.iter().copied()) {
             self.active.push(place);
@@ -153,9 +159,11 @@ impl Attempt {
                 slot.waker()
             })? {
                 remote.set(remote.get().max(Remote::Loading));
+                // No records until the store has shown that the reader's position is valid.
                 return reading(partition, &only_offsets(partition, wanted));
             }
-            // A follower does not notify its readers of all changes that end its service.
+            // A follower does not notify its readers of all changes that end its service, so only a
+            // leader remembers an idle result.
             let leads = partition.leads_in(LeaderEpoch::FIRST);
             let read = |wanted: &ReadRequest| -> Result<Option<Fetched>, PartitionError> {
                 let mut fetched = reading(partition, wanted)?;

@@ -57,7 +57,8 @@ impl<'a> Guard<'a> {
     }
 
     /// Checks an operation on users, ACLs or quotas, which is an operation on the cluster. Refuses
-    /// also in `report`, and refuses every anonymous caller.
+    /// even in the access mode `report`, which otherwise only logs denials, and refuses every
+    /// anonymous caller.
     pub(crate) fn require_for_access(&self, operation: Operation) -> Result<(), Failure> {
         self.require_security()?;
         let Context { rights, request, .. } = self.context;

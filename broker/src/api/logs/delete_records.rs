@@ -124,6 +124,8 @@ fn not_replicated(at: TopicPartition, timeout: Duration) -> Failure {
     Failure::new(ErrorCode::TimedOut, message)
 }
 
+/// Deletes in two passes. A tiered partition fails the first pass with the log start that the
+/// controller has to commit, and is tried again after that commit.
 async fn delete_all(
     services: &Arc<Services>,
     items: Vec<Item>,
@@ -149,7 +151,8 @@ async fn delete_all(
     attempts.into_iter().map(|attempt| (attempt.partition, attempt.result)).collect()
 }
 
-/// Returns when the partitions have their new heads, or the time is over.
+/// Has the controller commit the log starts. Returns when the local partitions know them, or the
+/// time is over.
 async fn commit(
     services: &Services,
     raises: Vec<StartRaise>,
@@ -169,6 +172,7 @@ fn delete(services: &Services, items: &[Item]) -> Vec<Attempt> {
     let mut indexes = Vec::new();
     let mut wanted = Vec::new();
     for (index, item) in items.iter().enumerate() {
+        // `Offset::NONE` is a placeholder, which the next loop replaces.
         let result = check(services, item).map(|partition| {
             indexes.push(index);
             wanted.push((partition, item.before));

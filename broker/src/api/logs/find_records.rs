@@ -70,7 +70,8 @@ impl Call for Request {
             let search = move || request.run(&shared, &[], time_max);
             let identity = context.rights.identity();
             let mut result = services.searches.run(identity, context.timeout, search).await??;
-            // A search makes no progress only at the local start of a tiered partition.
+            // A search that made no progress has reached the oldest local record of a tiered
+            // partition, so continue in the store.
             if result.resume == result.offsets.end && !result.offsets.is_empty() {
                 self.search.offsets = result.offsets;
                 result = self.run_remote(&services, identity, context.timeout, time_max).await?;

@@ -1,4 +1,7 @@
 //! Commits the offsets that a group has in another cluster, with the rights of an ordinary commit.
+//!
+//! For a queue, the copier also sends *entries*: the state of single records above the offset. They
+//! become the queue's *save*, its stored state, if the metadata version allows that.
 
 use std::collections::HashMap;
 
@@ -60,8 +63,8 @@ impl Call for CopyGroup {
 }
 
 impl CopyGroup {
-    /// The metadata of such a commit describes its entries, so the copier must find it missing
-    /// after an upgrade.
+    /// Drops the entries, and the commit metadata that describes them. Otherwise the copier would
+    /// take them for stored, and not send them again after an upgrade.
     fn without_entries(mut self) -> CopyOffsets {
         for item in
             self.copy.items.iter_mut().filter(|item| self.entries.contains_key(&item.partition))

@@ -1,4 +1,5 @@
-//! The interval between two rounds, as a pure state machine.
+//! Decides how long small produce requests wait for the next *round*, in which they share one sync
+//! and one replication. A pure state machine, which adapts the interval between rounds to the load.
 //!
 //! ```text
 //!     requests:   .  . .   . .  . .  .    .  . .          .
@@ -8,8 +9,8 @@
 //!
 //! A wait pays only if the cores have no spare time, and if it does not slow the producers down. A
 //! producer that waits for each response writes again right after that response, so such a *prompt*
-//! request never waits. Only *sporadic* requests, which follow a silence of two intervals, count as
-//! a reason for an interval.
+//! request never waits. Only *sporadic* requests, which follow a silence of twice the largest
+//! interval, count as a reason for an interval.
 //!
 //! | at the end of a period | the interval |
 //! |---|---|

@@ -1,5 +1,8 @@
 //! The driver of the [`Pace`]: measures the load, and releases each gathering when its round is
 //! due.
+//!
+//! In a *round*, small produce requests share one sync and one replication. Until then, a
+//! *gathering* holds back the announcement of their appended records.
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;

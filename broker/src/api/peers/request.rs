@@ -1,4 +1,7 @@
 //! Requests between brokers, and the kind of connection that accepts each of them.
+//!
+//! All follow one pattern: `rule` and `begin`, the path of clients, refuse the request, and
+//! `begin_for_broker` passes it to the right kind of session.
 
 use bytes::Bytes;
 use thalweg_protocol::ErrorCode;

@@ -1,6 +1,9 @@
 //! Appends the batches with which a transaction begins in their partitions. Each needs a permit:
 //! the number of the open transaction, from its coordinator. Later batches of the transaction need
 //! no permit.
+//!
+//! A `Gathering` briefly holds back the sync of these batches, so that the next request can share
+//! it.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -25,8 +25,9 @@ pub(super) struct Queued {
     pub(super) result: QueuedResult,
 }
 
-/// Weaker `acks` need checks of the leadership around each write, and transactions may need a
-/// permit before later batches.
+/// Whether the request's batches may wait in the queue, to share writes with later requests. Weaker
+/// `acks` need checks of the leadership around each write, and transactions may need a permit
+/// before later batches.
 pub(super) fn may_queue(request: &Request) -> bool {
     request.acks == Acks::All
         && request.transaction.is_none()
@@ -35,6 +36,8 @@ pub(super) fn may_queue(request: &Request) -> bool {
 }
 
 impl Queued {
+    /// Waits until the queue is flushed. A possible duplicate is then compared with the stored
+    /// batch, and passed to the partition again for its result.
     pub(super) async fn accepted(
         &mut self,
         services: &Services,

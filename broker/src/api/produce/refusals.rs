@@ -34,7 +34,8 @@ pub(super) fn not_given(
 ) -> Failure {
     let image = services.metadata.image();
     let ahead = producer.get().saturating_sub(image.producer_next().get());
-    // Even a current image may be a second old. Kafka's producers end at the final error.
+    // Even a current image may be a second old. Kafka's producers give up after `UnknownProducer`,
+    // so an id that another broker may just have assigned gets a retriable error.
     let may_be_new = image.brokers().len() > 1 && (0..IDS_AHEAD_MAX).contains(&ahead);
     if services.lease.is_current() && !may_be_new {
         let message = format!(

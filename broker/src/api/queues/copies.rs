@@ -1,8 +1,9 @@
 //! The limits on adding a topic to a queue that has dead letters.
 //!
-//! Brokers write the copies without a user. So whoever connects a topic with a dead-letter topic
-//! must be able to copy the records too: the user who changes the settings for the present topics,
-//! and the user who adds a topic for that topic.
+//! A *dead letter* reports a failed record in another topic, and may contain a copy of that record.
+//! Brokers write the letters without checking any rights. So if a queue makes copies, a user who
+//! adds a topic needs the right to write to the dead-letter topic. `configs/group_settings.rs`
+//! checks the user who switches the copies on.
 
 use thalweg_protocol::{ErrorCode, TopicId, TopicName};
 
@@ -32,8 +33,8 @@ pub(super) fn own_letters(services: &Services, group: &str) -> Option<(TopicId, 
     Some((image.topic_named(name)?.id, message))
 }
 
-/// Fails if the start may add a topic, and the caller may not. A group that becomes a queue brings
-/// all its topics.
+/// Fails if setting these start offsets could add a topic that the caller may not add. A group that
+/// becomes a queue brings all its topics.
 pub(in crate::api) async fn check_start(
     services: &Services,
     context: &Context,

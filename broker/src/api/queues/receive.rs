@@ -1,4 +1,8 @@
 //! Acknowledges and acquires records of a queue, at the leader of their partitions.
+//!
+//! To *acquire* a record is to lock it for the caller and deliver it. A fetch may also add its
+//! topics to the queue, with two exceptions: the queue's own dead-letter topic, and any topic if
+//! its records would be copied to a dead-letter topic that the caller may not write (`copies.rs`).
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -14,8 +18,8 @@ use crate::api::{
 };
 use crate::queues::Acquired;
 
-/// The time for saves after the wait for records. A client learns in time that its acknowledgements
-/// are unconfirmed.
+/// The time for saving the queue's state after the wait for records. A client learns in time that
+/// its acknowledgements are unconfirmed.
 const SAVE_MAX: Duration = Duration::from_secs(10);
 
 /// A response with so few bytes of records needs no share of the memory for responses.
@@ -133,7 +137,8 @@ fn refuse_own_letters(
     refused
 }
 
-/// An existing topic is unknown to the queue only because the caller may not add it.
+/// Replaces `UnknownTopic` for a topic that exists with the real cause: the queue has not added the
+/// topic, because the caller may not write to the dead-letter topic `letters`.
 fn name_missing_right(
     received: &mut Received,
     letters: &TopicName,

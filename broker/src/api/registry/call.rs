@@ -81,8 +81,7 @@ impl Call for CallRegistry {
             View::new(services.metadata.image(), Arc::clone(&context.rights), context.request);
         let call = Arc::new(RegistryCall { call, body: self.body, caller: Box::new(view) });
         Started::pending(async move {
-            // The rest of the time is for this response, which says more than the connection's
-            // timeout.
+            // Give up a little before the connection's timeout, whose error would say less.
             let result =
                 timeout(context.timeout / 10 * 9, respond(&services, &context, &call)).await;
             Ok(match result.unwrap_or_else(|_elapsed| Err(timed_out())) {
@@ -104,13 +103,15 @@ async fn respond(
     let mut images = services.metadata.subscribe();
     loop {
         let image = Arc::clone(&images.borrow_and_update());
-        if let Some(refusal) = absence(&image) {
+        if let Some(refusal) = unavailability(&image) {
             return Ok(refusal.into());
         }
         if image.topic_named(SCHEMAS_TOPIC).is_some() {
             return at_leader(services, context, call, &image).await;
         }
-        // Only a change that would succeed creates the topic.
+        // The image lacks `_schemas`, so try the call on an empty registry. A response holds if the
+        // controller lacks the topic, too. Only a change that would succeed creates the topic.
+        // Without a valid response, repeat the call with the next image.
         let empty = ready(Ok((Arc::default(), facts_of_empty(services, &image))));
         match services.registry.step(call, empty).await? {
             Step::Respond(response) if topic::is_missing(services, context.timeout).await? => {
@@ -125,7 +126,7 @@ async fn respond(
 }
 
 /// The reason why this cluster has no registry of its own.
-fn absence(image: &Image) -> Option<Error> {
+fn unavailability(image: &Image) -> Option<Error> {
     let version = image.metadata_version();
     let message = if version < REGISTRY_SINCE {
         format!(

@@ -1,5 +1,14 @@
-//! Reads the catalog and the schemas, finds the records that would be hidden, and has the
-//! controller continue the tiered topics.
+//! Attaches the store: continues the tiered topics from a *catalog*, the copy of their metadata in
+//! the store, after a loss of metadata or in a new cluster.
+//!
+//! 1. A dry run at the controller returns the plan. The catalog is *adopted* if its lists of
+//!    objects replace those of this cluster.
+//! 2. The losses are collected: *replaced* records, at whose offsets the catalog has other records,
+//!    and *hidden* records, which cannot be read afterwards. Losing this cluster's own records
+//!    needs `discard_local`.
+//! 3. For an adopted catalog, the schemas are restored. If it is too old to list the *pending
+//!    markers*, those of transactions within which the objects end, the objects are searched.
+//! 4. The controller carries the order out, unless the request is `validate_only`.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -125,7 +134,8 @@ struct Attach<'a> {
 
 impl Attach<'_> {
     async fn run(&self, mut order: AttachOrder) -> Result<AttachRemoteResponse, Failure> {
-        // One refusal must name all losses, and the controller knows only some of them.
+        // The dry run accepts losses, so that `check_losses` can name them all in one refusal. The
+        // controller knows only some of them.
         let discard_local = order.discard_local || !order.ignore_catalog;
         let lenient = AttachOrder { discard_local, ..order.clone() };
         let mut plan = self.ask_controller(lenient, true).await?;
@@ -157,13 +167,13 @@ impl Attach<'_> {
             restoration
                 .warnings
                 .extend((!catalog.tells_retention()).then(|| RETENTION_WARNING.to_owned()));
-            let can_keep = image.metadata_version() >= WITNESSES_SINCE;
-            let is_needed = !(self.validate_only && can_keep);
+            let keeps_markers = image.metadata_version() >= WITNESSES_SINCE;
+            let is_needed = !(self.validate_only && keeps_markers);
             if catalog.image().metadata_version() < WITNESSES_SINCE && is_needed {
                 let unread = self.add_pending_markers(&continued, &mut order).await?;
                 restoration.warnings.extend(unread);
             }
-            if !can_keep {
+            if !keeps_markers {
                 restoration.warnings.extend(check_no_marker_is_dropped(&order)?);
             }
         }
@@ -267,7 +277,8 @@ impl Attach<'_> {
             .await?)
     }
 
-    /// Returns a warning if the last objects of partitions cannot be read.
+    /// Adds the pending markers that the objects show to `order`. Returns a warning if the last
+    /// objects of partitions cannot be read.
     async fn add_pending_markers(
         &self,
         continued: &[Continued],
@@ -295,8 +306,8 @@ impl Attach<'_> {
         }))
     }
 
-    /// Uses at most half of the request's time, and returns a warning if that leaves partitions
-    /// out.
+    /// Adds the records that have expired or are missing in the store to `hidden`. Uses at most
+    /// half of the request's time, and returns a warning if that leaves partitions out.
     async fn add_stored_ranges(
         &self,
         continued: &[Continued],

@@ -1,4 +1,7 @@
 //! Reads the catalogs in the store, for a short time. The client continues with further requests.
+//!
+//! A *catalog* is a copy of the metadata of the tiered topics. The list begins with the newest. The
+//! first response also checks the schemas that are stored for its newest intact catalog.
 
 use thalweg_protocol::native::{ListCatalogsRequest, ListCatalogsResponse, ListedCatalog};
 use thalweg_storage::object::CATALOG_FOLDER;

@@ -1,4 +1,5 @@
-//! Brings the schemas in the store back into the registry, before their records return.
+//! Restores the registry's schemas from the store while that is being attached, so that the records
+//! of the tiered topics can be decoded as soon as they are readable.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -63,7 +64,7 @@ pub(super) async fn restore_schemas(
         }
         None => create_topic(services, timeout).await?,
     }
-    // The wait ends only with the broker. The check below then fails.
+    // The wait fails only if the broker stops. The check below then fails.
     drop(images.wait_for(|image| image.topic_named(SCHEMAS_TOPIC).is_some()).await);
     let (leadership, facts) = leadership(services, &services.metadata.image()).await?;
     let restored = services.registry.restore(leadership, stored, facts, validate_only).await;

@@ -21,7 +21,7 @@ pub(super) fn objects(services: &Services) -> Result<&Objects, Failure> {
     Ok(cache.objects())
 }
 
-/// Clients do not repeat the request, because the broker has done so already.
+/// Uses `InvalidConfig` because clients do not retry after it: the broker has retried already.
 pub(super) fn store_failed(error: &StoreError) -> Failure {
     Failure::new(ErrorCode::InvalidConfig, error.to_string())
 }

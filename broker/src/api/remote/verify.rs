@@ -1,7 +1,8 @@
-//! Checks the objects of one partition, for a short time. The client continues with further
-//! requests.
+//! Checks the objects of one tiered partition in the store, for a short time. The client continues
+//! with further requests.
 //!
-//! If the disk still has damaged records, the leader keeps them, and stores them again.
+//! If the disk still has the records of a damaged object, the partition is reported to the
+//! controller. The leader then keeps these records, and uploads them again.
 
 use thalweg_protocol::native::{DamagedObject, VerifyRemoteRequest, VerifyRemoteResponse};
 use thalweg_protocol::{LeaderEpoch, TopicPartition};
@@ -74,7 +75,7 @@ fn add_damage(
 ) -> Result<VerifyRemoteResponse, Failure> {
     match error {
         RemoteError::Store(error) => Err(store_failed(&error)),
-        // The object of a lost range is intact.
+        // The object is intact: it only notes that these records were lost.
         RemoteError::Lost { .. } => Ok(response),
         RemoteError::Damaged { key, offsets, problem } => {
             response.damaged.push(DamagedObject {

@@ -22,6 +22,7 @@ impl Call for StrayReplicasRequest {
 
     /// Lists the folders of all directories and removes the requested ones.
     fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<Self::Response> {
+        // `usize::MAX` items always run in the read pool, which may wait for the disk.
         answer_all(services, usize::MAX, move |services| {
             let mut replicas = Vec::new();
             for directory in services.table.directories() {

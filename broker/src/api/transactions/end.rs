@@ -1,4 +1,6 @@
 //! Commits or aborts a transaction.
+//!
+//! A *pair* is a producer id with its epoch.
 
 use std::sync::Arc;
 

@@ -1,4 +1,5 @@
-//! Adds participants to a transaction, for clients whose writes do not do that by themselves.
+//! Adds partitions and groups to a transaction, for clients whose writes do not do that by
+//! themselves.
 
 use thalweg_protocol::{ErrorCode, ProducerPair, TopicPartition};
 
@@ -44,6 +45,7 @@ impl Call for AddPartitions {
             refusals(&self.partitions, |at| view.require_by_id(Operation::Write, at.topic))
         });
         let Some(refusals) = refusals else { return Ok(Permit::whole()) };
+        // All or none: the handler gets no partition, and the refusals replace its empty response.
         self.partitions.clear();
         Ok(Permit::whole().amended(move |response| *response = refusals))
     }

@@ -66,15 +66,15 @@ impl Elsewhere {
         Self { me, metadata, leaders, reads: Semaphore::new(READS_AT_ONCE) }
     }
 
-    /// Brokers of release 0.2.0 answer every question about the latest offset with
-    /// [`LogEnd::Records`].
-    fn are_all_current(&self) -> bool {
+    /// Whether no broker can be of release 0.2.0. Such brokers answer every question about the
+    /// latest offset with [`LogEnd::Records`].
+    fn are_all_upgraded(&self) -> bool {
         self.metadata.image().metadata_version() >= DEFAULTS_SINCE
     }
 
     /// Asks for the `wanted` ends of those partitions that other brokers lead.
     pub(super) async fn ends(&self, partitions: &[TopicPartition], wanted: &[LogEnd]) -> Ends {
-        let wanted = if self.are_all_current() { wanted } else { FOR_LAG };
+        let wanted = if self.are_all_upgraded() { wanted } else { FOR_LAG };
         let image = self.metadata.image();
         let mut by_leader: BTreeMap<BrokerId, BTreeSet<TopicPartition>> = BTreeMap::new();
         for at in partitions {
@@ -110,7 +110,7 @@ impl Elsewhere {
         at: TopicPartition,
         mut from: Offset,
     ) -> Option<TimestampMs> {
-        if !self.are_all_current() {
+        if !self.are_all_upgraded() {
             return None;
         }
         let _permit = self.reads.acquire().await.ok()?;

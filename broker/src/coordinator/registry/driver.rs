@@ -1,5 +1,9 @@
 //! Runs the calls of the registry on the threads that suit them, and appends their changes one
 //! after the other.
+//!
+//! A brief call runs in place, a scan in the read pool, and a call that parses schemas on a
+//! *compiler* thread with a large stack. A change is decided on a snapshot, and appended only if
+//! the log has not grown since. Otherwise it is decided again.
 
 use std::sync::{Arc, Mutex, Weak};
 
@@ -110,7 +114,7 @@ impl SchemaRegistry {
     ) -> Result<Step, RegistryError> {
         let cost = call.call.cost();
         let call = Arc::clone(call);
-        let alone = if cost == Cost::Parsing {
+        let compiler_guard = if cost == Cost::Parsing {
             Some(Arc::clone(&self.compiler).lock_owned().await)
         } else {
             None
@@ -119,7 +123,7 @@ impl SchemaRegistry {
         // The job goes on when its call is dropped, so it holds the lock itself.
         let job = move || {
             let step = handle(&registry, &call.call, &call.body, &facts, &*call.caller);
-            drop(alone);
+            drop(compiler_guard);
             step
         };
         match cost {
@@ -175,6 +179,7 @@ impl SchemaRegistry {
         Some(self.led.locked().upgrade()?.standing())
     }
 
+    /// The state for this leadership. Its first use starts the task that follows the log.
     fn led(&self, leadership: Leadership) -> Arc<Led> {
         let mut known = self.led.locked();
         if let Some(led) = known.upgrade().filter(|led| led.leadership.is(&leadership)) {

@@ -1,4 +1,8 @@
-//! The registry of one leader epoch, which follows the committed records of its log.
+//! The state of the schema registry while this broker leads `_schemas` in one epoch. `Led` keeps
+//! that state current by *replaying* the log: it applies each committed record in order.
+//!
+//! Its *standing* is the result of the last replay, for health checks: an error, or the number of
+//! *faults*, which are contradictions among the records.
 
 use std::sync::Arc;
 
@@ -29,7 +33,7 @@ pub(crate) struct Leadership {
 pub(super) struct Led {
     pub(super) leadership: Leadership,
     /// Locked during a replay. Each call works on a snapshot, so a replay copies the state only if
-    /// it meets a call.
+    /// a call still holds that snapshot.
     state: Arc<Mutex<Arc<Registry>>>,
     /// The number of faults after the last replay, or the reason why that has failed.
     standing: std::sync::Mutex<Result<usize, String>>,
@@ -115,13 +119,14 @@ impl Led {
         }
         let end = partition.last_stable_offset();
         let state = self.replayed_to(end).await;
-        // A follower's log may have another history.
+        // Check again: a replica that became a follower meanwhile may have replaced records.
         self.leadership.check()?;
         self.set_standing(state.as_ref().map(|it| it.fault_count()).map_err(ToString::to_string));
         state.map(|state| Some(Arc::clone(&state)))
     }
 
-    /// Each job keeps the lock and goes on if its call times out, so even a long load ends.
+    /// Replays up to `end` in jobs on other threads. Each job keeps the lock and goes on if its
+    /// call times out, so even a long load ends.
     async fn replayed_to(
         &self,
         end: Offset,

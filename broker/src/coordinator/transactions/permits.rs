@@ -1,4 +1,7 @@
 //! Gets the permit with which a participant accepts the first write of a transaction.
+//!
+//! A *participant* is a partition to which the transaction writes. The *permit* is the number of
+//! the open transaction, from the coordinator's shard for its transactional id.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -68,6 +71,7 @@ impl Permits {
                     sleep_until(deadline.min(Instant::now() + PAUSES.after(failures))).await;
                     failures += 1;
                 }
+                // The shard has a new leader, which is asked at once.
                 None => {}
             }
         }

@@ -1,4 +1,7 @@
 //! The topics and partitions of a request. Its response names them again, in the same order.
+//!
+//! A translation calls `topic` and `partition` while it builds the flat list of partitions for the
+//! handler in `api`. `respond` then groups the handler's results by topic again.
 
 use thalweg_protocol::kafka::{self, ApiKey, Request};
 use thalweg_protocol::{ErrorCode, PartitionIndex, TopicId, TopicPartition};

@@ -110,7 +110,8 @@ impl Drop for Codec {
 }
 
 /// Tools such as `MirrorMaker` name every setting of every topic in one request. It may have five
-/// times as many elements as other requests, if it is as long as so many names of settings.
+/// times as many elements as other requests, but only one for every `SETTING_BYTES_MIN` bytes of
+/// its frame.
 fn elements_allowed(api: Option<ApiKey>, frame_bytes: usize, elements_max: usize) -> usize {
     const SETTING_BYTES_MIN: usize = 12;
     match api {

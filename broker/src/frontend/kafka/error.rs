@@ -1,7 +1,8 @@
 //! The only table from Thalweg's error codes to Kafka's.
 //!
 //! Clients treat a code differently in each API: one that the Java consumer does not expect in a
-//! fetch response makes it throw.
+//! fetch response makes it throw. So a function such as `in_produce` has the exceptions of one
+//! family of APIs, and `general` applies where that function returns `None`.
 
 mod transactions;
 

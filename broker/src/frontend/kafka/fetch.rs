@@ -1,8 +1,9 @@
-//! Reads record batches, and waits until there are enough.
+//! Translates Kafka's Fetch to the request of `api/fetch.rs`, and its result back. The connection's
+//! fetch session adds the unchanged partitions to the request, and removes them from the response.
 //!
-//! A follower never answers `OFFSET_OUT_OF_RANGE`, but error 6. Apart from the consumers of its
-//! rack, it answers only `DescribeProducers`, and Fetch and `ListOffsets` with the replica id -2 of
-//! `kafka-replica-verification`.
+//! A follower never answers `OFFSET_OUT_OF_RANGE`, but `NOT_LEADER_OR_FOLLOWER`. Apart from the
+//! consumers of its rack, it answers only `DescribeProducers`, and Fetch and `ListOffsets` with the
+//! replica id -2 of `kafka-replica-verification`.
 //!
 //! One fetch reads any number of partitions from the store. A partition whose records are still
 //! being loaded has no records and no error. A store that keeps failing gives

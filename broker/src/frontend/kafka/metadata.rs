@@ -112,7 +112,8 @@ fn describe_topic(response: &Response, topic: &Topic, wants_operations: bool) ->
     }
 }
 
-/// Describes a partition, without a leadership that this broker has disclaimed.
+/// Describes a partition. Shows no leader instead of this broker, if another broker may have
+/// replaced it unnoticed.
 pub(super) fn describe_for_client(
     Response { view, listener, doubted, .. }: &Response,
     topic: &Topic,

@@ -1,8 +1,7 @@
 //! Finds the ends of leader epochs. Consumers detect with them that a log was truncated.
 //!
-//! A tiered topic knows the epochs on the disk; each earlier epoch ends at the first offset there.
-//! In a mirror, an epoch of the source ends at the log end, so a consumer that has stored such an
-//! epoch keeps its position.
+//! For a tiered topic, the handler also searches the store. In a mirror, an epoch of the source
+//! ends at the log end, so a consumer that has stored such an epoch keeps its position.
 
 use thalweg_protocol::TopicId;
 use thalweg_protocol::kafka::offset_for_leader_epoch::{

@@ -1,11 +1,11 @@
-//! Appends record batches.
+//! Translates Kafka's Produce to the request of `api/produce.rs`, and its result back.
 //!
 //! Differences from Kafka:
 //!
 //! - An idempotent producer that continues in a topic that was deleted and created again, or after
-//!   all data was deleted: Its first batch gets error 5 until it was sent three times. All clients
-//!   do that by themselves. The batch before it may still be on its way. Kafka would store both in
-//!   the wrong order.
+//!   all data was deleted: Its first batch gets `LEADER_NOT_AVAILABLE` until it was sent three
+//!   times. All clients do that by themselves. The batch before it may still be on its way. Kafka
+//!   would store both in the wrong order.
 
 use std::sync::Arc;
 
@@ -62,7 +62,8 @@ impl Translate for ProduceRequest {
                     && let Some((_, Err(failure))) = items.get_mut(place)
                     && matches!(failure.code, ErrorCode::CorruptBatch | ErrorCode::InvalidRequest)
                 {
-                    // Clients would send the same bytes again after a damage on the way.
+                    // Make the error final. Clients take a corrupt batch for damage in transit, and
+                    // would send the same bytes again.
                     failure.code = ErrorCode::InvalidRecord;
                 }
             }

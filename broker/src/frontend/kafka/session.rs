@@ -31,7 +31,8 @@ use thalweg_protocol::{BrokerId, Offset, PartitionIndex, TopicId, TopicName};
 /// The memory for a topic beside its name, with the counters of its `Arc` and two allocations.
 const TOPIC_BYTES: usize = size_of::<Topic>() + 48;
 
-/// After a refusal, a connection gets no session for this many requests. Its client asks in each.
+/// After a refusal, a connection gets no session for this many requests. The client would otherwise
+/// open a session again with every request.
 const REFUSED_REQUESTS: u64 = 16;
 
 /// The size of a fetch session.
@@ -98,8 +99,8 @@ pub(super) struct SessionRequest {
 }
 
 impl FetchSession {
-    /// Begins a request. With a session, its topics become all that the client reads. `new_id` is
-    /// the id of a session that begins now.
+    /// Begins a request. With a session, `request.topics` is expanded from the changes to all
+    /// partitions of the session. `new_id` is the id of a session that begins now.
     pub(super) fn begin(
         &mut self,
         request: &mut FetchRequest,
@@ -115,7 +116,7 @@ impl FetchSession {
                     self.id = new_id;
                     self.epoch = 1;
                     self.has_ids = has_ids;
-                    self.read(&request.topics);
+                    self.add_or_update(&request.topics);
                 }
             }
             _ if request.session_id == self.id => self.close(),
@@ -166,7 +167,7 @@ impl FetchSession {
         }
         self.epoch = self.epoch.checked_add(1).unwrap_or(1);
         self.forget(&request.forgotten_topics_data);
-        self.read(&request.topics);
+        self.add_or_update(&request.topics);
         request.topics = self.topics();
         Ok(())
     }
@@ -184,7 +185,7 @@ impl FetchSession {
     }
 
     /// Adds partitions, or changes their positions, in one pass over the session.
-    fn read(&mut self, topics: &[FetchTopic]) {
+    fn add_or_update(&mut self, topics: &[FetchTopic]) {
         let mut named = BTreeMap::new();
         for topic in topics {
             for wanted in &topic.partitions {
@@ -247,7 +248,7 @@ impl FetchSession {
         let mut positions = self.partitions.iter_mut();
         for topic in &mut *topics {
             topic.partitions.retain(|fetched| {
-                let is_new = positions.next().is_none_or(|position| position.tell(fetched));
+                let is_new = positions.next().is_none_or(|position| position.note_response(fetched));
                 is_new || !request.is_incremental
             });
         }
@@ -281,7 +282,7 @@ impl Position {
     }
 
     /// Notes what a response tells about the partition. Returns whether that is new.
-    fn tell(&mut self, fetched: &FetchedPartition) -> bool {
+    fn note_response(&mut self, fetched: &FetchedPartition) -> bool {
         let has_failed = fetched.error_code != ErrorCode::NONE;
         let ends =
             Some([fetched.log_start_offset, fetched.last_stable_offset, fetched.high_watermark]);

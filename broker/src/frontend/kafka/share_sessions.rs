@@ -1,6 +1,9 @@
 //! The sessions of share consumers: the partitions from which each member fetches, and the epoch of
 //! its next request.
 //!
+//! A session's *holder* is the connection that has opened it. The session counts against that
+//! connection's limit, and ends with it.
+//!
 //! A broker has one table for all connections, because franz-go acknowledges on a second
 //! connection.
 
@@ -16,7 +19,9 @@ use thalweg_queues::Member;
 use crate::base::Clock;
 use crate::log_rate_limiter::LogRateLimiter;
 
+/// The epoch of a request that opens a session.
 pub(super) const OPENS: i32 = 0;
+/// The epoch of a request that closes its session.
 pub(super) const CLOSES: i32 = -1;
 
 const SESSIONS_MAX: usize = 10_000;

@@ -1,5 +1,8 @@
 //! Creates new replicas: chooses their directories and creates their folders.
 //!
+//! A *directory* is one disk, and a *folder* in it holds one replica's log. A folder that the
+//! metadata does not know is *set aside*: renamed to a *stray* folder, with its files intact.
+//!
 //! All folders of one job are created and synced, several concurrently. One request commits their
 //! directories, and nothing is appended to the replicas before an image contains them.
 //!
@@ -176,8 +179,8 @@ impl Folders {
         let mut loads = self.loads();
         let mut placed = Vec::with_capacity(wanted.len());
         for wanted in wanted {
-            let is_copy = wanted.entry.is_added(self.options.broker);
-            let load = choose_directory(&mut loads, wanted, is_copy)?;
+            let is_moving_in = wanted.entry.is_added(self.options.broker);
+            let load = choose_directory(&mut loads, wanted, is_moving_in)?;
             load.partitions += 1;
             placed.push((wanted, Arc::clone(&load.directory)));
         }
@@ -208,18 +211,18 @@ struct Load {
 fn choose_directory<'a>(
     loads: &'a mut [Load],
     wanted: &Wanted,
-    is_copy: bool,
+    is_moving_in: bool,
 ) -> Option<&'a mut Load> {
-    let begun = |dir: &Directory| {
+    let has_folder = |dir: &Directory| {
         let dir = dir.dir();
         dir.fs().exists(&dir.folder(wanted.at))
             || (wanted.is_only_copy && has_stray(dir, wanted.at))
     };
     // In whole GiB, so that small copies are spread over disks that are about equally full.
     let free =
-        |dir: &Directory| usable_bytes(dir.dir()).filter(|_| is_copy).map(|bytes| bytes >> 30);
+        |dir: &Directory| usable_bytes(dir.dir()).filter(|_| is_moving_in).map(|bytes| bytes >> 30);
     let cost = |load: &&mut Load| {
-        (!begun(&load.directory), Reverse(free(&load.directory)), load.partitions)
+        (!has_folder(&load.directory), Reverse(free(&load.directory)), load.partitions)
     };
     loads.iter_mut().min_by_key(cost)
 }

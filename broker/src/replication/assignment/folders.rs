@@ -1,4 +1,6 @@
-//! Keeps track of the folders: removes those of deleted topics, and sets unknown ones aside.
+//! Keeps track of the folders of replicas on this broker's disks: removes those of deleted topics,
+//! and sets unknown ones aside. A removal first only renames the folder, and deletes its files
+//! later.
 //!
 //! A folder may be unknown because the image comes from an older copy of the metadata. Unless the
 //! image knows that the topic was deleted, the folder therefore keeps its files under the name
@@ -21,7 +23,8 @@ use crate::cluster::Image;
 use crate::config::TopicOverrides;
 use crate::partition::{Directory, Partition};
 
-/// The folders that may wait for a moment without other jobs. Beyond that, those jobs wait.
+/// The most renamed folders whose files wait for an idle moment. Further folders are deleted at
+/// once, which delays other jobs.
 const DELETED_MAX: usize = 16_384;
 
 /// The folders in this broker's log directories. Its changes block on the disks.

@@ -1,8 +1,9 @@
-//! Jobs: the work of the assignment that blocks on the disks, as values for another thread.
+//! Opens, creates and removes logs in *jobs*. This work blocks on the disks, so `next_job` packs it
+//! into a value, another thread runs it, and `finish` takes the results back.
 //!
-//! A job touches only logs that are not in the table. Images are applied while it runs, so at its
-//! end its replicas are planned again by the newest image. For them, that is the same as skipping
-//! the images in between.
+//! A job touches only logs that are not in the table of served replicas. Metadata images are
+//! applied while it runs, so at its end its replicas are planned again by the newest image. For
+//! them, that is the same as skipping the images in between.
 
 use std::sync::Arc;
 

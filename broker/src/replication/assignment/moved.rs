@@ -49,6 +49,7 @@ impl MovedFolders {
         };
         let key = (at, dir.directory_id());
         self.waiting.remove(&key);
+        // A replica that a move is adding has left before, and is coming back.
         let has_left = partition.replica(me).is_none() || partition.is_added(me);
         if has_left
             && !is_added_after_recovery(topic, partition)
@@ -101,6 +102,7 @@ fn supersedes(partition: &Partition, last_epoch: LeaderEpoch) -> bool {
 /// Whether the topic is older than a recovery that the partition has not been through. The lost
 /// metadata may have had a partition with the same number, and the epochs of the two are unrelated.
 fn is_added_after_recovery(topic: &Topic, partition: &Partition) -> bool {
+    // Each recovery of lost metadata raises the leader epochs by `EPOCHS_SKIPPED`.
     let recoveries = |partition: &Partition| partition.leader_epoch.get() / EPOCHS_SKIPPED;
     topic.partitions.first().is_some_and(|first| recoveries(first) > recoveries(partition))
 }

@@ -1,6 +1,9 @@
 //! Plans how a new image changes the replicas of one broker. Pure: depends on the old image, the
 //! new one and the local replicas.
 //!
+//! The rows are the replica in the new metadata image, and the columns its `Local` state. The image
+//! names a replica's *directory*, its disk, only after the broker has created the folder there.
+//!
 //! | image | absent | created | open | offline |
 //! |---|---|---|---|---|
 //! | a replica with a directory | open | serve | take its role | open |
@@ -28,7 +31,8 @@ pub(super) struct Wanted {
     pub(super) unfit: Vec<BrokerId>,
     /// Whether no other broker can have records of this partition: this one is alone.
     pub(super) is_only_copy: bool,
-    /// From the same image as the leader epoch.
+    /// Describes the records that the store has of a tiered partition. From the same image as the
+    /// leader epoch.
     pub(super) head: Option<Head>,
     pub(super) pending_markers: Vec<PendingMarker>,
 }
@@ -107,11 +111,11 @@ impl Plan {
         } else {
             Vec::new()
         };
-        // Use a set, because a pending replica may have changed too.
         let altered = delta.configs_changed.iter().flat_map(|topic| {
             // Settings matter here because `min.insync.replicas` belongs to the leadership.
             topic.partitions.iter().map(|entry| TopicPartition::new(topic.id, entry.index))
         });
+        // Collected into a set, because a replica may be in several of these lists.
         let all = changed.chain(deleted).chain(pending).chain(other_brokers).chain(altered);
         let plan = Self::of(all.collect(), image, me, local);
         Self { alter: delta.configs_changed, ..plan }

@@ -1,5 +1,8 @@
 //! Sets the folder of one replica aside as a stray one, removes or restores it, and restores its
 //! `partition.metadata`.
+//!
+//! A *stray* folder belongs to a replica that the metadata does not have. It is only renamed,
+//! because the metadata may be an older copy.
 
 use std::path::PathBuf;
 

@@ -1,4 +1,7 @@
 //! Handles the responses of a leader broker, and the results of the steps that they cause.
+//!
+//! A *step* is a change that the driver makes to the follower's log, such as an append. A log's
+//! *position* is its offsets and epochs, and is *due* if the next fetch must send it to the leader.
 
 use thalweg_protocol::{ErrorCode, LeaderEpoch, Offset, TopicPartition};
 
@@ -31,14 +34,14 @@ impl FetchState {
         self.sync_wait.responded(received.all, now);
         let mut steps = Vec::with_capacity(fetched.answers.len());
         for (at, answer) in fetched.answers {
-            self.take(at, answer, id, now, &mut steps, &mut received);
+            self.handle_answer(at, answer, id, now, &mut steps, &mut received);
         }
         self.backlog_bytes += received.backlog as u64;
         self.catch_up.responded(id.sequence, received, now);
         steps
     }
 
-    fn take(
+    fn handle_answer(
         &mut self,
         at: TopicPartition,
         answer: ReplicaAnswer,
@@ -48,16 +51,16 @@ impl FetchState {
         received: &mut ReceivedBytes,
     ) {
         let Some(followed) = self.partitions.get_mut(&at) else { return };
-        // Since the fetch was sent, an image may have started another epoch, and a later fetch may
-        // have contained it.
+        // Ignore the answer to an outdated position: since this fetch, another epoch may have
+        // begun, and a later fetch may have sent the new position.
         let Some((_, last_sent)) =
             followed.last_sent.filter(|(sequence, _)| *sequence <= id.sequence)
         else {
             return;
         };
         let epoch = last_sent.leader_epoch;
-        let moves = !matches!(&answer, ReplicaAnswer::Records(it) if it.records.is_empty());
-        if moves {
+        let must_resend_position = !matches!(&answer, ReplicaAnswer::Records(it) if it.records.is_empty());
+        if must_resend_position {
             followed.last_sent = None;
         }
         match answer {
@@ -171,7 +174,8 @@ impl FetchState {
 }
 
 /// Whether the leader knows the whole position. Ignores the checksum, which is only sent to compare
-/// the histories, and the end of a request for a new copy.
+/// the histories, and an `is_damaged` that has become false, which only ends a request for a new
+/// copy.
 fn is_known(last_sent: &ReplicaPosition, now: &ReplicaPosition) -> bool {
     let last_checksum = last_sent.last_checksum;
     let is_damaged = last_sent.is_damaged || now.is_damaged;

@@ -1,5 +1,9 @@
 //! Decides when to fetch the next part of old records, and how large it is.
 //!
+//! *Old* records are committed records that a follower lacks, and a *part* is the amount of them in
+//! one response. *Live* records are those for logs that keep up. A *backlog* is the old records
+//! that existed when the log fell behind.
+//!
 //! ```text
 //!     near leader:     .=part=. . . . .=part=. . . . .=part=       . a round trip
 //!     distant leader:  ......====part====......====part====        = reading, sending, appending
@@ -185,11 +189,13 @@ impl CatchUp {
     fn part_ended(&mut self, part: &LastFetch, now: Monotonic) {
         let ReceivedBytes { all, old, backlog } = part.received;
         let work = now.since(part.sent).saturating_sub(self.round_trip);
+        // The share of that time which the old records took, by their bytes.
         let old_micros = work.as_micros() * old as u128 / all.max(1) as u128;
         let yields = self.is_live(now) && backlog >= old / 2;
         let is_long = old_micros >= (self.round_trip * PAUSE_FROM_ROUND_TRIPS).as_micros();
         let is_measured = all >= MEASURED_BYTES_MIN && self.probed.is_some();
         let can_shrink = is_measured && self.part_bytes > YIELDING.bytes_min;
+        // Pause only if a smaller part cannot make way for the live records.
         if yields && is_long && !can_shrink {
             self.resumes_at = now.plus(work.min(PAUSE_MAX));
         }

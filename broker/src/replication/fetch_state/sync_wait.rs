@@ -58,7 +58,7 @@ impl SyncWait {
         self.unsynced.remove(&at);
     }
 
-    /// A fetch was sent.
+    /// Ends the wait, because a fetch was sent or is needed at once.
     pub(super) const fn end(&mut self) {
         self.deadline = Monotonic::ZERO;
     }

@@ -1,5 +1,8 @@
 //! One attempt to repair the damaged ranges of one replica.
 //!
+//! For each range, the other replicas are asked for the records. A leader *hands over* by having
+//! the controller elect another replica, so that clients need not wait for the repair.
+//!
 //! | the other replicas | a leader | then |
 //! |---|---|---|
 //! | one has the records | hands over to it, if it is in sync | the segment is repaired, or else the log is copied again |
@@ -138,19 +141,19 @@ pub(super) struct Attempt {
     repairer: Arc<Repairer>,
     partition: Arc<Partition>,
     /// The number of attempts that have failed for the same damage.
-    earlier: u32,
+    earlier_attempts: u32,
     attempted: Attempted,
 }
 
 impl Attempt {
-    pub(super) fn new(repairer: Arc<Repairer>, partition: Arc<Partition>, earlier: u32) -> Self {
-        Self { repairer, partition, earlier, attempted: Attempted::default() }
+    pub(super) fn new(repairer: Arc<Repairer>, partition: Arc<Partition>, earlier_attempts: u32) -> Self {
+        Self { repairer, partition, earlier_attempts, attempted: Attempted::default() }
     }
 
     pub(super) async fn run(mut self) -> Attempted {
         let failure = self.repair_ranges().await;
         // Attempts are repeated for as long as there is damage, so only one attempt logs.
-        if let Some((range, reason)) = failure.filter(|_| self.earlier == PATIENT_ATTEMPTS) {
+        if let Some((range, reason)) = failure.filter(|_| self.earlier_attempts == PATIENT_ATTEMPTS) {
             let partition = &self.partition;
             let BadRange { from, next_good } = range;
             tracing::error!(%partition, %from, %next_good, reason, "damaged records are not repaired; trying again");
@@ -161,7 +164,7 @@ impl Attempt {
     /// Returns the first range whose repair has failed, and the reason.
     async fn repair_ranges(&mut self) -> Option<(BadRange, String)> {
         if let Some(gap) = self.partition.reader().unexplained_gap()
-            && let Err(reason) = self.explain(gap).await
+            && let Err(reason) = self.resolve_start_gap(gap).await
         {
             return Some((gap, reason));
         }
@@ -169,18 +172,18 @@ impl Attempt {
         let mut first_failure = None;
         while let Some(range) = ranges.next() {
             let Some(search) = self.repairer.search(&self.partition, range).await else { break };
-            let is_alone = match search {
+            let must_decide_alone = match search {
                 Search::Found { .. } => false,
                 Search::Lost => true,
                 // A running replica that cannot tell has not committed the batch, and can follow
                 // either decision.
                 Search::Unknown { .. } => {
                     let sources = self.repairer.sources(&self.partition);
-                    self.earlier >= PATIENT_ATTEMPTS
+                    self.earlier_attempts >= PATIENT_ATTEMPTS
                         && sources.is_some_and(|it| it.absent.is_none())
                 }
             };
-            if is_alone && self.decide_epochs().await {
+            if must_decide_alone && self.decide_epochs().await {
                 break;
             }
             let is_committed = range.next_good <= self.partition.high_watermark();
@@ -195,6 +198,7 @@ impl Attempt {
                     if self.partition.wants_copy() {
                         break;
                     }
+                    // The repair has rewritten a whole segment, which may have had further ranges.
                     let mut left = self.partition.damage();
                     left.retain(|it| it.from >= range.next_good);
                     ranges = left.into_iter();
@@ -214,10 +218,11 @@ impl Attempt {
         first_failure
     }
 
-    /// Has a leader begin its log at the lowest start of the in-sync replicas. The rest of `gap` is
-    /// ordinary damage. A follower takes the start from its leader. An error says why the decision
-    /// has to wait.
-    async fn explain(&self, gap: BadRange) -> Result<(), String> {
+    /// Decides whether the missing records at the log start, `gap`, were deleted or lost. A leader
+    /// begins its log at the lowest start of the in-sync replicas. The rest of `gap` is ordinary
+    /// damage. A follower takes the start from its leader. An error says why the decision has to
+    /// wait.
+    async fn resolve_start_gap(&self, gap: BadRange) -> Result<(), String> {
         let repairer = &self.repairer;
         let leads = self.partition.leads_in(LeaderEpoch::FIRST);
         let sources = repairer.in_sync_sources(&self.partition).filter(|_| leads);
@@ -241,7 +246,8 @@ impl Attempt {
         if is_open { Err("waiting for the high watermark to pass them".to_owned()) } else { Ok(()) }
     }
 
-    /// Returns whether this replica leads and has decided a disputed epoch.
+    /// Settles the batches whose leader epoch is disputed, without another replica. Returns whether
+    /// this replica leads and had such a batch.
     async fn decide_epochs(&self) -> bool {
         let partition = Arc::clone(&self.partition);
         matches!(run_blocking(move || partition.decide_epochs()).await, Ok(true))

@@ -1,5 +1,8 @@
-//! The state of the follower's logs in a session: their positions, and the offsets that were sent
-//! to the follower.
+//! A leader's view of one follower's logs in a fetch session, which decides for which logs a
+//! response has something to send.
+//!
+//! A log's *position* is its end and epoch, as the follower has named them in a fetch. The leader's
+//! *offsets* are its high watermark and log start. They travel with records, or else alone.
 //!
 //! ```text
 //!     named    -> ready : its history matches; there may be records for it
@@ -137,7 +140,7 @@ impl FollowerLogs {
         });
         let answer = match checked {
             Ok((HistoryCheck::Matches, partition)) => {
-                self.matches(at, position, &partition, now);
+                self.accept_position(at, position, &partition, now);
                 return None;
             }
             Ok((HistoryCheck::Diverges(end), _)) => ReplicaAnswer::Diverges(end),
@@ -159,7 +162,7 @@ impl FollowerLogs {
         Some(answer)
     }
 
-    fn matches(
+    fn accept_position(
         &mut self,
         at: TopicPartition,
         position: &ReplicaPosition,

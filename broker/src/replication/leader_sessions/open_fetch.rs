@@ -1,5 +1,9 @@
 //! A pending fetch: collects the records for the follower.
 //!
+//! A *candidate* is a log for which there may be something to send: records, or only the leader's
+//! *offsets*, its high watermark and log start. A log *catches up* while it lacks committed
+//! records.
+//!
 //! Logs that keep up come first. Those that are catching up share a limit that the follower sets,
 //! so that live records are hardly delayed.
 
@@ -84,7 +88,7 @@ impl OpenFetch {
             drop(state);
             // The notification may have been for the later fetch.
             self.session.changes().wake();
-            return Some(if is_closed { ReplicaFetched::session_lost() } else { self.take(now) });
+            return Some(if is_closed { ReplicaFetched::session_lost() } else { self.take_response(now) });
         }
         let candidates = state.logs.take_ready();
         drop(state);
@@ -93,19 +97,19 @@ impl OpenFetch {
             if candidate.catches_up() && !candidate.has_offsets() {
                 self.session.state.locked().logs.put_back(&candidate);
             } else {
-                self.read(&candidate, reads, now);
+                self.add_answer(&candidate, reads, now);
             }
         }
         while !self.needs_disk && self.budget(true).0 > 0 {
             let Some(candidate) = self.take_behind() else { break };
-            self.read(&candidate, reads, now);
+            self.add_answer(&candidate, reads, now);
         }
         // A response without the records from the disk would cost the follower a round trip.
         if self.answers.is_empty() || self.needs_disk {
             return None;
         }
         self.add_offsets(now, now);
-        Some(self.take(now))
+        Some(self.take_response(now))
     }
 
     /// The next log that is catching up, unless a later fetch has begun during the reads. That
@@ -118,15 +122,15 @@ impl OpenFetch {
     /// Returns the response at the end of the wait, with the new high watermarks.
     pub fn expire(mut self, now: Monotonic) -> ReplicaFetched {
         self.add_offsets(Monotonic::new(Duration::MAX), now);
-        self.take(now)
+        self.take_response(now)
     }
 
-    fn take(&mut self, now: Monotonic) -> ReplicaFetched {
+    fn take_response(&mut self, now: Monotonic) -> ReplicaFetched {
         self.session.state.locked().answered(self.sequence, now);
         ReplicaFetched { session_lost: false, answers: std::mem::take(&mut self.answers) }
     }
 
-    fn read(&mut self, candidate: &Candidate, reads: Reads, now: Monotonic) {
+    fn add_answer(&mut self, candidate: &Candidate, reads: Reads, now: Monotonic) {
         let has_records = candidate.has_records();
         if !has_records && !candidate.has_offsets() {
             return;
@@ -141,10 +145,10 @@ impl OpenFetch {
         let mut state = session.state.locked();
         match read {
             Ok(Some(records)) => {
-                self.count(records.records.len(), catches_up);
+                self.charge_budget(records.records.len(), catches_up);
                 if has_records && records.records.is_empty() {
                     // The next batch does not fit any more.
-                    self.fill(catches_up);
+                    self.exhaust_budget(catches_up);
                     state.logs.put_back(candidate);
                     if !candidate.has_offsets() {
                         return;
@@ -178,7 +182,7 @@ impl OpenFetch {
         (bytes_left, is_first && bytes_left > 0)
     }
 
-    fn count(&mut self, bytes: usize, catches_up: bool) {
+    fn charge_budget(&mut self, bytes: usize, catches_up: bool) {
         self.bytes_left = self.bytes_left.saturating_sub(bytes);
         self.has_records |= bytes > 0;
         if catches_up {
@@ -187,7 +191,7 @@ impl OpenFetch {
         }
     }
 
-    fn fill(&mut self, catches_up: bool) {
+    fn exhaust_budget(&mut self, catches_up: bool) {
         if catches_up {
             self.catch_up_bytes_left = 0;
         } else {

@@ -1,4 +1,5 @@
-//! One session: the fetches of one incarnation of a follower's broker, in order.
+//! A leader's session with one connection of a follower. Accepts its fetches only in the order of
+//! their sequence numbers, and tracks when the follower was last known to follow.
 
 use std::sync::{Arc, Mutex};
 
@@ -11,8 +12,8 @@ use crate::partition::{Changes, Follower, Table};
 use crate::replication::fetch_state::OUTSTANDING_MAX;
 use crate::replication::messages::{ReplicaAnswer, ReplicaFetch};
 
-/// The size of the states in a response after which further logs must wait before they start over.
-/// One log may have a million producers.
+/// A log that starts over gets the leader's state of its producers, of which there may be a
+/// million. Once a response has this many bytes of such states, further logs must wait.
 const STATE_BYTES_MAX: usize = 16 * 1024 * 1024;
 
 /// One session. Its lock is never held while records are read.

@@ -9,9 +9,9 @@
 //!
 //! Differences from Kafka:
 //!
-//! - `DescribeConfigs` with documentation for thousands of topics: The documentation is null from
-//!   the setting on at which the response would exceed `limits.answer_bytes_max`. It is the same
-//!   for every topic, and 20,000 copies take more than 100 MB.
+//! - `DescribeConfigs` with documentation for thousands of topics: Once the response would exceed
+//!   `limits.answer_bytes_max`, the remaining settings get no documentation. The documentation is
+//!   the same for every topic, and 20,000 copies take more than 100 MB.
 
 use thalweg_protocol::kafka::alter_configs::{
     AlterConfigsRequest, AlterConfigsResource, AlterConfigsResponse, AlterConfigsResult,

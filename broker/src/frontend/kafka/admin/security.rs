@@ -1,4 +1,5 @@
-//! Errors for clients that want to authenticate: this broker has no logins.
+//! Refuses SASL requests on a connection that offers no login mechanism. On other connections,
+//! these requests go to `frontend/login.rs` instead.
 
 use thalweg_protocol::ErrorCode::AuthenticationFailed;
 use thalweg_protocol::kafka::ErrorCode;

@@ -1,5 +1,8 @@
 //! Shows settings under Kafka's names: those of topics with their sources, and those of this
 //! broker.
+//!
+//! A *source* is a level at which a value is set, such as the topic or the broker. Kafka's
+//! *synonyms* of a setting list its value at each source, beginning with the value that applies.
 
 use thalweg_protocol::kafka::describe_configs::{ConfigSynonym, DescribedConfig};
 

@@ -1,4 +1,4 @@
-//! Creates and deletes topics, adds partitions, and lists those that move to other brokers.
+//! Translates Kafka's requests that create and delete topics, and add partitions.
 
 use thalweg_protocol::kafka::create_partitions::{
     CreatePartitionsRequest, CreatePartitionsResponse, CreatePartitionsResult,

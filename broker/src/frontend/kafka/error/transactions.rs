@@ -3,6 +3,9 @@
 //! No failure becomes `REQUEST_TIMED_OUT` here. After an `EndTxn` with that code, sarama, aiokafka
 //! and Java 3.0 stop, and librdkafka asks for an abort although the commit may have succeeded.
 //!
+//! The table has Kafka's error numbers as clients see them, including the work of the parent
+//! module, which handles Produce, `InitProducerId` and older versions.
+//!
 //! | situation | Produce | `TxnOffsetCommit` | `InitProducerId` | `AddPartitionsToTxn`, `AddOffsetsToTxn`, `EndTxn` |
 //! |---|---|---|---|---|
 //! | the producer is fenced, or its transaction has timed out | 47 | 47 | 90; 47 before version 4 | 90; 47 before version 2 |

@@ -8,8 +8,9 @@
 //! - Otherwise a member has several leaders. While one leader has a backlog, a leader without
 //!   records responds within milliseconds instead of waiting.
 //!
-//! A consumer that joins a share group gets error 69, or 23 with the classic protocol. A share
-//! consumer that joins a consumer group gets error 69.
+//! A consumer that joins a share group gets `GROUP_ID_NOT_FOUND`, or `INCONSISTENT_GROUP_PROTOCOL`
+//! with the classic protocol. A share consumer that joins a consumer group gets
+//! `GROUP_ID_NOT_FOUND`.
 
 use thalweg_groups::GroupError;
 use thalweg_protocol::kafka::ApiKey;

@@ -1,9 +1,11 @@
-//! `ShareFetch` and `ShareAcknowledge`. Both continue the member's session, and become one call
-//! that acknowledges and acquires.
+//! Translates `ShareFetch` and `ShareAcknowledge`, the requests of Kafka's share groups, which are
+//! queues here. Both continue the member's session, and become one `Receive` call, which
+//! acknowledges earlier records and *acquires* (locks and returns) new ones.
 //!
-//! A fetch gets error 29 for a topic that it would add to the queue, if that is the queue's
-//! dead-letter topic, or if letters copy records and the user may not write them. A partition whose
-//! next record is damaged is left out of responses, so that the other partitions go on.
+//! A fetch gets `TOPIC_AUTHORIZATION_FAILED` for a topic that it would add to the queue, if that is
+//! the queue's dead-letter topic, or if dead letters contain copies of the records and the user may
+//! not write to their topic. A partition whose next record is damaged is left out of responses, so
+//! that the other partitions go on.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -231,7 +233,7 @@ impl Asked {
 
 fn ranges(batches: Vec<AcknowledgementBatch>, renews: bool) -> Result<Vec<OffsetRange>, Failure> {
     let verdict = |number: i8| match number {
-        // A gap is a record that the client has not found in its batch.
+        // Type 0 is a *gap*: a record that the client has not found in its batch.
         0 | 2 => Ok(Verdict::Release),
         1 => Ok(Verdict::Accept),
         3 => Ok(Verdict::Reject),

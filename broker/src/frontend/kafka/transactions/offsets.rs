@@ -4,7 +4,8 @@
 //! has members. That check needs the consumer's group metadata: offsets without a member id, an
 //! instance id and a generation are always accepted, as in Kafka.
 //!
-//! An `OffsetFetch` with `RequireStable` gets error 88 for a partition whose offset is pending.
+//! An `OffsetFetch` with `RequireStable` gets `UNSTABLE_OFFSET_COMMIT` for a partition whose offset
+//! is pending.
 
 use thalweg_protocol::kafka::txn_offset_commit::{
     TxnCommittedPartition, TxnCommittedTopic, TxnOffsetCommitRequest, TxnOffsetCommitResponse,

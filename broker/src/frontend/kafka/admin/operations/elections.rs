@@ -1,7 +1,8 @@
 //! Elects preferred leaders, or any replica for partitions without a leader.
 //!
 //! The only voter of a cluster leads only if no other replica can, so its preferred election gets
-//! error 80. An unclean election takes the live replica with the longest known log.
+//! `PREFERRED_LEADER_NOT_AVAILABLE`. An unclean election takes the live replica with the longest
+//! known log.
 
 use thalweg_protocol::kafka::elect_leaders::{
     ElectLeadersRequest, ElectLeadersResponse, ElectedPartition, ElectedTopic, ElectionTopic,
