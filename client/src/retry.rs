@@ -109,7 +109,8 @@ impl Breaker {
         None
     }
 
-    /// Notes a failure; `chance` is a random number from 0 to 1 that lengthens the pause.
+    /// Notes a failure; `chance` is a random number from 0 to 1, for a pause from half of `rest` to
+    /// all of it.
     pub(crate) fn failed(&mut self, why: CallError, now: Instant, chance: f64) {
         self.failures = self.failures.saturating_add(1);
         self.last = why;

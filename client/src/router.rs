@@ -94,8 +94,8 @@ pub(crate) struct Router {
     waits: WaitList,
 }
 
-/// Two requests within this time concern the same problem. It is above the longest delay between
-/// retries.
+/// A second request within this time counts as a retry, which prefers another broker. The time
+/// exceeds the longest delay between retries.
 const ASKED_AGAIN: Duration = Duration::from_secs(1);
 
 /// The address and epoch of a partition's leader.
@@ -246,7 +246,8 @@ impl Router {
                     Err(error) => failure = attempts.failed(error)?,
                 }
             }
-            // A broker that has responded has accepted the client.
+            // Report a failure of TLS or the login only if no broker has responded with an error
+            // code, which would show that it accepts the client.
             if let Some(refusal) = refusal.filter(|_| failure.code().is_none()) {
                 failure = attempts.failed(refusal)?;
             }

@@ -138,7 +138,7 @@ impl FrameReader {
         }
     }
 
-    /// Allocates the rest of a large frame, if the peer is trusted.
+    /// Like `reserve_frame`, but only for a trusted peer, and with a spare buffer if one fits.
     fn reserve_whole_frame(&mut self) {
         let missing_bytes = self.announced().map_or(0, |length| self.missing_bytes(length));
         let whole_bytes = self.buffer.len() + missing_bytes;

@@ -1,5 +1,8 @@
 //! The attempts of one operation: what to retry, which errors are final, what to report at the
 //! deadline.
+//!
+//! `failed`, `refused` and `unknown` classify a failure. `Ok` holds an error that is worth a retry,
+//! which the caller passes to `pause`. `Err` ends the operation.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -25,7 +25,7 @@ impl Router {
         Box::pin(async move {
             let mut attempts = self.attempts("call the schema registry");
             let mut known = self.registry.lock().unwrap_or_else(PoisonError::into_inner).clone();
-            let mut has_paused = true;
+            let mut may_skip_pause = true;
             loop {
                 let (asked, response) =
                     match self.try_registry(&mut attempts, known.take(), request).await {
@@ -34,12 +34,12 @@ impl Router {
                             self.remember_registry(None);
                             let failure = attempts.failed(error)?;
                             attempts.pause(failure).await?;
-                            has_paused = true;
+                            may_skip_pause = true;
                             continue;
                         }
                     };
                 let Some(error) = response.error.clone().filter(|it| it.code.is_retriable()) else {
-                    // Any broker refuses a missing right.
+                    // Only a success identifies the leader: any broker refuses a missing right.
                     if response.error.is_none() {
                         self.remember_registry(Some(asked));
                     }
@@ -52,8 +52,9 @@ impl Router {
                         // Only the metadata can tell later that a silent leader was replaced.
                         let _ = attempts.run(self.refresh(image.version)).await;
                     }
-                    // Two brokers may name each other for a moment.
-                    if std::mem::take(&mut has_paused) {
+                    // Follow only one redirect without a pause, because two brokers may name each
+                    // other for a moment.
+                    if std::mem::take(&mut may_skip_pause) {
                         continue;
                     }
                 } else if error.code.retry() == Retry::Later {
@@ -65,7 +66,7 @@ impl Router {
                 if attempts.pause(failure).await.is_err() {
                     return Ok(response);
                 }
-                has_paused = true;
+                may_skip_pause = true;
             }
         })
     }

@@ -1,4 +1,5 @@
-//! Decides whether a failure may pass, so that the application should repeat the transaction.
+//! Turns the failure of a request into a `TransactionError`: `Aborted` if the application should
+//! repeat the transaction, and `Refused` or `Fenced` if that would fail again.
 
 use thalweg_protocol::ErrorCode;
 
@@ -32,7 +33,7 @@ pub(super) fn of_offsets(id: &str, error: &CommitError) -> TransactionError {
 }
 
 fn by_code(id: &str, code: Option<ErrorCode>, reason: String) -> TransactionError {
-    if code.is_none_or(may_pass) {
+    if code.is_none_or(is_temporary) {
         TransactionError::Aborted { id: id.to_owned(), reason }
     } else {
         refused(id, code, reason)
@@ -45,7 +46,7 @@ fn refused(id: &str, code: Option<ErrorCode>, reason: String) -> TransactionErro
 
 /// Whether a new transaction may succeed. An old epoch comes from a timeout or from a newer
 /// producer; the abort that follows tells them apart.
-const fn may_pass(code: ErrorCode) -> bool {
+const fn is_temporary(code: ErrorCode) -> bool {
     code.is_retriable()
         || matches!(
             code,

@@ -1,5 +1,8 @@
 //! The state of a transactional producer between its transactions.
 //!
+//! The *pair* is the producer's id and epoch. An *init* asks the coordinator for a new epoch, which
+//! aborts an open transaction.
+//!
 //! - `Ready -> Open`: the transaction sends its first record or offset.
 //! - `Open -> Ready`: the coordinator has confirmed the abort.
 //! - `Open -> Committing`: everything is acknowledged, and the commit is about to be requested.
@@ -30,7 +33,8 @@ enum State {
     Ready,
     /// The coordinator may have an open transaction, whose commit was not requested.
     Open,
-    /// The coordinator may have committed the transaction if its number of requests is above this.
+    /// The commit may have succeeded once the count of requests exceeds `requests_before`.
+    /// `outcome` passes the result to the transaction's consumer.
     Committing {
         requests_before: u64,
         outcome: CommitOutcome,
@@ -182,6 +186,8 @@ impl Session {
             Err(error) => return Err(self.unknown(error.to_string(), true)),
         };
         self.producer = None;
+        // A refusal proves the abort only if no earlier copy of the request may have committed, and
+        // the refusal is no internal error.
         let is_repeated = self.coordinator.requests() - requests_before > 1;
         if is_repeated || refusal.code() == Some(ErrorCode::Internal) {
             self.rule_out_commit(&refusal).await?;

@@ -83,8 +83,8 @@ impl AvroSchema {
 }
 
 /// If a whole key or value has the type `bytes`, Confluent's serializers leave out its length, and
-/// Apicurio's write it. Nothing marks the form, so the second counts only where the first cannot.
-/// Where both can, the second is noted.
+/// Apicurio's write it. Nothing marks the form, so a length is assumed only if the value is invalid
+/// without it. If both readings are valid, Apicurio's is noted as the other reading.
 fn write_whole(logical: Logical, payload: &[u8], output: &mut Output) -> Result<(), String> {
     let mut input = Input(payload);
     let inner = input.bytes().ok().filter(|bytes| input.0.is_empty() && logical.admits(bytes));

@@ -1,4 +1,5 @@
-//! A schema that has passed the checks of a registration.
+//! A schema as a registry holds it: checked, with the text to store, and with an *identity*, a hash
+//! by which the registry recognizes the same schema in another spelling.
 //!
 //! The checks refuse these schemas:
 //!
@@ -123,9 +124,11 @@ impl Definition {
         Self::parse(&self.source.with_text(text)).map_err(|error| format!("normalized: {error}"))
     }
 
-    /// The normalized text from which a Protobuf descriptor was compiled, if that text has other
-    /// indexes, but no message can be taken for another. It may be sought, but must not be stored:
-    /// only our decoder reads a nested message under both indexes.
+    /// For a Protobuf descriptor, the normalized text from which it was compiled. `None` unless
+    /// that text gives nested messages other indexes, without making them ambiguous.
+    ///
+    /// Use it only to look up an existing version, and never store it: only our decoder reads a
+    /// nested message under both indexes.
     pub fn uncompiled(&self) -> Option<Self> {
         let Model::Protobuf(schema) = &self.model else { return None };
         Self::parse(&self.source.with_text(schema.uncompiled()?)).ok()

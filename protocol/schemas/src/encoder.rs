@@ -1,4 +1,7 @@
 //! Turns the JSON that a [`Schema`](crate::Schema) prints back into a key or value.
+//!
+//! There are three inputs: plain JSON; a *line*, which is a printed record whose `Origin` names the
+//! types that it was decoded with; and the cells of a table's row.
 
 use std::fmt;
 use std::sync::OnceLock;

@@ -1,4 +1,8 @@
-//! The facts that a printed record states about its key or value, beside the JSON.
+//! Checks that a decoded record keeps its meaning when it is encoded again with another schema.
+//!
+//! A record is printed as a *line* of JSON. Its `Origin` is the part of that line which plain JSON
+//! would lose: the type, the branches of unions, the units of times, and the *raw* fields, which
+//! did not fit their type and are shown by a substitute.
 //!
 //! The new schema must have each type under its full name or an Avro alias. A number may also move
 //! to a wider branch, such as from `int` to `long`.
@@ -73,6 +77,9 @@ impl Origin {
             return Ok(());
         }
         let value = Json::parse_value(&String::from_utf8_lossy(json))?;
+        // For each string that is valid Base64, count its text and its decoded bytes in the new
+        // payload, minus those in the old. If one form has gained and the other has lost, the type
+        // has changed.
         let mut growth = Occurrences::default();
         visit_base64(&value, &mut |text, bytes| {
             growth.watch(text);

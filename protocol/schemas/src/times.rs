@@ -1,5 +1,8 @@
 //! The logical types of Avro's dates and times, which JSON shows as bare numbers.
 //!
+//! Decoding lists these types by path. If the JSON is encoded with another schema, `check_times`
+//! compares both lists, so that milliseconds do not silently become microseconds.
+//!
 //! The items of an array share one entry, such as `.items[*].at`. Only an item with another type
 //! than the first has an entry with its own path.
 

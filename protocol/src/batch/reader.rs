@@ -23,7 +23,8 @@ impl BatchReader {
         Self { bytes }
     }
 
-    /// The remaining bytes: none, an incomplete batch, or what follows an error.
+    /// The remaining bytes: the unread batches, of which the last may be incomplete. Empty after an
+    /// error.
     pub const fn rest(&self) -> &Bytes {
         &self.bytes
     }

@@ -46,6 +46,7 @@ pub(crate) fn encode(tag: u8, parts: &[&[u8]]) -> Vec<u8> {
         encoded.push(short);
     } else {
         let digits = content.len().to_be_bytes().into_iter().skip_while(|digit| *digit == 0);
+        // The long form of a length: 0x80 plus the number of its bytes, and then those bytes.
         encoded.push(digits.clone().fold(0x80, |count, _| count + 1));
         encoded.extend(digits);
     }

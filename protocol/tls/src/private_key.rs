@@ -70,6 +70,7 @@ pub(crate) fn unsupported_kind(certificate: &Certificate) -> Option<String> {
             let is_supported = matches!(bits, 2048 | 3072 | 4096);
             return (!is_supported).then(|| format!("an RSA key of {bits} bits"));
         }
+        // ECDSA with P-256 or P-384, and Ed25519.
         ("1.2.840.10045.2.1", Some("1.2.840.10045.3.1.7" | "1.3.132.0.34"))
         | ("1.3.101.112", _) => return None,
         ("1.2.840.10045.2.1", Some("1.3.132.0.35")) => "a key on the curve P-521",

@@ -1,5 +1,9 @@
 //! Verifies the certificates of the other side.
 //!
+//! A *pinned* certificate is self-signed and no CA, so it vouches only for itself. Certificates are
+//! *listed* only for connections to other products, where any certificate of the trust files may be
+//! the server's own, as in Java.
+//!
 //! `rustls` checks every chain. The verifiers here only choose the trusted certificates for it: the
 //! pinned certificates if the leaf is among them, and the CAs otherwise (see [`Trust`]). A server's
 //! certificate that is itself listed needs no chain.

@@ -1,4 +1,8 @@
-//! A running copier: its start, its tasks, and the end of a run that only catches up.
+//! A running copier: its start, its background tasks, and its stop.
+//!
+//! The tasks copy records, topics and settings from the start. The caller then chooses `follow`,
+//! which also copies the offsets of groups for ever, or `catch_up`, which returns once the mirrors
+//! are up to date.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -33,7 +37,7 @@ use crate::source::Source;
 const ROUND_PAUSE: Duration = Duration::from_secs(5);
 const REPORT_PAUSE: Duration = Duration::from_millis(500);
 /// The interval at which a run that catches up looks at the partitions.
-const LOOK: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// Such a run fails if nothing was copied or compared for this long.
 const STALL_MAX: Duration = Duration::from_mins(2);
 /// The attempts of its last round, whose commits may lose against those of another copier.
@@ -177,7 +181,8 @@ impl Copier {
         groups.map(|finding| finding.name.clone()).collect()
     }
 
-    /// A promotion needs no whole round, because each round visits its topics.
+    /// Runs a round for topics that visits all mirrors. For a promotion a routine round suffices,
+    /// because each round visits the topics to promote.
     pub(crate) async fn run_topics(&self) -> Result<Inventory, Failure> {
         let mut topics = self.topics.lock().await;
         topics.run(self.context.promoting.is_none()).await?;
@@ -198,12 +203,13 @@ impl Copier {
                     values::span(STALL_MAX)
                 )));
             }
-            sleep(LOOK).await;
+            sleep(POLL_INTERVAL).await;
         }
         Ok(())
     }
 
-    /// A topic that has not caught up, and the sum of the ends of all such partitions.
+    /// A topic that has not caught up, and the sum of the ends of all such partitions. The sum only
+    /// serves to detect progress.
     fn unfinished(&self) -> Option<(String, i128)> {
         let mut mirrors = self.context.mirrors.locked();
         let now = wall_clock();
@@ -277,7 +283,7 @@ impl Copier {
 
 const ACCESS_ENDED: &str = "ACLs and quotas no longer follow the source, because a topic is promoted; only revoked rights to mirrors are still removed";
 
-/// Stores the choice, and copies ACLs and quotas.
+/// Stores the options of a continuous copier for other commands, and copies ACLs and quotas.
 async fn prepare(context: &Context, inventory: &mut Inventory) -> Result<(), Failure> {
     let Context { admin, source, options, notes, .. } = context;
     inventory.check_schemas(&options.scope)?;

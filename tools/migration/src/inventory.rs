@@ -1,4 +1,8 @@
-//! The topics of both clusters, and what each topic of the target is to the source.
+//! Lists the topics of both clusters, and decides what a copier does with each name.
+//!
+//! A `Role` tells what a topic of the target is: a read-only mirror, a former mirror that was
+//! *promoted* to a writable topic, or neither. The `Action` follows from that role and the stored
+//! promotions. On the *way back*, MirrorMaker copies a promoted topic back to the source.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -59,6 +63,7 @@ pub(crate) enum Role {
     Mirror(Origin),
     /// The topic was a mirror until this leader epoch.
     Promoted(LeaderEpoch),
+    /// The topic has never been a mirror, or the user may not describe it.
     Own,
 }
 
@@ -76,10 +81,13 @@ impl Role {
 /// The way to treat a name.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Action {
+    /// Create the mirror.
     Create,
+    /// Keep copying into the existing mirror.
     Follow(TopicId),
+    /// Copy no more, even if the promoted topic was deleted since.
     Promoted,
-    /// With the reason and the next step.
+    /// Do not copy, because another topic has the name. With the reason and the next step.
     Leave(String),
 }
 
@@ -273,8 +281,10 @@ impl Inventory {
         self.targets.keys().any(|name| matches!(self.action(name), Action::Follow(_)))
     }
 
-    /// Whether the cut-over of the source has begun. Release 0.3.0 has not stored the source of a
-    /// promoted topic, and the source may have deleted or hidden that topic by now.
+    /// Whether any topic of this source was promoted.
+    ///
+    /// Release 0.3.0 has not stored the source of a promoted topic, and the source may have deleted
+    /// or hidden that topic by now. So such a topic counts, too, if nothing is left to copy.
     pub(crate) fn has_promoted(&self, scope: &Scope) -> bool {
         let is_copied =
             |(_, action): &(String, Action)| matches!(action, Action::Create | Action::Follow(_));

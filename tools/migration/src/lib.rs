@@ -1,5 +1,9 @@
 //! Copies a live cluster with Kafka's protocol into mirrors of Thalweg, at the same offsets.
 //!
+//! The *source* is the old cluster ("theirs", "there"), and the *target* the new cluster ("ours",
+//! "here"). A *mirror* is a read-only copy of a topic in the target, until its *promotion* makes it
+//! writable.
+//!
 //! This package is internal to Thalweg: any release may change its API.
 //!
 //! [`plan`] has the decisions, and [`source`] the client for the source. A [`Copier`] drives them:

@@ -1,4 +1,8 @@
 //! The mirrors that a copier works on: a planner for each partition, and the state that it reports.
+//!
+//! A `Halt` ends the copying of a whole topic. A single partition also counts as *stopped* while
+//! its planner has a `Stop`, or while a cluster refuses its requests. A halted mirror that resumes
+//! gets a new *generation* of planners.
 
 use std::collections::BTreeMap;
 
@@ -22,7 +26,7 @@ const IN_BOTH_MS: i64 = 10 * 60_000;
 const REPORTED_GROUPS_MAX: usize = 4;
 const PROBLEM_CHARS_MAX: usize = 600;
 
-const WAYS_ON: &str = "keep the copied records with `thalweg migrate promote --force`, or delete \
+const REMEDIES: &str = "keep the copied records with `thalweg migrate promote --force`, or delete \
     the mirror with `thalweg topic delete`, which lets the copier begin again, but also deletes the offsets \
     that groups have committed here";
 const NO_LEADER: Leader = Leader { broker: None, epoch: None };
@@ -37,9 +41,13 @@ pub(crate) struct Slot {
 /// Why no partition of a topic is copied.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Halt {
+    /// The source's records contradict those of a partition.
     Diverged,
+    /// The source no longer has the topic.
     Gone,
+    /// The source has another topic under this name.
     Recreated,
+    /// The mirror has become a writable topic.
     Promoted,
 }
 
@@ -87,7 +95,7 @@ pub(crate) struct MirrorPartition {
     pub(crate) compared_at: Option<TimestampMs>,
     /// The result of the last comparison of keys.
     pub(crate) difference: Option<String>,
-    /// The groups that have moved, with their last commit in the source.
+    /// The groups that run in the target, with the time of their last commit in the source.
     pub(crate) groups_in_both: BTreeMap<String, TimestampMs>,
     /// The last report of an earlier planner.
     earlier: Reported,
@@ -116,7 +124,8 @@ impl MirrorPartition {
         let checked =
             checked.map(|(end, at)| Checked { end: Offset::new(end), at: TimestampMs::new(at) });
         // Without an id, only the records show whether a topic that is back is the same topic.
-        let was_away = state > CopyState::Diverged && origin.topic.is_none();
+        let was_away =
+            matches!(state, CopyState::Gone | CopyState::Recreated) && origin.topic.is_none();
         let was_diverged = state == CopyState::Diverged || (was_away && earlier.end > Offset::ZERO);
         Self {
             planner: Planner::new(Resume { checked, was_diverged }),
@@ -153,11 +162,11 @@ impl MirrorPartition {
     pub(crate) fn stop(&self, head: &Head, now: TimestampMs) -> Option<(CopyState, String)> {
         Some(match (head.halt, self.planner.progress(now).stop) {
             (Some(Halt::Gone), _) => {
-                (CopyState::Gone, format!("the source no longer has this topic; {WAYS_ON}"))
+                (CopyState::Gone, format!("the source no longer has this topic; {REMEDIES}"))
             }
             (Some(Halt::Recreated), _) => (
                 CopyState::Recreated,
-                format!("the source's topic was deleted and created again; {WAYS_ON}"),
+                format!("the source's topic was deleted and created again; {REMEDIES}"),
             ),
             (_, Some(stop @ Stop::Damaged { .. })) => (
                 CopyState::Damaged,
@@ -172,7 +181,7 @@ impl MirrorPartition {
             ),
             (_, Some(stop)) => (
                 CopyState::Diverged,
-                format!("{stop}, so its log was truncated or created again; {WAYS_ON}"),
+                format!("{stop}, so its log was truncated or created again; {REMEDIES}"),
             ),
             (_, None) => (CopyState::Refused, self.refusal(now)?.to_owned()),
         })
@@ -255,8 +264,8 @@ impl Head {
     }
 }
 
-/// The warning if a mirror begins behind its source. No copier goes back for those records. Read
-/// the mirror's log start first, because it follows the source's.
+/// The warning if a mirror begins at a higher offset than its source. No copier goes back for those
+/// records. Read the mirror's log start first, because it follows the source's.
 pub(crate) fn missing_beginning(mirror_start: Offset, source_start: Offset) -> Option<String> {
     (source_start < mirror_start).then(|| {
         format!(

@@ -1,8 +1,10 @@
-//! The choices of the user about what is copied.
+//! The options that select what is copied. A `Choice` has the options of one command. A `Scope`
+//! combines them with the stored choices of the *continuous* copiers, which run until they are
+//! stopped.
 //!
-//! A continuous copier follows only its own options, and stores them. A stored `--config` protects
-//! its topics from every other command. The stored rates add up; a batch that is larger than five
-//! seconds' worth exceeds the rate.
+//! A continuous copier follows only its own options, and stores them. No other command replaces a
+//! setting of a stored `--config` with the source's value. The stored rates add up; a batch that is
+//! larger than five seconds' worth exceeds the rate.
 //!
 //! A choice outlasts its copier. A copier that starts with more or with fewer of the same topics
 //! replaces that choice.
@@ -57,7 +59,7 @@ impl TryFrom<String> for NamePattern {
     }
 }
 
-/// The effect of the options on a topic. Of several choices, the last variant counts.
+/// The effect of the options on a topic. If several choices differ, the greatest variant counts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Selection {
     /// No `--topic` matches.
@@ -134,14 +136,14 @@ impl Choice {
         if options.is_empty() { "all topics".to_owned() } else { options.join(" ") }
     }
 
-    /// Whether this choice is the `earlier` choice with more or with fewer of these topics.
+    /// Whether both choices select a common topic, and one selection contains the other.
     fn replaces<'a>(&self, earlier: &Self, topics: impl Iterator<Item = &'a String>) -> bool {
         let selects = |choice: &Self, name| choice.selection(name) == Selection::Selected;
         let topics = topics.filter(|name| *name != SCHEMAS_TOPIC);
         let pairs: Vec<_> =
             topics.map(|name| (selects(self, name), selects(earlier, name))).collect();
-        let is_partial = pairs.contains(&(true, false)) && pairs.contains(&(false, true));
-        pairs.contains(&(true, true)) && !is_partial
+        let each_has_own_topics = pairs.contains(&(true, false)) && pairs.contains(&(false, true));
+        pairs.contains(&(true, true)) && !each_has_own_topics
     }
 
     /// The changes at the start of a continuous copier. A copier that still runs stores its choice

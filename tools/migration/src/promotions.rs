@@ -1,5 +1,8 @@
 //! The stored facts about promoted topics: their source, and the offsets at which the copied
 //! records end.
+//!
+//! A *promoted* topic is a former mirror that has become writable. Records that reach the source
+//! afterwards are *left* there, until `thalweg migrate rescue` has appended them.
 
 use futures_util::future::LocalBoxFuture;
 use futures_util::{StreamExt, TryStreamExt, stream};
@@ -45,7 +48,7 @@ pub(crate) struct PromotedTopic {
     pub(crate) copied: Ends,
     /// The source's records below these offsets have been rescued.
     rescued: Ends,
-    /// Whether MirrorMaker has got its starts for this topic.
+    /// Whether MirrorMaker has got the offsets from which it copies this topic back to the source.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) is_going_back: bool,
 }

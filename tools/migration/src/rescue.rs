@@ -1,11 +1,12 @@
-//! Appends the records that have reached the source after a promotion to the promoted topic.
+//! `thalweg migrate rescue`: a producer may still write to the source after a mirror was promoted
+//! to a writable topic. This file appends those late records to the promoted topic.
 //!
-//! Each transaction has some records and the new end of the rescued records. So a rescue that is
-//! killed, repeated or run twice at once appends each record once.
+//! Each transaction of the rescue appends some records, and stores the source's offset after them.
+//! So a rescue that is killed, repeated or run twice at once appends each record once.
 //!
-//! A failover aborts the open transactions, which the source may commit. Their copied records go
-//! into the first transaction of a partition. The source has ended all of them by then, because its
-//! last stable offset has passed the promotion.
+//! A forced promotion aborts the mirror's open transactions, which the source may still commit.
+//! Their copied records are appended again, in the rescue's first transaction for a partition. The
+//! source has ended all of them by then, because its last stable offset has passed the promotion.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -146,6 +147,7 @@ async fn rescue_topic(
 }
 
 impl Rescue<'_> {
+    /// Rescues one partition, up to the source's last stable offset.
     async fn partition(
         &mut self,
         index: usize,
@@ -169,6 +171,7 @@ impl Rescue<'_> {
         }
         let Transactions { markers, mut spanning } =
             self.transactions(&mut place, start..high_watermark).await?;
+        // An earlier rescue has already appended the beginnings of these transactions.
         if start > self.promoted.copied.in_source(self.topic, index) {
             spanning.clear();
         }
@@ -279,6 +282,7 @@ impl Rescue<'_> {
         let name = &self.topic.name;
         self.producer = Some(open_producer(self.admin, name, codec).await?);
         self.compression = codec;
+        // Another rescue may have made progress before the new producer has fenced it.
         let state = MigrationState::read(self.admin).await?;
         let stored: Option<PromotedTopic> = state.get(self.source.cluster_id(), name);
         if stored.as_ref() == Some(&self.promoted) {
@@ -360,7 +364,8 @@ fn largest_record_bytes(batch: &Batch) -> usize {
     bytes_max
 }
 
-/// Compaction removes the batches of an aborted transaction before its marker.
+/// Whether the batch has data, and its producer's next marker is no abort. A batch without a marker
+/// counts as committed, because compaction removes aborted batches before their marker.
 fn is_committed(header: &BatchHeader, markers: &Markers) -> bool {
     let next = markers.range((header.producer, header.base_offset)..).next();
     let marker = next.filter(|((producer, _), _)| *producer == header.producer);

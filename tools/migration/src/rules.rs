@@ -1,4 +1,8 @@
 //! The ACLs and quotas of a cluster, and the changes that turn one set into another.
+//!
+//! A *rule* is an ACL or a quota. Its *name* is a JSON array of its identifying parts. The
+//! migration's state in the target has an *entry* under that name for each copied rule, which tells
+//! it from the target's own rules.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -35,8 +39,8 @@ pub(crate) fn acl_name(acl: &Acl) -> String {
     json!(["acl", user, host, resource, operation.number(), permission.number()]).to_string()
 }
 
-/// The topics of the source that this ACL opens, unless it is a right to write, which a cut-over
-/// revokes there.
+/// The copier's action for each topic to which this ACL allows access. Empty for a right to write,
+/// because a cut-over revokes those rights in the source on purpose.
 pub(crate) fn opened<'a>(
     acl: &'a Acl,
     actions: &'a [(String, Action)],
@@ -202,6 +206,7 @@ fn by_entity(quotas: Vec<Quota>) -> BTreeMap<(QuotaEntity, QuotaKey), QuotaValue
     quotas.into_iter().map(|quota| ((quota.entity, quota.key), quota.value)).collect()
 }
 
+/// The listed items; `None`, with a warning, if the source refuses the list for good.
 fn shown<T>(
     listed: Result<Described<T>, SourceError>,
     things: &str,

@@ -42,6 +42,7 @@ const LEFT_OUT: [&str; 8] = [
     "min.insync.replicas",
 ];
 
+/// Thalweg's default for each setting of a topic.
 static BUILT_IN: LazyLock<BTreeMap<&'static str, String>> = LazyLock::new(|| {
     TopicSources::default()
         .describe()
@@ -92,13 +93,13 @@ impl Settings {
                 settings.tiering.extend(differing.map(|value| (name.clone(), value)));
                 continue;
             }
-            let is_inherited = match name.as_str() {
+            let copies_default = match name.as_str() {
                 // Kafka's default has another reason, and would only slow our syncs down.
                 "preallocate" => false,
                 TIMESTAMP_DIFFERENCE => value(TIMESTAMP_AFTER).is_none(),
                 name => BUILT_IN.contains_key(name),
             };
-            if settings.fixed.contains_key(name) || !(*is_own || is_inherited) {
+            if settings.fixed.contains_key(name) || !(*is_own || copies_default) {
                 continue;
             }
             match normal(name, text).filter(|_| !LEFT_OUT.iter().any(|it| name.starts_with(it))) {
@@ -127,6 +128,7 @@ impl Settings {
     ) -> (Result<(T, BTreeMap<String, String>), AdminError>, Vec<AdminError>) {
         let mut tiered = self.at_creation();
         tiered.extend(self.tiering.clone());
+        // The attempts are taken from the end.
         let mut attempts = vec![self.essential(), self.at_creation(), tiered];
         attempts.dedup();
         let mut refusals = Vec::new();
@@ -196,6 +198,7 @@ impl Settings {
     }
 }
 
+/// The value in Thalweg's spelling; `None` for an unknown name or an invalid value.
 fn normal(name: &str, value: &str) -> Option<String> {
     if name == DELETE_RETENTION {
         return tombstone_retention_ms(value).map(|ms| ms.to_string());
@@ -222,6 +225,7 @@ pub(crate) fn tombstone_retention<'a>(value: impl Fn(&str) -> Option<&'a str>) -
 pub(crate) fn unsaved_bytes_max(mirror: &DescribedTopic, bytes_min: u64) -> Option<u64> {
     let is_on = |name| setting(mirror, name) == Some("true");
     let bytes = |name| setting(mirror, name).and_then(|it| it.parse::<i64>().ok());
+    // As in Kafka, -2 stands for the value of `retention.bytes`.
     let local = bytes("local.retention.bytes").filter(|it| *it != -2).or(bytes("retention.bytes"));
     let local = local.and_then(|it| u64::try_from(it).ok()).unwrap_or(0);
     (is_on("remote.storage.enable") && !is_on("remote.log.copy.disable"))

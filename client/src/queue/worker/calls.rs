@@ -22,11 +22,13 @@ pub(super) enum Event {
     Refreshed,
 }
 
-/// The outcome of an exchange or a wait.
+/// The outcome of an exchange, which acknowledges and locks records, or of a wait, which is a long
+/// poll that locks nothing.
 pub(super) struct Response {
     pub(super) address: Arc<str>,
     pub(super) is_wait: bool,
     pub(super) has_more: bool,
+    /// Whether the leader has a job that must run alone.
     pub(super) needs_idle_worker: bool,
     pub(super) deliveries: Vec<Delivery>,
     /// The decisions that may or may not be stored.
@@ -39,6 +41,8 @@ pub(super) struct Response {
     pub(super) trip: RoundTrip,
 }
 
+/// Sends one request to a leader. `shares_process` tells it that other jobs may run beside the
+/// requested jobs.
 pub(super) async fn ask(queue: Arc<Queue>, request: Request, shares_process: bool) -> Event {
     let Request { address, led, decisions, records_max, is_wait } = request;
     let wires = decisions.iter().map(|decision| decision.acknowledgement.wire.clone()).collect();

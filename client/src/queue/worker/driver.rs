@@ -1,5 +1,9 @@
 //! The task of a worker: it sends the requests that `locks` and `links` ask for, and feeds their
 //! results back.
+//!
+//! A *job* is a record that is locked for this worker, and a *decision* is the application's
+//! verdict on it. `locks` schedules the renewals. `links` batches the decisions with the requests
+//! for further jobs, by leader.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -38,13 +42,15 @@ pub(super) struct Options {
     pub(super) jobs_max: usize,
 }
 
-/// The way to a job that must run alone, because its previous attempt may have crashed a worker.
+/// The steps towards a job that must run alone, because its previous attempt may have crashed a
+/// worker.
 #[derive(Debug, PartialEq, Eq)]
 enum Solo {
     Off,
-    /// The worker finishes its jobs, and then asks the leader with this address. At this time it
-    /// takes other jobs again.
+    /// The worker finishes its jobs, and then asks the leader at this address. At the deadline it
+    /// gives up, and takes other jobs again.
     Draining(Arc<str>, Instant),
+    /// The single job is requested or held, and no other job is taken.
     Running,
 }
 
@@ -62,7 +68,7 @@ pub(super) struct Driver {
     locks: Locks,
     links: Links,
     calls: FuturesUnordered<BoxFuture<'static, Event>>,
-    /// The decisions that the next call of `calls::repeat` takes.
+    /// The decisions that `links` could not deliver. `calls::repeat` sends them with retries.
     unconfirmed: Vec<Decision>,
     /// The number of such calls in flight.
     repetitions: usize,
@@ -176,6 +182,7 @@ impl Driver {
 
     fn advance_solo(&mut self) {
         let is_idle = self.locks.len() == 0 && self.unconfirmed.is_empty() && self.is_settled();
+        // An idle worker leaves either state: `Running` ends, and `Draining` asks for its job.
         if is_idle
             && let Solo::Draining(address, _) = std::mem::replace(&mut self.solo, Solo::Off)
             && self.jobs.is_some()

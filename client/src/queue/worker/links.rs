@@ -1,8 +1,9 @@
 //! The leaders of a worker's partitions, and the next request to each.
 //!
-//! An *exchange* acknowledges and then acquires, so that both share one save. A leader has one
-//! exchange in flight, and the decisions made meanwhile form its next exchange. A *wait* acquires
-//! nothing, so the worker can wait at all leaders for one job.
+//! A *decision* is the application's verdict on a job. An *exchange* is a request that acknowledges
+//! decisions and then locks further records, so that the leader stores both in one write. A leader
+//! has one exchange in flight, and the decisions made meanwhile form its next exchange. A *wait* is
+//! a long poll that locks nothing, so the worker can wait at all leaders for one job.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -47,10 +48,11 @@ struct Link {
 enum Supply {
     #[default]
     Likely,
+    /// Assumed with each request for records, until a response reports more.
     Exhausted,
     /// A request has failed, or the broker leads nothing. It gets no request before the leaders are
     /// set again.
-    Unknown,
+    Paused,
 }
 
 pub(super) struct Request {
@@ -70,7 +72,7 @@ impl Links {
         });
         let mut unsent = Vec::new();
         for link in self.by_address.values_mut() {
-            link.supply = Supply::Unknown;
+            link.supply = Supply::Paused;
             unsent.append(&mut link.decisions);
         }
         for (address, led) in leaders {
@@ -84,12 +86,12 @@ impl Links {
     }
 
     /// Adds a decision to the next exchange with its leader. Returns the decision if that leader is
-    /// in doubt.
+    /// unknown or paused.
     pub(super) fn push(&mut self, decision: Decision) -> Option<Decision> {
         let wire = &decision.acknowledgement.wire;
         let address = self.leaders.get(&(wire.topic, wire.partition));
         match address.and_then(|address| self.by_address.get_mut(address)) {
-            Some(link) if link.supply != Supply::Unknown => {
+            Some(link) if link.supply != Supply::Paused => {
                 link.decisions.push(decision);
                 None
             }
@@ -145,9 +147,10 @@ impl Links {
         requests
     }
 
-    /// An exchange that asks an idle leader for one record, unless that leader is in doubt.
+    /// An exchange that asks an idle leader for one record, unless that leader is unknown or
+    /// paused.
     pub(super) fn ask_for_one(&mut self, address: Arc<str>) -> Option<Request> {
-        let link = self.by_address.get_mut(&address).filter(|it| it.supply != Supply::Unknown)?;
+        let link = self.by_address.get_mut(&address).filter(|it| it.supply != Supply::Paused)?;
         link.exchange = Some(1);
         let led = Arc::clone(&link.led);
         Some(Request { address, led, decisions: Vec::new(), records_max: 1, is_wait: false })
@@ -187,7 +190,7 @@ impl Links {
     /// Pauses a leader. Returns its unsent decisions.
     pub(super) fn on_failure(&mut self, address: &str) -> Vec<Decision> {
         let Some(link) = self.by_address.get_mut(address) else { return Vec::new() };
-        link.supply = Supply::Unknown;
+        link.supply = Supply::Paused;
         std::mem::take(&mut link.decisions)
     }
 }

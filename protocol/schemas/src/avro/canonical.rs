@@ -1,4 +1,6 @@
-//! The one spelling of an Avro schema, and the rules of the specification that reading ignores.
+//! Rewrites an Avro schema into a canonical text, which is equal for all its spellings and yields
+//! its identity. On the way, checks the rules that decoding ignores, such as valid and unique
+//! names.
 //!
 //! Avro's Parsing Canonical Form is no use here: it drops defaults, aliases and logical types, so a
 //! new version that changes only those would be taken for the old version.

@@ -1,4 +1,5 @@
-//! The types of an Avro schema.
+//! Parses an Avro schema into a `Layout`: a table of its types, which refer to each other by
+//! position.
 //!
 //! Defaults, aliases, docs and the spelling of names are not checked here: registries hold schemas
 //! that break those rules, and their records are sound.

@@ -1,7 +1,10 @@
-//! Writes the JSON that the reader prints as an Avro value.
+//! Encodes JSON, in the form that `reader.rs` prints, as a binary Avro value.
 //!
 //! No value is rounded or left out to make it fit, except for the digits that a float cannot hold.
-//! A value that was printed with its branches keeps them, and no branch of such a value is guessed.
+//!
+//! The JSON does not show which branch of a union a value has, so the branches are tried in order.
+//! A *printed* value was decoded from a record, and comes with the names of its branches. It keeps
+//! them, and is refused if an unnamed branch is ambiguous.
 
 use std::collections::{BTreeMap, HashSet};
 use std::mem;
@@ -232,8 +235,8 @@ impl<'a> Writer<'a> {
         Ok(())
     }
 
-    /// Takes the first branch that holds the value exactly, or else the branch that Avro's wrapper
-    /// names, or else a float that holds the value roughly.
+    /// Takes the first branch that holds the value exactly, or else the branch that a wrapper such
+    /// as `{"int": 1}` names, or else a float that holds the value roughly.
     fn union(&mut self, branches: &[TypeId], value: &Json) -> Result<(), Misfit> {
         let layout = self.layout;
         let mut deepest = None;
@@ -244,6 +247,7 @@ impl<'a> Writer<'a> {
             }
             let kind = &layout[*branch];
             if is_rounded(kind, value) {
+                // A `double` rounds less, so it replaces an earlier candidate; a `float` does not.
                 rough = rough.filter(|_| matches!(kind, Type::Float)).or(Some(index));
             } else if matches!(kind, Type::Null) == matches!(value, Json::Null) {
                 let Err(misfit) = self.branch(branches, index, value) else {

@@ -12,7 +12,7 @@ const PLAUSIBLE_DAYS_MAX: i128 = 30_000;
 /// March 1973. A smaller timestamp more likely has another unit.
 const PLAUSIBLE_NANOS_MIN: i128 = 100_000_000 * NANOS_PER_SECOND;
 
-/// The year 5138. So has a larger timestamp.
+/// The year 5138. A larger timestamp more likely has another unit.
 const PLAUSIBLE_NANOS_MAX: i128 = 1_000 * PLAUSIBLE_NANOS_MIN;
 
 /// `nanos` is the length of one unit.

@@ -1,7 +1,8 @@
 //! The types that a JSON Schema gives to the cells of a table.
 //!
-//! The types may be wider than the schema allows, also at a limit: each row is validated
-//! afterwards.
+//! The schema's choices are multiplied out into *alternatives*, and each alternative that allows an
+//! object is one type of row. The types may be wider than the schema allows, as when the analysis
+//! reaches a limit. That is safe, because each row is validated afterwards.
 
 use std::collections::BTreeSet;
 
@@ -53,7 +54,7 @@ impl<'a> Analysis<'a> {
         all
     }
 
-    /// Ignores `right` at a limit.
+    /// Joins each alternative of `left` with each of `right`. Returns `left` if that is too costly.
     fn product(
         &mut self,
         left: Vec<Conjunction<'a>>,

@@ -1,9 +1,13 @@
 //! Whether a reader's schema accepts every value that a writer's schema allows.
 //!
+//! The reader's side is a node, which is one subschema. The writer's side, `written`, is a `Set` of
+//! values. `refuse` reports an incompatibility, and `doubt` a case that cannot be decided.
+//!
 //! Each rule proves that one keyword of the reader follows from keywords of the writer. Without
 //! such a proof there is a finding. There are two exceptions, as in Confluent's registry: a reader
-//! may require a further property if that property has a default, and the events in a `oneOf` need
-//! not exclude each other. The lenient [`Policy`] has further exceptions for properties.
+//! may require a further property if that property has a default, and the objects with named
+//! properties in a `oneOf` need not exclude each other. The lenient [`Policy`] has further
+//! exceptions for properties.
 //!
 //! The check cannot decide these cases:
 //!
@@ -100,6 +104,7 @@ impl<'a> Comparison<'a> {
         self.walk.leave();
     }
 
+    /// Compares the node's keywords other than `allOf` and references.
     fn own(&mut self, id: NodeId, written: &Set) {
         if !self.enter(Scope::Own, id, written) {
             return;
@@ -146,6 +151,7 @@ impl<'a> Comparison<'a> {
         result
     }
 
+    /// Compares, and returns the findings instead of reporting them.
     fn trial(&mut self, id: NodeId, written: &Set) -> Vec<Finding> {
         let trial = self.walk.begin_trial();
         self.compare(id, written);

@@ -55,6 +55,8 @@ impl<'a> Keywords<'a> {
         })
     }
 
+    /// The text of an `additionalItems` that has no effect, because `items` is no list. It is kept
+    /// because Confluent's registry still refuses to change it.
     fn idle_items(self) -> Option<String> {
         match (self.get("items"), self.get("additionalItems")?) {
             (Some(Json::Array(_)), _) | (_, Json::Bool(true)) => None,

@@ -1,4 +1,8 @@
-//! Turns a document and its imports into a graph. A reference leads only into those documents.
+//! Turns a JSON Schema and its imports into a graph with a node for each subschema.
+//!
+//! The first pass builds the nodes, and collects ids, anchors and references. `link` then adds the
+//! target of each reference to its node's `all_of`. A reference leads only into the given
+//! documents.
 
 use std::collections::{BTreeMap, HashMap};
 use std::ptr;
@@ -305,6 +309,7 @@ fn part<'a>(whole: &'a Json, token: &str) -> Option<&'a Json> {
     }
 }
 
+/// The cost of one pass over the node's keywords, in steps of a `Budget`.
 fn steps(node: &Node) -> usize {
     let limits = &node.limits;
     let dependent = limits.dependent_required.iter().flat_map(|(name, it)| it.iter().chain([name]));

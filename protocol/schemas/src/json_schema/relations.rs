@@ -1,6 +1,9 @@
-//! A set of the writer's values, and two facts about a node of the reader: that it equals a node of
-//! the writer, and that it accepts no value of such a set. Each answer "no" may also mean
-//! "unknown".
+//! The set operations behind the check whether a reader's JSON Schema accepts all that a writer's
+//! schema allows.
+//!
+//! A `Set` stands for the JSON values that some subschemas (nodes) all accept. `Relations` proves
+//! that two nodes are equal, or that a node accepts no value of a set. `false` only means "not
+//! proven", as when the budget of steps is used up.
 
 use std::collections::{BTreeSet, HashSet, VecDeque};
 use std::ops::Range;
@@ -233,11 +236,12 @@ impl<'a> Relations<'a> {
     ) -> bool {
         // Most branches are unchanged and at their old position, so that is tried first.
         self.equals_rival(branch, position..position + 1, written, budget)
-            || self.differ(&Set::of(self.reader, [branch], budget), written, 0, budget)
+            || self.are_disjoint(&Set::of(self.reader, [branch], budget), written, 0, budget)
             || self.equals_rival(branch, 0..usize::MAX, written, budget)
     }
 
-    /// Whether the node equals a branch of a writer's `oneOf` that the set's values do not match.
+    /// Whether the node equals another branch of a writer's `oneOf` than the set has chosen. A
+    /// value matches only one branch, so the node then accepts no value of the set.
     fn equals_rival(
         &mut self,
         id: NodeId,
@@ -254,7 +258,7 @@ impl<'a> Relations<'a> {
         })
     }
 
-    fn differ(&self, read: &Set, written: &Set, depth: usize, budget: &mut Budget) -> bool {
+    fn are_disjoint(&self, read: &Set, written: &Set, depth: usize, budget: &mut Budget) -> bool {
         let reader = self.reader;
         let writer = self.writer;
         let types = read.types.and(written.types);
@@ -274,30 +278,30 @@ impl<'a> Relations<'a> {
         }
         if types
             .each()
-            .all(|kind| self.differ_in_type(&read.only(kind), &written.only(kind), depth, budget))
+            .all(|kind| self.are_disjoint_in_type(&read.only(kind), &written.only(kind), depth, budget))
         {
             return true;
         }
         if let Some(subsets) = read.split(reader, budget) {
-            return subsets.iter().all(|read| self.differ(read, &written, depth + 1, budget));
+            return subsets.iter().all(|read| self.are_disjoint(read, &written, depth + 1, budget));
         }
         let subsets = written.split(writer, budget);
         subsets.is_some_and(|subsets| {
-            subsets.iter().all(|written| self.differ(&read, written, depth + 1, budget))
+            subsets.iter().all(|written| self.are_disjoint(&read, written, depth + 1, budget))
         })
     }
 
     /// Both sets have the same one type.
-    fn differ_in_type(&self, read: &Set, written: &Set, depth: usize, budget: &mut Budget) -> bool {
+    fn are_disjoint_in_type(&self, read: &Set, written: &Set, depth: usize, budget: &mut Budget) -> bool {
         let reader = self.reader;
         let writer = self.writer;
-        let differ_in_count = |of| {
+        let disjoint_counts = |of| {
             let both = read.count(reader, of).and(written.count(writer, of));
             both.min > both.max
         };
         match read.types {
-            Types::STRING => differ_in_count(|limits| limits.length),
-            Types::ARRAY => differ_in_count(|limits| limits.item_count),
+            Types::STRING => disjoint_counts(|limits| limits.length),
+            Types::ARRAY => disjoint_counts(|limits| limits.item_count),
             Types::INTEGER | Types::FRACTION => {
                 let ours = read.bounds(reader);
                 let theirs = written.bounds(writer);
@@ -309,7 +313,7 @@ impl<'a> Relations<'a> {
             }
             Types::OBJECT => read.required(reader).union(&written.required(writer)).any(|name| {
                 let read = read.property(reader, name, budget);
-                self.differ(&read, &written.property(writer, name, budget), depth + 1, budget)
+                self.are_disjoint(&read, &written.property(writer, name, budget), depth + 1, budget)
             }),
             _ => false,
         }

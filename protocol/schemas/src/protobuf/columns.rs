@@ -9,6 +9,8 @@ use crate::cells::{CellKind, Column, Columns, EmptyCell, TimeUnit};
 pub(super) fn of_message(catalog: &Catalog, message: &Message) -> Columns {
     let named = message.numbers.iter().filter_map(|(name, number)| {
         let field = message.fields.get(number)?;
+        // Leave out a JSON name such as `orderId` beside `order_id`. Two similar names would make
+        // the heading `Order ID` ambiguous.
         let is_own = *name == field.name || !Columns::are_similar(name, &field.name);
         is_own.then(|| (name.clone(), column(catalog, field, message.required.contains(number))))
     });

@@ -54,7 +54,8 @@ impl LinkedSchema {
         printer::print(&self.unit, Style::Normalized(folding), SCHEMA_BYTES_MAX)
     }
 
-    /// `None` unless this text has fewer entries than the normalized text.
+    /// The normalized text of a compiler's descriptor, with further entry types written as `map<K,
+    /// V>`, as in its source text. `None` if that makes no difference.
     pub(crate) fn uncompiled(&self) -> Option<String> {
         if Folding::of_sender(self.unit.files.own()) == Folding::All {
             return None;

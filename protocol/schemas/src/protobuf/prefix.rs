@@ -27,11 +27,13 @@ pub(super) fn split<'c, 'p>(
     if let Some((name, rest)) = named
         && let Some(message) = find(catalog, name)
     {
+        // Indexes may follow the name, and then take precedence.
         let indexed = read_indexes(catalog, rest).filter(|_| !has_no_prefix(rest));
         return Ok(indexed.unwrap_or((message, rest)));
     }
     match (read_indexes(catalog, payload), named, &catalog.roots[..]) {
         (Some((message, rest)), ..) => {
+            // Skip a name that follows the indexes.
             let repeated = read_name(rest).filter(|(name, _)| has_name(message, name));
             Ok((message, repeated.map_or(rest, |(_, rest)| rest)))
         }

@@ -49,6 +49,7 @@ fn decompress_member<'a>(data: &'a [u8], output: &mut Output) -> Result<&'a [u8]
     let mut state = Decompress::new_gzip(WINDOW_BITS);
     let mut rest = data;
     loop {
+        // At the limit, one spare byte tells a member that ends exactly there from a longer member.
         let mut beyond = [0; 1];
         let full = output.spare().is_empty() && !output.grow();
         let room = if full { beyond.as_mut_slice() } else { output.spare() };

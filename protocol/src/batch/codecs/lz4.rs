@@ -108,7 +108,7 @@ fn decompress_block(
 ) -> Result<(), DecompressFault> {
     let wanted = frame.block_bytes.min(block.len().saturating_mul(RATIO_MAX));
     let (written, room) = output.split(wanted);
-    let cut = room.len() < wanted;
+    let is_at_limit = room.len() < wanted;
     let result = if frame.linked {
         let (_, window) = written.split_at(written.len().saturating_sub(WINDOW_BYTES));
         decompress_into_with_dict(block, room, window)
@@ -120,7 +120,7 @@ fn decompress_block(
             output.advance(put);
             Ok(())
         }
-        Err(DecompressError::OutputTooSmall { .. }) if cut => Err(DecompressFault::Full),
+        Err(DecompressError::OutputTooSmall { .. }) if is_at_limit => Err(DecompressFault::Full),
         Err(_) => Err(DecompressFault::Corrupt("damaged block")),
     }
 }

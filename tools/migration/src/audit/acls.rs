@@ -1,7 +1,9 @@
-//! Finds the ACLs that the target lacks, and the rights that only the target has.
+//! The part of an audit that finds the ACLs that the target lacks, and the rights that only the
+//! target has. A *difference* needs the operator's action; a *remark* only informs.
 //!
-//! A denial at the source on a promoted topic is no finding. From the first promotion on, a revoked
-//! ACL is only noted, unless it opens a mirror and is no right to write.
+//! A denial at the source on a promoted topic is no finding. A copied ACL that the source has
+//! revoked is a difference. From the first promotion on it is only a remark, unless it allows an
+//! operation other than `Write` on a topic that is still a mirror.
 
 use thalweg_client::access::{Acl, Operation, Permission, ResourceKind};
 use thalweg_operations::Failure;

@@ -1,4 +1,9 @@
-//! Finds the groups whose offsets no copier will make equal.
+//! The part of an audit that compares the offsets of groups in the source ("theirs") and the target
+//! ("ours"). It reports only what further copying will not cure.
+//!
+//! A group has *moved* once it has members, or commits of its own, in the target. Copiers then
+//! leave its offsets alone. So audits store the source's offsets at the move, and report a group
+//! that is behind in the target, or has gone on committing in the source.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,9 +22,8 @@ use crate::source::{Group, GroupOffset, GroupOffsets};
 /// The most groups in one description.
 const DESCRIBED_MAX: usize = 100;
 
-/// The source's offsets, by `TOPIC/PARTITION`, from which a group has moved or may move: those that
-/// the target has had, too, or else those at the time at which the group was first seen to run in
-/// the target.
+/// The stored offsets of a group in the source, by `TOPIC/PARTITION`. Each is from the last time
+/// that both clusters had the same offset, or else from the first audit after the move.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 struct MovedGroup(BTreeMap<String, i64>);
 
@@ -42,7 +46,8 @@ fn partition_key(topic: &str, partition: PartitionIndex) -> String {
     format!("{topic}/{partition}")
 }
 
-/// The change to store before a copier makes these commits. Each comes with the name of its topic.
+/// The change that removes the stored offsets which these commits outdate. A copier stores it
+/// before it commits. Each commit comes with the name of its topic.
 pub(crate) fn before_commit<'a>(
     state: &MigrationState,
     source: &str,
@@ -125,6 +130,7 @@ pub(super) async fn compare(clusters: &Clusters<'_>, audit: &mut Audit) -> Resul
         let findings = theirs.offsets.iter().filter_map(|theirs| {
             judge(name, theirs, actions.get(&theirs.topic)?, ours, &mut moved, &mut equal)
         });
+        // Judge every offset, but report only one: a difference rather than a remark.
         audit.findings.extend(findings.min_by_key(|finding| !finding.is_difference));
         audit.changes.extend((moved != stored).then(|| moved.change(cluster, name)));
         if !equal.is_empty() {

@@ -1,4 +1,5 @@
-//! The input and the result of an audit, and the entries that it stores.
+//! The input and the result of an audit, which lists the things in the source that are neither
+//! copied nor excluded. The result is stored in the target, for `status` and for later audits.
 
 use std::collections::BTreeMap;
 
@@ -36,6 +37,7 @@ pub(super) struct Clusters<'a> {
 }
 
 impl Audit {
+    /// Fails if any part of the audit has failed.
     pub(crate) fn complete(mut self) -> Result<Self, Failure> {
         self.failure.take().map_or(Ok(self), Err)
     }

@@ -1,5 +1,6 @@
-//! Finds the topics without a mirror, and the records that have reached the source after a
-//! promotion.
+//! The part of an audit about topics. Finds the topics without a mirror, those that the source
+//! hides from its user, and the records that have reached the source after their mirror was
+//! promoted to a writable topic.
 
 use thalweg_operations::migration::{Finding, Skipped, Subject};
 use thalweg_operations::{Failure, values};
@@ -139,6 +140,7 @@ pub(super) async fn find_records_left(
     result
 }
 
+/// The message about a promoted topic whose source has further records in these ranges.
 pub(crate) fn has_grown(topic: &str, mut ranges: Vec<String>) -> String {
     if let more @ 1.. = ranges.len().saturating_sub(NAMED_MAX) {
         ranges.truncate(NAMED_MAX);

@@ -7,7 +7,7 @@
 //!
 //! - it has no checked time, as in a new mirror;
 //! - that time is older than the setting, and the source has grown since; or
-//! - the source has compacted the overlap away.
+//! - the source has compacted the mirror's last records away, so they cannot be compared.
 //!
 //! Once it has caught up, the copier compares its keys, at most hourly. An equal result renews the
 //! time.
@@ -30,9 +30,10 @@ pub(super) struct Freshness {
     pub(super) checked: Option<Checked>,
     /// The last time at which the source had nothing that the mirror lacks now.
     pub(super) caught_up_at: Option<TimestampMs>,
-    /// The oldest read end that the mirror has not reached. A busy source never waits for the
-    /// mirror.
+    /// The oldest end of the source that the mirror has not reached. The mirror of a busy source
+    /// may never reach `newest`, so reaching this end counts, too.
     goal: Option<Checked>,
+    /// The source's end in its latest response.
     newest: Option<Checked>,
 }
 
@@ -51,6 +52,7 @@ impl Freshness {
         self.goal = Some(self.goal.filter(|goal| goal.end <= read.end).unwrap_or(read));
     }
 
+    /// Advances the times to those of the latest end of the source that the mirror has reached.
     pub(super) fn reach(&mut self, now: TimestampMs, mirror_end: Offset) {
         let is_reached = |it: &Checked| it.end <= mirror_end;
         let Some(reached) = self.newest.filter(is_reached).or(self.goal.filter(is_reached)) else {
@@ -63,8 +65,8 @@ impl Freshness {
         }
     }
 
-    /// A tombstone expires a retention after it was written at the earliest, so only offsets
-    /// above the checked end are in doubt.
+    /// Tombstones above the checked end were written after the checked time, so none of them can
+    /// expire until the retention has passed since that time.
     pub(super) fn is_unverified(&self, now: TimestampMs) -> bool {
         let Some(retention_ms) = self.tombstone_retention_ms else { return false };
         let Some(checked) = self.checked else { return true };

@@ -1,4 +1,5 @@
-//! One round for the offsets of groups: the order of its reads, its wait, and its commits.
+//! The state machine of one round that copies the committed offsets of groups from the source
+//! ("theirs") to the target ("ours"): the order of its reads, its wait, and its commits.
 //!
 //! Our offsets are read first, and each commit names the offset that it replaces. So a copier
 //! that stalls cannot overwrite a later commit. The source's ends are read last, so they cover the
@@ -6,8 +7,8 @@
 //! repeat output, but loses none.
 //!
 //! Offsets are committed once every running mirror is stable up to the source's end, or after a
-//! minute with a warning. No offset exceeds its mirror's end, or is committed before the overlap
-//! was compared.
+//! minute with a warning. No offset exceeds its mirror's end, or is committed before the mirror's
+//! last records were compared with the source.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -203,11 +203,13 @@ impl KeyComparison {
             });
             differences.extend(records.max());
         }
+        // The keys of the source's open transactions are ignored. So the remaining keys are open
+        // only in the mirror, which is harmless if an abort follows.
         for (producer, values) in &mirror.open {
-            let is_ending = self.later_markers.get(producer) == Some(&Marker::Abort);
+            let is_aborted_later = self.later_markers.get(producer) == Some(&Marker::Abort);
             let stray =
                 values.iter().filter(|(key, value)| is_compared(key) && value.offset >= start);
-            let first = stray.map(|(_, it)| it.offset).min().filter(|_| !is_ending);
+            let first = stray.map(|(_, it)| it.offset).min().filter(|_| !is_aborted_later);
             differences.extend(first.map(|offset| KeyDifference {
                 offset,
                 side: Side::Mirror,

@@ -1,12 +1,19 @@
 //! Plans the copying of one partition: fetches from the source, appends to the mirror, deletions.
 //!
+//! The *overlap* is the mirror's last records. The source must have the same records before
+//! anything is appended; a contradiction is a *divergence*. A *piece* is a run of fetched batches
+//! that waits for its append. `Confirm` is an empty append, which returns the mirror's offsets and
+//! proves that the topic is still a mirror.
+//!
 //! Keeps one request to each side in flight. Only the mirror's log decides where copying
 //! continues, so any number of planners may work on one partition.
 //!
 //! ```text
 //! Locating  -> Searching: the mirror's leader has confirmed its end
 //! Searching -> Reading:   the mirror's last batch with records is found, or the log has none
-//! Reading   -> Locating:  any failure on either side, or 10 s without a response of the source
+//! Reading   -> Draining:  after the overlap, the source fails or does not respond for 10 s
+//! Draining  -> Locating:  the queued pieces are appended
+//! Reading   -> Locating:  a request to the mirror fails
 //! Reading   -> Halted:    the source contradicts the mirror
 //! ```
 //!
@@ -99,6 +106,7 @@ enum Sent {
     /// With the source's log start as it was known before the request.
     Confirm(Offset),
     Read,
+    /// With the size of the batches, which have moved from the piece into the request.
     Append(Piece, usize),
     Delete(Offset),
 }
@@ -150,6 +158,7 @@ pub struct Planner {
     /// The pause before a last stable offset below the end is read again.
     stable_pause: Pause,
     freshness: Freshness,
+    /// An earlier copier has found a divergence, and no equal record has disproved it yet.
     needs_proof: bool,
     /// Set only by planted defects.
     skips_overlap: bool,
@@ -275,6 +284,8 @@ impl Planner {
         self.heard_at.is_some_and(|heard_at| now.since(heard_at).abs() > SILENCE_MS_MAX)
     }
 
+    /// Restarts the comparison of the overlap. If that comparison has ended, the overlap is
+    /// outdated: the queue is drained, and the mirror's end is located again.
     fn check_again(&mut self) {
         self.fetch = None;
         self.heard_at = None;
@@ -335,11 +346,15 @@ impl Planner {
         Some(request)
     }
 
+    /// The next request that moves the mirror's log start up to the source's. A `Confirm` precedes
+    /// the `Delete`, so that a deletion which the source makes after a promotion is never copied.
+    ///
     /// Deletions come before appends, so that a mirror is empty when the source's gap is appended.
     fn deletion(&self) -> Option<(Sent, TargetRequest)> {
         let MirrorState { mut log_start, high_watermark: end, .. } = self.mirror?;
         if self.queue.front().is_some_and(|piece| piece.is_overtaken) {
-            // A next leader that still has records would append the gap without a seal.
+            // All in-sync replicas must be empty. A next leader that still has records would append
+            // the gap without a seal, the control batch at which a log forgets its producers.
             log_start = log_start.min(self.deleted_end);
         }
         let mut is_due = self.source_start.min(end) > log_start;

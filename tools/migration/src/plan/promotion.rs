@@ -20,7 +20,7 @@ const STILL_MS: i64 = 3_000;
 /// One partition of the mirrors to promote.
 #[derive(Clone, Copy, Debug)]
 pub struct Readiness {
-    /// The source's high watermark, read just now.
+    /// The source's log end, read just now.
     pub source_end: Offset,
     pub progress: Progress,
 }
@@ -37,6 +37,7 @@ pub enum Obstacle {
     OpenTransaction {
         first_offset: Offset,
     },
+    /// A compacted mirror may have missed a tombstone or a marker, until its keys are compared.
     Unverified,
     /// The source's end has moved within the last seconds.
     Written,

@@ -1,5 +1,9 @@
 //! One uninterrupted pass over a partition of the source: first the overlap, then new batches.
 //!
+//! The *overlap* is the mirror's last records, which are fetched again to check that the source
+//! still has the same log. The batches behind it become *pieces*, which the planner appends. A
+//! *gap* is a range of offsets that the source has deleted or compacted away.
+//!
 //! Checks headers and checksums, and decodes only the records of the overlap.
 //!
 //! ```text
@@ -120,6 +124,8 @@ impl Reading {
         }
     }
 
+    /// Takes the answer to `request`. Returns `None` unless it is a fetch that has passed the
+    /// overlap.
     pub(super) fn take(&mut self, answer: SourceAnswer) -> Result<Option<Taken>, Fault> {
         match (std::mem::replace(&mut self.next, Next::Fetch), answer) {
             (Next::Fetch, SourceAnswer::Fetched { batches, log_start, high_watermark }) => {
@@ -140,6 +146,8 @@ impl Reading {
         Ok(None)
     }
 
+    /// Handles an offset that was out of range: skips to the source's log start if the offset is
+    /// deleted, and stops if the source is shorter than the mirror.
     fn take_bounds(&mut self, refused: Offset, start: Offset, end: Offset) -> Result<(), Fault> {
         if refused < start {
             self.position = start;
@@ -213,13 +221,15 @@ impl Reading {
             piece.end = header.next_offset();
             piece.records += u64::from(header.record_count.unsigned_abs());
         }
-        // A gap needs the batch behind it, because the log start may lie inside that batch.
-        let is_empty = watermark <= self.source_start && self.end < self.source_start;
-        if first.is_none() && is_empty && self.looked_up_end != self.source_start {
+        // A gap needs the batch behind it, because the log start may lie inside that batch. If the
+        // source seems to have no batch left, a lookup must first confirm that it ends at its
+        // start.
+        let is_all_deleted = watermark <= self.source_start && self.end < self.source_start;
+        if first.is_none() && is_all_deleted && self.looked_up_end != self.source_start {
             self.next = Next::Bounds(self.end);
             return Ok(None);
         }
-        let Some(first) = first.or(is_empty.then_some(self.source_start)) else { return Ok(None) };
+        let Some(first) = first.or(is_all_deleted.then_some(self.source_start)) else { return Ok(None) };
         piece.end = piece.end.max(first);
         piece.batches = batches.slice(..length);
         piece.is_overtaken = self.end < self.source_start;

@@ -1,4 +1,8 @@
-//! Makes mirrors writable, stores their ends, and looks at the source once more.
+//! The promotion itself: makes mirrors writable, and stores the offsets at which their copied
+//! records end.
+//!
+//! `promote` first waits until the mirrors are complete, and afterwards checks that the source has
+//! got nothing new meanwhile. `fail_over` does neither, so it works without the source.
 
 use std::collections::BTreeMap;
 
@@ -150,6 +154,8 @@ async fn make_writable(admin: &Admin, mirrors: &[MirrorStatus]) -> Result<Promot
         let sentence = Skipped::sentence(mirror.skipped_records);
         promoted.warnings.push(format!("topic {}: {sentence}", mirror.topic));
     }
+    // The schemas come last, because the producers of other topics may still register schemas in
+    // the source.
     let (schemas, others): (Vec<_>, Vec<_>) =
         mirrors.iter().partition(|it| it.topic == SCHEMAS_TOPIC);
     for mirrors in [others, schemas].into_iter().filter(|it| !it.is_empty()) {

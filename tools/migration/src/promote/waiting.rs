@@ -1,4 +1,8 @@
-//! Copies and asks the source until a promotion would leave nothing behind.
+//! The wait before a promotion, which makes mirrors writable. Runs a copier of its own, and polls
+//! the source until no record and no group's offset would be left behind.
+//!
+//! An end of the source is *proven* if all its in-sync replicas have reported their log ends; see
+//! `evidence.rs`. Only `--accept-unproven` goes on without that.
 //!
 //! All groups must have the source's offsets, in all mirrors. If a mirror is far behind, a group
 //! that still has members in the source only causes a warning. If the target refuses a setting that
@@ -31,7 +35,7 @@ use crate::plan::{Obstacle, Promotion, PromotionStep, Readiness};
 use crate::rounds::{Demand, GroupCopy};
 use crate::source::Source;
 
-const LOOK: Duration = Duration::from_millis(250);
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// The pause after a round for the groups that has failed.
 const ROUND_PAUSE: Duration = Duration::from_millis(500);
 
@@ -44,6 +48,7 @@ pub struct PromoteOptions {
     pub accepts_unproven: bool,
 }
 
+/// The result of the wait. `readiness` has the order of `partitions`.
 #[derive(Default)]
 pub(super) struct Ready {
     pub(super) partitions: Vec<Partition>,
@@ -64,12 +69,14 @@ impl Ready {
     pub(super) async fn ends_now(&self, source: &Source) -> Vec<Evidence> {
         let mut ends = evidence::gather(source, &self.partitions, &self.minimums).await;
         if self.accepts_unproven {
-            take_leaders_word(source, &self.partitions, &mut ends).await;
+            fill_unproven_ends(source, &self.partitions, &mut ends).await;
         }
         ends
     }
 
-    /// Fails for the things that the promotion must not leave behind, and warns of the others.
+    /// Sorts the findings of an audit. A wanted topic or a group that differs fails the promotion.
+    /// Records that are left in the source become `loss` if their topic is wanted. Other relevant
+    /// findings become warnings.
     fn account(&mut self, findings: &[Finding], wanted: &Wanted) -> Result<(), Failure> {
         let mut obstacles = Vec::new();
         let mut losses = Vec::new();
@@ -99,7 +106,7 @@ impl Ready {
 }
 
 /// Fills in the unproven ends with the leaders' log ends, or else with their high watermarks.
-async fn take_leaders_word(source: &Source, partitions: &[Partition], ends: &mut [Evidence]) {
+async fn fill_unproven_ends(source: &Source, partitions: &[Partition], ends: &mut [Evidence]) {
     let open = partitions.iter().zip(ends).filter(|(_, end)| end.is_err());
     let (asked, open): (Vec<_>, Vec<_>) = open.map(|(at, end)| (at.clone(), end)).unzip();
     for (end, found) in open.into_iter().zip(source.leaders_ends(&asked).await) {
@@ -193,12 +200,12 @@ impl Waiting<'_> {
         loop {
             if let Err(reason) = self.read().await? {
                 promotion = Promotion::default();
-                self.wait(reason, LOOK).await;
+                self.wait(reason, POLL_INTERVAL).await;
                 continue;
             }
             match promotion.step(wall_clock(), &self.ready.readiness) {
                 PromotionStep::Wait(index, obstacle) => {
-                    self.wait(describe(&self.ready.partitions[index], obstacle), LOOK).await;
+                    self.wait(describe(&self.ready.partitions[index], obstacle), POLL_INTERVAL).await;
                 }
                 PromotionStep::CommitGroups => {
                     if !has_failed {
@@ -278,7 +285,7 @@ impl Waiting<'_> {
                     "{unproven}; --accept-unproven promotes without that evidence"
                 )));
             }
-            take_leaders_word(&context.source, &partitions, &mut ends).await;
+            fill_unproven_ends(&context.source, &partitions, &mut ends).await;
         }
         let ends: Vec<Offset> = match ends.into_iter().collect() {
             Ok(ends) => ends,

@@ -72,7 +72,7 @@ pub(super) struct Lane {
     pub(super) waiting: BTreeMap<Slot, WaitingFetch>,
     /// Partitions that leave the busy lane when this lane's next fetch begins.
     pub(super) joining: BTreeSet<Slot>,
-    /// Whether a partition is left out only until its append has ended.
+    /// Whether the next fetch waits only briefly, because a partition will rejoin after its append.
     pub(super) is_hurried: bool,
     bytes_max: usize,
     used_at: Instant,
@@ -140,7 +140,8 @@ impl Lanes {
         self.open.retain(|_, lane| {
             lane.fetcher.is_none() || !lane.waiting.is_empty() || lane.used_at.elapsed() < UNUSED
         });
-        // A fetch that waits for records holds its reservation, so all lanes together leave some.
+        // A fetch holds its part of the budget while it waits for records, so all lanes together
+        // reserve only half of the budget.
         let mut share = BUDGET_BYTES / 2 / self.open.len().max(1);
         if let Some(rate) = self.rate {
             share =

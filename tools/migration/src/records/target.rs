@@ -1,4 +1,5 @@
-//! The requests of planners to the mirrors, as calls of our client.
+//! Sends the appends, reads and deletions that planners ask for to the target cluster, and sorts
+//! the results into `Outcome`s.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -21,11 +22,13 @@ use crate::plan::TargetAnswer;
 pub(super) enum Outcome {
     Appended(MirrorEnds),
     Answered(TargetAnswer),
-    /// Another copier was first, or a new leader epoch.
+    /// The planner's view is outdated: another copier was first, or the leader epoch has changed.
     Overtaken,
+    /// The topic is no mirror any more.
     Promoted,
     /// The request will be refused again.
     Refused(String),
+    /// A later attempt may succeed.
     Failed(String),
 }
 
@@ -69,7 +72,8 @@ pub(super) async fn append(
             let text = cause.into_text();
             return slots.into_iter().map(|slot| (slot, Outcome::Failed(text.clone()))).collect();
         }
-        // A copier that waited for a right would lose still more records.
+        // Append despite a final error, such as a missing right. During a wait, the source would
+        // delete still more records.
         Err(cause) => context.notes.warn(&cause.into_text()),
     }
     let admin = &context.admin;

@@ -1,10 +1,11 @@
-//! Copies ACLs and quotas.
+//! Copies ACLs and quotas, together called *rules*, from the source ("theirs") to the target
+//! ("ours").
 //!
-//! Unless the user wants them followed, they are copied only before the first mirror: during the
+//! Without `--follow-access`, they are copied only before the first mirror: during the
 //! cut-over, the source gets denials that are meant for the source alone.
 //!
-//! Each copied rule has an entry in the target before it is added. So any later copier removes it
-//! once the source has.
+//! Each rule is recorded as a `CopiedRule` before it is added. So a later copier can tell it from
+//! the target's own rules, and remove it once the source has revoked it.
 
 use thalweg_client::{AccessChange, Admin};
 use thalweg_foundation::defects::{Defect, planted};
@@ -71,7 +72,8 @@ pub(crate) async fn copy_rules(
     Ok(true)
 }
 
-/// After a promotion, only removes the revoked rights that open no promoted topic.
+/// Replaces `copy_rules` after the first promotion. Removes a copied ACL that the source has
+/// revoked only if it allows access to some topic, and to no promoted topic.
 pub(crate) async fn revoke_rights(
     context: &Context,
     theirs: &Rules,

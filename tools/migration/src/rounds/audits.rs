@@ -1,4 +1,5 @@
-//! Audits the source beside a continuous copier, and stores the findings for `status`.
+//! The task of a continuous copier that repeats the *audit*: the search for topics, groups and ACLs
+//! that are neither copied nor excluded. Warns of the findings, and stores them for `status`.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -40,16 +41,18 @@ async fn audit(context: &Context, mut inventory: Inventory) -> Result<(), Failur
         left_behind.retain(|topic, _| inventory.sources.contains_key(topic));
         left_behind.extend(audit.records_left.clone());
     }
-    // The round for topics has warned of the others, with their causes.
+    // The round for topics has already warned of the topics without a mirror, with the causes.
     let is_new = |finding: &&Finding| finding.subject != Subject::Topic || !finding.is_difference;
     for finding in audit.findings.iter().filter(is_new) {
         notes.warn_of(finding);
     }
-    // Another copier may have taken this choice for its own earlier choice.
+    // A starting copier removes the stored options that its own options replace. This copier still
+    // runs, so it stores its options again.
     if inventory.state.get::<Choice>(cluster, &own.name()).is_none() {
         inventory.state.store(admin, vec![Change::set(cluster, &own.name(), own)]).await?;
     }
     let mut audit = audit.complete()?;
+    // This copier's own commits could outdate these offsets before they are stored.
     audit.equal_offsets.clear();
     audit.findings.clone_into(&mut figures.findings.locked());
     audit.store(admin, cluster, &mut inventory.state).await

@@ -1,5 +1,12 @@
-//! The driver of [`GroupRound`]: it reads the offsets of both clusters, and commits those of the
-//! source. A share group becomes a queue, and a queue of Thalweg also brings its entries.
+//! Copies the committed offsets of groups from the source ("theirs", "there") to the target
+//! ("ours", "here"). [`GroupRound`] decides what to read and commit; this file sends the requests.
+//!
+//! A group has *moved* once it has members, or commits of its own, in the target. Those offsets are
+//! never overwritten. A group is *exact* if it would continue in the target precisely where it has
+//! stopped in the source.
+//!
+//! A share group becomes a queue. A queue of Thalweg also brings its *entries*: the state of single
+//! records above its start offset.
 //!
 //! The settings of a queue are copied before each commit, and its entries are truncated at the
 //! mirror's end.
@@ -40,6 +47,7 @@ const PAUSE_MAX: Duration = Duration::from_secs(1);
 /// The purpose of a round.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Demand<'a> {
+    /// The routine round, which commits only the offsets that differ.
     Changes,
     /// Groups without members must get exactly the source's offsets.
     Exact,
@@ -105,6 +113,7 @@ impl Demand<'_> {
     }
 }
 
+/// The state that lasts from one round to the next.
 pub(crate) struct GroupCopy {
     context: Arc<Context>,
     /// The source's last offsets in the partitions in which a group has moved.
@@ -196,8 +205,8 @@ impl GroupCopy {
         Ok(CopiedGroups { exact, warnings: pass.inexact.into_values().flatten().collect() })
     }
 
-    /// Removes the stored offsets that the commits outdate. An audit would take them for a group in
-    /// both clusters.
+    /// Removes the offsets that earlier audits have stored, where the commits outdate them. The
+    /// next audit would otherwise report a group that runs in both clusters.
     async fn forget_offsets(
         &mut self,
         pass: &Pass<'_>,
@@ -359,7 +368,7 @@ impl<'a> Pass<'a> {
     ) -> Result<(), Failure> {
         let Demand::Promotion { topics, promoted } = self.demand else { return Ok(()) };
         let name = &group.name;
-        let wanted = self.promoted_topic(name, read, topics)?;
+        let wanted = self.topic_being_promoted(name, read, topics)?;
         let left_behind = read.offsets.iter().find(|offset| {
             self.partitions.mirror_of(&offset.topic, offset.partition).is_none()
                 && !promoted.contains(&offset.topic)
@@ -422,7 +431,7 @@ impl<'a> Pass<'a> {
 
     /// One of the `topics` of a promotion in which the group has offsets. Fails if the group still
     /// runs in the source.
-    fn promoted_topic<'t>(
+    fn topic_being_promoted<'t>(
         &self,
         group: &str,
         read: &GroupOffsets,
@@ -442,7 +451,8 @@ impl<'a> Pass<'a> {
         }
     }
 
-    /// An end that cannot be read is never reached, so the round waits as long as it may.
+    /// The source's ends that the mirrors have not reached yet. An end that cannot be read counts
+    /// as infinite, so the round waits as long as it may.
     async fn read_ends(&self) -> BTreeMap<TopicPartition, Offset> {
         let asked: Vec<_> = self
             .partitions

@@ -1,4 +1,7 @@
-//! Compares the keys of the partitions that are `unverified`, once they have caught up.
+//! Compares the last value of each key in a compacted mirror and its source.
+//!
+//! A partition is `unverified` if the source may have compacted a tombstone or a marker away before
+//! it was copied. It is compared once it has caught up, and an equal result ends that state.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,14 +15,14 @@ use crate::mirrors::{MirrorPartition, Slot};
 use crate::plan::Checked;
 use crate::verify::{Logs, Place, compare_keys};
 
-const LOOK: Duration = Duration::from_millis(250);
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// A comparison reads both logs, so a partition gets at most one in this time.
 const INTERVAL_MS: i64 = 60 * 60_000;
 
 /// Works on one partition at a time, which bounds the memory.
 pub(crate) async fn compare_unverified(context: Arc<Context>) {
     loop {
-        sleep(LOOK).await;
+        sleep(POLL_INTERVAL).await;
         let mut logs = Logs::new(&context.admin, &context.source, &context.figures.compared_bytes);
         for slot in due(&context) {
             let Some((mut place, checked)) = begin(&context, slot) else { continue };

@@ -1,4 +1,7 @@
 //! The things that a queue has beyond the offsets of a group: its entries, and its settings.
+//!
+//! The *entries* are the state of single records above the queue's start offset. Their digest is
+//! stored as commit metadata, so that the next round can tell whether they have changed.
 
 use thalweg_client::{AdminError, ErrorCode};
 use thalweg_operations::Failure;

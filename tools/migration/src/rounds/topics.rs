@@ -1,7 +1,8 @@
 //! The round for topics: it creates mirrors, and copies new partitions and changed settings.
 //!
-//! A round compares the settings of 200 topics. Before a change, it confirms that the topic is
-//! still a mirror.
+//! A *visit* does that for one topic. A routine round visits the new and grown topics, and 200 of
+//! the others in turn; a *whole* round visits all. Before a change, a visit confirms that the topic
+//! is still a mirror, and has not been promoted to a writable topic.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -50,6 +51,7 @@ struct Visit<'a> {
     name: &'a str,
     source: Option<&'a Topic>,
     settings: Option<Result<Vec<Setting>, SourceError>>,
+    /// Whether the target lacks the topic.
     is_new: bool,
     reports: &'a Reports,
 }
@@ -63,7 +65,9 @@ struct Differences {
 }
 
 enum Visited {
+    /// The topic exists in the target, as a mirror or not.
     Described(Box<DescribedTopic>),
+    /// The topic gets no mirror, for this reason.
     Left(String),
     /// Somebody else has created or deleted the topic meanwhile.
     Changed,
@@ -208,7 +212,7 @@ impl TopicRound {
 impl Visit<'_> {
     async fn run(self) -> Result<Visited, Failure> {
         let Self { context, name, .. } = self;
-        // A promotion lengthens even a chosen retention.
+        // A promotion ignores `--config`, so it lengthens even a retention that the user has set.
         let chosen =
             if context.promotes(name) { Vec::new() } else { context.options.scope.settings(name) };
         let settings = match &self.settings {
@@ -246,7 +250,7 @@ impl Visit<'_> {
         Ok(Visited::Described(topic.into()))
     }
 
-    /// Returns `None` if the mirror was created.
+    /// Returns `None` if the mirror was created, and otherwise the result that ends the visit.
     async fn create(
         &self,
         source: &Topic,
@@ -298,7 +302,7 @@ impl Visit<'_> {
         if has_grown {
             let count = partition(source.partitions.len()).get();
             let growth = AlterTopic::new(self.name).partitions(count);
-            self.report(self.context.admin.alter_topic(growth).await, "the new partitions")?;
+            self.warn_if_refused(self.context.admin.alter_topic(growth).await, "the new partitions")?;
         }
         if self.context.promoting.is_some() {
             self.lengthen_retention(differences.changes).await?;
@@ -333,12 +337,12 @@ impl Visit<'_> {
         if !changes.is_empty() && admin.alter_topic(all).await.is_err() {
             for (key, value) in changes {
                 let altered = admin.alter_topic(alter().set(&key, &value)).await;
-                self.report(altered, &format!("{key}={value}"))?;
+                self.warn_if_refused(altered, &format!("{key}={value}"))?;
             }
         }
         if !tiering.is_empty() {
             let all = tiering.iter().fold(alter(), |all, (key, value)| all.set(key, value));
-            self.report(
+            self.warn_if_refused(
                 admin.alter_topic(all).await,
                 "the source's tiering, so its disks get all records",
             )?;
@@ -346,8 +350,8 @@ impl Visit<'_> {
         Ok(())
     }
 
-    /// A refusal holds up the promotion, with which retention would delete records that the source
-    /// keeps. A tiered mirror refuses compaction.
+    /// Fails if the target refuses a change, as a tiered mirror refuses compaction. After the
+    /// promotion, retention would otherwise delete records that the source keeps.
     async fn lengthen_retention(&self, changes: Vec<(String, String)>) -> Result<(), Failure> {
         let Context { admin, notes, .. } = self.context;
         let name = self.name;
@@ -369,8 +373,8 @@ impl Visit<'_> {
         Ok(())
     }
 
-    /// Asks the mirror's leader, after the source was read. After a promotion, the old topic may
-    /// get settings that would delete our records.
+    /// Asks the mirror's leader with an empty append. Call it after the source's settings were
+    /// read: after a promotion, the old topic may get settings that would delete our records.
     async fn is_still_mirror(&self, name: &TopicName, id: TopicId) -> Result<bool, Failure> {
         let empty = [MirrorAppend::new(name.clone(), id, partition(0))];
         match self.context.admin.append_mirrored(&empty).await.pop() {
@@ -384,7 +388,7 @@ impl Visit<'_> {
     }
 
     /// Turns a refusal into a warning.
-    fn report(&self, altered: Result<(), AdminError>, change: &str) -> Result<(), Failure> {
+    fn warn_if_refused(&self, altered: Result<(), AdminError>, change: &str) -> Result<(), Failure> {
         match altered {
             Err(AdminError::Refused { message, .. }) => {
                 let name = self.name;

@@ -1,4 +1,4 @@
-//! The ACLs and the quotas of the source.
+//! Reads the ACLs and the quotas of the source, and finds out which topics it hides from the user.
 
 use std::collections::BTreeSet;
 
@@ -84,6 +84,7 @@ pub(super) async fn visibility(
     let listed = match acls(brokers).await {
         Ok(listed) => Some(listed.items),
         Err(error) if error.is_retriable() => return Err(error),
+        // `None` means that ACLs may exist, but the user may not list them.
         Err(error) => (error.kind != SourceErrorKind::Denied).then(Vec::new),
     };
     let mut patterns = BTreeSet::new();

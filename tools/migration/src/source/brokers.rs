@@ -1,4 +1,7 @@
 //! The brokers of the source: their addresses, and idle connections to them.
+//!
+//! A broker that has lost its controller keeps serving outdated metadata. So `metadata` asks a few
+//! brokers and takes the most recent response, and `views` returns the response of every broker.
 
 use std::collections::{BTreeMap, HashMap};
 use std::slice;
@@ -24,11 +27,10 @@ use super::views::{BrokerView, advertised, most_recent};
 /// Further connections to a broker are closed after their request.
 const IDLE_SESSIONS_MAX: usize = 4;
 
-/// The most addresses that are asked for the usual metadata.
-const WITNESSES_MAX: usize = 4;
+/// The most addresses that `metadata` asks at first. It asks the others only if all these fail.
+const ASKED_FIRST_MAX: usize = 4;
 
-/// The wait for further responses after the first: for the usual metadata, and for the views of all
-/// brokers.
+/// The wait for further responses after the first: in `metadata`, and in `views`.
 const GRACE: Duration = Duration::from_secs(2);
 const VIEWS_GRACE: Duration = Duration::from_secs(5);
 
@@ -81,7 +83,7 @@ impl Brokers {
     ) -> Result<MetadataResponse, SourceError> {
         let (silent, mut first): (Vec<_>, Vec<_>) =
             self.candidates().into_iter().partition(|address| self.is_silent(address));
-        let others = [first.split_off(first.len().min(WITNESSES_MAX)), silent].concat();
+        let others = [first.split_off(first.len().min(ASKED_FIRST_MAX)), silent].concat();
         let mut responses = match self.ask_each(first, topics, GRACE).await {
             Err(error) if error.is_retriable() && !others.is_empty() => {
                 self.ask_each(others, topics, GRACE).await?

@@ -1,7 +1,9 @@
-//! The rules for `anyOf` and `oneOf`.
+//! Checks that a reader's schema accepts the writer's values (`written`) if either has a *choice*:
+//! `anyOf` or `oneOf`. A *trial* compares without reporting, so an empty result means compatible.
 //!
-//! Under the lenient policy, nearly any object reads any other. So that no event gets lost, each
-//! branch of the writer then needs a branch of its own, as in Confluent's registry.
+//! Under the lenient policy, nearly any object reads any other. Branches usually stand for kinds of
+//! events. So that no kind gets lost, each branch of the writer then needs a branch of its own, as
+//! in Confluent's registry.
 
 use std::collections::{HashMap, HashSet};
 
@@ -56,7 +58,8 @@ impl Comparison<'_> {
         }
     }
 
-    /// Finds a branch for the writer's branch at this position, and moves others if need be.
+    /// Finds a reader's branch for the writer's branch at this position, and reassigns others if
+    /// need be: an augmenting path of a bipartite matching.
     fn assign(
         &mut self,
         matching: &mut Matching<'_>,
@@ -139,8 +142,9 @@ impl Comparison<'_> {
         }
     }
 
-    /// Two open objects nearly always have a value in common. So a branch with properties is a
-    /// rival only if it accepts all objects of the set.
+    /// Whether the branch describes another kind of object, and so does not count as a second
+    /// match. Two open objects nearly always have a value in common, so a branch with properties
+    /// counts only if it accepts all objects of the set.
     fn is_other_event(&mut self, branch: NodeId, written: &Set) -> bool {
         let read = Set::of(self.reader, [branch], &mut self.walk.budget);
         let names_properties =

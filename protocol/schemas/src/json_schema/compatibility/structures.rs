@@ -1,4 +1,9 @@
-//! The rules for arrays and objects.
+//! Checks that a subschema of the reader (`node`) accepts all arrays and objects that the writer's
+//! schema allows (`written`).
+//!
+//! `refuse` reports an incompatibility, and `doubt` a case that cannot be decided. A `trial`
+//! compares without reporting, so an empty result means compatible. The *lenient* policy assumes
+//! that writers send only declared properties, and that readers ignore undeclared properties.
 
 use std::collections::BTreeSet;
 
@@ -53,7 +58,8 @@ impl<'a> Comparison<'a> {
         }
     }
 
-    /// The meaning of this keyword depends on all subschemas beside it, and those are not equal.
+    /// Reports the keyword as undecided. Its meaning depends on all subschemas beside it, and the
+    /// comparison gets here only if the reader's node differs from the writer's.
     fn unevaluated(&mut self, keyword: &str, id: Option<NodeId>) {
         if id.is_some_and(|id| id != NodeId::ANYTHING) {
             self.walk.doubt(format!("a subschema with {keyword} has changed"));
@@ -95,6 +101,7 @@ impl<'a> Comparison<'a> {
         property.nodes(self.reader).any(|it| it.has_default)
     }
 
+    /// `is_declared` tells whether the writer lists the name in `properties`.
     fn property(&mut self, node: &Node, name: &str, is_declared: bool, written: &Set) {
         if !self.walk.spend(1) {
             return;
@@ -130,7 +137,8 @@ impl<'a> Comparison<'a> {
     fn other_properties(&mut self, node: &Node, written: &Set) {
         let writer = self.writer;
         for (pattern, id) in &node.pattern_properties {
-            // A node of the writer decides about the matches if it has this pattern, or none.
+            // The writer's subschema for the matching names is known only if its node has the same
+            // pattern, or no patterns at all.
             let decisive = |node: &Node| match node.pattern_properties.get(pattern) {
                 None if node.pattern_properties.is_empty() => node.additional_properties,
                 same => same.copied(),

@@ -127,7 +127,9 @@ impl Comparison<'_> {
         self.findings
     }
 
-    /// A message that has moved to an import has no index, so no record can have that type.
+    /// Pairs the messages of one scope by name, and refuses those that the reader lacks. A message
+    /// that has moved to an import is lacking, too: it has no index by which a record could name
+    /// it.
     fn declarations(&mut self, read: &[MessageId], written: &[MessageId]) {
         let Self { reader, writer, .. } = *self;
         let kept: HashMap<_, _> = read.iter().map(|id| (&reader[*id].name, *id)).collect();
@@ -216,6 +218,8 @@ impl Comparison<'_> {
             let Some(new) = read.fields.get(number).and_then(|it| oneof(read, it)) else {
                 continue;
             };
+            // The writer's `oneof`, or else the field's own number. Fields with different sources
+            // may be set together.
             let source = oneof(written, writer).ok_or(number);
             let is_foreign = existing.contains(new) && source != Ok(new);
             if is_foreign || *sources.entry(new).or_insert(source) != source {

@@ -1,4 +1,7 @@
-//! Which types for the entries of maps a printed text declares.
+//! Decides which maps a printed Protobuf schema writes as `map<K, V>`.
+//!
+//! A map is a repeated field of a nested message type, its *entry*. A text can declare that type,
+//! or *fold* it into `map<K, V>`. A descriptor, the compiled form of a file, always declares it.
 //!
 //! A record names its type by its index among the declared messages. `map<K, V>` declares no type
 //! for its entries, so folding a declared type into that form shifts the indexes behind it.
@@ -62,17 +65,18 @@ pub(super) fn folded(unit: &Unit, folding: Folding) -> Result<HashSet<String>, S
     let mut folded = HashSet::new();
     file.walk(|level| {
         let messages = &level.scope.messages;
-        let is_clear = messages.iter().filter(|it| !it.is_map_entry()).count() <= 1;
-        let skips_all = folding == Folding::All;
-        let mut may_shift = true;
+        let is_unambiguous = messages.iter().filter(|it| !it.is_map_entry()).count() <= 1;
+        let folds_all = folding == Folding::All;
+        let mut may_fold = true;
         let usual = usual_entries(unit, level);
+        // Backwards, because the entries behind the last ordinary message shift no index.
         for message in messages.iter().rev() {
             if !message.is_map_entry() {
-                may_shift = folding == Folding::Unambiguous && is_clear;
+                may_fold = folding == Folding::Unambiguous && is_unambiguous;
                 continue;
             }
             let name = qualify(level.name, &message.name)?;
-            if message.is_implied || skips_all || (may_shift && usual.contains(name.as_str())) {
+            if message.is_implied || folds_all || (may_fold && usual.contains(name.as_str())) {
                 folded.insert(name);
             }
         }

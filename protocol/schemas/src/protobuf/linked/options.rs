@@ -1,4 +1,6 @@
-//! Turns options into the bytes of a descriptor, and into one spelling.
+//! Interprets Protobuf options such as `[deprecated = true]`. `encode` turns them into the bytes of
+//! a descriptor, the compiled form of a file. `spell` decodes those bytes again, which gives the
+//! same text for all spellings of an option.
 //!
 //! An option without a declaration, or with a value that does not fit, stays in a text as it was
 //! written. It has no number, so a descriptor lacks it. Likewise a text lacks the unknown numbers
@@ -57,6 +59,8 @@ impl<'a> Interpreter<'a> {
                 Some(encoded) => bytes.extend(encoded),
                 None => others.push(option),
             }
+            // `encode_member` also returns `None` if the budget is exhausted, which must be an
+            // error.
             self.spend(0)?;
         }
         Ok((bytes, others))

@@ -1,4 +1,4 @@
-//! Prints a schema as text, in one way for all its spellings.
+//! Prints a Protobuf schema as `.proto` text, in one way for all its spellings.
 //!
 //! Records name their type by its index among the messages of a file, so messages keep their order.
 //! All else is sorted. Nested messages come before the fields, so that a compiler puts the types
@@ -64,6 +64,7 @@ struct Printer<'a> {
     unit: &'a Unit,
     style: Style,
     interpreter: Interpreter<'a>,
+    /// The full names of the entry types that are printed as `map<K, V>`, and not as messages.
     folded: HashSet<String>,
     text: String,
     depth: usize,
@@ -96,7 +97,9 @@ impl<'a> Printer<'a> {
         services.iter().try_for_each(|service| self.service(&file.package, service))
     }
 
-    /// A group declares a message, so its statement takes the place of that message.
+    /// Prints the messages, enums and fields of a scope. A proto2 group is both a field and a
+    /// message, so its statement is printed at the position of that message, which keeps the
+    /// indexes.
     fn body(
         &mut self,
         outer: &str,
@@ -116,15 +119,15 @@ impl<'a> Printer<'a> {
         for (position, message) in scope.messages.iter().enumerate() {
             siblings.insert(qualify(outer, &message.name)?, Sibling { position, message });
         }
-        let mut owners = HashMap::new();
+        let mut group_statements = HashMap::new();
         for (owner, statement) in statements.iter_mut().enumerate() {
             let position = |field: &&Field| Some(self.group(outer, field, &siblings)?.position);
             statement.fields.sort_by_cached_key(position);
-            owners.extend(statement.fields.iter().filter_map(position).map(|it| (it, owner)));
+            group_statements.extend(statement.fields.iter().filter_map(position).map(|it| (it, owner)));
         }
         let mut statements: Vec<_> = statements.into_iter().map(Some).collect();
         for (position, message) in scope.messages.iter().enumerate() {
-            if let Some(owner) = owners.get(&position) {
+            if let Some(owner) = group_statements.get(&position) {
                 if let Some(statement) = statements[*owner].take() {
                     self.statement(outer, &statement, &siblings)?;
                 }

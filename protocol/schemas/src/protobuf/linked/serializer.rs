@@ -1,4 +1,5 @@
-//! Writes the descriptor of a schema, which the clients for Python, Go and .NET ask for.
+//! Encodes a Protobuf schema as a descriptor (`FileDescriptorProto`), which the clients for Python,
+//! Go and .NET ask for.
 //!
 //! Their libraries load each import, and find no type outside the imports. So the descriptor lacks
 //! the imports without a file, and has those that the text has left implicit.
@@ -63,6 +64,8 @@ impl Serializer<'_> {
         Ok(())
     }
 
+    /// The declared imports that have a file, and then an import for each used type that those do
+    /// not provide, directly or by public imports. Call it after all references were written.
     fn imports(&mut self, own: &File) -> Result<Vec<Dependency>, String> {
         let files = &self.unit.files;
         let mut imports = own.imports.clone();

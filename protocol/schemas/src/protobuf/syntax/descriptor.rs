@@ -1,4 +1,5 @@
-//! Reads a compiled file. The types of `prost-types` are unfit, because they drop custom options.
+//! Reads a compiled Protobuf file (`FileDescriptorProto`) into the same tree as a parsed text. The
+//! types of `prost-types` are unfit, because they drop custom options.
 
 use std::collections::HashSet;
 use std::ops::RangeInclusive;

@@ -1,4 +1,5 @@
-//! Reads the text of a file. Checks only the grammar, and resolves no name.
+//! Parses the text of a `.proto` file by recursive descent. Checks only the grammar, and resolves
+//! no name.
 
 use std::collections::HashSet;
 use std::ops::RangeInclusive;
