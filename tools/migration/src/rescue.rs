@@ -11,6 +11,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::atomic::AtomicU64;
+use std::time::Duration;
 
 use futures_util::future::LocalBoxFuture;
 use schemars::JsonSchema;
@@ -19,7 +20,7 @@ use thalweg_client::{
     Admin, Client, Compression, Offset, Record, Transaction, TransactionalProducer,
 };
 use thalweg_operations::migration::{Change, MigrationState, STATE_TOPIC};
-use thalweg_operations::{Failure, FailureKind};
+use thalweg_operations::{Failure, FailureKind, values};
 use thalweg_protocol::batch::control::{ControlRecord, Marker};
 use thalweg_protocol::batch::{Batch, BatchHeader};
 use thalweg_protocol::{ProducerId, Sequence};
@@ -34,6 +35,10 @@ use crate::verify::{Cursor, Logs, Place};
 
 /// A transaction takes batches until they have this size.
 const TRANSACTION_BYTES: usize = 4 << 20;
+/// The timeout of a transaction grows by a minute for this many bytes.
+const BYTES_PER_MINUTE: usize = 32 << 20;
+/// The default of the brokers' `transactions.timeout_ms_max`.
+const TIMEOUT_MAX: Duration = Duration::from_hours(1);
 /// The most that a producer admits. The topic's own limit applies, too.
 const RECORD_BYTES_MAX: usize = 64 << 20;
 /// The offsets in the first step of the backward search for the beginnings of transactions.
@@ -65,7 +70,22 @@ struct Rescue<'a> {
     logs: Logs<'a>,
     /// `None` in a dry run.
     producer: Option<TransactionalProducer>,
+    options: ProducerOptions,
+}
+
+/// The options that depend on the batches of a transaction.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct ProducerOptions {
     compression: Compression,
+    timeout: Duration,
+}
+
+impl ProducerOptions {
+    /// Only a large transaction gets a long timeout, because readers wait that long after a kill.
+    fn new(compression: Compression, bytes: usize) -> Self {
+        let minutes = 1 + (bytes / BYTES_PER_MINUTE) as u64;
+        Self { compression, timeout: Duration::from_mins(minutes).min(TIMEOUT_MAX) }
+    }
 }
 
 /// The source's transactions from an offset on.
@@ -89,11 +109,12 @@ pub fn rescue<'a>(
 async fn open_producer(
     admin: &Admin,
     topic: &str,
-    compression: Compression,
+    options: ProducerOptions,
 ) -> Result<TransactionalProducer, Failure> {
     let builder = Client::from(admin)
         .producer()
-        .compression(compression)
+        .compression(options.compression)
+        .transaction_timeout(options.timeout)
         .record_bytes_max(RECORD_BYTES_MAX)
         .memory_bytes_max(2 * RECORD_BYTES_MAX);
     Ok(Box::pin(builder.transactional(format!("thalweg-migrate-rescue-{topic}"))).await?)
@@ -105,9 +126,10 @@ async fn rescue_topic(
     name: &str,
     is_dry_run: bool,
 ) -> Result<Rescued, Failure> {
+    let options = ProducerOptions::new(Compression::None, 0);
     let mut producer = None;
     if !is_dry_run {
-        producer = Some(open_producer(admin, name, Compression::None).await?);
+        producer = Some(open_producer(admin, name, options).await?);
     }
     let mut inventory = Inventory::take(admin, source).await?;
     inventory.state.require_readable()?;
@@ -133,8 +155,7 @@ async fn rescue_topic(
     }
     let read_bytes = AtomicU64::new(0);
     let logs = Logs::new(admin, source, &read_bytes);
-    let mut rescue =
-        Rescue { admin, source, topic, promoted, logs, producer, compression: Compression::None };
+    let mut rescue = Rescue { admin, source, topic, promoted, logs, producer, options };
     let mut rescued = Rescued { topic: name.to_owned(), ..Rescued::default() };
     for (index, place) in Place::all(topic, ours.id).enumerate() {
         rescue.partition(index, place, &mut rescued).await?;
@@ -177,6 +198,7 @@ impl Rescue<'_> {
         }
         let log_start = self.logs.start(Side::Source, &place).await?;
         let mut batches = self.aborted_here(&mut place, log_start..start, &mut spanning).await?;
+        rescued.warnings.extend(repetition_warning(&place, &batches, log_start)?);
         let first = batches.first().map_or(start, |batch| batch.header.base_offset);
         let mut cursor = Cursor::new(Side::Source, start, end);
         let mut deleted_end = log_start;
@@ -271,17 +293,22 @@ impl Rescue<'_> {
         Ok(found)
     }
 
-    /// Takes the codec of the largest record, which may fit into the topic only if compressed.
-    async fn compress_like(&mut self, batches: &[Batch]) -> Result<(), Failure> {
+    /// Takes the codec of the largest record, which may fit into the topic only if compressed,
+    /// and a timeout that suffices for all batches.
+    async fn adapt_producer(&mut self, batches: &[Batch]) -> Result<(), Failure> {
         if self.producer.is_none() {
             return Ok(());
         }
         let largest = batches.iter().max_by_key(|batch| largest_record_bytes(batch));
         let codec = largest.and_then(|batch| batch.header.attributes.compression().ok());
-        let Some(codec) = codec.filter(|codec| *codec != self.compression) else { return Ok(()) };
+        let bytes: usize = batches.iter().map(|batch| batch.bytes().len()).sum();
+        let options = ProducerOptions::new(codec.unwrap_or(self.options.compression), bytes);
+        if options == self.options {
+            return Ok(());
+        }
         let name = &self.topic.name;
-        self.producer = Some(open_producer(self.admin, name, codec).await?);
-        self.compression = codec;
+        self.producer = Some(open_producer(self.admin, name, options).await?);
+        self.options = options;
         // Another rescue may have made progress before the new producer has fenced it.
         let state = MigrationState::read(self.admin).await?;
         let stored: Option<PromotedTopic> = state.get(self.source.cluster_id(), name);
@@ -318,7 +345,7 @@ impl Rescue<'_> {
         batches: &[Batch],
         offsets: Range<Offset>,
     ) -> Result<u64, Failure> {
-        self.compress_like(batches).await?;
+        self.adapt_producer(batches).await?;
         let mut transaction = match &mut self.producer {
             Some(producer) => Some(producer.begin().await?),
             None => None,
@@ -328,6 +355,8 @@ impl Rescue<'_> {
             count += send(transaction.as_mut(), &self.topic.name, index, batch, &offsets).await?;
         }
         let Some(mut transaction) = transaction else { return Ok(count) };
+        // Readers of the state topic wait from its record until the commit, so keep that short.
+        transaction.flush().await?;
         self.promoted.note_rescued(self.topic, index, offsets.end);
         let change = Change::set(self.source.cluster_id(), &self.topic.name, &self.promoted);
         let (key, value) = change.encode();
@@ -339,6 +368,28 @@ impl Rescue<'_> {
 }
 
 type Markers = BTreeMap<(ProducerId, Offset), Marker>;
+
+/// The warning about records of which the promoted topic has an aborted copy.
+fn repetition_warning(
+    place: &Place,
+    aborted: &[Batch],
+    log_start: Offset,
+) -> Result<Option<String>, Failure> {
+    let mut count = 0_u64;
+    for batch in aborted {
+        let records = batch.records().map_err(Failure::from_error)?;
+        for record in &records {
+            count += u64::from(record.map_err(Failure::from_error)?.offset >= log_start);
+        }
+    }
+    let records = values::count(count, "record");
+    Ok((count > 0).then(|| {
+        format!(
+            "{place}: consumers with isolation.level=read_uncommitted, which is Java's default, \
+             get {records} twice, because they also read the copies that the failover has aborted"
+        )
+    }))
+}
 
 fn marker_of(batch: &Batch) -> Result<Option<Marker>, Failure> {
     if !batch.header.attributes.is_control() {
@@ -409,4 +460,16 @@ async fn send(
         transaction.send(record).await?;
     }
     Ok(count)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_large_transactions_get_long_timeouts() {
+        let seconds =
+            |bytes: usize| ProducerOptions::new(Compression::None, bytes).timeout.as_secs();
+        assert_eq!([2 * TRANSACTION_BYTES, 320 << 20, 3 << 30].map(seconds), [60, 660, 3_600]);
+    }
 }

@@ -9,8 +9,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use thalweg_client::MirrorAppend;
+use thalweg_operations::migration::MigrationState;
 use thalweg_protocol::{BrokerId, TimestampMs};
-use tokio::sync::Semaphore;
+use tokio::sync::{Mutex, Semaphore};
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
@@ -52,6 +53,15 @@ struct Lookup {
     topic: String,
 }
 
+/// Appends share a request only if they wait for the same things.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct AppendKey {
+    /// A broker that hangs delays only its own appends.
+    leader: BrokerId,
+    /// An append that passes a gap waits until the state topic has that gap.
+    has_gap: bool,
+}
+
 pub(super) struct Requests {
     context: Arc<Context>,
     pub(super) lanes: Lanes,
@@ -59,10 +69,12 @@ pub(super) struct Requests {
     pub(super) tasks: JoinSet<Event>,
     /// Bounds the reads and deletions in flight.
     turns: Arc<Semaphore>,
-    /// The unsent appends by leader, so that a broker that hangs delays only its own appends.
-    appends: BTreeMap<BrokerId, Vec<(Slot, MirrorAppend)>>,
+    /// The unsent appends.
+    appends: BTreeMap<AppendKey, Vec<(Slot, MirrorAppend)>>,
     /// The gaps that those appends pass.
-    gaps: BTreeMap<BrokerId, Vec<Gap>>,
+    gaps: BTreeMap<AppendKey, Vec<Gap>>,
+    /// The stored gaps, kept so that each further gap reads only the changes.
+    state: Arc<Mutex<MigrationState>>,
     lookups: Vec<Lookup>,
 }
 
@@ -74,6 +86,7 @@ impl Requests {
             turns: Arc::new(Semaphore::new(SINGLES_MAX)),
             appends: BTreeMap::new(),
             gaps: BTreeMap::new(),
+            state: Arc::default(),
             lookups: Vec::new(),
             context,
         }
@@ -96,11 +109,13 @@ impl Requests {
         now: TimestampMs,
     ) {
         if let Some(request) = partition.planner.poll_target(now) {
-            if let Some(offsets) = partition.planner.skipping() {
+            let skipped = partition.planner.skipping();
+            let key = AppendKey { leader: partition.our_leader, has_gap: skipped.is_some() };
+            if let Some(offsets) = skipped {
                 let gap = Gap { topic: head.name.clone(), at: slot.at, offsets };
-                self.gaps.entry(partition.our_leader).or_default().push(gap);
+                self.gaps.entry(key).or_default().push(gap);
             }
-            self.ask_target(slot, head, partition.our_leader, request);
+            self.ask_target(slot, head, key, request);
         }
         let Some(leader) = partition.source_leader.broker else {
             if head.halt.is_none() {
@@ -163,7 +178,7 @@ impl Requests {
         }
     }
 
-    fn ask_target(&mut self, slot: Slot, head: &Head, leader: BrokerId, request: TargetRequest) {
+    fn ask_target(&mut self, slot: Slot, head: &Head, key: AppendKey, request: TargetRequest) {
         let empty = MirrorAppend::new(head.name.clone(), head.id, slot.at.partition);
         let append = match request {
             TargetRequest::Read { offset } => {
@@ -180,7 +195,7 @@ impl Requests {
                 empty.at(expected_end).batches(batches)
             }
         };
-        self.appends.entry(leader).or_default().push((slot, append));
+        self.appends.entry(key).or_default().push((slot, append));
     }
 
     /// Reads and deletions cannot be joined, so each gets a task at once.
@@ -194,9 +209,10 @@ impl Requests {
     /// Sends the collected requests, apart from the fetches whose lanes are not free.
     pub(super) fn send(&mut self, mirrors: &mut Mirrors, now: TimestampMs) {
         self.move_quiet_partitions(mirrors, now);
-        for (leader, appends) in std::mem::take(&mut self.appends) {
-            let gaps = self.gaps.remove(&leader).unwrap_or_default();
-            let appended = target::append(Arc::clone(&self.context), gaps, appends);
+        for (key, appends) in std::mem::take(&mut self.appends) {
+            let gaps = self.gaps.remove(&key).unwrap_or_default();
+            let state = Arc::clone(&self.state);
+            let appended = target::append(Arc::clone(&self.context), state, gaps, appends);
             self.tasks.spawn(async { Event::Target(appended.await) });
         }
         for fetch in self.lanes.begin(mirrors) {

@@ -11,7 +11,7 @@ use thalweg_client::{
 use thalweg_operations::migration::{MigrationState, Skipped};
 use thalweg_operations::{Failure, failure};
 use thalweg_protocol::TopicPartition;
-use tokio::sync::Semaphore;
+use tokio::sync::{Mutex, Semaphore};
 
 use crate::context::Context;
 use crate::mirrors::Slot;
@@ -46,11 +46,16 @@ pub(super) struct Gap {
     pub(super) offsets: Range<Offset>,
 }
 
-async fn store_gaps(context: &Context, gaps: &[Gap]) -> Result<(), Failure> {
+async fn store_gaps(
+    context: &Context,
+    state: &Mutex<MigrationState>,
+    gaps: &[Gap],
+) -> Result<(), Failure> {
     if gaps.is_empty() {
         return Ok(());
     }
-    let mut state = MigrationState::read(&context.admin).await?;
+    let mut state = state.lock().await;
+    state.refresh(&context.admin).await?;
     let mut changes = Vec::new();
     for gap in gaps {
         context.notes.warn_of_gap(gap.topic.as_str());
@@ -62,11 +67,12 @@ async fn store_gaps(context: &Context, gaps: &[Gap]) -> Result<(), Failure> {
 /// Stores the gaps first, because a mirror that has passed a gap shows no sign of it.
 pub(super) async fn append(
     context: Arc<Context>,
+    state: Arc<Mutex<MigrationState>>,
     gaps: Vec<Gap>,
     appends: Vec<(Slot, MirrorAppend)>,
 ) -> Vec<(Slot, Outcome)> {
     let (slots, appends): (Vec<_>, Vec<_>) = appends.into_iter().unzip();
-    match store_gaps(&context, &gaps).await {
+    match store_gaps(&context, &state, &gaps).await {
         Ok(()) => {}
         Err(cause) if cause.kind().is_retriable() => {
             let text = cause.into_text();

@@ -22,7 +22,7 @@ use crate::{Failure, FailureKind};
 pub const STATE_TOPIC: &str = "__thalweg_migration";
 
 /// A read waits for open transactions. This is longer than a killed `thalweg migrate rescue`, which
-/// writes to the topic, can leave its transaction open.
+/// writes to the topic, can leave a transaction of the usual size open.
 const READ_TIME_MAX: Duration = Duration::from_secs(90);
 
 const PAUSE: Duration = Duration::from_millis(100);

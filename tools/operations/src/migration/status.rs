@@ -14,6 +14,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use thalweg_client::{Admin, DescribedTopic, PartitionIndex, TimestampMs, TopicId};
 use thalweg_protocol::mirror::MIRROR_SOURCE;
+use tokio::time::timeout;
 
 use super::findings::{Finding, Findings, Subject};
 use super::report::{CopyState, Reported, reports, reports_at};
@@ -26,13 +27,16 @@ use crate::{Failure, FailureKind, values};
 /// A copier reports about each topic every 5 s.
 const REPORT_AGE_MS_MAX: i64 = 30_000;
 
+/// The longest wait for the state topic if mirrors are named.
+const STATE_WAIT_MAX: Duration = Duration::from_secs(10);
+
 #[derive(Clone, Debug, Default, Serialize, JsonSchema)]
 pub struct MigrationStatus {
     /// Sorted by name.
     pub topics: Vec<MirrorStatus>,
     /// Groups whose offsets are no longer copied, although they still commit in the source.
     pub groups_in_both_clusters: BTreeSet<String>,
-    /// The things that are neither copied nor excluded. Empty if topics are named.
+    /// The things that are neither copied nor excluded. Only warnings if topics are named.
     pub findings: Vec<Finding>,
 }
 
@@ -156,7 +160,19 @@ pub fn mirror_source(topic: &DescribedTopic) -> Option<&str> {
 /// The state of the named mirrors. Without names, that of all mirrors, and the findings.
 pub async fn status(admin: &Admin, names: &[String]) -> Result<MigrationStatus, Failure> {
     let mut status = status_at(admin, names, wall_clock()).await?;
-    let state = MigrationState::read(admin).await?;
+    let reading = MigrationState::read(admin);
+    let state = if names.is_empty() {
+        reading.await?
+    } else if let Ok(Ok(state)) = timeout(STATE_WAIT_MAX, reading).await {
+        state
+    } else {
+        let message = format!(
+            "more offsets may have been skipped than the copier has reported, because topic \
+             {STATE_TOPIC} cannot be read now; try again later"
+        );
+        status.findings.push(Finding::remark(Subject::List, STATE_TOPIC, message));
+        return Ok(status);
+    };
     let topics = admin.list_topics().await?;
     let ids = topics.iter().map(|topic| (&topic.name, topic.id));
     status.include_skipped(&Skipped::totals(&state, ids));

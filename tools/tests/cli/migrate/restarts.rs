@@ -122,6 +122,9 @@ fn transaction_that_a_failover_aborts_is_rescued_whole() {
     runtime.block_on(open.send(record("late"))).unwrap();
     runtime.block_on(open.commit()).unwrap();
     let read = || run(&pair.target, "consume orders").good().stdout.replace(&plain, "");
+    until_blocking("the dry run warns of the copied record", || {
+        pair.migrate("rescue orders --dry-run").good().stderr.contains("get 1 record twice")
+    });
     until_blocking("the transaction is rescued", || {
         pair.migrate("rescue orders --yes").good();
         read().contains("late")
