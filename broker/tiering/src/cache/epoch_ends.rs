@@ -3,11 +3,13 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::task::{Poll, Waker};
+use std::time::Duration;
 
 use thalweg_foundation::MutexExt;
 use thalweg_protocol::{LeaderEpoch, TopicPartition};
 use thalweg_storage::EpochEnd;
 use tokio::sync::Semaphore;
+use tokio::time::Instant;
 
 use crate::objects::{Chain, Objects};
 use crate::store::{StoreClient, StoreError};
@@ -22,6 +24,9 @@ const SEARCHES_AT_ONCE: usize = 8;
 /// Further readers find the result with their next request.
 const WAKERS_MAX: usize = 1_024;
 
+/// Long enough for all waiting readers to get a guess. A later search may find the damage gone.
+const GUESS_AGE_MAX: Duration = Duration::from_secs(30);
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Question {
     partition: TopicPartition,
@@ -33,6 +38,8 @@ struct Question {
 enum EpochSearch {
     Running(Vec<Waker>),
     Found(EpochEnd),
+    /// A result that depends on unreadable records, and its time.
+    Guessed(EpochEnd, Instant),
     /// One reader gets the error, and the next reader searches again.
     Failed(StoreError),
 }
@@ -66,6 +73,9 @@ impl EpochEnds {
         let mut searches = self.searches.locked();
         match searches.get_mut(&question) {
             Some(EpochSearch::Found(end)) => return Poll::Ready(Ok(*end)),
+            Some(EpochSearch::Guessed(end, time)) if time.elapsed() < GUESS_AGE_MAX => {
+                return Poll::Ready(Ok(*end));
+            }
             Some(EpochSearch::Failed(error)) => {
                 let error = error.clone();
                 searches.remove(&question);
@@ -77,7 +87,7 @@ impl EpochEnds {
                 }
                 return Poll::Pending;
             }
-            None => {}
+            Some(EpochSearch::Guessed(..)) | None => {}
         }
         if searches.len() >= SEARCHES_MAX {
             searches.retain(|_, search| matches!(search, EpochSearch::Running(_)));
@@ -95,8 +105,11 @@ impl EpochEnds {
         let turns = Arc::clone(&self.turns);
         self.client.spawn(async move {
             let _turn = turns.acquire().await;
-            let found = objects.epoch_end(&chain, question.wanted).await;
-            let ended = found.map_or_else(EpochSearch::Failed, EpochSearch::Found);
+            let ended = match objects.epoch_end(&chain, question.wanted).await {
+                Ok(end) if end.is_guess => EpochSearch::Guessed(end.found, Instant::now()),
+                Ok(end) => EpochSearch::Found(end.found),
+                Err(error) => EpochSearch::Failed(error),
+            };
             let former = searches.locked().insert(question, ended);
             if let Some(EpochSearch::Running(waiting)) = former {
                 waiting.into_iter().for_each(Waker::wake);

@@ -23,6 +23,17 @@ use super::times;
 use super::walk::{Chain, Walk};
 use crate::store::{Cause, Condition, Part, Store, StoreError};
 
+/// The most blocks that one step of the search for an epoch's end tries to read.
+const PROBES_MAX: usize = 16;
+
+/// The result of the search for an epoch's end.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct StoredEpochEnd {
+    pub(crate) found: EpochEnd,
+    /// Whether unreadable records were counted, so that the true end may be lower.
+    pub(crate) is_guess: bool,
+}
+
 /// The objects in a store. Cheap to clone; clones share their cache of trailers.
 #[derive(Clone, Debug)]
 pub struct Objects {
@@ -162,26 +173,22 @@ impl Objects {
     }
 
     /// The largest leader epoch that is not above `wanted`, and its end. Unreadable records count
-    /// as records of `wanted`, so damage never passes as a truncation.
+    /// as records of `wanted` unless a block before them has a later epoch, so damage never passes
+    /// as a truncation.
     pub(crate) async fn epoch_end(
         &self,
         chain: &Chain,
         wanted: LeaderEpoch,
-    ) -> Result<EpochEnd, StoreError> {
+    ) -> Result<StoredEpochEnd, StoreError> {
         // A binary search over the blocks: the epoch ends between `found.end` and `later`.
         let mut found = EpochEnd { epoch: wanted, end: chain.log_start };
         let mut later = chain.last.name.end;
+        let mut is_guess = false;
         while found.end < later {
             let middle = found.end.plus((later.get() - found.end.get()) / 2);
-            let block = match self.block_with(chain, middle).await {
-                Ok(block) => block,
-                Err(RemoteError::Store(error)) => return Err(error),
-                Err(RemoteError::Damaged { offsets, .. } | RemoteError::Lost { offsets, .. }) => {
-                    found = EpochEnd { epoch: wanted, end: offsets.end.max(middle.next()) };
-                    continue;
-                }
-            };
-            for header in block.headers_from(found.end) {
+            let (block, damage_end) = self.last_readable(chain, found.end, middle).await?;
+            let from = found.end;
+            for header in block.iter().flat_map(|block| block.headers_from(from)) {
                 if header.leader_epoch > wanted {
                     later = later.min(header.base_offset);
                     break;
@@ -189,11 +196,43 @@ impl Objects {
                 found = EpochEnd { epoch: header.leader_epoch, end: header.next_offset() };
             }
             if (found.end..later).contains(&middle) {
-                // No batch has this offset.
+                // No readable batch has this offset.
                 found.end = middle.next();
+                if let Some(end) = damage_end {
+                    found = EpochEnd { epoch: wanted, end: end.max(found.end) };
+                    is_guess = true;
+                }
             }
         }
-        Ok(found)
+        Ok(StoredEpochEnd { found, is_guess })
+    }
+
+    /// Searches backwards from `last` to `first` for a readable block. Also returns the end of the
+    /// damage at `last`, if there is any.
+    async fn last_readable(
+        &self,
+        chain: &Chain,
+        first: Offset,
+        last: Offset,
+    ) -> Result<(Option<Block>, Option<Offset>), StoreError> {
+        let mut probe = last;
+        let mut damage_end = None;
+        for _ in 0..PROBES_MAX {
+            let offsets = match self.block_with(chain, probe).await {
+                Ok(block) => return Ok((Some(block), damage_end)),
+                Err(RemoteError::Store(error)) => return Err(error),
+                Err(RemoteError::Damaged { offsets, .. } | RemoteError::Lost { offsets, .. }) => {
+                    offsets
+                }
+            };
+            damage_end = damage_end.or(Some(offsets.end));
+            let start = offsets.start.min(probe);
+            if start <= first {
+                break;
+            }
+            probe = start.plus(-1);
+        }
+        Ok((None, damage_end))
     }
 
     /// Reads the trailer from the store, never from a cache.

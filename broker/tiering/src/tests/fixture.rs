@@ -28,6 +28,8 @@ pub(super) const NOW: TimestampMs = TimestampMs::new(1_700_000_000_000);
 pub(super) struct Fixture {
     pub(super) disk: SimDisk,
     pub(super) log: Log,
+    /// The leader epoch of the next batches.
+    pub(super) epoch: LeaderEpoch,
     pub(super) store: SimStore,
     pub(super) objects: Objects,
     pub(super) built: Vec<BuiltObject>,
@@ -73,6 +75,7 @@ impl Fixture {
         Self {
             disk,
             log,
+            epoch: LeaderEpoch::FIRST,
             objects: Objects::new(Arc::new(store.clone()), 0),
             store,
             built: Vec::new(),
@@ -103,7 +106,7 @@ impl Fixture {
         if transaction.is_some() {
             batch = batch.permitted(TransactionNumber::new(1));
         }
-        self.log.append(&batch, LeaderEpoch::FIRST, NOW).unwrap().appended().unwrap();
+        self.log.append(&batch, self.epoch, NOW).unwrap().appended().unwrap();
     }
 
     /// Interleaves an aborted and a committed transaction with other records, in 14 offsets.
@@ -121,7 +124,7 @@ impl Fixture {
         for (id, marker) in [(aborted, Marker::Abort), (aborted + 1, Marker::Commit)] {
             let pair = ProducerPair { id: ProducerId::new(id), epoch: ProducerEpoch::new(0) };
             self.log
-                .append_marker(pair, TransactionNumber::new(1), marker, LeaderEpoch::FIRST, NOW)
+                .append_marker(pair, TransactionNumber::new(1), marker, self.epoch, NOW)
                 .unwrap();
         }
     }

@@ -267,3 +267,19 @@ fn transactions_before_the_searched_blocks_get_their_outcomes() {
     }
     assert_eq!(copy.reader().last_stable_offset(end.plus(2)), end.plus(2));
 }
+
+#[test]
+fn damage_in_a_later_epoch_hides_no_epoch_end() {
+    let mut fixture = Fixture::new();
+    fixture.append(5, None);
+    fixture.epoch = LeaderEpoch::new(2);
+    (0..7).for_each(|_| fixture.append(5, None));
+    fixture.upload(1, 1).unwrap();
+    let chain = fixture.chain(0);
+    // The search begins in object 4. Object 1 has the first batch of the later epoch.
+    for (missing, expected) in [(4, (2, false)), (3, (2, false)), (1, (4, true))] {
+        fixture.store.set_object(&fixture.key(missing), None);
+        let end = now(fixture.objects.epoch_end(&chain, LeaderEpoch::FIRST)).unwrap();
+        assert_eq!((end.found.end.get(), end.is_guess), expected, "object {missing}");
+    }
+}

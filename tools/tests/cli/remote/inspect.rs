@@ -151,7 +151,11 @@ fn known_damage_is_reported_until_it_is_repaired() {
     assert_eq!(broker.stop(), 0);
     let broker = site.broker_with("data", &[&url, "tiering.sweep_delay_ms=200ms"]);
     await_status(&broker, "lacks at least 1 object");
-    run(&broker, "remote verify --records").failed(1, &[]);
+    // The command also fails while the partition has no leader.
+    until_blocking("the check names the object", || {
+        let text = run(&broker, "remote verify --records").failed(1, &[]).stdout;
+        text.contains("offset 0 of history:0 cannot be read").then_some(()).ok_or(text)
+    });
     await_status(&broker, "are damaged or missing");
     fs::write(&object, intact).unwrap();
     until_blocking("all is in order", || json(&broker, "remote status")["problems"] == json!([]));
