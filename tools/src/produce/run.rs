@@ -141,6 +141,13 @@ impl<'a, S: Sink> Run<'a, S> {
             let draft =
                 self.shape.draft(line).map_err(|problem| self.failed(position, &problem))?;
             let Some(draft) = draft else { continue };
+            if let Some(warning) = &draft.ignored_edit {
+                if self.counts.ignored_edits == 0 {
+                    let position = self.input.describe(position);
+                    self.progress.note(&format!("warning: {position}: {warning}"));
+                }
+                self.counts.ignored_edits += 1;
+            }
             let kept = self.rules.kept_partition(self.shape, line);
             let kept = kept.map_err(|failure| self.failed(position, &failure.into_text()))?;
             let record = self.shape.record(&draft, kept);

@@ -20,6 +20,8 @@ pub(super) struct Counts {
     pub(super) delivered: u64,
     /// Lines that are no UTF-8 text.
     pub(super) odd: u64,
+    /// Lines in which a `_base64` field overrides a text that differs from it.
+    pub(super) ignored_edits: u64,
 }
 
 pub(super) struct Summary<'a> {
@@ -34,7 +36,7 @@ impl Summary<'_> {
     pub(super) fn print_failed(&self, console: &Console) {
         let topic = self.topic;
         let Counts { sent, delivered, .. } = self.counts;
-        self.warn_of_odd_lines(console);
+        self.warn_of_lines(console);
         if sent == 0 {
             return console.note(&format!("nothing was sent to {topic}"));
         }
@@ -51,7 +53,7 @@ impl Summary<'_> {
         let topic = self.topic;
         let time = self.time;
         let Counts { bytes, delivered, .. } = self.counts;
-        self.warn_of_odd_lines(console);
+        self.warn_of_lines(console);
         let per_second = values::rate(delivered, time);
         if console.is_json() {
             console.json(&Published {
@@ -77,10 +79,14 @@ impl Summary<'_> {
         Ok(())
     }
 
-    fn warn_of_odd_lines(&self, console: &Console) {
+    fn warn_of_lines(&self, console: &Console) {
         if self.counts.odd > 1 {
             let lines = values::count(self.counts.odd, "line");
             console.note(&format!("warning: {lines} are not UTF-8 text"));
+        }
+        if self.counts.ignored_edits > 1 {
+            let lines = values::count(self.counts.ignored_edits, "line");
+            console.note(&format!("warning: in {lines}, a _base64 field overrides another text"));
         }
     }
 }

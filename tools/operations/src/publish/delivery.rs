@@ -30,6 +30,7 @@ pub(super) async fn deliver(
     let mut bytes = 0;
     let mut waiting: VecDeque<(u32, Receipt)> = VecDeque::new();
     let mut unsent = Vec::new();
+    let mut warnings = Vec::new();
     while let Ok(Some((line, part))) = parts.read() {
         if pace.is_due(part.len()) {
             tokio::task::yield_now().await;
@@ -44,6 +45,11 @@ pub(super) async fn deliver(
         if !tally.failed.is_empty() {
             unsent.push(line);
             continue;
+        }
+        if let Some(warning) = &draft.ignored_edit
+            && warnings.is_empty()
+        {
+            warnings.push(format!("{}: {warning}; later cases are not named", body.name(line)));
         }
         bytes += part.len() as u64;
         match producer.send(shape.record(&draft, kept)).await {
@@ -71,7 +77,8 @@ pub(super) async fn deliver(
         sent_bytes: after.bytes - before.bytes,
         retries: after.retries - before.retries,
     };
-    Publication { totals, offsets, failed: tally.failed, warnings: parts.take_warnings() }
+    warnings.extend(parts.take_warnings());
+    Publication { totals, offsets, failed: tally.failed, warnings }
 }
 
 /// The outcomes so far.

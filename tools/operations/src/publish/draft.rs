@@ -11,6 +11,8 @@ pub struct Draft<'a> {
     pub value: Option<Cow<'a, [u8]>>,
     pub timestamp: Option<TimestampMs>,
     pub headers: Vec<Header<'a>>,
+    /// The warning if a `_base64` field of the line overrides a text that differs from it.
+    pub ignored_edit: Option<String>,
 }
 
 /// Name and value of a header.

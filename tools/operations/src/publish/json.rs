@@ -2,7 +2,7 @@
 //!
 //! A key, a value or the headers may appear twice in a line: *shown* as text or decoded JSON, and
 //! *exact* in a field such as `value_base64`. The exact bytes are published, so a line whose shown
-//! form was edited is refused. A line with an `offset` counts as *printed* by `consume`, and is
+//! form was edited gets a warning. A line with an `offset` counts as *printed* by `consume`, and is
 //! checked more strictly than a line that somebody has written.
 
 use std::borrow::Cow;
@@ -21,6 +21,8 @@ use super::encoding::{Encoders, Spelling, Spellings};
 use crate::values::text_crc;
 use crate::{text, timestamp};
 
+type ShownHeader<'a> = (Cow<'a, str>, Option<Cow<'a, str>>);
+
 /// The fields of a record. The topic is accepted but ignored, and the partition is read only on
 /// request.
 #[derive(Deserialize)]
@@ -37,8 +39,8 @@ struct Printed<'a> {
     key: Option<&'a RawValue>,
     #[serde(borrow)]
     value: &'a RawValue,
-    #[serde(borrow, default)]
-    headers: Vec<(Cow<'a, str>, Option<Cow<'a, str>>)>,
+    #[serde(borrow)]
+    headers: Option<Vec<ShownHeader<'a>>>,
     /// If set, key, value and headers are in Base64.
     encoding: Option<Encoding>,
     /// The exact bytes in Base64, if the field without this suffix could not represent them.
@@ -52,7 +54,7 @@ struct Printed<'a> {
 }
 
 impl Printed<'_> {
-    /// Fails if the exact bytes would replace a text that was edited, as for a redaction.
+    /// Fails with a warning if the exact bytes replace a text that was edited, as for a redaction.
     fn check_edits(&self, encoders: &Encoders) -> Result<(), String> {
         if self.encoding == Some(Encoding::Base64) {
             return Ok(());
@@ -83,8 +85,8 @@ impl Printed<'_> {
                 return Ok(());
             }
             return Err(format!(
-                "its {part} was edited, but {part}_base64 has the original; encode the edit with \
-                 `--{part}-schema`, or remove {part}_base64 to publish it as text"
+                "its {part} was edited, but the original in {part}_base64 is published; encode the \
+                 edit with `--{part}-schema`, or remove {part}_base64 to publish it as text"
             ));
         }
         let stored = bytes(part, exact)?;
@@ -99,14 +101,15 @@ impl Printed<'_> {
     }
 
     fn check_headers(&self) -> Result<(), String> {
-        let is_printed = self.offset.is_some() || !self.headers.is_empty();
+        let Some(headers) = &self.headers else { return Ok(()) };
+        let is_printed = self.offset.is_some() || !headers.is_empty();
         let Some(exact) = self.headers_base64.as_ref().filter(|_| is_printed) else {
             return Ok(());
         };
-        if exact.len() != self.headers.len() {
+        if exact.len() != headers.len() {
             return Err(disagreement("headers"));
         }
-        for ((name, value), (shown_name, shown)) in exact.iter().zip(&self.headers) {
+        for ((name, value), (shown_name, shown)) in exact.iter().zip(headers) {
             let stored = value.as_deref().map(|value| bytes("header", value)).transpose()?;
             let is_placeholder =
                 self.offset.is_none() && shown.as_deref().is_none_or(str::is_empty);
@@ -120,7 +123,10 @@ impl Printed<'_> {
 }
 
 fn disagreement(part: &str) -> String {
-    format!("its {part} and {part}_base64 disagree; edit both alike, or remove {part}_base64")
+    format!(
+        "its {part} and {part}_base64 disagree, and {part}_base64 is published; remove that field \
+         to publish the text"
+    )
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
@@ -151,7 +157,8 @@ pub(super) fn record<'a>(
     let printed: Printed<'_> = serde_json::from_slice(line).map_err(|error| {
         explain(unfinished(line, &error).unwrap_or_else(|| problem(line, &error)))
     })?;
-    printed.check_edits(encoders)?;
+    // Invalid Base64 is refused below.
+    let ignored_edit = printed.check_edits(encoders).err();
     let timestamp = printed.timestamp.map(|time| moment(time.get(), printed.offset.is_some()));
     let timestamp = timestamp.transpose()?.flatten();
     let is_base64 = printed.encoding == Some(Encoding::Base64);
@@ -179,18 +186,19 @@ pub(super) fn record<'a>(
             headers.into_iter().map(|(name, value)| exact_header(name, value)).collect()
         }
         None if is_base64 => {
-            let headers = printed.headers.into_iter();
+            let headers = printed.headers.into_iter().flatten();
             headers
                 .map(|(name, value)| exact_header(name.into_owned(), value.map(Cow::into_owned)))
                 .collect()
         }
-        None => Ok(printed.headers.into_iter().map(shown_header).collect()),
+        None => Ok(printed.headers.into_iter().flatten().map(shown_header).collect()),
     };
     let draft = Draft {
         key: key.map(Cow::Owned),
         value: value.map(Cow::Owned),
         timestamp,
         headers: headers?,
+        ignored_edit,
     };
     Ok((draft, spellings))
 }
@@ -290,7 +298,7 @@ fn exact_header(name: String, value: Option<String>) -> Result<Header<'static>, 
     Ok((name.into(), value.map(Cow::Owned)))
 }
 
-fn shown_header<'a>((name, value): (Cow<'a, str>, Option<Cow<'a, str>>)) -> Header<'a> {
+fn shown_header<'a>((name, value): ShownHeader<'a>) -> Header<'a> {
     let bytes = |value: Cow<'a, str>| match value {
         Cow::Borrowed(text) => Cow::Borrowed(text.as_bytes()),
         Cow::Owned(text) => Cow::Owned(text.into_bytes()),
@@ -350,6 +358,17 @@ mod tests {
             (r#"{"vale":"a","value":"b"}"#, "unknown field `vale`"),
             (r#"{"value":"a","key_base64":"?"}"#, "its key is no base64"),
             (r#"{"value":"a","timestamp":"soon"}"#, "its timestamp is"),
+        ] {
+            let error = record(line.as_bytes(), &Encoders::default()).unwrap_err();
+            assert!(error.contains(expected), "{line}: {error}");
+        }
+    }
+
+    #[test]
+    fn exact_bytes_override_an_edit_with_a_warning() {
+        let warning =
+            |line: &str| record(line.as_bytes(), &Encoders::default()).unwrap().0.ignored_edit;
+        for (line, expected) in [
             (r#"{"offset":1,"value":null,"value_base64":"/w=="}"#, "value_base64 disagree"),
             (r#"{"value":"","key":"a\ufffd","key_base64":"/w=="}"#, "key_base64 disagree"),
             (
@@ -357,8 +376,9 @@ mod tests {
                 "headers_base64 disagree",
             ),
         ] {
-            let error = record(line.as_bytes(), &Encoders::default()).unwrap_err();
-            assert!(error.contains(expected), "{line}: {error}");
+            assert!(warning(line).unwrap().contains(expected), "{line}");
         }
+        check(r#"{"offset":1,"value":"","value_base64":"/w=="}"#, None, Some(b"\xFF"));
+        assert_eq!(warning(r#"{"offset":1,"value":"","headers_base64":[["h","/w=="]]}"#), None);
     }
 }

@@ -163,5 +163,6 @@ fn draft(record: &ConsumedRecord) -> Result<Draft<'_>, Failure> {
         // The producer gives the current time to a record without a timestamp.
         timestamp: (record.timestamp.get() >= 0).then_some(record.timestamp),
         headers,
+        ignored_edit: None,
     })
 }

@@ -112,7 +112,10 @@ fn copy_neither_drops_an_edit_nor_changes_a_time() {
 
     line["value"] = json!(r#"{"id":1,"at":5000}"#);
     line["value_schema"]["times"][".at"] = json!("timestamp-micros");
-    site.run_with("produce copy --format json", &line.to_string()).failed(1, &["was edited"]);
+    site.run("topic create exact -p 1").good();
+    let warned = site.run_with("produce exact --format json", &line.to_string()).good().stderr;
+    assert!(warned.contains("warning: ") && warned.contains("was edited"), "{warned}");
+    assert_eq!(site.json("consume exact")["value_base64"], line["value_base64"]);
     site.run_with(encode, &line.to_string()).good();
     assert_eq!(site.json("consume copy")["value"], line["value"]);
 }

@@ -148,6 +148,7 @@ impl Fields {
             value: self.value().map(|value| decode("value", &value, self.encoding)).transpose()?,
             timestamp: None,
             headers,
+            ignored_edit: None,
         })
     }
 
@@ -180,14 +181,17 @@ impl Fields {
         }
         match self.encoding {
             Encoding::Text => record["value"] = json!(self.value()),
-            Encoding::Base64 => record["value_base64"] = json!(self.value().as_deref().map(without_whitespace)),
+            Encoding::Base64 => {
+                record["value_base64"] = json!(self.value().as_deref().map(without_whitespace))
+            }
         }
         let headers = self.header_pairs();
         match self.headers_encoding() {
             Encoding::Text => record["headers"] = headers.map(|header| json!(header)).collect(),
             Encoding::Base64 => {
-                record["headers_base64"] =
-                    headers.map(|(name, value)| json!([name, value.map(without_whitespace)])).collect();
+                record["headers_base64"] = headers
+                    .map(|(name, value)| json!([name, value.map(without_whitespace)]))
+                    .collect();
             }
         }
         record
