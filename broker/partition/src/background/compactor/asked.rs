@@ -77,16 +77,17 @@ pub(super) struct State {
 impl CompactorHandle {
     /// Requests a run for a partition in the table.
     pub fn ask(&self, at: TopicPartition) {
-        let mut state = self.shared.state.locked();
-        state.asked.insert(at);
-        state.logs.entry(at).or_default().is_asked = true;
-        drop(state);
+        self.shared.state.locked().asked.insert(at);
         self.shared.changed.notify_all();
     }
 
     /// The state of a partition's log.
     pub fn standing(&self, at: TopicPartition) -> Standing {
-        self.shared.state.locked().logs.get(&at).cloned().unwrap_or_default()
+        let state = self.shared.state.locked();
+        let mut log = state.logs.get(&at).cloned().unwrap_or_default();
+        // The end of a run does not answer a request that has arrived during that run.
+        log.is_asked |= state.asked.contains(&at);
+        log
     }
 }
 
@@ -105,14 +106,22 @@ impl Shared {
         state.stopped || !state.asked.is_empty()
     }
 
+    /// Takes a request. Its log counts as asked until the run ends.
     pub(super) fn next_asked(&self) -> Option<TopicPartition> {
         let mut state = self.state.locked();
-        if state.stopped { None } else { state.asked.pop_first() }
+        if state.stopped {
+            return None;
+        }
+        let at = state.asked.pop_first()?;
+        state.logs.entry(at).or_default().is_asked = true;
+        Some(at)
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use thalweg_protocol::{PartitionIndex, TopicId};
+
     use super::*;
 
     #[test]
@@ -123,5 +132,19 @@ mod tests {
         }
         assert!(!log.begins_again() && !log.is_asked);
         assert!(log.failure.is_some_and(|reason| reason.contains("given up")));
+    }
+
+    #[test]
+    fn request_during_a_run_outlasts_that_run() {
+        let handle = CompactorHandle { shared: Arc::default() };
+        let at = TopicPartition::new(TopicId::from_bytes([7; 16]), PartitionIndex::new(0));
+        let end_run = || handle.shared.state.locked().logs.insert(at, Standing::default());
+        handle.ask(at);
+        end_run();
+        assert!(handle.standing(at).is_asked);
+        assert_eq!(handle.shared.next_asked(), Some(at));
+        assert!(handle.standing(at).is_asked);
+        end_run();
+        assert!(!handle.standing(at).is_asked);
     }
 }
