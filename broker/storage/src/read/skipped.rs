@@ -17,7 +17,7 @@
 //! only after all those files.
 //!
 //! `log/producers.rs` adds the marks, and removes them after that replay. The package `partition`
-//! decides which writes and deletions wait meanwhile.
+//! decides which writes and deletions wait meanwhile: see its `driver/partition/damage.rs`.
 
 use std::collections::BTreeSet;
 use std::io;

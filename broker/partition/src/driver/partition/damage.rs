@@ -7,6 +7,11 @@
 //! - It is *skipped* if the state of the producers was rebuilt without its batches.
 //! - A batch's epoch is *disputed* if the batch and the file of the leader epochs disagree.
 //! - A repair is *late* once its first attempts have failed. Writes then no longer wait for it.
+//!
+//! A leader with a skipped range refuses all writes during the first attempts of the repair, and
+//! retention waits unless the disk is full. Later only a producer whose last batch may be damaged
+//! waits (`append.rs`). Deleted records are not repaired, so a follower whose leader has deleted
+//! the range copies the whole log again (`cleanup.rs`).
 
 use std::sync::{Arc, PoisonError};
 
