@@ -58,11 +58,12 @@ pub(super) struct ArrivalWaiter {
 }
 
 impl ArrivalWaiter {
-    /// Waits until a reader has the next record; false on a timeout.
-    pub(super) async fn next(&mut self) -> bool {
+    /// Waits until a reader has the next record, for at most `wait_max`. Only
+    /// [`Arrivals::wait_for`] counts missing records, so that each counts once.
+    pub(super) async fn next(&mut self) {
         self.records += 1;
         let records = self.records;
         let waiting = self.count.wait_for(|count| *count >= records);
-        matches!(timeout(self.wait_max, waiting).await, Ok(Ok(_)))
+        drop(timeout(self.wait_max, waiting).await);
     }
 }

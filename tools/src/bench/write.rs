@@ -273,10 +273,8 @@ impl Writer {
             // The final flush reports failed ones.
             if acknowledged.is_ok() {
                 outcome.latencies.record(started.elapsed().saturating_sub(since));
-                if let Some(arrivals) = &mut self.arrivals
-                    && !arrivals.next().await
-                {
-                    tally.errors.not_read(1);
+                if let Some(arrivals) = &mut self.arrivals {
+                    arrivals.next().await;
                 }
             }
         }

@@ -50,8 +50,7 @@ impl Echo<'_> {
                 let sent = Started::now();
                 client.write_all(&message)?;
                 client.read_exact(&mut response)?;
-                // The first hundredth is warm-up.
-                if rounds >= ROUNDS / 100 {
+                if !is_warm_up(rounds, started.elapsed()) {
                     latencies.record(sent.elapsed());
                 }
                 rounds += 1;
@@ -61,6 +60,11 @@ impl Echo<'_> {
             Ok(latencies)
         })
     }
+}
+
+/// The first hundredth of the rounds or of the time is warm-up, whichever ends first.
+fn is_warm_up(rounds: u64, elapsed: Duration) -> bool {
+    rounds < ROUNDS / 100 && elapsed < TIME_MAX / 100
 }
 
 fn serve(mut stream: TcpStream, mut file: Option<Segments>, bytes: usize) -> io::Result<()> {
@@ -76,5 +80,17 @@ fn serve(mut stream: TcpStream, mut file: Option<Segments>, bytes: usize) -> io:
             file.sync()?;
         }
         stream.write_all(&[0; 8])?;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn slow_syncs_end_the_warm_up() {
+        assert!(is_warm_up(0, Duration::from_millis(15)));
+        assert!(!is_warm_up(1, Duration::from_millis(30)));
+        assert!(!is_warm_up(200, Duration::from_millis(5)));
     }
 }
