@@ -26,11 +26,14 @@ pub fn print_offsets(offsets: &Offsets) -> String {
 
 /// The error names the line and its problem.
 pub fn parse_offsets(text: &str) -> Result<Offsets, String> {
+    if text.lines().nth(LINES_MAX).is_some() {
+        return Err(format!("has more than {}; split the file", values::count(LINES_MAX, "line")));
+    }
     let mut offsets = Offsets::new();
     let mut columns = None;
-    let lines = || text.lines().take(LINES_MAX);
-    let headline_index = lines().position(|line| headline(&cells(line)).is_some()).unwrap_or(0);
-    for (index, line) in lines().enumerate() {
+    let headline_index =
+        text.lines().position(|line| headline(&cells(line)).is_some()).unwrap_or(0);
+    for (index, line) in text.lines().enumerate() {
         let cells = cells(line);
         let line = line.trim();
         // Spreadsheets may end tables with empty rows, and begin files with a line that names the
@@ -194,5 +197,11 @@ mod tests {
             let error = parse_offsets(text).unwrap_err();
             assert!(error.starts_with(expected), "{text:?}: {error}");
         }
+    }
+
+    #[test]
+    fn lines_beyond_the_limit_are_refused() {
+        let text = format!("a,0,1{}a,1,1", "\n".repeat(LINES_MAX));
+        assert!(parse_offsets(&text).unwrap_err().starts_with("has more than"));
     }
 }
