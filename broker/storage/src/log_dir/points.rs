@@ -84,6 +84,8 @@ struct Rows {
     values: Values,
     /// The rows that differ from the file.
     changed: BTreeSet<Key>,
+    /// The partitions that were removed from `values`, but not yet from the file.
+    forgotten: BTreeSet<TopicPartition>,
     /// The next write replaces the file.
     is_outdated: bool,
     /// `None` without a valid file.
@@ -112,6 +114,7 @@ impl Points {
         let rows = kind.load(fs, &file)?.map(|(values, layout)| Rows {
             values,
             changed: BTreeSet::new(),
+            forgotten: BTreeSet::new(),
             // The last amendment may be torn, or only in the page cache.
             is_outdated: layout.is_amended(),
             layout: Some(layout),
@@ -232,7 +235,7 @@ impl Points {
         self.write(&mut rows, writer)
     }
 
-    /// Removes partitions. Writes the file at once if `writer` is given and a partition had rows.
+    /// Removes partitions. Writes the file at once if `writer` is given and it has rows of them.
     pub(super) fn forget(
         &self,
         writer: Option<&dyn Writer>,
@@ -251,6 +254,7 @@ impl Points {
         let known: Vec<Key> = partitions.iter().flat_map(|at| keys(&rows.values, *at)).collect();
         for key in &known {
             rows.values.remove(key);
+            rows.forgotten.insert(key.0);
         }
         rows.is_outdated |= !known.is_empty();
         if self.kind == RowKind::SyncedEnd {
@@ -258,7 +262,9 @@ impl Points {
             rows.is_outdated |= rows.layout.is_some_and(Layout::is_amended);
             return rows.is_outdated;
         }
-        !known.is_empty()
+        // `is_outdated` cannot decide this: a damaged file of lost frames must stay until the
+        // controller knows of the loss.
+        partitions.iter().any(|partition| rows.forgotten.contains(partition))
     }
 
     /// Replaces a file that has amendments, so that one checksum covers all of it.
@@ -281,6 +287,7 @@ impl Points {
             writer.replace(&self.file, &self.kind.format(), &content)?;
             rows.layout = Some(Layout::of_rows(&content));
             rows.is_outdated = false;
+            rows.forgotten.clear();
         }
         Ok(())
     }

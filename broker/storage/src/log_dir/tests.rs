@@ -492,6 +492,21 @@ fn reserve_allows_checkpoint_on_full_disk() {
 }
 
 #[test]
+fn new_folder_inherits_nothing_after_a_failed_forget() {
+    let disk = SimDisk::new(1);
+    let dir = open(&disk).unwrap();
+    dir.write_log_starts([(partition(0), Offset::new(7))]).unwrap();
+    disk.set_capacity(Some(0));
+    assert!(dir.forget_points(&[partition(0)]).unwrap_err().is_full());
+    disk.set_capacity(None);
+    dir.check_space();
+    dir.create_folder(partition(0), &metadata()).unwrap();
+    drop(dir);
+    fail_power(&disk);
+    assert_eq!(open(&disk).unwrap().log_start(partition(0)), None);
+}
+
+#[test]
 fn reserve_outlasts_a_program_that_keeps_writing() {
     let disk = SimDisk::new(1);
     let dir = open(&disk).unwrap();
