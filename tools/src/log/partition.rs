@@ -140,6 +140,21 @@ impl<E> IndexCheck<E> {
 }
 
 impl Partition {
+    /// A single segment whose name does not tell its place in a log.
+    pub(super) fn of_renamed(segment: &Path) -> Self {
+        Self {
+            files: BTreeMap::from([((0, FileKind::Log), segment.to_owned())]),
+            name: None,
+            is_native: false,
+            identity: None,
+            recovery_point: None,
+            end_min: None,
+            log_start: Offset::ZERO,
+            has_start_mark: false,
+            epochs: None,
+        }
+    }
+
     /// Checks the partition. Calls `progress` with the number of bytes read since the last call.
     pub(super) fn check(
         &self,

@@ -162,18 +162,14 @@ impl Segment {
         let left = usize::try_from(self.end.saturating_sub(position)).unwrap_or(usize::MAX);
         self.window.resize(count.min(left), 0);
         self.window_at = position;
-        let mut filled = 0;
-        while let Some(rest) = self.window.get_mut(filled..).filter(|rest| !rest.is_empty()) {
-            let at = position + u64::try_from(filled).map_err(io::Error::other)?;
-            match self.file.read_at(rest, at) {
-                Ok(0) => break,
-                Ok(read) => filled += read,
-                Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
-                Err(error) => return Err(error),
+        self.file.read_exact_at(&mut self.window, position).map_err(|error| {
+            self.window.clear();
+            if error.kind() == io::ErrorKind::UnexpectedEof {
+                io::Error::other("a segment shrank while it was read; stop its broker first")
+            } else {
+                error
             }
-        }
-        self.window.truncate(filled);
-        Ok(())
+        })
     }
 
     /// The position of the next valid batch at or after `from`; the end of the file if there is
@@ -202,5 +198,22 @@ impl Segment {
             }
         }
         Ok(self.end)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn segment_that_shrinks_is_an_error() {
+        for length in [0, 500] {
+            let file = tempfile::NamedTempFile::new().unwrap();
+            file.as_file().set_len(1_000).unwrap();
+            let mut segment = Segment::open(file.path()).unwrap();
+            file.as_file().set_len(length).unwrap();
+            let error = segment.step().unwrap_err();
+            assert!(error.to_string().contains("shrank"), "{error}");
+        }
     }
 }

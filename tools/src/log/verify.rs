@@ -93,10 +93,17 @@ fn check_folder(
     if let Some(name) = native {
         check_identity(folder, name, files, findings);
     }
-    let mut named = partition::named(files);
-    // The path is a single file that was copied under another name.
-    if named.keys().all(|(_, kind)| *kind != FileKind::Log) {
-        named.extend(segments.into_iter().map(|path| ((0, FileKind::Log), path.clone())));
+    let failed = |error| Failure::failed(format!("cannot read {}: {error}", folder.display()));
+    let named = partition::named(files);
+    let has_log = named.keys().any(|(_, kind)| *kind == FileKind::Log);
+    for path in segments {
+        // Segments that are marked for deletion are skipped beside those of a log.
+        if !has_log || files::file_type(path) == FileType::Named(FileKind::Log, None) {
+            Partition::of_renamed(path).check(folder, findings, progress).map_err(failed)?;
+        }
+    }
+    if !has_log && end_min.is_none() {
+        return Ok(());
     }
     let epochs = epochs(files);
     let topic = metadata_of(files).map(|it| it.name).filter(|name| !name.is_empty());
@@ -118,7 +125,6 @@ fn check_folder(
         has_start_mark: mark.is_some(),
         epochs,
     };
-    let failed = |error| Failure::failed(format!("cannot read {}: {error}", folder.display()));
     for base in outdated_segments(&OsFileSystem, folder, files).map_err(failed)? {
         let what = "the segment is from before a compaction; a broker sets it aside";
         findings

@@ -131,6 +131,25 @@ fn a_flipped_byte_is_found_with_its_range() {
 }
 
 #[test]
+fn every_renamed_segment_is_checked() {
+    let (folder, data) = stopped();
+    let segments = segments(&data);
+    let copies = folder.path().join("copies");
+    std::fs::create_dir(&copies).unwrap();
+    std::fs::copy(&segments[1], copies.join("a.log")).unwrap();
+    std::fs::copy(&segments[0], copies.join("b.log")).unwrap();
+    verify(&copies).good();
+    overwrite(&copies.join("a.log"), 5_000, b"damaged bytes");
+    let alone = verify(&copies);
+    std::fs::copy(&segments[0], copies.join(segments[0].file_name().unwrap())).unwrap();
+    let beside_a_log = verify(&copies);
+    for ran in [alone, beside_a_log] {
+        assert_eq!(ran.code, 1, "{ran:?}");
+        assert!(ran.json()["damages"].to_string().contains("a.log"), "{ran:?}");
+    }
+}
+
+#[test]
 fn missing_newest_segments_are_found() {
     let (_folder, data) = stopped();
     for segment in segments(&data).iter().rev() {
