@@ -40,13 +40,15 @@ impl Rendering {
         if let Some(next) = last.next {
             tokio::time::sleep_until(next).await;
         }
-        last.number = self.begun.fetch_add(1, Ordering::AcqRel) + 1;
+        let number = self.begun.fetch_add(1, Ordering::AcqRel) + 1;
         // Run on another thread, because the rendering asks disks for their free space and a disk
         // may not respond: control traffic must not wait for it. The lock is held until the
         // rendering ends, even if no request waits for it any more.
         let rendered = tokio::task::spawn_blocking(move || {
             let began = Instant::now();
             last.text = Bytes::from(render());
+            // Only now, so that waiting requests do not take the old text after a panic.
+            last.number = number;
             let ended = Instant::now();
             last.next = Some(ended + (ended - began));
             last.text.clone()
@@ -101,6 +103,20 @@ mod tests {
         // A later request never gets an earlier text.
         assert_eq!(rendering.text(|| "text 2".to_owned()).await.unwrap(), "text 2");
         assert_eq!(made.load(Ordering::Relaxed), 2);
+    }
+
+    #[tokio::test]
+    async fn waiting_request_gets_a_new_text_after_a_panic() {
+        let rendering = Rendering::default();
+        let held = Arc::clone(&rendering.last).lock_owned().await;
+        let failing = rendering.text(|| panic!("no figures"));
+        let waiting = rendering.text(|| "new".to_owned());
+        tokio::pin!(failing, waiting);
+        assert!(futures_util::poll!(&mut failing).is_pending());
+        assert!(futures_util::poll!(&mut waiting).is_pending());
+        drop(held);
+        assert_eq!(failing.await, None);
+        assert_eq!(waiting.await.unwrap(), "new");
     }
 
     #[tokio::test]
