@@ -116,7 +116,9 @@ async fn create(
     let likely_seconds: Vec<_> = request
         .topics
         .iter()
-        .map(|topic| find_likely_seconds(topic.configs.iter().map(|(key, value)| (key, Some(value)))))
+        .map(|topic| {
+            find_likely_seconds(topic.configs.iter().map(|(key, value)| (key, Some(value))))
+        })
         .collect();
     let no_space = no_space(&services);
     // Without space, still validate: an invalid topic gets its own error, the others `no_space`.
@@ -391,38 +393,56 @@ async fn alter(
     context: Context,
 ) -> Result<Outcomes, Failure> {
     let deadline = Instant::now() + context.timeout;
+    let Some(no_space) = no_space(&services) else {
+        return apply_changes(&services, request, &context, deadline).await;
+    };
+    // Only new partitions need space. Another change, such as a shorter retention, may free some.
+    let needs_space = |change: &TopicChange| change.partitions.is_some();
+    let runs: Vec<_> =
+        request.topics.chunk_by(|one, next| needs_space(one) == needs_space(next)).collect();
+    let mut topics = Vec::with_capacity(request.topics.len());
+    for run in runs {
+        let is_refused = run.iter().any(needs_space);
+        // Still validate, so that an invalid change gets its own error.
+        let validate_only = request.validate_only || is_refused;
+        let part = Alter { topics: run.to_vec(), validate_only };
+        for (name, result) in apply_changes(&services, part, &context, deadline).await?.topics {
+            let result = if is_refused && result.is_ok() { Err(no_space.clone()) } else { result };
+            topics.push((name, result));
+        }
+    }
+    Ok(Outcomes { topics })
+}
+
+async fn apply_changes(
+    services: &Services,
+    request: Alter,
+    context: &Context,
+    deadline: Instant,
+) -> Result<Outcomes, Failure> {
     let names: Vec<_> = request.topics.iter().map(|topic| topic.name.clone()).collect();
     let likely_seconds: Vec<_> = request
         .topics
         .iter()
-        .map(|topic| find_likely_seconds(topic.configs.iter().map(|(key, change)| (key, change.text()))))
+        .map(|topic| {
+            find_likely_seconds(topic.configs.iter().map(|(key, change)| (key, change.text())))
+        })
         .collect();
     let affects_minimum: Vec<_> = request.topics.iter().map(affects_minimum).collect();
-    let adds_partitions = request.topics.iter().any(|topic| topic.partitions.is_some());
-    let no_space = no_space(&services).filter(|_| adds_partitions);
-    let validate_only = request.validate_only || no_space.is_some();
+    let validate_only = request.validate_only;
     let before = services.metadata.image();
-    let mut audited = AuditedChanges::begin(
-        &context,
-        validate_only,
-        request.topics.iter().map(audit::alteration),
-    );
+    let mut audited =
+        AuditedChanges::begin(context, validate_only, request.topics.iter().map(audit::alteration));
     // After an error the effects stay unknown, because earlier parts may be stored.
-    let results = alter_in_parts(&services, &request.topics, validate_only, deadline).await?;
+    let results = alter_in_parts(services, &request.topics, validate_only, deadline).await?;
     let after = services.metadata.image();
     let defaults = services.defaults();
     audited.conclude(results.iter().zip(&request.topics).map(|(result, change)| {
         Effect::of(result, |()| audit::altered(&before, &after, change, &defaults))
     }));
-    if let Some(failure) = no_space {
-        let refused =
-            |result: Result<_, Refusal>| Err(result.err().map_or(failure.clone(), Failure::from));
-        let topics = names.into_iter().zip(results.into_iter().map(refused)).collect();
-        return Ok(Outcomes { topics });
-    }
     if !validate_only {
         // Otherwise this broker could treat the client's next batch by the old settings.
-        wait_for_image(&services, services.table.watch_image_applied(), deadline).await;
+        wait_for_image(services, services.table.watch_image_applied(), deadline).await;
         let warnings = likely_seconds.iter().zip(affects_minimum);
         for ((name, result), (likely_seconds, affects_minimum)) in
             names.iter().zip(&results).zip(warnings)
@@ -430,12 +450,12 @@ async fn alter(
             if result.is_ok() {
                 warn_of_seconds(name, likely_seconds);
                 if affects_minimum {
-                    warn_of_minimum(&services, name);
+                    warn_of_minimum(services, name);
                 }
             }
             let id = services.metadata.image().topic_named(name).map(|topic| topic.id);
             if let Some(id) = id {
-                wait_until_served(&services, id, deadline).await?;
+                wait_until_served(services, id, deadline).await?;
             }
         }
     }

@@ -3,10 +3,14 @@
 use thalweg_broker::base::ByteSize;
 use thalweg_broker::config::Address;
 use thalweg_client::{AlterTopic, ConsumeError, ErrorCode, NewTopic, StartAt};
+use thalweg_harness::raw::Connection;
 use thalweg_harness::{copy_folder, until};
+use thalweg_protocol::native;
 use thalweg_test::internal::one_broker::{
     Fixture, create, numbered, publish, read, values, within,
 };
+
+use crate::one_broker::bad_input::request;
 
 #[tokio::test]
 async fn second_broker_on_the_same_folder_is_refused() {
@@ -135,6 +139,39 @@ async fn no_topic_without_space() {
     assert!(!within(admin.create_topic_if_missing(NewTopic::new("kept"))).await.unwrap());
     assert_eq!(within(admin.list_topics()).await.unwrap().len(), 1);
     assert_eq!(within(admin.describe_topic("kept")).await.unwrap().partitions.len(), 1);
+}
+
+#[tokio::test]
+async fn full_disk_refuses_only_the_topic_that_grows() {
+    let mut fixture = Fixture::start();
+    for name in ["grown", "shortened"] {
+        create(&fixture.client(), name, 1, &[]).await;
+    }
+    assert!(fixture.stop());
+    fixture.restart_with(|config| config.storage.free_bytes_min = ByteSize::gib(1024 * 1024));
+    let admin = fixture.client().admin();
+    within(admin.validate_alter(AlterTopic::new("grown").partitions(2))).await.unwrap_err();
+    let retention = "987654321";
+    let change = |name: &str, partitions| native::AlterTopic {
+        name: name.to_owned(),
+        partitions,
+        configs: vec![native::ConfigChange {
+            key: "retention.ms".to_owned(),
+            value: Some(retention.to_owned()),
+        }],
+        replication_factor: None,
+    };
+    let topics = vec![change("grown", Some(2)), change("shortened", None)];
+    let mut raw = Connection::greeted(&fixture.address()).await;
+    raw.send(&request(1, &native::AlterTopicsRequest { topics, validate_only: false })).await;
+    let (_, response) = raw.answer::<native::AlterTopicsResponse>().await.unwrap();
+    let results = response.unwrap().topics;
+    assert_eq!(results[0].error.as_ref().unwrap().code, ErrorCode::StorageFull);
+    assert_eq!(results[1].error, None);
+    for (name, is_changed) in [("grown", false), ("shortened", true)] {
+        let topic = within(admin.describe_topic(name)).await.unwrap();
+        assert_eq!(topic.configs.iter().any(|config| config.value == retention), is_changed);
+    }
 }
 
 #[tokio::test]
