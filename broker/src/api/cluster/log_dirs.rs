@@ -35,7 +35,8 @@ pub(crate) struct Replica {
     pub(crate) topic: TopicName,
     pub(crate) partition: PartitionIndex,
     pub(crate) bytes: u64,
-    /// The number of committed records that it lacks.
+    /// How far its log ends below its own high watermark, as in Kafka. This is 0 even for a
+    /// follower that is behind its leader.
     pub(crate) lag: i64,
 }
 
