@@ -28,7 +28,8 @@ use crate::identity::{Identity, Principal};
 pub struct Authorizer {
     mode: AccessMode,
     super_users: HashSet<String>,
-    /// False for a broker without any security, whose log would otherwise get the lines.
+    /// False with open access and no `audit.file`, where the audit lines would only fill the
+    /// broker's log.
     audits_changes: bool,
     audit: Audit,
 }
@@ -194,7 +195,8 @@ impl Rights {
             && matches!(operation, Create | Delete | Alter | AlterConfigs)
     }
 
-    /// The decision, also in `report`.
+    /// Whether the caller has the right. Unlike `allows`, this is also false for a missing right
+    /// that the mode `report` lets pass.
     pub fn is_granted(&self, image: &Image, operation: Operation, resource: Resource<'_>) -> bool {
         self.bypasses_acls() || self.acls_allow(image, operation, resource)
     }
@@ -214,6 +216,7 @@ impl Rights {
         decide(image, user, address, operation, resource.kind(), resource.name())
     }
 
+    /// Audits a decision, and turns it into a result by the table at the top of this file.
     fn conclude(
         &self,
         is_granted: bool,

@@ -4,6 +4,9 @@
 //! *reference*, which is the last trusted time continued by the monotonic clock. The monotonic
 //! clock counts suspensions, so a suspension is no jump.
 //!
+//! Clocks are compared by their *offset*: their time minus the monotonic time. A *stamp* is the
+//! time that is stored with an append or a commit. Each state but "trusted" is a *pause* of expiry.
+//!
 //! ```text
 //!     start       -> Unconfirmed
 //!     Unconfirmed -> trusted: there is no other broker to ask
@@ -199,7 +202,7 @@ impl Stamping {
     }
 }
 
-/// The witness on whose word the reference rests.
+/// The source that has confirmed the reference.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Witness {
     None,
@@ -216,7 +219,7 @@ struct Dissent {
     stamping: Stamping,
 }
 
-/// A pause that ends by itself.
+/// The progress of a pause that ends by itself after `PAUSE_MAX`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Wait {
     /// Another jump begins the wait again.
@@ -351,8 +354,8 @@ impl ClockTrust {
             Witness::None | Witness::Own => offsets().fold(self.reference_ms, i64::max),
         };
         if self.witness != Witness::Majority {
-            // The contradiction must outlast the other broker and this process. It then counts as a
-            // jump.
+            // Keep the others' time as an unconfirmed reference. If they stop answering, or this
+            // process restarts, the difference then counts as a jump, and the pause goes on.
             self.trust(theirs, Witness::None);
         }
         Dissent {

@@ -39,8 +39,8 @@ impl GroupPosition {
         if self.committed == Offset::NONE { 0 } else { self.log_start.since(self.committed).max(0) }
     }
 
-    /// The same without a single offset. A group that has read a whole transaction stands at its
-    /// marker.
+    /// Like `deleted_records`, but 0 instead of 1. A single offset is probably only a marker,
+    /// because a group that has read a whole transaction stands at its marker.
     pub fn likely_deleted_records(&self) -> i64 {
         Some(self.deleted_records()).filter(|count| *count > 1).unwrap_or(0)
     }

@@ -14,8 +14,8 @@ use crate::clock_trust::{ClockSample, ClockTrust, ExpiryPause, PeerTimes, Stampi
 /// A thread that was stopped for longer between its readings of the two clocks reads them again.
 const SAMPLE_MAX: Duration = Duration::from_millis(100);
 
-/// A clock that withholds its [expiry time](Clock::expiry_time) while it may be wrong. It begins
-/// with a pause.
+/// A clock that withholds its [expiry time](Clock::expiry_time) while it may be wrong. That
+/// includes the time from its creation until it is first confirmed.
 #[derive(Debug)]
 pub struct GuardedClock {
     machine: Arc<dyn Clock>,
@@ -97,8 +97,8 @@ impl Clock for GuardedClock {
         }
         let is_outvoted = self.is_outvoted.load(Ordering::Acquire);
         let reference_ms = self.reference_ms.load(Ordering::Acquire);
-        // A stop of the thread between the readings looks like a jump back, for which the reference
-        // counts.
+        // Unlike `sample`, this needs no retry. A delay between the readings looks like a jump back
+        // of the wall clock, and the stamp then comes from the last trusted time.
         let wall = self.machine.wall();
         let now = self.machine.now();
         Stamping { reference_ms, is_outvoted }.stamp(ClockSample { now, wall })

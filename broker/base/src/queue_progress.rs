@@ -1,4 +1,7 @@
-//! The progress of a queue in one log, and the figures that follow from it. Pure.
+//! Derives the figures that operators see for a queue in one partition. Pure.
+//!
+//! The partition's leader scans the log for records to deliver, and sends its counts to the
+//! coordinator in a *save*. This file combines the newest save with the present ends of the log.
 //!
 //! ```text
 //!     finished | finished and unfinished records | not scanned
@@ -113,7 +116,8 @@ impl QueueProgress {
 }
 
 impl SavedProgress {
-    /// Adds the records from `end` on. `position` is that of the start offset.
+    /// The saved counts, plus the records that are not scanned yet. In `position`, the committed
+    /// offset is the queue's start offset.
     pub fn figures(
         &self,
         position: &GroupPosition,
@@ -123,6 +127,7 @@ impl SavedProgress {
         let counts = self.counts_after(position);
         let unscanned = self.unscanned(position, false);
         let readable = self.unscanned(position, settings.reads_committed);
+        // The delayed records that count as ready. A save has only their earliest due time.
         let due = match self.summary {
             _ if !counts.has_due(wall) => 0,
             // The leader is about to be woken, and then counts the due records.
@@ -130,20 +135,22 @@ impl SavedProgress {
             // Without workers nothing is saved, and an autoscaler must still see that work is due.
             None => counts.delayed,
         };
-        let wanted = counts.available + due + readable;
+        let deliverable = counts.available + due + readable;
         let limit = if settings.is_paused { Some(QueueLimit::Paused) } else { self.limit() };
+        // A limit on the queue's state holds up only the unscanned records; any other limit holds
+        // up all.
         let limited = match limit {
             None => 0,
             Some(QueueLimit::Entries | QueueLimit::Memory | QueueLimit::SavedState) => readable,
-            Some(_) => wanted,
+            Some(_) => deliverable,
         };
         // The leader examines a shorter backlog as soon as it is woken.
-        let exceeds_look_ahead = limit.is_none() && wanted > QUEUE_LOOK_AHEAD as u64;
+        let exceeds_look_ahead = limit.is_none() && deliverable > QUEUE_LOOK_AHEAD as u64;
         let since = self.summary.map(|it| it.due_since).filter(|it| *it != TimestampMs::NONE);
         let since = since.into_iter().chain((due > 0).then_some(counts.due_min)).min();
         let age = |since| Duration::from_millis(wall.since(since).max(0).unsigned_abs());
         QueueFigures {
-            ready: wanted - limited,
+            ready: deliverable - limited,
             locked: counts.locked,
             delayed: counts.delayed - due,
             waiting: counts.waiting + (unscanned - readable) + limited,
@@ -151,7 +158,7 @@ impl SavedProgress {
             limit: limit.filter(|_| limited > 0 || settings.is_paused),
             limited,
             unexamined: if exceeds_look_ahead { readable } else { 0 },
-            due_age: since.filter(|_| wanted > 0).map(age),
+            due_age: since.filter(|_| deliverable > 0).map(age),
             ..self.totals()
         }
     }
@@ -165,8 +172,8 @@ impl SavedProgress {
         }
     }
 
-    /// Whether the partition's leader has work that needs no worker: locks to expire, letters to
-    /// write, or records to count.
+    /// Whether the partition's leader has work that needs no worker: locks to expire, dead letters
+    /// to write, or records to count.
     pub fn needs_leader(
         &self,
         position: &GroupPosition,
@@ -196,7 +203,7 @@ impl SavedProgress {
         self.summary?.limit
     }
 
-    /// Retention may have passed all scanned records since the save.
+    /// The saved counts, or zeros if retention has passed all scanned records since the save.
     fn counts_after(&self, position: &GroupPosition) -> QueueProgress {
         let next = position.next_offset();
         if self.counts.end > next { self.counts } else { QueueProgress::at(next) }

@@ -47,6 +47,7 @@ const SIZE_UNITS: &[(&str, u64)] = &[
     ("MB", 1_000_000),
     ("kB", 1_000),
 ];
+/// Only the first units of each table are printed; the others are only parsed.
 const SIZE_UNITS_PRINTED: usize = 6;
 const SIZE_UNITS_KNOWN: &str = "B, KiB, MiB, GiB, TiB, PiB, kB, MB, GB, TB, PB";
 
@@ -149,8 +150,7 @@ fn read(text: &str, units: &[(&str, u64)], known: &'static str) -> Result<u64, U
     if unit.is_empty() {
         return Ok(number);
     }
-    // Prefer the exact case, so that `m` is never mistaken for `M`. Then ignore the case, for
-    // `64mib`.
+    // Without an exact match, ignore the case, for `64mib`.
     let factor = units
         .iter()
         .find(|(name, _)| *name == unit)

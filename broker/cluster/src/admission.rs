@@ -1,5 +1,8 @@
 //! Decides on the controller whether a new start of a broker may register.
 //!
+//! A *start* is one process of a broker. A disk is an *older copy* if it lacks the *mark*, a number
+//! that the broker stored on it for its last registration.
+//!
 //! Pure. The driver probes the start that [`Admission::to_examine`] names and asks for a
 //! [`refusal`](Admission::refusal). Then it asks for an [`objection`](Admission::objection) and
 //! registers the start, with no other registration in between.
@@ -25,6 +28,7 @@ pub struct Admission<'a> {
     former: Option<&'a Broker>,
     /// A broker with the same addresses whose session has not ended.
     rival: Option<&'a Broker>,
+    /// Whether the controller itself registers.
     is_own: bool,
 }
 
@@ -85,10 +89,10 @@ impl<'a> Admission<'a> {
     /// The reply if another start has registered since the probe, or if the broker must confirm an
     /// older copy of a disk. `image` is the newest image.
     ///
-    /// A dead start's registration may arrive after its successor's. It lacks the successor's mark,
-    /// so intact disks would count as older copies. Only a process that still runs can repeat the
-    /// successor's epoch. A successor whose registration has timed out and is committed later is
-    /// not seen here.
+    /// The confirmation guards against the delayed registration of a dead start. That request lacks
+    /// the marks of the start after it, so intact disks would count as older copies. Only a running
+    /// process can confirm, by sending the registered epoch back. The guard misses a later start
+    /// whose registration has timed out and is committed afterwards.
     pub fn objection(&self, image: &Image) -> Option<ClusterReply> {
         let former = former_start(image, self.registration)?;
         if Some(former.epoch) != self.former.map(|examined| examined.epoch) {

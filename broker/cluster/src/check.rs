@@ -1,7 +1,17 @@
-//! Decides whether the cluster is healthy, and whether it can spare a broker.
+//! Lists the problems of the cluster, or with `stop`, the problems that the stop of that broker
+//! would cause.
 //!
-//! Pure: the inputs are an image and the answers of the brokers. A replica or voter counts only if
-//! it could take over now: its broker runs, answers and is not sick, and the replica is in sync.
+//! Pure: the inputs are an image and the answers of the brokers. Each word for a state has its own
+//! subject:
+//!
+//! - A *directory* is troubled if it is full or hangs, or if its broker is in quarantine.
+//! - A *broker* is sick if it is in quarantine or has a troubled directory.
+//! - A *replica* is healthy if its broker is neither fenced nor stopping, and its directory is
+//!   neither offline nor troubled.
+//!
+//! A replica or voter *counts* if it could take over now. Its broker must run, answer, and not be
+//! the broker to stop. A replica must also be healthy and in sync; a voter needs its Raft log, and
+//! a broker that is not sick.
 //!
 //! | after the stop | verdict |
 //! |---|---|
@@ -9,7 +19,7 @@
 //! | the voters that count are no majority | problem |
 //! | too few replicas of a partition count for a leader, or for `min.insync.replicas` | problem |
 //! | the replicas that count all wait for a repair, which the stopped replica could give | problem |
-//! | the same would hold with all replicas and voters healthy | warning: waiting would not help |
+//! | there would be too few even if all other replicas and voters counted | warning: waiting would not help |
 //!
 //! All other problems are no reason to keep a broker running.
 
@@ -123,7 +133,7 @@ pub(crate) fn check(
     result
 }
 
-/// The reason why other brokers take over the duties of a running broker, without its number.
+/// The reason why a broker is sick; `None` if it is not. The message does not name the broker.
 pub fn cause_of_sickness(image: &Image, broker: &Broker) -> Option<Finding> {
     if let Some(sickness) = broker.sickness {
         return Some(Finding::new(sickness.code(), format!("{sickness}; {}", sickness.advice())));
@@ -168,6 +178,7 @@ impl Check<'_> {
         Some(Problem::new(kind, format!("broker {} {state}", broker.id)).of_broker(broker.id))
     }
 
+    /// Adds the problems that the brokers have reported about themselves.
     fn own_problems(&self, result: &mut CheckResult) {
         for (broker, problems) in &self.contact.problems {
             let is_about = |problem: &Problem| problem.broker == Some(*broker);
@@ -183,6 +194,7 @@ impl Check<'_> {
         }
     }
 
+    /// Converts a broker's report, without the names of the topics that the user may not see.
     fn own_problem(&self, broker: BrokerId, own: &OwnProblem) -> Problem {
         let mut partitions = Partitions::default();
         for at in &own.partitions {
@@ -230,8 +242,7 @@ impl Check<'_> {
             );
             result.add(Problem::new(ProblemKind::StoreAwaited, message));
         }
-        // Only a warning: producers and consumers go on, and no other broker is needed more because
-        // of it.
+        // Only a warning, because producers and consumers go on.
         for (broker, cause) in tiering.problems() {
             let tiered = self.image.topics().filter(|topic| topic.is_tiered());
             let names = tiered.map(|it| it.name.to_string()).filter(|name| (self.shows)(name));
@@ -272,12 +283,12 @@ impl Check<'_> {
             && replicas.any(|replica| broker.offline.contains(&replica.directory))
     }
 
-    fn remains(&self, broker: BrokerId) -> bool {
+    fn stays_reachable(&self, broker: BrokerId) -> bool {
         Some(broker) != self.stop && !self.contact.silent.contains(&broker)
     }
 
     fn voter_counts(&self, voter: BrokerId) -> bool {
-        self.remains(voter)
+        self.stays_reachable(voter)
             && !self.contact.without_vote.contains(&voter)
             && self
                 .image
@@ -292,7 +303,7 @@ impl Check<'_> {
             [only] if Some(*only) == self.stop => return self.only_voter(*only, result),
             // A single voter has no substitute, so its health is no reason to keep another broker
             // running.
-            [only] => self.remains(*only),
+            [only] => self.stays_reachable(*only),
             _ => image.voters().is_majority(|voter| self.voter_counts(voter.broker)),
         };
         if !has_majority {
@@ -306,13 +317,14 @@ impl Check<'_> {
         }
     }
 
+    /// Judges the stop of the only voter: a problem if waiting brings more voters, else a warning.
     fn only_voter(&self, voter: BrokerId, result: &mut CheckResult) {
         let image = self.image;
-        let more_follow = match image.chosen_voters() {
+        let expects_more_voters = match image.chosen_voters() {
             [] => image.brokers().len() >= QUORUM_BROKERS_MIN,
             chosen => chosen != [voter],
         };
-        if more_follow {
+        if expects_more_voters {
             let message =
                 format!("broker {voter} is the only voter until the others have their votes");
             result.add(Problem::new(ProblemKind::NoMajority, message));
@@ -326,41 +338,45 @@ impl Check<'_> {
 
     fn replica_counts(&self, partition: &Partition, replica: &Replica) -> bool {
         let broker = replica.broker;
-        self.remains(broker)
+        self.stays_reachable(broker)
             && partition.isr.contains(&broker)
             && (partition.leader == broker || !partition.recovering.contains(&broker))
             && is_healthy(self.image, replica)
     }
 
-    fn shortage(&self, topic: &Topic, partition: &Partition) -> Option<Shortage> {
+    /// The worst shortage that the partition would have without its replica on broker `stop`.
+    fn shortage_after_stop(
+        &self,
+        topic: &Topic,
+        partition: &Partition,
+        stop: BrokerId,
+    ) -> Option<Shortage> {
         let minimum = topic.insync_replicas_min().max(1);
-        let Some(stop) = self.stop else {
-            let factor = topic.factor.map_or(0, |it| usize::from(it.replicas));
-            return match partition.isr.len() {
-                _ if partition.leader == BrokerId::NONE => Some(Shortage::NoLeader),
-                in_sync if in_sync < minimum => Some(Shortage::BelowMinimum),
-                _ if partition.is_under_replicated() => Some(Shortage::UnderReplicated),
-                in_sync => (in_sync < factor).then_some(Shortage::MissingReplicas),
-            };
-        };
         let stopped = partition.replica(stop)?;
         // A replica that a move is still copying is not missing.
         let is_expected = |one: &BrokerId| !partition.is_added(*one) || partition.isr.contains(one);
         let others = partition.brokers().filter(|one| *one != stop).filter(is_expected).count();
-        let counted =
+        let counting_replicas =
             || partition.replicas.iter().filter(|replica| self.replica_counts(partition, replica));
         let at = TopicPartition::new(topic.id, partition.index);
         let may_repair = partition.isr.contains(&stop) && is_healthy(self.image, stopped);
         let is_last_intact =
-            may_repair && counted().all(|replica| self.awaits_repair(replica.broker, at));
-        match counted().count() {
-            1.. if is_last_intact => Some(Shortage::LastIntactCopy),
-            counted if counted >= minimum => None,
-            _ if others == 0 => Some(Shortage::SingleReplica),
-            counted if counted == others => Some(Shortage::NoSpareReplica),
-            0 => Some(Shortage::NoLeader),
-            _ => Some(Shortage::BelowMinimum),
+            may_repair && counting_replicas().all(|replica| self.awaits_repair(replica.broker, at));
+        let remaining = counting_replicas().count();
+        if remaining > 0 && is_last_intact {
+            return Some(Shortage::LastIntactCopy);
         }
+        if remaining >= minimum {
+            return None;
+        }
+        // Only replicas in sync count, so `remaining` is at most `others`.
+        let would_waiting_help = remaining < others;
+        Some(match (would_waiting_help, remaining) {
+            (true, 0) => Shortage::NoLeader,
+            (true, _) => Shortage::BelowMinimum,
+            (false, 0) => Shortage::SingleReplica,
+            (false, _) => Shortage::NoSpareReplica,
+        })
     }
 
     /// Records that are lost on all replicas await no repair, so they keep no broker running.
@@ -373,7 +389,11 @@ impl Check<'_> {
         let mut found: BTreeMap<Shortage, Partitions> = BTreeMap::new();
         for topic in self.image.topics() {
             for partition in &topic.partitions {
-                if let Some(shortage) = self.shortage(topic, partition) {
+                let shortage = match self.stop {
+                    Some(stop) => self.shortage_after_stop(topic, partition, stop),
+                    None => present_shortage(topic, partition),
+                };
+                if let Some(shortage) = shortage {
                     self.add(found.entry(shortage).or_default(), topic, partition.index);
                 }
             }
@@ -386,10 +406,27 @@ impl Check<'_> {
     }
 }
 
-/// Whether the broker runs and takes duties, according to the metadata.
+/// The worst shortage that the partition has according to the metadata.
+fn present_shortage(topic: &Topic, partition: &Partition) -> Option<Shortage> {
+    let minimum = topic.insync_replicas_min().max(1);
+    let factor = topic.factor.map_or(0, |it| usize::from(it.replicas));
+    let in_sync = partition.isr.len();
+    if partition.leader == BrokerId::NONE {
+        Some(Shortage::NoLeader)
+    } else if in_sync < minimum {
+        Some(Shortage::BelowMinimum)
+    } else if partition.is_under_replicated() {
+        Some(Shortage::UnderReplicated)
+    } else {
+        (in_sync < factor).then_some(Shortage::MissingReplicas)
+    }
+}
+
+/// Whether the broker runs and has at least one directory that is not troubled. Such a broker may
+/// be sick, but can still have healthy replicas.
 pub(crate) fn is_well(broker: &Broker) -> bool {
-    let is_troubled = broker.directories.iter().all(|it| broker.troubled.contains(it));
-    !broker.fenced && !broker.stopping && !is_troubled
+    let are_all_troubled = broker.directories.iter().all(|it| broker.troubled.contains(it));
+    !broker.fenced && !broker.stopping && !are_all_troubled
 }
 
 impl Shortage {

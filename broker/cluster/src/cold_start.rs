@@ -1,5 +1,9 @@
 //! Decides which brokers ended together with the controller, before the first of them registers
 //! again. Pure.
+//!
+//! After a crash of the whole cluster, these brokers are fenced in one step. Fenced one by one, the
+//! first would leave each ISR, and its complete logs would not count in the next election. A
+//! *start* is one process of a broker.
 
 use std::sync::Arc;
 

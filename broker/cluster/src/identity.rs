@@ -203,22 +203,22 @@ pub fn start_role(
         return Err(IdentityError::ForeignDirectory { expected: cluster, found: foreign });
     }
     // Metadata of the first release names no controller, because clusters had one broker.
-    let is_own = [broker, BrokerId::NONE].contains(&image.controller());
+    let owns_metadata = [broker, BrokerId::NONE].contains(&image.controller());
     let is_only_voter = image.voters().only().is_some_and(|voter| voter.broker == broker);
     let mut is_voter = has_vote || is_only_voter;
     if planted(Defect::BlankVoterVotes) {
         is_voter |= image.voters().of(broker).is_some();
     }
-    if (is_own || is_voter) && image.recovery() < recovery {
+    if (owns_metadata || is_voter) && image.recovery() < recovery {
         return Err(IdentityError::Recovered { cluster });
     }
-    if is_own && let Some(claim) = claim {
+    if owns_metadata && let Some(claim) = claim {
         claim.check(image, configured)?;
     }
-    if is_own && joins && image.brokers().len() == 1 {
+    if owns_metadata && joins && image.brokers().len() == 1 {
         return Err(IdentityError::FormedAlone { cluster });
     }
-    Ok(match (is_voter, is_own && !image.voters().is_quorum()) {
+    Ok(match (is_voter, owns_metadata && !image.voters().is_quorum()) {
         (true, _) => StartRole::Voter(cluster),
         (false, true) => StartRole::Controller(cluster),
         (false, false) => StartRole::Observer(cluster),

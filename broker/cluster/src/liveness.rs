@@ -1,5 +1,5 @@
 //! Decides on the controller which brokers are alive, and which are sick. A verdict applies to one
-//! start of a broker.
+//! *start* of a broker: one process, identified by its random incarnation.
 //!
 //! Pure: the inputs are heartbeats, results of probes, usage reports, measured packet loss and the
 //! time; the outputs are requests to fence brokers or to put them in quarantine, the brokers that
@@ -45,7 +45,7 @@ pub const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(250);
 
 /// The maximum time that counts between two checks: while the controller is paused, heartbeats
 /// queue in its sockets.
-const COUNTED_MAX: Duration = Duration::from_millis(500);
+const TICK_MAX: Duration = Duration::from_millis(500);
 
 /// The time after which a request is repeated if no image shows its effect.
 const REPEAT: Duration = Duration::from_secs(1);
@@ -94,13 +94,15 @@ pub enum Verdict {
 pub struct Liveness {
     controller: BrokerId,
     session_max: Duration,
-    /// The time since the start in which heartbeats were processed.
-    counted: Duration,
+    /// The time for which this controller has processed heartbeats. Unlike a clock, it stands still
+    /// while the process is paused.
+    active_time: Duration,
     /// The time since a majority of the voters has last reached the controller.
     unheard: Duration,
     last_tick: Monotonic,
     sessions: BTreeMap<BrokerId, Session>,
-    /// The brokers for which `sessions` is current; `None` after a heartbeat with news.
+    /// The image's brokers at the last call of `follow`. `None` forces the next call, after a
+    /// heartbeat has changed the state of a directory.
     followed: Option<Arc<BTreeMap<BrokerId, Arc<Broker>>>>,
     loss: Loss,
     quarantine: Quarantine,
@@ -124,7 +126,7 @@ struct Session {
     directories: Option<FailingDirectories>,
     /// The last requests about this broker.
     requested: Vec<ControllerRequest>,
-    /// The value of `counted` at the time of those requests.
+    /// The value of `active_time` at the time of those requests.
     requested_at: Duration,
 }
 
@@ -140,7 +142,7 @@ impl Liveness {
         Self {
             controller,
             session_max: options.session_max,
-            counted: Duration::ZERO,
+            active_time: Duration::ZERO,
             unheard: Duration::ZERO,
             last_tick: now,
             sessions: BTreeMap::new(),
@@ -189,7 +191,7 @@ impl Liveness {
             let is_reliable = !self.loss.is_unreliable(usage.broker);
             let counts =
                 |broker| is_reliable && self.sessions.get(&broker).is_some_and(Session::is_heard);
-            self.quarantine.reported(usage, counts, self.counted);
+            self.quarantine.reported(usage, counts, self.active_time);
         }
     }
 
@@ -213,12 +215,12 @@ impl Liveness {
         if image.metadata_version() < DEFAULTS_SINCE {
             return Vec::new();
         }
-        self.loss.begin_survey(image, self.counted)
+        self.loss.begin_survey(image, self.active_time)
     }
 
     /// Processes the packet loss that `witness` has measured.
     pub fn measured(&mut self, witness: BrokerId, found: &[MeasuredLoss]) {
-        self.loss.measured(witness, found, self.counted);
+        self.loss.measured(witness, found, self.active_time);
     }
 
     /// Decides about one start from the results of probing all its addresses.
@@ -240,8 +242,9 @@ impl Liveness {
             // This start was replaced or removed, so nothing depends on it.
             None => Verdict::Dead,
             Some(session) => {
-                // No witnesses are needed: the majority may depend on the next start, which waits
-                // for this verdict.
+                // If no address is silent, each has refused or belongs to another start. Unlike in
+                // `tick`, the silence counts even without a majority of the voters: that majority
+                // may need the broker's next start, which waits for this verdict.
                 session.is_dead |= !is_silent || session.silence >= session_max;
                 if session.is_dead { Verdict::Dead } else { Verdict::Unknown }
             }
@@ -251,11 +254,11 @@ impl Liveness {
     /// Returns the requests that are due: fences dead brokers, and records changed states of
     /// directories and quarantines.
     pub fn tick(&mut self, image: &Image, now: Monotonic) -> Vec<ControllerRequest> {
-        self.count(image, now.since(self.last_tick).min(COUNTED_MAX));
+        self.count(image, now.since(self.last_tick).min(TICK_MAX));
         self.last_tick = now;
         self.follow(image);
-        self.loss.decide(image, self.counted);
-        self.sick = self.quarantine.decide(image, &self.loss, self.counted);
+        self.loss.decide(image, self.active_time);
+        self.sick = self.quarantine.decide(image, &self.loss, self.active_time);
         let mut due = Vec::new();
         let silence_max = self.silence_max();
         for (broker, session) in &mut self.sessions {
@@ -266,10 +269,10 @@ impl Liveness {
             let is_over = session.witnessed_silence >= silence_max;
             session.is_dead = *broker != self.controller && (session.is_dead || is_over);
             let requests = session.requests(image, known, self.sick.get(broker).copied());
-            if session.requested != requests || self.counted >= session.requested_at + REPEAT {
+            if session.requested != requests || self.active_time >= session.requested_at + REPEAT {
                 due.extend(requests.iter().cloned());
                 session.requested = requests;
-                session.requested_at = self.counted;
+                session.requested_at = self.active_time;
             }
         }
         due
@@ -283,7 +286,7 @@ impl Liveness {
     /// Why another voter should be the controller; `None` if there is no reason.
     pub fn reason_to_resign(&self, image: &Image) -> Option<String> {
         let is_cut_off = self.unheard >= UNHEARD_MAX
-            && self.counted >= NEW_CONTROLLER_GRACE
+            && self.active_time >= NEW_CONTROLLER_GRACE
             && self.is_majority(image, |session| session.answers_probes || session.is_heard());
         if is_cut_off {
             let reason = "the voters run but send no heartbeats, so they cannot connect to it";
@@ -297,8 +300,8 @@ impl Liveness {
                 !broker.fenced && !broker.stopping && broker.troubled.is_empty()
             })
         };
-        let heirs = image.voting_brokers().into_iter().filter(is_fit).count();
-        (2 * heirs > image.voting_brokers().len()).then(|| sickness.to_string())
+        let fit_voters = image.voting_brokers().into_iter().filter(is_fit).count();
+        (2 * fit_voters > image.voting_brokers().len()).then(|| sickness.to_string())
     }
 
     /// The length of a session. A healthy broker must not be fenced for the controller's loss.
@@ -312,7 +315,7 @@ impl Liveness {
         // Without a majority the fault is more likely the controller's own than that of the silent
         // brokers.
         let is_witnessed = self.is_majority(image, Session::is_heard);
-        self.counted += elapsed;
+        self.active_time += elapsed;
         self.unheard = if is_witnessed { Duration::ZERO } else { self.unheard + elapsed };
         for session in self.sessions.values_mut() {
             session.silence += elapsed;
@@ -345,7 +348,7 @@ impl Liveness {
             self.sessions.entry(broker.id).or_insert_with(|| Session::new(broker));
         }
         let has_trouble = |broker| self.sessions.get(&broker).is_some_and(Session::has_trouble);
-        self.quarantine.follow(image, has_trouble, self.counted);
+        self.quarantine.follow(image, has_trouble, self.active_time);
         self.followed = Some(Arc::clone(&image.brokers));
     }
 }

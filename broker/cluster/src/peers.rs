@@ -36,7 +36,7 @@ const MEASUREMENTS_MAX: usize = 8;
 /// The time for measuring the loss to one address.
 const MEASUREMENT_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// A call to the controller.
+/// A call to the controller, to a voter, or to any broker.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ClusterCall {
     /// Executes a change. A repeated request gets the result of the first one.
@@ -138,7 +138,7 @@ fields! {
     }
 }
 
-/// The controller's reply.
+/// The reply to a `ClusterCall`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ClusterReply {
     /// The result of a change.

@@ -94,17 +94,19 @@ impl Audit {
             _ => {}
         }
         let entry = Entry::of(event);
-        let is_kept = event.outcome.is_change() || counting == Counting::Never;
+        let must_be_written = event.outcome.is_change() || counting == Counting::Never;
         let seen = repeats.locked().count(&entry, counting);
         match seen {
             Seen::Repeat => {}
-            Seen::Surplus if !is_kept || counting == Counting::Similar => {
+            // The period has too many different events. Clients can cause similar changes at any
+            // rate, so those are dropped, too.
+            Seen::Surplus if !must_be_written || counting == Counting::Similar => {
                 metrics.audit_dropped.increment(1);
             }
             Seen::First | Seen::Surplus => {
                 // The content of a change stays whole, so that long names cannot hide a part of it.
-                let entry = if is_kept { entry.with_detail(event.detail) } else { entry };
-                self.enqueue(entry.line(clock.wall(), None), is_kept);
+                let entry = if must_be_written { entry.with_detail(event.detail) } else { entry };
+                self.enqueue(entry.line(clock.wall(), None), must_be_written);
             }
         }
     }
@@ -133,7 +135,7 @@ impl Audit {
         }
     }
 
-    fn enqueue(&self, line: String, is_change: bool) {
+    fn enqueue(&self, line: String, must_be_written: bool) {
         if self.0.file.is_none() {
             tracing::info!(target: "audit", "{line}");
             return;
@@ -142,7 +144,7 @@ impl Audit {
         if queue.len() < QUEUE_LINES_MAX {
             queue.push(line);
             self.0.queued.notify_one();
-        } else if is_change {
+        } else if must_be_written {
             drop(queue);
             self.0.metrics.audit_write_failures.increment(1);
             divert(&line);

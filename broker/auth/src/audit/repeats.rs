@@ -1,8 +1,9 @@
-//! Decides which events get a line. The others are counted, and their count gets a line at the end
-//! of the period.
+//! Decides which events get a line in the audit log. The others are counted, and their count gets a
+//! line at the end of the period.
 //!
-//! Consumers that assign partitions to themselves commit as an operator does. So a caller gets only
-//! a few lines in a period for the offsets of a group, or for the aborts of a transactional id.
+//! The commits of a consumer that assigns partitions to itself look like an operator's changes of
+//! offsets, and would flood the log. So a caller gets only a few lines in a period for the offsets
+//! of a group, or for the aborts of a transactional id.
 
 use std::collections::BTreeMap;
 use std::mem;
@@ -24,8 +25,8 @@ pub enum Counting {
     Never,
     /// The first of equal events gets a line.
     Equal,
-    /// The first few of the events that differ only in their detail get a line. For changes that
-    /// programs make in their ordinary work, too.
+    /// The first few of the events that differ only in their detail and client id get a line. For
+    /// changes that programs make in their ordinary work, too.
     Similar,
 }
 

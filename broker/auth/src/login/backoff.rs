@@ -54,6 +54,7 @@ impl Backoff {
         if let Some(turns) = all.get(&address).and_then(Weak::upgrade) {
             return turns;
         }
+        // Remove the dead entries only when the map would have to grow.
         if all.len() == all.capacity() {
             all.retain(|_, turns| turns.strong_count() > 0);
         }

@@ -25,7 +25,7 @@ pub(super) struct Passwords {
     threads: Arc<Semaphore>,
     /// By user. Only users that exist get an entry.
     remembered: Mutex<HashMap<String, Remembered>>,
-    /// Keeps the remembered passwords out of memory.
+    /// Passwords are remembered only as their HMAC with this random key.
     key: hmac::Key,
     clock: Arc<dyn Clock>,
     metrics: Arc<SecurityMetrics>,

@@ -117,13 +117,13 @@ struct Known {
     failure: Option<Arc<str>>,
 }
 
-/// The side of the logins.
+/// Gives logins the downloaded keys, and lets them ask the `Refresher` for another download.
 pub(super) struct DownloadedKeys {
     known: watch::Receiver<Known>,
     wanted: Arc<Notify>,
 }
 
-/// The side of the task that downloads.
+/// The task that downloads the keys: periodically, and when a login asks for it.
 pub(super) struct Refresher {
     known: watch::Sender<Known>,
     wanted: Arc<Notify>,
@@ -174,7 +174,8 @@ impl Refresher {
         loop {
             let has_failed = self.publish(download().await);
             sleep(REFRESH_PAUSE).await;
-            // Created first: a login asks for a download only after it has seen the next line.
+            // Listen before `is_recent` is cleared. Logins ask for a download only after that, so
+            // no request is missed.
             let wanted = self.wanted.notified();
             self.known.send_modify(|known| known.is_recent = false);
             if !has_failed {

@@ -12,8 +12,8 @@ use thalweg_protocol::access::{TOKEN_GROUP_PREFIX, check_user_name};
 use super::key_set::KeySet;
 use super::signatures::ensure_provider;
 
-/// Clients compute with the lifetime of a session in nanoseconds, or pass it to timers of 32 bits,
-/// which would overflow.
+/// The longest session. A longer lifetime would overflow in clients that count it in nanoseconds,
+/// or pass it to timers of 32 bits.
 const LIFETIME_MAX: Duration = Duration::from_hours(24 * 7);
 
 type Claims = Map<String, Value>;

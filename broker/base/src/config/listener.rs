@@ -163,7 +163,8 @@ impl Listener {
             other => Self::split(other.text()?)?,
         };
         fields.sort_by_key(|(name, _)| *name);
-        if !fields.is_sorted_by(|one, next| one.0 < next.0) {
+        let are_names_distinct = fields.is_sorted_by(|one, next| one.0 < next.0);
+        if !are_names_distinct {
             return None;
         }
         let (_, address) = fields.iter().find(|(name, _)| *name == "address")?;
@@ -180,7 +181,7 @@ impl Listener {
     }
 
     /// The fields of a listener that is written as a text. Passwords are refused, because such a
-    /// text may be an option.
+    /// text may come from the command line, which other users can see.
     fn split(text: &str) -> Option<Vec<(&str, Raw)>> {
         let (place, options) = match text.split_once('?') {
             Some((place, options)) => (place, Some(options)),

@@ -4,10 +4,10 @@
 ///
 /// A name is also similar if only its section is missing or wrong: `level` for `log.level`.
 pub(super) fn nearest<'a>(typed: &str, known: impl Iterator<Item = &'a str>) -> Option<&'a str> {
-    let far = (typed.chars().count() / 3).max(2);
+    let mistakes_max = (typed.chars().count() / 3).max(2);
     known
         .map(|name| (closeness(typed, name), name))
-        .filter(|(closeness, _)| closeness.mistakes <= far)
+        .filter(|(closeness, _)| closeness.mistakes <= mistakes_max)
         .min_by_key(|(closeness, _)| *closeness)
         .map(|(_, name)| name)
 }
@@ -25,13 +25,13 @@ fn closeness(typed: &str, name: &str) -> Closeness {
     // short names, which are often similar by chance.
     const SHORT: usize = 4;
     let whole = distance(typed, name);
-    let within = |text: &'_ str| text.split_once('.').map_or(0, |(section, _)| section.len() + 1);
-    let typed_in = &typed[within(typed)..];
-    let name_in = &name[within(name)..];
-    if typed_in.len() < SHORT {
+    let section_bytes = |text: &'_ str| text.split_once('.').map_or(0, |(section, _)| section.len() + 1);
+    let typed_without_section = &typed[section_bytes(typed)..];
+    let name_without_section = &name[section_bytes(name)..];
+    if typed_without_section.len() < SHORT {
         return Closeness { mistakes: whole, whole };
     }
-    Closeness { mistakes: whole.min(distance(typed_in, name_in) + 2), whole }
+    Closeness { mistakes: whole.min(distance(typed_without_section, name_without_section) + 2), whole }
 }
 
 /// The number of letters to insert, delete, replace or swap to get from `a` to `b`. `-` and `_` are

@@ -1,9 +1,10 @@
-//! Tells whether Kafka's settings may leave the data folders open despite an authorizer.
+//! Decides whether a broker may run with `access.mode = "open"` because Kafka's settings have an
+//! authorizer that allows everybody everything.
 //!
 //! Earlier releases enforced access with such settings, and an upgrade must not open their
-//! clusters. So only new folders are opened, and their first start leaves a file for the later
-//! starts. A broker with `join` is never opened: its cluster may enforce access, and neither the
-//! settings nor the metadata show that.
+//! clusters. So access is left open only with new data folders, and their first start leaves a file
+//! for the later starts. A broker with `join` is never opened: its cluster may enforce access, and
+//! neither the settings nor the metadata show that.
 
 use std::path::{Path, PathBuf};
 

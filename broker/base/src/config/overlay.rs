@@ -178,16 +178,16 @@ impl Sources {
     /// Reads all sources. `may_open` lets an authorizer of Kafka that allows everyone leave access
     /// open.
     fn collect(&self, may_open: bool) -> Collected {
-        let settings = self.defaults.iter().flat_map(option).collect();
+        let settings = self.defaults.iter().flat_map(setting_of_flag).collect();
         let mut collected = Collected { settings, ..Collected::default() };
-        let mut kafkas = KafkaSettings::default();
-        let mut own = self.read_file(&mut kafkas).unwrap_or_else(|error| {
+        let mut kafka_settings = KafkaSettings::default();
+        let mut own = self.read_file(&mut kafka_settings).unwrap_or_else(|error| {
             collected.errors.push(error);
             Vec::new()
         });
-        own.extend(self.environment.iter().filter_map(|(name, value)| variable(name, value)));
+        own.extend(self.environment.iter().filter_map(|(name, value)| setting_of_variable(name, value)));
         for flag in &self.flags {
-            match option(flag) {
+            match setting_of_flag(flag) {
                 Ok(setting) => own.push(setting),
                 Err(error) => collected.errors.push(error),
             }
@@ -195,18 +195,19 @@ impl Sources {
         let mut variables = self.environment.clone();
         variables.retain(|(name, value)| !is_from_kubernetes(name, value));
         if self.has_kafka_variables {
-            kafka::read_variables(&variables, &mut kafkas);
+            kafka::read_variables(&variables, &mut kafka_settings);
         } else {
             collected.warnings.extend(kafka::unused_variables(&variables));
         }
-        kafka::translate(kafkas, &own, &self.machine, may_open, &mut collected);
+        kafka::translate(kafka_settings, &own, &self.machine, may_open, &mut collected);
         collected.settings.append(&mut own);
         collected.warnings.extend(exposed_password(&collected.settings));
         collected
     }
 
-    /// Returns the settings of the file that have Thalweg's names, and adds the others to `kafkas`.
-    fn read_file(&self, kafkas: &mut KafkaSettings) -> Result<Vec<SourceSetting>, ConfigError> {
+    /// Returns the settings of the file that have Thalweg's names, and adds the others to
+    /// `kafka_settings`.
+    fn read_file(&self, kafka_settings: &mut KafkaSettings) -> Result<Vec<SourceSetting>, ConfigError> {
         let Some(path) = &self.file else { return Ok(Vec::new()) };
         let text = self.text.clone().map_or_else(|| fs::read_to_string(path), Ok);
         let text = text.map_err(|error| ConfigError::Read { path: path.clone(), error })?;
@@ -215,20 +216,20 @@ impl Sources {
         }
         let mut own = Vec::new();
         for property in kafka::parse_properties(path, &text)? {
-            // Both have `listeners`. A misspelt setting for security must not end among the ignored
-            // ones.
+            // Kafka and Thalweg both have `listeners`; in this file it is Kafka's. A misspelt
+            // setting for security must not end among the ignored ones.
             let is_for_security = SECURITY_SECTIONS.iter().any(|it| property.name.starts_with(it));
             if is_for_security || (property.name != "listeners" && is_setting(&property.name)) {
                 own.push(property.sets(&property.name, Raw::Loose(property.value.clone())));
             } else {
-                kafkas.insert(property);
+                kafka_settings.insert(property);
             }
         }
         Ok(own)
     }
 }
 
-fn variable(name: &str, value: &str) -> Option<SourceSetting> {
+fn setting_of_variable(name: &str, value: &str) -> Option<SourceSetting> {
     let rest = name.strip_prefix(PREFIX)?;
     if VARIABLES_OF_TOOLS.contains(&name) || is_from_kubernetes(rest, value) {
         return None;
@@ -257,12 +258,12 @@ fn is_from_kubernetes(rest: &str, value: &str) -> bool {
     is_service || is_numbered || (is_url && rest.ends_with("PORT"))
 }
 
-fn option(flag: &Flag) -> Result<SourceSetting, ConfigError> {
+fn setting_of_flag(flag: &Flag) -> Result<SourceSetting, ConfigError> {
     let (key, value, text) = match flag {
         Flag::Set(pair) => {
             let (key, value) = pair.split_once('=').ok_or_else(|| malformed_pair(pair))?;
             let key = key.trim();
-            // In `key_password:abc=`, the sign belongs to the password.
+            // In `key_password:abc=`, the `=` belongs to the password, so `key` must not be shown.
             if may_be_password(leading_name(key), "") && leading_name(key) != key {
                 return Err(malformed_pair(pair));
             }
@@ -293,8 +294,8 @@ fn leading_name(text: &str) -> &str {
     text.split(ends_name).next().unwrap_or_default()
 }
 
-/// Whether a value must stay out of messages. The name may be misspelt, and a listener's value has
-/// names of its own.
+/// Whether a value must stay out of messages. `pas` also matches a misspelt "password", and the
+/// value of a listener may contain an option with a password.
 fn may_be_password(key: &str, value: &str) -> bool {
     let key = key.to_ascii_lowercase();
     let is_secret = key.contains("pas") || key.contains("secret");
@@ -306,6 +307,8 @@ impl BrokerConfig {
     /// Returns all errors.
     pub fn load(sources: &Sources) -> Result<Self, ConfigErrors> {
         let mut collected = sources.collect(true);
+        // The permission to leave access open depends on `data_dirs` and `join`, which are known
+        // only after the first pass.
         if collected.is_opened_as_in_kafka && !opened::may_open(&sources.valid_settings()) {
             collected = sources.collect(false);
         }

@@ -1,5 +1,5 @@
-//! The protection that results from all settings together: that of each listener, contradictions,
-//! and gaps.
+//! Combines the settings for security: the TLS and the logins of each listener, errors for settings
+//! that contradict each other, and warnings for settings that leave data exposed.
 
 use thalweg_protocol::access::TOKEN_GROUP_PREFIX;
 
@@ -12,9 +12,9 @@ impl BrokerConfig {
     /// The files for accepting TLS on a listener; `None` if TLS is off there.
     pub fn listener_tls(&self, listener: &Listener) -> Option<ServerTls> {
         let tls = listener.security.apply(&self.tls).server()?;
-        let is_login =
+        let accepts_certificate_login =
             listener.security.logins.is_none_or(|logins| logins.contains(Login::Certificate));
-        if tls.mode == TlsMode::Mutual || is_login {
+        if tls.mode == TlsMode::Mutual || accepts_certificate_login {
             return Some(tls);
         }
         Some(ServerTls { client_cas: None, crl_file: None, ..tls })
@@ -41,7 +41,7 @@ impl BrokerConfig {
             HttpApiMode::Read | HttpApiMode::Write => return None,
             HttpApiMode::Local => match addresses.find(|address| !address.is_loopback()) {
                 Some(address) => format!("{address} is not a loopback address"),
-                // The HTTP port would be a way around them.
+                // The HTTP port would be a way around that listener's restrictions.
                 None if has_own_security => {
                     "a listener has its own settings for security".to_owned()
                 }

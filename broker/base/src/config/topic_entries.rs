@@ -102,7 +102,8 @@ impl TopicOverrides {
                 set.insert(key.name());
                 changed.entries.insert(name.to_owned(), key.read(value)?);
             } else if changed.entries.remove(name).is_none() {
-                // Only now, so that settings that this release does not know can be removed.
+                // Check the name only if it was not stored, so that a setting of a later release
+                // can be removed.
                 Named::require(name)?;
             }
         }
@@ -186,7 +187,8 @@ impl Deref for TopicOverrides {
     }
 }
 
-/// The declaration of a setting.
+/// The declaration of a setting: from the main table, or among those that can have no default for
+/// all topics.
 #[derive(Clone, Copy)]
 enum Named {
     Ours(&'static TopicKey),

@@ -43,11 +43,11 @@ impl TopicConfig {
             self.durability = Durability::of_flush_messages(messages);
         }
         if let Some(difference_ms) = number(TIMESTAMP_DIFFERENCE) {
-            let is_open = |name| number(name).is_none_or(|ms| ms == i64::MAX);
-            if is_open("message.timestamp.before.max.ms") {
+            let sets_no_limit = |name| number(name).is_none_or(|ms| ms == i64::MAX);
+            if sets_no_limit("message.timestamp.before.max.ms") {
                 self.message_timestamp_before_max_ms = difference_ms;
             }
-            if is_open("message.timestamp.after.max.ms") {
+            if sets_no_limit("message.timestamp.after.max.ms") {
                 self.message_timestamp_after_max_ms = difference_ms;
             }
         }

@@ -101,8 +101,8 @@ fn join(config: &BrokerConfig, wrong: &mut Vec<String>) {
 }
 
 fn listeners(config: &BrokerConfig, wrong: &mut Vec<String>) {
-    let is_for_clients = |listener: &super::Listener| listener.protocol == Protocol::Kafka;
-    if !config.join.is_empty() && config.listeners.iter().all(is_for_clients) {
+    let is_kafka_only = |listener: &super::Listener| listener.protocol == Protocol::Kafka;
+    if !config.join.is_empty() && config.listeners.iter().all(is_kafka_only) {
         wrong.push(
             "listeners: all of them serve only Kafka's protocol, but other brokers need the native one; add one \
              without kafka://"

@@ -33,7 +33,8 @@ const PROBE_PAUSE: Duration = Duration::from_secs(10);
 /// The connection ends after this many unanswered probes.
 const PROBES: u32 = 3;
 
-/// The idle time before each keepalive probe of a connection that has to notice a cut.
+/// The idle time before each keepalive probe of a connection that has to notice a *cut*: a network
+/// that drops all its packets.
 const CUT_PROBE_PAUSE: Duration = Duration::from_secs(1);
 
 /// The unanswered probes after which that connection ends.

@@ -1,7 +1,7 @@
 //! An ordered map whose clones share their entries.
 //!
-//! An AVL tree of counted nodes. A change copies only those nodes on the path to its key that
-//! another clone uses.
+//! An AVL tree of reference-counted nodes. A change copies only those nodes on the path to its key
+//! that another clone uses.
 //! Invariant: the heights of a node's two subtrees differ by at most 1.
 
 mod differences;
@@ -24,6 +24,8 @@ struct Node<K, V> {
     height: u8,
 }
 
+/// The sides of a node are `bool`s, so that `!side` is the other side, and `node.key < wanted` is
+/// the side on which a search continues.
 const SMALLER: bool = false;
 const LARGER: bool = true;
 
@@ -72,7 +74,8 @@ impl<K, V> SharedMap<K, V> {
         }
     }
 
-    /// The last entry of those that are at the start of the map and fulfil `is_within`.
+    /// The last entry whose key fulfils `is_within`, which must hold for all keys up to some bound
+    /// and for no later key.
     pub(crate) fn last_within(&self, is_within: impl Fn(&K) -> bool) -> Option<(&K, &V)> {
         let mut tree = self;
         let mut last = None;

@@ -1,4 +1,4 @@
-//! Rule 8: gives partitions back to their preferred leaders.
+//! The balancer's rule 8: gives partitions back to their preferred leaders.
 //!
 //! A partition may have another leader on purpose, for example while its preferred replica is being
 //! repaired. So the rule looks at once only after the state of a broker has changed, and otherwise
@@ -27,7 +27,7 @@ pub(super) struct Elections {
     allowed_at: Monotonic,
     /// The start of the current interval.
     looked_at: Monotonic,
-    /// The last change of the image in which all preferred leaders led.
+    /// `Image::changed` at the last look, if that look found nothing to elect.
     clean: Option<MetadataIndex>,
 }
 
@@ -68,20 +68,20 @@ impl Elections {
         }
         let image = layout.image;
         let sole_controller = layout.image.sole_controller();
-        let misled = layout.entries().filter(|entry| {
-            is_misled(image, entry.partition, sole_controller) && !layout.is_touched(*entry)
+        let due = layout.entries().filter(|entry| {
+            needs_election(image, entry.partition, sole_controller) && !layout.is_touched(*entry)
         });
-        let mut misled: Vec<Entry<'_>> = misled.collect();
-        layout.decisions.queued += misled.len();
+        let mut due: Vec<Entry<'_>> = due.collect();
+        layout.decisions.queued += due.len();
         let allowed = if self.are_allowed(now) { ELECTIONS_MAX } else { 0 };
-        self.is_due = misled.len() > allowed;
-        self.clean = misled.is_empty().then(|| image.changed());
-        misled.truncate(allowed);
-        for entry in &misled {
+        self.is_due = due.len() > allowed;
+        self.clean = due.is_empty().then(|| image.changed());
+        due.truncate(allowed);
+        for entry in &due {
             self.hold(now);
             layout.touch(*entry);
         }
-        misled.into_iter().map(Entry::at).collect()
+        due.into_iter().map(Entry::at).collect()
     }
 }
 
@@ -91,7 +91,8 @@ pub(super) fn preferred_leader(partition: &Partition, sole_controller: BrokerId)
     partition.target().find(|broker| *broker != sole_controller).unwrap_or(sole_controller)
 }
 
-fn is_misled(image: &Image, partition: &Partition, sole_controller: BrokerId) -> bool {
+/// Whether another broker leads although the preferred leader could.
+fn needs_election(image: &Image, partition: &Partition, sole_controller: BrokerId) -> bool {
     let preferred = preferred_leader(partition, sole_controller);
     ![preferred, BrokerId::NONE].contains(&partition.leader)
         && partition.moving.is_none()

@@ -1,5 +1,7 @@
 //! The placement that results once all moves have ended, and the choice of a target for one more
 //! move.
+//!
+//! A *round* is one run of the balancer's rules, which all work on the same `Layout`.
 
 use std::collections::BTreeSet;
 
@@ -186,19 +188,19 @@ impl<'a> Layout<'a> {
         !shares(target) || shares(source)
     }
 
-    /// Moves the replica on `source` to the best broker that `is_better` accepts. Without a source,
-    /// adds a replica.
+    /// Moves the replica on `source` to the best broker that `is_acceptable` accepts. Without a
+    /// source, adds a replica.
     pub(super) fn start_move(
         &mut self,
         entry: Entry<'_>,
         source: Option<BrokerId>,
         reason: MoveReason,
-        is_better: impl Fn(&Self, BrokerId) -> bool,
+        is_acceptable: impl Fn(&Self, BrokerId) -> bool,
     ) -> Result<(), Setback> {
         let at = entry.at();
         let partition = entry.partition;
         let bytes = self.size_of_copy(entry)?;
-        let target = self.best_target(entry, source, bytes, reason, is_better)?;
+        let target = self.best_target(entry, source, bytes, reason, is_acceptable)?;
         if !self.capacity.can_receive(target, reason)
             || !self.capacity.can_send(partition.leader, reason)
         {
@@ -236,15 +238,16 @@ impl<'a> Layout<'a> {
         size.ok_or(Setback::Blocked(Hindrance::NoSize))
     }
 
-    /// Prefers an unused rack, then the fewest replicas. A move waits for that broker, because a
-    /// second move would have to correct another choice; only healing is too urgent for that.
+    /// Prefers an unused rack, then the fewest replicas. If the best broker is busy, the move waits
+    /// for it, because a worse choice would need a second move later. Only the replacement of a
+    /// lost replica prefers a broker that is free.
     fn best_target(
         &self,
         entry: Entry<'_>,
         source: Option<BrokerId>,
         bytes: u64,
         reason: MoveReason,
-        is_better: impl Fn(&Self, BrokerId) -> bool,
+        is_acceptable: impl Fn(&Self, BrokerId) -> bool,
     ) -> Result<BrokerId, Setback> {
         let partition = entry.partition;
         let is_free = |broker: BrokerId| match partition.replica(broker) {
@@ -253,7 +256,7 @@ impl<'a> Layout<'a> {
         };
         let receivers = self.roster.receivers.iter().copied();
         let mut open = receivers
-            .filter(|receiver| is_free(*receiver) && is_better(self, *receiver))
+            .filter(|receiver| is_free(*receiver) && is_acceptable(self, *receiver))
             .peekable();
         open.peek().ok_or(Setback::Blocked(Hindrance::NoBroker))?;
         let cost = |broker: &BrokerId| {

@@ -1,5 +1,5 @@
-//! Rule 7: evens out the preferred leaders, first of each topic and then in total, by reordering
-//! replicas. No data moves.
+//! The balancer's rule 7: evens out the preferred leaders, first of each topic and then in total,
+//! by reordering replicas. No data moves.
 //!
 //! The broker that leads the most partitions may share none with the broker that leads the fewest.
 //! Leaderships are therefore passed along a *chain*, in which each broker in between gains one and
@@ -25,7 +25,7 @@ use super::tally::Tally;
 use crate::controller::MoveAction;
 use crate::metadata::moves::MoveReason;
 
-/// The number of searches within a topic after which a round that has found something ends.
+/// The number of calls of `chains_from` after which a round ends, if it has made a handover.
 const SEARCHES_MAX: usize = 5_000;
 
 /// A partition that gets another preferred leader.
@@ -134,8 +134,8 @@ impl<'l, 'a> Leaders<'l, 'a> {
 
     /// A chain that makes the sums more even, and no topic less even.
     fn chain_across_topics(&mut self) -> Option<Chain<'a>> {
-        // A broker that a failed search has reached has no more leaders than its source, and
-        // reaches no further brokers.
+        // Skip the brokers that a failed search has reached. They lead no more partitions than its
+        // source and reach no other brokers, so their searches would fail, too.
         let mut hopeless = BTreeSet::new();
         for source in self.sources(&self.total) {
             if hopeless.contains(&source) {

@@ -1,4 +1,5 @@
-//! The last usage report of each broker.
+//! The sizes of disks and replicas that each broker has last reported, and the balancer's estimates
+//! from them.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -23,6 +24,7 @@ pub(super) struct Measurement {
     pub(super) disks: Vec<DiskUsage>,
     /// The bytes of the listed replicas.
     pub(super) replicas: BTreeMap<TopicPartition, u64>,
+    /// An upper bound for the size of each replica that the report does not list.
     other_replica_bytes_max: u64,
 }
 

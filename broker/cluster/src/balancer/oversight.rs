@@ -1,5 +1,7 @@
-//! Rule 0: finishes the moves that can end, and cancels the balancer's own moves that have become
-//! pointless.
+//! The balancer's rule 0: finishes the moves that can end, and cancels the balancer's own moves
+//! that have become pointless.
+//!
+//! An *own* move was started by the balancer, not by an operator.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -1,4 +1,8 @@
-//! Rules 1 to 3: adds missing replicas, and replaces those that are lost or on a draining broker.
+//! The balancer's rules 1 to 3: adds missing replicas, and replaces those that are lost or on a
+//! draining broker.
+//!
+//! A repair is a move to another broker. If no broker can take a lost replica, it is *rebuilt*:
+//! copied again onto another disk of its own broker.
 
 use std::collections::BTreeMap;
 
@@ -71,7 +75,8 @@ fn needs<'a>(layout: &Layout<'a>, rules: &Rules) -> Vec<Need<'a>> {
             let staying = || {
                 partition.replicas.iter().filter(|replica| !partition.is_leaving(replica.broker))
             };
-            // A drain needs no permission, and does not pause.
+            // A lost replica on a draining broker moves as part of the drain, which goes on even
+            // with `balance=off` and in an outage.
             let is_draining = |replica: &&Replica| image.is_draining(replica.broker);
             if let Some(lost) =
                 staying().find(|replica| roster.is_lost(replica) && !is_draining(replica))

@@ -1,5 +1,8 @@
-//! Rules 4 to 6: spreads replicas over racks, relieves full disks, and evens out the numbers of
-//! replicas.
+//! The balancer's rules 4 to 6: spreads replicas over racks, relieves full disks, and evens out the
+//! numbers of replicas.
+//!
+//! *Sharers* are the brokers that should have equal shares, and *receivers* are the sharers that
+//! can take a replica now. The *skew* is the largest count of replicas minus the smallest.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -16,6 +19,7 @@ use crate::metadata::moves::MoveReason;
 pub(super) fn spread_over_racks(layout: &mut Layout<'_>) {
     let roster = layout.roster;
     let racks = roster.count_racks(&roster.sharers);
+    // With one rack, or a rack for each broker, no move can add a rack.
     if racks == 1 || racks == roster.sharers.len() {
         return;
     }
@@ -73,7 +77,8 @@ fn relieve_disk(layout: &mut Layout<'_>, broker: BrokerId, directory: DirectoryI
             return;
         }
         let partition = entry.partition;
-        // A replica on a disk that is completely full has left the ISR.
+        // Only the other replicas must be in sync: a replica on a completely full disk has left the
+        // ISR.
         let is_movable = !partition.pinned
             && partition.moving.is_none()
             && entry.staying(Some(broker)).all(|other| partition.isr.contains(&other))

@@ -1,4 +1,9 @@
-//! Runs the rules in their order, whenever something has changed on which they depend.
+//! Runs the balancer's rules in their order, whenever something has changed on which they depend.
+//! `mod.rs` lists the rules by number.
+//!
+//! A run visits all partitions, so most rounds skip it. It is due after a change of the *roster*
+//! (the states of the brokers), after an urgent change of the image, or at a deadline. An idle
+//! balancer *defers* other changes, so that one run covers many.
 
 use std::time::Duration;
 
@@ -33,8 +38,8 @@ pub struct BalancerOptions {
     /// The time for which nothing is evened out after a broker has joined or returned. It can be
     /// short: only a few copies run at a time, so little is wasted if more brokers follow.
     pub settle: Duration,
-    /// The time for which the target of an own move may be unable to copy, if `heal_after_ms` is
-    /// not shorter.
+    /// The time for which the target of a move may be unable to copy before the balancer cancels
+    /// its move, if `heal_after_ms` is not shorter.
     pub patience: Duration,
     /// The age from which a usage report is ignored.
     pub report_age_max: Duration,
@@ -65,7 +70,7 @@ pub struct Balancer {
     oversight: Oversight,
     elections: Elections,
     progress: Progress,
-    /// The last image that the rules have covered or deferred with the present roster.
+    /// The last image whose changes the rules have seen or deferred. `None` makes a run due.
     planned: Option<Image>,
     /// The time at which the rules run for the changes that were deferred.
     deferred_until: Option<Monotonic>,
@@ -209,8 +214,8 @@ impl Balancer {
         self.anticipate_ends(image, &finished, now);
 
         let requests = requests(finished, orders, rebuilds, elected);
-        let is_timed = !self.elections.are_allowed(now) || self.oversight.is_waiting();
-        let review_after = if !requests.is_empty() || is_timed {
+        let awaits_timer = !self.elections.are_allowed(now) || self.oversight.is_waiting();
+        let review_after = if !requests.is_empty() || awaits_timer {
             Some(RETRY_AFTER)
         } else {
             let is_relieving = balance == Balance::On && self.roster.has_overfull_disk();
@@ -244,6 +249,7 @@ fn spread_replicas(layout: &mut Layout<'_>, may_even_out: bool, settle: Duration
     }
 }
 
+/// Whether the balancer has ordered something in this round, or one of its moves is under way.
 fn has_own_moves(layout: &Layout<'_>) -> bool {
     let mut moves = layout.moving.iter().filter_map(|entry| entry.partition.moving.as_ref());
     !layout.decisions.orders.is_empty() || moves.any(|moving| !moving.reason.is_manual())

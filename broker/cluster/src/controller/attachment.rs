@@ -1,5 +1,9 @@
 //! Attaches the store to a cluster that has lost metadata, was restored, or is new.
 //!
+//! The *store* has the objects of tiered topics. A partition's *head* names its last object and the
+//! offsets that the store has. A *catalog* is a copy of all topics and heads in the store, and the
+//! cluster that knows the newest catalog owns the store. To *attach* is to continue from a catalog:
+//!
 //! 1. If the newest catalog is unknown, its heads replace all heads, and its tiered topics get its
 //!    settings or are created. They keep the retention that was in force, whatever this cluster's
 //!    defaults are. If that may cost the cluster records of its own, the order must accept the
@@ -7,8 +11,8 @@
 //! 2. The leader epochs of tiered partitions rise above the catalog's, and their replicas are
 //!    compared as after a recovery.
 //! 3. The cluster forgets its own catalogs, so it only reads the store. To take the store over, it
-//!    then writes a catalog of the next era; its partitions get leaders once that catalog is
-//!    written.
+//!    then writes a catalog of the next *era*, a range of numbers that the former owner cannot
+//!    reach; its partitions get leaders once that catalog is written.
 //! 4. The disks keep their records until the leaders have checked the objects.
 
 use std::sync::Arc;
@@ -53,7 +57,8 @@ fields! {
         pub discard_local: bool,
         /// An older catalog that takes the place of the newest catalog.
         pub chosen: Option<(CatalogName, Bytes)> = since 6 else None,
-        /// Those that the objects show, for an adopted catalog without pending markers.
+        /// The markers of the transactions that are open at the end of each partition's objects,
+        /// read from the objects if the adopted catalog lacks them.
         pub pending_markers: Vec<(TopicPartition, Vec<PendingMarker>)> = since 6 else Vec::new(),
     }
 
@@ -121,6 +126,7 @@ pub(crate) fn attach(
         }
     }
     if attachment.is_changed {
+        // With an older catalog chosen, the epochs must still exceed those of the newest catalog.
         let passed_over = order.newest.as_ref().filter(|_| order.chosen.is_some());
         let passed_over = passed_over.and_then(|(name, bytes)| Catalog::decode(*name, bytes).ok());
         let catalogs: Vec<_> = catalog.into_iter().chain(passed_over).collect();
@@ -141,8 +147,8 @@ pub(crate) fn attach(
     Ok((plan.into_records(), attachment))
 }
 
-/// Notes in each head where its objects continue, and adds the pending markers that the catalog
-/// lacks.
+/// Adds a *seam* to each head: the offset and the leader epochs at which the objects continue after
+/// this attachment. Also adds the pending markers that the catalog lacks.
 fn mark_seams(image: &Image, order: &AttachOrder) -> Vec<Record> {
     let marked = |(at, head): (TopicPartition, Head)| {
         let last_epoch = head.last.map_or(LeaderEpoch::UNCHECKED, |last| last.name.epoch);
@@ -183,7 +189,8 @@ fn check_options(image: &Image, order: &AttachOrder, ownership: Ownership) -> Re
     Err(Refusal::Attach { reason: reason.to_owned() })
 }
 
-/// The deletion may have been the tidying after a drill.
+/// Describes the topics that the store still has, but this cluster has deleted. They count as a
+/// loss, because the operator may only have tidied up after a trial of the recovery.
 fn skipped_in_words(skipped: &[TopicName]) -> Option<String> {
     let (first, others) = skipped.split_first()?;
     let more =
@@ -232,7 +239,8 @@ fn read_catalog(order: &AttachOrder) -> Result<Option<Catalog>, Refusal> {
     Err(Refusal::Attach { reason })
 }
 
-/// The disks may no longer have the records that only the later catalog lists.
+/// Refuses a catalog that is older than this cluster's own: the disks may no longer have the
+/// records that only the later catalog lists.
 fn check_is_newer(claim: &StoreClaim, newest: CatalogName) -> Result<(), Refusal> {
     let Some(own) = claim.written.filter(|own| own.name > newest) else { return Ok(()) };
     let reason = format!(
@@ -266,6 +274,7 @@ fn replaced_in_words(replaced: &[ReplacedRange]) -> Option<String> {
     Some(reason)
 }
 
+/// Carries out step 2 for one partition.
 fn skip_epochs(topic: &Topic, catalogs: &[Catalog], draft: &mut PartitionDraft<'_>) {
     if planted(Defect::AttachKeepsEpochs) {
         return draft.compare_again(1);
@@ -280,6 +289,7 @@ fn skip_epochs(topic: &Topic, catalogs: &[Catalog], draft: &mut PartitionDraft<'
     }
 }
 
+/// Carries out step 1: takes topics, deletions and heads from the catalog.
 fn adopt(
     plan: &mut Plan,
     catalog: &Catalog,
@@ -358,6 +368,8 @@ fn adopt_topic(
     plan.add(replicas::reconfigure(&topic, configs, rules))
 }
 
+/// The offsets at which adopting the catalog may cost this cluster records.
+///
 /// A partition that takes writes may have other records than the catalog's objects, and then loses
 /// its later records, too. And the disks may no longer have the records that only this cluster's
 /// own catalog lists.

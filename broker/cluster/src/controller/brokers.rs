@@ -113,8 +113,9 @@ pub(crate) fn fence_together(
 /// | lacks records | the only one of the partition, and in sync | leads in an epoch that marks the loss: no replica has more |
 /// | lacks records | any other | is no longer electable |
 ///
-/// No checksum covers the leader epoch of a batch. A quorum loses no metadata, so there an epoch
-/// that never began is damage.
+/// No checksum covers the leader epoch of a batch. With several voters the metadata is never older
+/// than a log, so a reported epoch above the image's is damage. Such a log counts as lacking
+/// records, if it is recovering and the partition has several electable replicas.
 fn take_report(
     image: &Image,
     broker: BrokerId,
@@ -156,7 +157,7 @@ pub(crate) fn stop(
     if !known.stopping {
         plan.add(vec![BrokerChanged { stopping: true, ..state(known) }.into()])?;
     }
-    avoid(&mut plan, broker, |_| true)?;
+    hand_over_duties(&mut plan, broker, |_| true)?;
     let led = plan.image().partitions().filter(|(_, partition)| partition.leader == broker).count();
     Ok((plan.into_records(), u32::try_from(led).unwrap_or(u32::MAX)))
 }
@@ -194,14 +195,14 @@ pub(crate) fn report_directories(
             election::elect(now, draft);
         },
     )?;
-    avoid(&mut plan, broker, |directory| troubled.contains(&directory))?;
+    hand_over_duties(&mut plan, broker, |directory| troubled.contains(&directory))?;
     Ok(plan.into_records())
 }
 
 /// Moves leaderships away from the broker's replicas in the directories selected by `picks`, and
 /// removes these replicas from each ISR that has `min.insync.replicas` healthy members without
 /// them.
-fn avoid(
+fn hand_over_duties(
     plan: &mut Plan,
     broker: BrokerId,
     picks: impl Fn(DirectoryId) -> bool,

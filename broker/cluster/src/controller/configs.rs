@@ -26,7 +26,7 @@ type Values<'a> = Vec<(&'a str, Option<String>)>;
 
 /// Properties of the topic and its cluster that the settings depend on.
 #[derive(Clone, Copy, Debug)]
-struct Owner<'a> {
+struct TopicFacts<'a> {
     name: &'a TopicName,
     internal: bool,
     /// The number of replicas of each partition, after the request.
@@ -66,7 +66,7 @@ pub(super) fn of_new_topic(
     let metadata_version = image.metadata_version();
     let values = asked.configs.iter().map(|(key, value)| (key.as_str(), Some(value.clone())));
     let settings = TopicSettings::new(&rules.topic_defaults, internal);
-    let owner = Owner {
+    let facts = TopicFacts {
         name,
         internal,
         replicas,
@@ -79,17 +79,18 @@ pub(super) fn of_new_topic(
     let by_default = TopicConfig::resolve(&TopicOverrides::new(), &rules.topic_defaults);
     let takes_default = values.iter().all(|(key, _)| *key != REMOTE_STORAGE_ENABLE);
     if !by_default.remote_storage_enable || !takes_default || internal {
-        return owner.change(settings, values, rules);
+        return facts.change(settings, values, rules);
     }
-    // The default applies to each topic that can be tiered, even if that refuses the topic.
+    // The default makes each topic tiered that is not compacted, even if the topic is then refused.
+    // A trial without tiering shows whether it is compacted.
     let compacts = |configs: &Configs| {
         TopicConfig::resolve(&rules.topic_defaults, configs).cleanup_policy.compacts()
     };
-    match owner.change(settings.clone(), values.clone(), rules) {
+    match facts.change(settings.clone(), values.clone(), rules) {
         Ok(configs) if compacts(&configs) => Ok(configs),
         _ => {
             let tiering = [(REMOTE_STORAGE_ENABLE, Some(true.to_string()))];
-            owner.change(settings, [values.as_slice(), &tiering].concat(), rules)
+            facts.change(settings, [values.as_slice(), &tiering].concat(), rules)
         }
     }
 }
@@ -122,20 +123,21 @@ pub(super) fn altered(
         TieringBefore::Off
     };
     let name = &topic.name;
-    let owner = Owner { name, internal, replicas, longest, minimum_max, metadata_version, tiering };
+    let facts = TopicFacts { name, internal, replicas, longest, minimum_max, metadata_version, tiering };
     let settings = if asked.replaces_configs {
         TopicSettings::new(&rules.topic_defaults, internal)
     } else {
         TopicSettings::of(topic, &rules.topic_defaults)
     };
     let mut values =
-        new_values(&settings.sources, &asked.configs).map_err(|it| owner.refuse(it))?;
-    // Otherwise the topic would not wait for syncs again when its `flush.messages` is reset.
+        new_values(&settings.sources, &asked.configs).map_err(|it| facts.refuse(it))?;
+    // An earlier release may have stored `flush.messages` as `durability=replicated`. Reset that,
+    // too, or the topic would not wait for syncs again after a reset of `flush.messages`.
     if is_replicated_without_origin(topic) && values.iter().any(|(name, _)| *name == FLUSH_MESSAGES)
     {
         values.insert(0, (DURABILITY, None));
     }
-    owner.change(settings, values, rules)
+    facts.change(settings, values, rules)
 }
 
 /// The record that changes the stored settings of `topic` to `after`; `None` if they are the same.
@@ -165,7 +167,7 @@ fn new_values<'a>(
     Ok(new_values)
 }
 
-impl Owner<'_> {
+impl TopicFacts<'_> {
     /// Applies `values`, checks the result, and returns it as it is stored.
     fn change(
         self,
@@ -187,7 +189,7 @@ impl Owner<'_> {
         // durability.
         settings.keep_defaults(self.longest);
         let config = settings.sources.resolve();
-        self.check_switch(&config, rules)?;
+        self.check_tiering_switch(&config, rules)?;
         config.check().map_err(|reason| self.refuse(reason))?;
         if !is_upgraded && let Some(setting) = self.needs_upgrade(&settings, rules) {
             let found = self.metadata_version;
@@ -209,7 +211,7 @@ impl Owner<'_> {
     }
 
     /// Checks that tiering may be switched on or off, if `config` does so.
-    fn check_switch(self, config: &TopicConfig, rules: &Rules) -> Result<(), Refusal> {
+    fn check_tiering_switch(self, config: &TopicConfig, rules: &Rules) -> Result<(), Refusal> {
         let reason = match (self.tiering, config.remote_storage_enable) {
             (TieringBefore::Off, true) if self.internal => "an internal topic cannot be tiered",
             (TieringBefore::Off, true) if self.metadata_version < TIERING_SINCE => {

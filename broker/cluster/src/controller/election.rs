@@ -1,4 +1,8 @@
-//! Elects leaders.
+//! Elects the leaders of partitions.
+//!
+//! An *electable* replica had all committed records: it is in sync, or *eligible* because it left
+//! an ISR that was then too small to commit more. It is *recovering* after a restart of its broker.
+//! An *unclean* replica may lack committed records.
 //!
 //! | candidate | leads |
 //! |---|---|
@@ -42,9 +46,9 @@ pub(super) fn elect(image: &Image, draft: &mut PartitionDraft<'_>) {
     if partition.replica(leader).is_some_and(|replica| is_live(image, replica)) {
         return;
     }
-    let has_run = |one| partition.is_electable(one) && !partition.recovering.contains(&one);
+    let needs_no_comparison = |one| partition.is_electable(one) && !partition.recovering.contains(&one);
     let is_confirmed = |one| partition.is_electable(one) && is_confirmed(partition, one);
-    let complete = best(image, partition, has_run).or_else(|| best(image, partition, is_confirmed));
+    let complete = best(image, partition, needs_no_comparison).or_else(|| best(image, partition, is_confirmed));
     let mut awaits_store = image.tiering().is_awaiting(draft.topic_id());
     if planted(Defect::ElectBeforeAttach) {
         awaits_store = false;
@@ -79,7 +83,8 @@ fn is_confirmed(partition: &Partition, broker: BrokerId) -> bool {
     let own = partition.reported_end(broker);
     let others = partition.recovering.iter().filter(|other| **other != broker);
     let mut ends = others.filter_map(|other| partition.reported_end(*other));
-    partition.isr.len() + partition.eligible.len() == 1 || ends.any(|end| Some(end) <= own)
+    let is_only_electable = partition.isr.len() + partition.eligible.len() == 1;
+    is_only_electable || ends.any(|end| Some(end) <= own)
 }
 
 /// The best live replica among those that `may_lead`. A controller that nobody can replace is the

@@ -22,13 +22,14 @@ pub(super) enum Resize {
 }
 
 impl Resize {
-    /// A move to named brokers counts only at its end. Until then it may be cancelled.
+    /// The resize when an operator's move to named brokers finishes. Such a move counts only at its
+    /// end, because it may be cancelled until then.
     pub(super) fn by_finishing(moving: &Move) -> Option<Self> {
         Self::between(&moving.from, &moving.to).filter(|_| moving.reason == MoveReason::Manual)
     }
 
-    /// A new factor is stored when its moves start. If it stayed, the balancer would start the
-    /// cancelled moves again.
+    /// The resize that undoes a change of the factor when its move is cancelled. The new factor was
+    /// stored at the start; if it stayed, the balancer would start the move again.
     pub(super) fn by_cancelling(moving: &Move) -> Option<Self> {
         Self::between(&moving.to, &moving.from).filter(|_| moving.reason == MoveReason::Factor)
     }
@@ -65,8 +66,8 @@ pub(super) fn start_moves(image: &Image, topic: &Topic, factor: usize) -> Vec<Re
     records
 }
 
-/// One shorter list lowers the factor, so that the balancer adds nothing to that list. Longer lists
-/// raise the factor once all partitions have them.
+/// The topic's factor after these resizes. A single partition with fewer replicas lowers it, so
+/// that the balancer does not add them again. It rises only once all partitions have more.
 pub(super) fn after_resizes(topic: &Topic, resizes: &[Resize]) -> Option<Factor> {
     let factor = topic.replication_factor();
     let shortened = resizes.iter().filter_map(|resize| match resize {

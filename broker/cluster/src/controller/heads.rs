@@ -1,5 +1,11 @@
 //! Changes the heads of tiered partitions, and records the catalogs that list them.
 //!
+//! A partition's *head* names its last object in the store, and the *remote end*, up to which the
+//! store has its records. A *catalog* is a copy of all heads in the store, begun before its upload
+//! and confirmed afterwards. The *begun end* and the *saved end* are the remote end in the last
+//! catalog that was begun and confirmed, respectively. A *suspicion* is a report that the store may
+//! lack objects.
+//!
 //! | request | accepted if | effect |
 //! |---|---|---|
 //! | raise a start | the leader epoch is current | creates the head, or raises its log start |
@@ -50,7 +56,7 @@ fields! {
         pub newest: TimestampMs,
         /// The size of their batches.
         pub bytes: u64,
-        /// Those of the last object.
+        /// The markers of the transactions that are still open at the end of the last object.
         pub pending_markers: Vec<PendingMarker> = since 6 else Vec::new(),
     }
 }
@@ -211,7 +217,8 @@ pub(crate) fn begin_catalog(
     Ok(vec![CatalogBegun { catalog }.into()])
 }
 
-/// A deposed leader of `_schemas` may lack the newest schemas.
+/// Records that the store has the schemas for the records of catalog `name`. Refuses a deposed
+/// leader of `_schemas`, which may lack the newest schemas.
 pub(crate) fn confirm_schemas(
     image: &Image,
     name: CatalogName,

@@ -41,9 +41,9 @@ fields! {
         pub leader_epoch: LeaderEpoch,
         /// The partition epoch that the leader knows.
         pub partition_epoch: PartitionEpoch,
-        /// The new ISR, including the leader. The current one, without removals, reports that all
-        /// electable replicas have synced the records that were committed before the topic became
-        /// `synced`, or before a recovery.
+        /// The new ISR, including the leader. By proposing the unchanged ISR without removals, the
+        /// leader reports that all electable replicas have synced the records that were committed
+        /// before the topic became `synced`, or before a recovery.
         pub members: Vec<IsrMember>,
         /// Replicas that are removed from the ISR or from the eligible ones, with the reason.
         pub removed: Vec<(BrokerId, RemovalReason)>,
@@ -82,6 +82,7 @@ pub(crate) fn change_isr(
                 checked
             }
             (Err(refusal), _) => Err(refusal),
+            // The request names the partition again, and the first change has raised its epoch.
             (Ok(()), _) => Err(stale(asked, asked.partition_epoch.next())),
         });
     }
@@ -101,6 +102,7 @@ fn accept(image: &Image, topic: &Topic, asked: &IsrChange, draft: &mut Partition
     let lacks = |(broker, reason): &(BrokerId, RemovalReason)| {
         (*reason == RemovalReason::MayLackRecords).then_some(*broker)
     };
+    // An unchanged ISR is the leader's report of the syncs; see `IsrChange::members`.
     if joined.is_empty() && members.len() == draft.entry().isr.len() && asked.removed.is_empty() {
         draft.synced();
     }

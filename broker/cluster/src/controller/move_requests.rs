@@ -1,5 +1,8 @@
-//! The requests about moves: checks them, and keeps the factor and the minimum of each topic in
-//! line with its partitions.
+//! Starts, cancels and finishes moves of replicas on request, and then adjusts each topic's
+//! replication factor and `min.insync.replicas` to its partitions.
+//!
+//! A partition whose brokers an operator has chosen is *pinned*: the balancer does not move it to
+//! even out the cluster.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -185,8 +188,8 @@ fn check_target(
     if asked >= minimum.min(partition.target().count()) {
         return Ok(());
     }
-    // A default follows the factor, as in `topic alter`. Tools such as Terraform lower a factor
-    // only by moves.
+    // A `min.insync.replicas` that the topic does not set falls with the factor, as in
+    // `topic alter`. Tools such as Terraform can lower a factor only by moves.
     let lowers_factor = reason == MoveReason::Manual && asked < partition.settled_count();
     if lowers_factor && !TopicSettings::of(topic, &rules.topic_defaults).sets_minimum() {
         return Ok(());

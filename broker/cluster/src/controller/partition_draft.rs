@@ -1,5 +1,9 @@
 //! The next entry of one partition: its ISR, the other electable replicas, and its epochs.
 //!
+//! An *electable* replica has all committed records: it is in the ISR, or on the list `eligible`.
+//! An *unclean* replica may lack some. In a *comparison*, replicas report their log ends, and
+//! `election.rs` prefers the log that goes furthest.
+//!
 //! All rules for the lists are here, so that every request follows them:
 //!
 //! ```text
@@ -32,13 +36,13 @@ pub(super) struct PartitionDraft<'a> {
     old: &'a Partition,
     new: Partition,
     /// Whether the partition epoch increases even if nothing else changes.
-    raises: bool,
+    raises_partition_epoch: bool,
 }
 
 impl<'a> PartitionDraft<'a> {
     /// Starts from the current entry.
     pub(super) fn new(topic: &'a Topic, old: &'a Partition) -> Self {
-        Self { topic, old, new: old.clone(), raises: false }
+        Self { topic, old, new: old.clone(), raises_partition_epoch: false }
     }
 
     pub(super) const fn topic_id(&self) -> TopicId {
@@ -57,12 +61,12 @@ impl<'a> PartitionDraft<'a> {
         new.eligible.extend(left);
         let isr = &new.isr;
         let eligible = &mut new.eligible;
-        let mut commits =
+        let mut isr_can_commit =
             new.leader != BrokerId::NONE && isr.len() >= self.topic.insync_replicas_min();
         if planted(Defect::KeepEligible) {
-            commits = false;
+            isr_can_commit = false;
         }
-        eligible.retain(|one| !commits && !isr.contains(one) && !lacking.contains(one));
+        eligible.retain(|one| !isr_can_commit && !isr.contains(one) && !lacking.contains(one));
         eligible.sort_unstable();
         eligible.dedup();
     }
@@ -175,13 +179,13 @@ impl<'a> PartitionDraft<'a> {
     /// and the former members may be elected after it.
     pub(super) fn lead(&mut self, broker: BrokerId) {
         self.new.leader = broker;
-        let mut commits = self.new.isr.len() >= self.topic.insync_replicas_min();
+        let mut isr_can_commit = self.new.isr.len() >= self.topic.insync_replicas_min();
         if planted(Defect::KeepEligible) {
-            commits = false;
+            isr_can_commit = false;
         }
         if !self.new.isr.contains(&broker) {
             self.set_isr(vec![broker], &[]);
-        } else if commits {
+        } else if isr_can_commit {
             self.new.eligible.clear();
         }
         self.new.unclean.retain(|one| *one != broker);
@@ -236,6 +240,8 @@ impl<'a> PartitionDraft<'a> {
         self.compare(compared, epochs_skipped);
     }
 
+    /// Leaves the partition without a leader, and with the `compared` replicas as its only
+    /// candidates, all unclean.
     fn compare(&mut self, compared: Vec<BrokerId>, epochs_skipped: i32) {
         let epoch = self.new.leader_epoch.get().saturating_add(epochs_skipped);
         self.new = Partition {
@@ -319,14 +325,14 @@ impl<'a> PartitionDraft<'a> {
 
     /// Increases the partition epoch: a leader's proposal for the previous one becomes stale.
     pub(super) const fn raise(&mut self) {
-        self.raises = true;
+        self.raises_partition_epoch = true;
     }
 
     /// The record that changes the entry; `None` if nothing changes.
     pub(super) fn finish(mut self) -> Option<Record> {
         self.end_comparisons();
         let new = &mut self.new;
-        if *new == *self.old && !self.raises {
+        if *new == *self.old && !self.raises_partition_epoch {
             return None;
         }
         if new.leader != self.old.leader && new.leader_epoch == self.old.leader_epoch {

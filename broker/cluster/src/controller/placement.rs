@@ -25,11 +25,12 @@ pub(super) struct Placement {
 struct Load {
     broker: BrokerId,
     rack: Option<String>,
+    /// Whether it is neither fenced nor stopping, and has a usable directory.
     is_live: bool,
     /// Whether it is the controller, and no other broker can replace it now.
-    is_controller: bool,
-    /// Whether it will remain such a controller. No leader could be elected for its partitions
-    /// while it is down.
+    is_sole_controller: bool,
+    /// Whether it will remain the sole controller. It is then the last choice as a leader, because
+    /// no other leader could be elected while it is down.
     leads_last: bool,
     in_topic: Counts,
     in_cluster: Counts,
@@ -152,15 +153,15 @@ impl Placement {
     /// Prefers the broker that leads the fewest partitions. If every broker gets a replica, even
     /// one that is down gets its share: it leads once it is in sync.
     fn cost_of_leader(&self, load: &Load, chosen: &[BrokerId], factor: usize) -> impl Ord + use<> {
-        let is_first_of_all = chosen.is_empty() && factor == self.brokers.len();
+        let may_be_down = chosen.is_empty() && factor == self.brokers.len();
         let is_replicated = factor > 1;
         (
-            !load.is_live && !is_first_of_all,
+            !load.is_live && !may_be_down,
             is_replicated && load.leads_last,
             self.is_rack_used(load, chosen),
             load.in_topic.leaders,
             !load.is_live,
-            is_replicated && load.is_controller,
+            is_replicated && load.is_sole_controller,
             load.in_cluster.leaders,
             load.in_topic.replicas,
             load.in_cluster.replicas,
@@ -226,20 +227,20 @@ impl Placement {
 
     /// The leader if all replicas are in sync.
     fn preferred(&self, replicas: &[BrokerId]) -> Option<BrokerId> {
-        let is_other = |one: &&BrokerId| self.find(**one).is_some_and(|it| !it.leads_last);
-        replicas.iter().find(is_other).or(replicas.first()).copied()
+        let is_preferable = |one: &&BrokerId| self.find(**one).is_some_and(|it| !it.leads_last);
+        replicas.iter().find(is_preferable).or(replicas.first()).copied()
     }
 }
 
 impl Load {
     fn of(image: &Image, broker: &Broker) -> Self {
-        let is_controller = broker.id == image.sole_controller();
+        let is_sole_controller = broker.id == image.sole_controller();
         Self {
             broker: broker.id,
             rack: broker.rack.clone(),
             is_live: !broker.fenced && !broker.stopping && broker.has_room(),
-            is_controller,
-            leads_last: is_controller && !expects_quorum(image),
+            is_sole_controller,
+            leads_last: is_sole_controller && !expects_quorum(image),
             in_topic: Counts::default(),
             in_cluster: Counts {
                 leaders: image.topics.replica_counts().of(Counted::First(broker.id)),

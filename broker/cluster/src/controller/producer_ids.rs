@@ -27,7 +27,7 @@ const FIRST_ID_PER_MS: i64 = 1 << 11;
 /// one can have assigned. If the clock was wrong then or is now, producers of the older cluster may
 /// have ids that this one has not assigned yet: their batches are refused until they restart.
 pub fn first_producer_id(now: TimestampMs) -> ProducerId {
-    // Leave as many ids to assign, whatever the clock says.
+    // Leave at least half of all ids to assign, however wrong the clock is.
     ProducerId::new(now.get().max(0).saturating_mul(FIRST_ID_PER_MS).min(i64::MAX / 2))
 }
 

@@ -20,7 +20,8 @@ use crate::metadata::voters::Voters;
 /// The number of broker epochs to skip: more than the lost changes can have assigned.
 const BROKER_EPOCHS_SKIPPED: i64 = 1_000_000;
 
-/// Whether the broker has not registered since the cluster was last recovered.
+/// Whether the broker has not registered since the cluster was last recovered. Each recovery skips
+/// `BROKER_EPOCHS_SKIPPED` epochs, so the broker's epoch shows that.
 pub(super) fn predates_recovery(image: &Image, broker: &Broker) -> bool {
     broker.epoch.get() < i64::from(image.recovery()) * BROKER_EPOCHS_SKIPPED
 }

@@ -1,5 +1,5 @@
-//! Registers starting brokers: each start gets a new epoch, and its replicas remain electable or
-//! not.
+//! Registers a starting broker: chooses its id, gives it a new broker epoch, and decides which of
+//! its replicas may still be elected.
 
 use std::sync::Arc;
 
@@ -207,6 +207,7 @@ fn check(image: &Image, broker: BrokerId, asked: &Registration) -> Result<(), Re
     Ok(())
 }
 
+/// The record of the registration. `known` is the broker's previous registration.
 fn registered(
     known: Option<&Broker>,
     broker: BrokerId,

@@ -45,7 +45,7 @@ pub(super) fn check(
     Err(refuse(name, reason))
 }
 
-/// A mirror holds only a copy.
+/// Refuses to delete the registry's topic, unless it is a mirror, which holds only a copy.
 pub(super) fn check_deletion(topic: &Topic) -> Result<(), Refusal> {
     if topic.is_registry() && !topic.is_mirror() {
         let reason = "the topic holds the schemas without which records cannot be decoded; to delete it anyway, first set \

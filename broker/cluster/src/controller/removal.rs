@@ -113,7 +113,7 @@ fn replace_replicas(plan: &mut Plan, removed: BrokerId) -> Result<(u32, u32), Re
         draft.set_replicas(partition.replicas.iter().filter_map(replace).collect());
         draft.set_move(move_without(partition, removed, successor.as_ref()));
         if is_last_copy(partition, removed)
-            && let Some(leader) = heir(&image, partition, removed, successor.as_ref())
+            && let Some(leader) = leader_after_loss(&image, partition, removed, successor.as_ref())
         {
             if image.tiering().is_awaiting(topic.id) {
                 // The store may have records at the offsets that a leader would assign now.
@@ -148,10 +148,10 @@ fn move_without(
     (!to.is_empty()).then_some(Move { from, to, reason })
 }
 
-/// The broker with which a partition continues whose last complete copy is lost: one that has some
-/// of the records, or the new one if the partition had no other replica. `None` while all that have
-/// some are offline: an operator decides then.
-fn heir(
+/// The leader of a partition whose last complete copy is lost: a broker with some of the records,
+/// or the `successor` if there was no other replica. `None` while all brokers with records are
+/// offline; an operator decides then.
+fn leader_after_loss(
     image: &Image,
     partition: &Partition,
     removed: BrokerId,

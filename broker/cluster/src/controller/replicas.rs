@@ -1,4 +1,7 @@
 //! Changes the replicas of existing partitions: replication factor, rebuilds, and manual elections.
+//!
+//! Also adjusts the `min.insync.replicas` *in force*. That value is lower than the topic's setting
+//! while the topic has too few replicas for the setting.
 
 use std::sync::Arc;
 
@@ -96,8 +99,8 @@ pub(super) fn grow_internal_topics(plan: &mut Plan, rules: &Rules) -> Result<(),
 }
 
 /// Raises the `min.insync.replicas` in force of a topic that got more replicas, as far as every
-/// partition has in-sync replicas. Earlier, writes would be refused. The default of an internal or
-/// automatic topic rises with its replicas.
+/// partition has in-sync replicas. A higher value would make leaders refuse writes. The default of
+/// an internal or automatic topic rises with its replicas.
 pub(super) fn raise_minimum(plan: &mut Plan, id: TopicId, rules: &Rules) -> Result<(), Refusal> {
     let may_rise = |topic: &&Arc<Topic>| topic.internal || topic.factor.is_some();
     let Some(topic) = plan.image().topic(id).filter(may_rise) else { return Ok(()) };
@@ -160,8 +163,8 @@ pub(super) fn reconfigure(topic: &Topic, configs: Configs, rules: &Rules) -> Vec
     let changed = Topic { configs: Arc::new(configs), ..topic.clone() };
     let becomes_synced =
         configs::waits_for_syncs(&changed, rules) && !configs::waits_for_syncs(topic, rules);
-    // Otherwise a late request could add an object to the next head, while the sweep deletes that
-    // object.
+    // The end of tiering begins a leader epoch. Otherwise a late request could add an object to a
+    // topic that is tiered again, while that object is being deleted from the store.
     let mut ends_tiering = topic.is_tiered() && !changed.is_tiered();
     if planted(Defect::SwitchOffInSameEpoch) {
         ends_tiering = false;
@@ -330,6 +333,7 @@ pub(crate) fn elect_leaders(
     Ok((plan.into_records(), results))
 }
 
+/// Elects `leader`, or the best replica if that is `BrokerId::NONE`.
 fn elect_one(
     image: &Image,
     leader: BrokerId,
@@ -354,10 +358,10 @@ fn elect_one(
             ));
         }
     }
-    let is_listed = partition.isr.contains(&leader)
+    let may_lead_cleanly = partition.isr.contains(&leader)
         || partition.leader == BrokerId::NONE && partition.eligible.contains(&leader);
     let further = partition.further_than(leader);
-    if is_listed && further.is_none() {
+    if may_lead_cleanly && further.is_none() {
         draft.lead(leader);
     } else if let Some(further) = further.filter(|_| !unclean) {
         return refuse(format!(

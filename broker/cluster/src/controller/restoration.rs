@@ -91,7 +91,7 @@ impl RestoredTopic {
     }
 
     /// The topic without the defaults that it gets from the `cluster` again.
-    fn following(&self, cluster: &TopicOverrides) -> Self {
+    fn without_defaults_of(&self, cluster: &TopicOverrides) -> Self {
         let mut topic = self.clone();
         topic.defaults.retain(|key, value| {
             TopicSettings::keeps_default(key) || cluster.get(key) != Some(&*value)
@@ -156,7 +156,7 @@ pub fn plan_restoration(
     plan.add(change_settings(plan.image(), &edits, &rules)?)?;
     let Defaults { topics: defaults, .. } = plan.image().settings().defaults(BrokerId::NONE);
     let replica = Replica { broker, directory };
-    plan.add(topics.iter().map(|topic| topic.following(&defaults).record(&replica)).collect())?;
+    plan.add(topics.iter().map(|topic| topic.without_defaults_of(&defaults).record(&replica)).collect())?;
     plan.change_partitions(
         |_| true,
         |_, topic, draft| {

@@ -78,9 +78,10 @@ impl VoterSelection {
             [] => self.best(image, &current, now),
             chosen => chosen.to_vec(),
         };
-        let have_votes = !image.voters().is_quorum()
+        let have_raft_logs = !image.voters().is_quorum()
             || live_starts(image, &current).all(|(id, epoch)| self.voting.get(&id) == Some(&epoch));
-        let is_settled = wanted == current && image.voters().groups.len() < 2 && have_votes;
+        // Two groups mean that a change of the voters is under way.
+        let is_settled = wanted == current && image.voters().groups.len() < 2 && have_raft_logs;
         let count = |is_good: &dyn Fn(&Broker) -> bool| {
             wanted.iter().filter(|one| image.broker(**one).is_some_and(|it| is_good(it))).count()
         };

@@ -18,12 +18,12 @@ use crate::request::GrantProducerIds;
 /// The longest time for which a producer waits for a block of its user.
 const GRANT_WAIT_MAX: Duration = Duration::from_secs(3);
 
-/// The number of users whose blocks are kept. With another user, all users begin new blocks.
+/// The number of users whose blocks are kept. One more user discards all blocks.
 const USERS_MAX: usize = 10_000;
 
-/// A partition accepts any first sequence from ids below those whose state it has discarded, which
-/// a full table does after five idle minutes. So no new producer gets its id from a block that is
-/// as old.
+/// The age from which the rest of a block is not assigned. A partition with too many producers
+/// discards the state of those that were idle for five minutes, and then accepts any first sequence
+/// from lower ids. A new producer must not get such an id.
 const BLOCK_AGE_MAX: Duration = Duration::from_mins(4);
 
 /// The unused ids of a block, and the time of its reservation.

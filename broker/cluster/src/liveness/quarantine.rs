@@ -94,12 +94,12 @@ struct History {
     slow_since: Option<Duration>,
     /// Its sign at the last decision.
     sign: Option<Sickness>,
-    last: Option<Term>,
+    last: Option<Period>,
 }
 
 /// One quarantine of a broker.
 #[derive(Clone, Copy, Debug)]
-struct Term {
+struct Period {
     sickness: Sickness,
     /// How long it outlasts its sign.
     duration: Duration,
@@ -124,8 +124,8 @@ impl Quarantine {
             let duration = self.duration;
             let history = self.histories.entry(broker.id).or_insert_with(|| {
                 // Continue the quarantine that the former controller has begun.
-                let term = |sickness| Term { sickness, duration, until: now + duration };
-                History { last: broker.sickness.map(term), ..History::default() }
+                let period = |sickness| Period { sickness, duration, until: now + duration };
+                History { last: broker.sickness.map(period), ..History::default() }
             });
             history.follow(broker, now);
             history.complaints.retain(|by, _| image.broker(*by).is_some_and(|it| !it.fenced));
@@ -147,6 +147,7 @@ impl Quarantine {
         let shares = |other: &&History| {
             other.trouble_began.is_some_and(|theirs| theirs + COMMON_WITHIN >= began)
         };
+        // The count includes this broker, so 1 means that no other broker shared the trouble.
         if self.histories.values().filter(shares).count() == 1 {
             self.histories.entry(broker).and_modify(|history| history.count_outage(now));
         }
@@ -188,21 +189,24 @@ impl Quarantine {
     ) -> BTreeMap<BrokerId, Sickness> {
         self.note_signs(image, loss, now);
         let sick = self.histories.iter().filter_map(|(broker, history)| {
-            let term = history.last.filter(|term| history.sign.is_some() || now < term.until)?;
-            Some((history.sign.is_none(), term.sickness, *broker))
+            let period = history.last.filter(|period| history.sign.is_some() || now < period.until)?;
+            Some((history.sign.is_none(), period.sickness, *broker))
         });
         let mut sick: Vec<_> = sick.collect();
+        // Brokers with a present sign come first, and among them the worst sickness.
         sick.sort_unstable();
         let sick_max = (image.brokers().len() / 3).max(1);
         let mut chosen = BTreeMap::new();
-        for (is_past, sickness, broker) in sick {
+        for (has_no_sign, sickness, broker) in sick {
             let serves = |(other, history): &(&BrokerId, &History)| {
                 **other != broker && history.is_serving() && !chosen.contains_key(*other)
             };
             let serving = self.histories.iter().filter(serves).count();
             let all = self.histories.len();
-            let is_needed = serving + chosen.len() + 1 < all && 2 * serving <= all;
-            if chosen.len() < sick_max && !(is_past && is_needed) {
+            // Some broker besides this one is neither serving nor in quarantine.
+            let has_other_failed = serving + chosen.len() + 1 < all;
+            let is_needed = has_other_failed && 2 * serving <= all;
+            if chosen.len() < sick_max && !(has_no_sign && is_needed) {
                 chosen.insert(broker, sickness);
             }
         }
@@ -212,7 +216,7 @@ impl Quarantine {
 
     fn note_signs(&mut self, image: &Image, loss: &Loss, now: Duration) {
         let unreachable = self.histories.values().filter(|it| it.is_unreachable()).count();
-        // Otherwise the controller's own network is the likely cause.
+        // If most brokers seem unreachable, the controller's own network is the likely cause.
         let are_probes_credible = 2 * unreachable <= image.live_brokers().count();
         let medians = self.histories.iter().filter_map(|(id, it)| Some((it.median(now)?, *id)));
         let mut medians: Vec<_> = medians.collect();
@@ -280,7 +284,7 @@ impl History {
             }
             _ => first,
         };
-        self.last = Some(Term { sickness, duration, until: now + duration });
+        self.last = Some(Period { sickness, duration, until: now + duration });
     }
 }
 

@@ -1,5 +1,8 @@
-//! The encoding of the metadata's files: heads, entries, snapshots, and the end of a log's valid
-//! bytes. Pure.
+//! Encodes and decodes the metadata's log files and snapshots, and applies an entry to an image.
+//! Pure.
+//!
+//! A log file is a head, followed by one frame for each entry. An entry consists of its *place*
+//! (index and term) and its *change* (time, the index on which it was planned, and records).
 
 use std::ops::Range;
 
@@ -263,7 +266,7 @@ pub(crate) fn decode_log(bytes: &Bytes, base: MetadataIndex) -> Result<LogConten
             refuse_damage(bytes, start, last.0.next().get(), "entry")?;
             break;
         };
-        let whole = if format > FORMAT_1 { bytes.slice(start..end) } else { renew(&body, changed) };
+        let whole = if format > FORMAT_1 { bytes.slice(start..end) } else { convert_format_1(&body, changed) };
         let entry = decode_entry(whole.clone(), whole.slice(FRAME_HEAD_BYTES..))
             .map_err(|source| StoredError::Record { index: last.0.next(), source })?;
         let EntryId { index, term, .. } = entry.id;
@@ -286,7 +289,7 @@ pub(crate) fn decode_log(bytes: &Bytes, base: MetadataIndex) -> Result<LogConten
 
 /// Converts an entry of format 1 to the newest format. It has no time, and was planned on the state
 /// before it.
-fn renew(body: &Bytes, changed: MetadataIndex) -> Bytes {
+fn convert_format_1(body: &Bytes, changed: MetadataIndex) -> Bytes {
     let mut new = Writer::with_capacity(body.len() + ENTRY_PLAN_BYTES);
     new.put(&body.slice(..ENTRY_PLACE_BYTES));
     TimestampMs::NONE.encode(&mut new);

@@ -80,14 +80,15 @@ impl ClusterChecker {
             let asked: Vec<_> =
                 before.brokers().filter(is_relied_on).map(|it| self.ask(&before, it)).collect();
             let confirmed = || tokio::time::timeout(ANSWER_MAX, self.heartbeats.current());
-            let is_sick =
+            // The check does not rely on such a broker, and asks it only for its problems.
+            let is_wholly_troubled =
                 |broker: &&Arc<Broker>| !broker.fenced && !broker.stopping && !is_well(broker);
-            let sick = before.brokers().filter(|it| stop.is_none() && is_sick(it));
+            let sick = before.brokers().filter(|broker| stop.is_none() && is_wholly_troubled(broker));
             let sick: Vec<_> = sick.map(|it| self.ask_sick(it)).collect();
-            let (answers, of_sick, first) =
+            let (answers, of_sick, first_confirmation) =
                 join3(join_all(asked), join_all(sick), confirmed()).await;
             // The confirmation may have expired while a broker did not answer.
-            let is_current = first.is_ok() && confirmed().await.is_ok();
+            let is_current = first_confirmation.is_ok() && confirmed().await.is_ok();
             let image = self.service.image();
             let mut contact = Contact { is_current, ..Contact::default() };
             contact.problems.extend(of_sick.into_iter().flatten());

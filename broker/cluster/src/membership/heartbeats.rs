@@ -1,4 +1,7 @@
 //! Sends heartbeats to the controller, and maintains the lease for current reads.
+//!
+//! The *lease* is the second after an answered heartbeat was sent, in which this broker's metadata
+//! counts as current once it includes the entry that the response names.
 
 use std::fmt;
 use std::sync::{Arc, Mutex};
@@ -137,6 +140,7 @@ impl Heartbeats {
         let call = ClusterCall::Heartbeat(heartbeat);
         let status = match options.controller.call(call, ANSWER_TIMEOUT).await {
             Ok(ClusterReply::Heartbeat(reply)) => self.lease.locked().replied(sent, reply),
+            // A later heartbeat was answered meanwhile, so this failure is outdated.
             _ if self.lease.locked().newest().is_some_and(|(answered, _)| answered > sent) => {
                 return;
             }

@@ -71,6 +71,7 @@ pub async fn read_clocks(
     {
         if broker.metadata_version_max >= WITNESSES_SINCE {
             times.is_alone = false;
+            // An unfenced broker counts as silent until its answer arrives.
             times.silent += usize::from(!broker.fenced);
             if !broker.fenced || image.voters().of(broker.id).is_some() {
                 calls.push(read_clock(service, broker));
@@ -129,7 +130,8 @@ pub fn find_other_controller(service: &ControllerService) -> BoxFuture<'_, Other
     })
 }
 
-/// Asks one broker. `Impossible` means that it supports no controller.
+/// Asks one broker. For this single answer, `Impossible` means that the broker is down or reaches
+/// no controller, and `Unknown` that it may be part of a controller's majority.
 async fn ask(service: &ControllerService, broker: &Broker) -> OtherController {
     let call =
         service.calls().call_broker(broker.id, ClusterCall::DescribeController, ANSWER_TIMEOUT);

@@ -14,9 +14,9 @@ use crate::handle::MetadataHandle;
 use crate::metadata::image::Image;
 use crate::unfencing::Unfencing;
 
-/// Returns the logs of this broker that the controller must know before it elects a leader. `true`
-/// includes records that were missing when the logs were opened; it is passed until the controller
-/// has accepted a first report.
+/// Returns the logs of this broker that the controller must know before it elects a leader. The
+/// `bool` is true until the controller has accepted a first report, and asks to report also the
+/// records that were missing when the logs were opened.
 pub type Reports = dyn Fn(&Image, bool) -> Vec<ReplicaReport> + Send + Sync;
 
 /// A start of this broker whose logs are open or reported as offline.

@@ -1,4 +1,8 @@
 //! Answers the calls of other brokers: those for the controller, and those between voters.
+//!
+//! A *start* is one process of a broker, identified by its random incarnation. A *probe* connects
+//! to an address and asks which start answers there. To *examine* a start is to probe all its
+//! addresses, from which `Liveness` decides whether it is alive or dead.
 
 use std::fmt;
 use std::ops::ControlFlow::{self, Break, Continue};
@@ -172,8 +176,8 @@ impl ControllerService {
         drop(tokio::time::timeout(PROBE_TIMEOUT, examine_again).await);
     }
 
-    /// The requests that are due now. The image still names a controller that has resigned, but it
-    /// can change nothing.
+    /// The requests that `Liveness` wants submitted now. Empty on a controller that has resigned:
+    /// the image still names it, but it can change nothing.
     pub(super) fn due(&self) -> Vec<ControllerRequest> {
         let due = self.liveness.locked().tick(&self.image(), self.options.clock.now());
         if self.quorum().is_in_charge() && !self.quorum().leads() { Vec::new() } else { due }
@@ -195,8 +199,9 @@ impl ControllerService {
         }
     }
 
-    /// Whether this broker must copy the metadata: it neither keeps it alone, nor does Raft send
-    /// it. Raft does not tell a former voter that it was replaced, but falls silent.
+    /// Whether this broker must fetch the metadata itself: it is neither the controller nor a
+    /// voter, or its quorum has no leader. The latter covers a voter that was replaced, to which
+    /// Raft just stops sending.
     pub fn is_observer(&self, image: &Image) -> bool {
         !self.controls(image) && !self.votes(image)
             || self.quorum().is_in_charge() && !self.quorum().has_leader()
@@ -460,6 +465,8 @@ impl ControllerService {
         let newer = newest.wait_for(|image| !Replies::waits(image, position));
         // Without a newer entry the reply is empty, which still shows that the controller is alive.
         drop(tokio::time::timeout(wait_max.min(timeout), newer).await);
+        // `Replies::metadata` returns `None` for a reply that needs the voters to confirm this
+        // controller first. The log is then read a second time.
         let mut is_confirmed = false;
         loop {
             let reply = match self.options.metadata.read_after(position, bytes_max, timeout).await {
@@ -506,7 +513,8 @@ pub struct ControllerRoute {
 }
 
 impl ControllerRoute {
-    /// The metadata of a former controller may still name it. Others then know the next one.
+    /// Whether this broker is the controller. The image alone does not tell: that of a deposed
+    /// controller may still name it, while other brokers know the successor.
     fn is_here(&self) -> bool {
         let quorum = self.here.quorum();
         self.here.is_controller() && (!quorum.is_in_charge() || quorum.leads_majority())

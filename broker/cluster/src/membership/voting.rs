@@ -73,7 +73,7 @@ pub fn hand_over_control(service: &ControllerService) -> BoxFuture<'_, ()> {
         }
         let mut newest = service.metadata().subscribe();
         let resign = async {
-            // A message that was still on its way may have undone the notice.
+            // Repeat the notice: a delayed message of this leader makes a voter follow it again.
             loop {
                 service.quorum().resign().await;
                 tokio::time::sleep(PAUSE).await;
@@ -124,8 +124,8 @@ async fn tend_voters(service: &ControllerService) {
     }
 }
 
-/// Gives the controller its share of the coordinators. It led last while no other broker could
-/// replace it.
+/// Elects the preferred leaders of `__consumer_offsets`, so that the controller gets its share.
+/// Elections avoided it while it was the only voter.
 async fn elect_coordinators(service: &ControllerService) {
     let image = service.image();
     let Some(topic) = image.topic_named(OFFSETS_TOPIC) else { return };
@@ -154,6 +154,7 @@ async fn change_voters(
         let voter = match image.voters().of(*broker) {
             // It keeps its place while it is away.
             Some(voter) if is_fenced => voter,
+            // Added below, once this broker is certain to have a vote.
             _ if *broker == service.broker() => continue,
             _ => service.prepare_voter(*broker).await?,
         };

@@ -2,7 +2,8 @@
 //!
 //! It has the format of a snapshot, with only the cluster's id, topics, deleted topic ids, heads,
 //! the defaults that decide how long records are kept, and its own name. It has no brokers, users
-//! or ACLs. Its heads are those that hold once it is written: all their objects count as saved.
+//! or ACLs. A partition's *head* names its last object in the store. An object is *saved* once a
+//! written catalog lists it, so within a catalog all objects count as saved.
 
 use std::sync::Arc;
 
@@ -84,6 +85,7 @@ impl Catalog {
         Ok(Self { label, image })
     }
 
+    /// Its name and time.
     pub const fn label(&self) -> KnownCatalog {
         self.label
     }
@@ -180,6 +182,7 @@ impl Image {
     }
 }
 
+/// The head as a catalog stores it.
 const fn saved(head: Head) -> Head {
     Head { begun_end: head.remote_end, saved_end: head.remote_end, suspicion: None, ..head }
 }

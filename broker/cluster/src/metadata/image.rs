@@ -126,8 +126,8 @@ fields! {
         /// elected only if no replica is eligible any more.
         pub unclean: Vec<BrokerId> = since 2 else Vec::new(),
         /// Replicas that were electable when their brokers started, and have neither led nor joined
-        /// the ISR since. Their disks may have lost records, so they lead only after a comparison.
-        /// While there is a leader, all are eligible.
+        /// the ISR since. Their disks may have lost records, so they lead only after a comparison
+        /// of log ends. While there is a leader, all are eligible.
         pub recovering: Vec<BrokerId> = since 2 else Vec::new(),
         /// The reported log ends of unclean and recovering replicas, and of others while those wait
         /// for a comparison.
@@ -291,7 +291,8 @@ pub struct Broker {
     pub metadata_version_max: u16,
     /// All its log directories, including those that are offline.
     pub directories: Vec<DirectoryId>,
-    /// The last mark of each directory. A directory without its mark is an older copy of the disk.
+    /// The last mark of each directory: a number that the broker stores there before each
+    /// registration. A directory without its mark is an older copy of the disk.
     pub marks: Vec<(DirectoryId, u64)>,
     /// Directories that are unusable. Their replicas are not elected.
     pub offline: Vec<DirectoryId>,

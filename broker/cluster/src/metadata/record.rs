@@ -336,9 +336,9 @@ fields! {
         pub eligible: Vec<BrokerId> = since 2 else Vec::new(),
         /// Replicas that lost their eligibility through an unclean stop.
         pub unclean: Vec<BrokerId> = since 2 else Vec::new(),
-        /// Replicas that remained electable after an unclean stop.
+        /// Replicas that were electable when their brokers started, and still await a comparison.
         pub recovering: Vec<BrokerId> = since 2 else Vec::new(),
-        /// The log ends of the unclean replicas.
+        /// The log ends that replicas have reported for an election.
         pub unclean_ends: Vec<ReplicaEnd> = since 2 else Vec::new(),
         /// The last epoch whose leader may have lacked committed records.
         pub unclean_epoch: LeaderEpoch = since 2 else LeaderEpoch::UNCHECKED,
@@ -408,7 +408,7 @@ fields! {
         pub broker: BrokerId,
         /// The epoch of its registration.
         pub epoch: BrokerEpoch,
-        /// `None` if it is not.
+        /// `None` ends the quarantine.
         pub sickness: Option<Sickness>,
     }
 

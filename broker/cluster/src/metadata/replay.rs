@@ -281,8 +281,8 @@ impl Image {
     /// one: another broker may have got the same number.
     fn remove_broker(&mut self, removed: &RemovedBroker) {
         self.broker_epoch_last = self.broker_epoch_last.max(removed.epoch);
-        let is_meant = |known: &Arc<Broker>| known.epoch <= removed.epoch;
-        if self.brokers.get(&removed.id).is_some_and(is_meant) {
+        let is_removed_registration = |known: &Arc<Broker>| known.epoch <= removed.epoch;
+        if self.brokers.get(&removed.id).is_some_and(is_removed_registration) {
             Arc::make_mut(&mut self.brokers).remove(&removed.id);
             self.draining.retain(|other| *other != removed.id);
             Arc::make_mut(&mut self.settings).forget(removed.id);
@@ -539,11 +539,11 @@ fn check_replicas(topic: TopicId, partition: &Partition) -> Result<(), ReplayErr
     let isr = &partition.isr;
     let listed: Vec<BrokerId> =
         [isr, &partition.eligible, &partition.unclean].into_iter().flatten().copied().collect();
-    let is_part = |list: &[BrokerId]| is_once(list) && list.iter().all(|it| replicas.contains(it));
+    let is_subset_of_replicas = |list: &[BrokerId]| are_distinct(list) && list.iter().all(|it| replicas.contains(it));
     let mut lists_of_move = partition.moving.iter().flat_map(|moving| [&moving.from, &moving.to]);
-    let holds = is_once(&replicas)
-        && is_part(&listed)
-        && lists_of_move.all(|list| !list.is_empty() && is_part(list))
+    let holds = are_distinct(&replicas)
+        && is_subset_of_replicas(&listed)
+        && lists_of_move.all(|list| !list.is_empty() && is_subset_of_replicas(list))
         && (leader == BrokerId::NONE || isr.contains(&leader));
     if holds {
         return Ok(());
@@ -557,7 +557,7 @@ fn check_replicas(topic: TopicId, partition: &Partition) -> Result<(), ReplayErr
 }
 
 /// Whether no broker appears twice.
-fn is_once(brokers: &[BrokerId]) -> bool {
+fn are_distinct(brokers: &[BrokerId]) -> bool {
     brokers
         .iter()
         .enumerate()

@@ -21,7 +21,7 @@ impl Image {
     /// The records that lead from the empty image to this one; none for the empty image.
     pub(crate) fn to_records(&self) -> Vec<Record> {
         let mut records = Vec::new();
-        // The voters can be older than the cluster.
+        // No early return: an image can have voters before its cluster is created.
         if !self.is_empty() {
             let created = ClusterCreated {
                 cluster: self.cluster,
@@ -84,6 +84,8 @@ impl Image {
         let mut brokers: Vec<_> = self.brokers.values().collect();
         brokers.sort_by_key(|broker| broker.epoch);
         let records = |broker: &Arc<super::image::Broker>| {
+            // No record has `was_unfenced`. To restore it, a broker that was fenced again registers
+            // as unfenced, and a second record fences it.
             let registered = BrokerRegistered {
                 broker: broker.id,
                 epoch: broker.epoch,

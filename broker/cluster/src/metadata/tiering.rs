@@ -1,6 +1,11 @@
 //! The metadata of tiered storage: the heads of partitions, the catalogs that the cluster knows,
 //! and its claim to the store.
 //!
+//! The *store* has the objects of tiered topics. A partition's *head* names its last object and the
+//! offsets that the store has. A *catalog* is a copy of all topics and heads in the store. The
+//! metadata records it as *begun* before its upload, and as *written* afterwards. The cluster that
+//! knows the newest catalog *owns* the store, and only the owner writes there.
+//!
 //! Heads are a map of their own, so that an upload changes no partition's entry.
 //!
 //! ```text
@@ -103,7 +108,7 @@ encode_struct! {
     PendingMarker { pair: ProducerPair, marker: Marker }
 }
 
-/// A list.
+/// Encoded as a list of seams.
 impl Field for Seams {
     const BYTES_MIN: usize = Vec::<Seam>::BYTES_MIN;
 
@@ -198,11 +203,11 @@ pub enum Ownership {
     Foreign,
 }
 
-/// Cheap to clone.
+/// The part of an image that concerns the store. Cheap to clone.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Tiering {
     heads: SharedMap<TopicPartition, Head>,
-    /// Those of the last object of each head, if it has any.
+    /// The markers of the transactions that are still open at the end of each head's last object.
     pending_markers: SharedMap<TopicPartition, Arc<[PendingMarker]>>,
     claim: Arc<StoreClaim>,
     problems: Arc<BTreeMap<BrokerId, StoreProblem>>,

@@ -10,7 +10,7 @@ use thalweg_protocol::{ErrorCode, encode_enum};
 use super::{ClusterCall, ClusterReply};
 use crate::metadata::field::Field;
 
-/// The version of calls and replies. A later one may add fields after those of an earlier one.
+/// The version of calls and replies. `decode` refuses every other version.
 const VERSION: u16 = 1;
 
 encode_enum! {

@@ -134,6 +134,7 @@ async fn is_supported(node: &Node, voters: &Voters, calls: &dyn BrokerLink) -> b
             Ok(Some((voter, Ok(ClusterReply::Election(true))))) => {
                 supporters.insert(voter);
             }
+            // A refusal shortens the wait for the remaining answers.
             Ok(Some((_, Ok(_)))) => {
                 deadline = deadline.min(Instant::now() + began.elapsed().max(AFTER_REFUSAL));
             }

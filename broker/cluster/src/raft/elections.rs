@@ -1,5 +1,8 @@
 //! Decides when a voter holds an election, and whether it supports the election of another voter.
 //!
+//! A candidate first asks for *support*, which is Raft's pre-vote and raises no term. With a
+//! majority it *stands*: it asks for votes. Its *turn* is its place among the possible candidates.
+//!
 //! Pure. `openraft` draws its timeout once for each process, so two voters with similar ones can
 //! split their votes again and again. Here each attempt has a delay of its own.
 //!
@@ -54,14 +57,14 @@ const RETRY_MIN: Duration = Duration::from_millis(300);
 /// reached the other voters a little later, and asking again uses up no term.
 const ASK_AGAIN: Duration = Duration::from_millis(30);
 
-/// The silence after which this is no longer the likely reason.
+/// `ASK_AGAIN` applies until the leader has been silent for this long.
 const ASK_AGAIN_WITHIN: Duration = Duration::from_secs(2);
 
 #[derive(Debug)]
 pub(super) struct Elections {
     /// The time of the leader's last message.
     last_message: Monotonic,
-    has_ended: bool,
+    has_leader_ended: bool,
     /// The random part of each delay, from 0 to 1.
     random: f64,
     /// The earliest time of the next election.
@@ -96,7 +99,7 @@ impl Elections {
     pub(super) const fn new(now: Monotonic, random: f64) -> Self {
         Self {
             last_message: now,
-            has_ended: false,
+            has_leader_ended: false,
             random,
             not_before: Monotonic::ZERO,
             attempt: Attempt::Waiting,
@@ -116,8 +119,8 @@ impl Elections {
     /// Notes that the leader has ended or resigned. `turn` is this voter's place among those that
     /// are left.
     pub(super) fn leader_ended(&mut self, now: Monotonic, turn: u32) {
-        if !self.has_ended {
-            self.has_ended = true;
+        if !self.has_leader_ended {
+            self.has_leader_ended = true;
             let in_turn = self.last_message.plus(LEASE).max(now).plus(TURN * turn);
             self.not_before = self.not_before.max(in_turn);
         }
@@ -135,16 +138,16 @@ impl Elections {
     /// votes for itself, and so keep the voter that can win from getting its vote.
     pub(super) fn support(&mut self, now: Monotonic, request: SupportRequest, random: f64) -> bool {
         let SupportRequest { own, theirs, turn } = request;
-        let mut has_all = theirs >= own;
+        let mut has_all_entries = theirs >= own;
         if planted(Defect::SupportShorterLog) {
-            has_all = true;
+            has_all_entries = true;
         }
         let goes_first = match self.attempt {
             Attempt::Waiting => false,
             Attempt::Asking { since } => turn == 0 && now.since(since) < INSISTING_MAX,
             Attempt::Standing { .. } => now < self.not_before,
         };
-        if !has_all || now.since(self.last_message) < LEASE || goes_first && theirs == own {
+        if !has_all_entries || now.since(self.last_message) < LEASE || goes_first && theirs == own {
             return false;
         }
         if !std::mem::replace(&mut self.has_given_way, true) {
@@ -160,7 +163,7 @@ impl Elections {
     /// The time of this voter's next election, unless the leader sends a message before.
     pub(super) fn due(&self) -> Monotonic {
         let delay =
-            if self.has_ended { LEASE } else { SILENCE_MAX + DELAY_MAX.mul_f64(self.random) };
+            if self.has_leader_ended { LEASE } else { SILENCE_MAX + DELAY_MAX.mul_f64(self.random) };
         self.last_message.plus(delay).max(self.not_before)
     }
 

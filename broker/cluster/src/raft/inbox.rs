@@ -76,7 +76,7 @@ impl Inbox {
                 Ok(encode(&VoteReply::from(response)))
             }
             VoterRequest::SendSnapshot { piece } => {
-                if let Some(state) = self.state_in(piece.term.get()) {
+                if let Some(state) = self.state_if_current(piece.term.get()) {
                     state.leader_seen();
                 }
                 let _waiting = self.admit()?;
@@ -94,12 +94,14 @@ impl Inbox {
             // The leader sends entries only after it has sent or given up a snapshot.
             self.snapshot.locked().clear();
         }
-        if let Some(state) = self.state_in(request.vote.leader_id.term) {
+        if let Some(state) = self.state_if_current(request.vote.leader_id.term) {
             state.leader_seen();
             let is_keep_alive = request.entries.is_empty()
                 && request.prev_log_id.is_none()
                 && request.leader_commit.is_none();
-            // The log has each vote before it is granted, so this voter has granted no later one.
+            // Answer a keep-alive without the node, which may be waiting for its disk. That is
+            // safe: the log has each vote before it is granted, so this voter has granted no later
+            // vote.
             if is_keep_alive && state.log(RaftLog::vote) == Some(Some(request.vote)) {
                 return Ok(AppendReply::Appended);
             }
@@ -113,7 +115,7 @@ impl Inbox {
     }
 
     /// The state of the node, unless a term after `term` is known.
-    fn state_in(&self, term: u64) -> Option<&NodeState> {
+    fn state_if_current(&self, term: u64) -> Option<&NodeState> {
         let known = self.raft.metrics().borrow().vote.leader_id.term;
         // A node that has failed must not keep this broker from copying the metadata.
         let is_current = failure(&self.raft).is_none() && known <= term;

@@ -106,9 +106,11 @@ impl Leadership {
         let times = all.iter().filter_map(|voter| self.stored_in.get(voter));
         let mut times: Vec<_> = times.map(|times| times.earlier.min(times.last)).collect();
         times.sort_unstable();
-        let others = times.get(all.len() / 2).or(times.last()).copied().unwrap_or_default();
-        let hangs = all.len() > 1 && writing_for > WRITE_MAX.max(others * SLOWER_MAX);
-        !std::mem::replace(&mut self.hangs, hangs) && hangs
+        // The time within which enough other voters for a majority have synced and answered.
+        let majority_time = times.get(all.len() / 2).or(times.last()).copied().unwrap_or_default();
+        let hangs = all.len() > 1 && writing_for > WRITE_MAX.max(majority_time * SLOWER_MAX);
+        let hung_before = std::mem::replace(&mut self.hangs, hangs);
+        hangs && !hung_before
     }
 
     /// Notes that `voter` has accepted a request. `stored_in` is the time of an answer that needed

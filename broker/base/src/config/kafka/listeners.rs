@@ -42,7 +42,7 @@ impl Default for Machine {
 }
 
 /// Addresses by the names of their listeners, in capitals. A host may be empty.
-type Named = BTreeMap<String, Address>;
+type AddressesByName = BTreeMap<String, Address>;
 
 /// One listener with Kafka's name and security protocol.
 #[derive(Clone)]
@@ -104,7 +104,7 @@ impl KafkaListeners {
             let mut names = advertised.keys().filter(|name| !controllers.contains(name));
             names.try_for_each(|name| check_exists(advertising, name, &bound))?;
         }
-        let mut internal = PLAINTEXT.to_owned();
+        let mut inter_broker_name = PLAINTEXT.to_owned();
         let by_name = settings.take("inter.broker.listener.name");
         let is_listener =
             |property: &Property| bound.contains_key(&property.value.to_ascii_uppercase());
@@ -112,15 +112,15 @@ impl KafkaListeners {
         if let Some(property) =
             by_name.or_else(|| by_protocol.then(|| settings.take(BY_PROTOCOL))?)
         {
-            internal = property.value.to_ascii_uppercase();
-            check_exists(&property, &internal, &bound)?;
+            inter_broker_name = property.value.to_ascii_uppercase();
+            check_exists(&property, &inter_broker_name, &bound)?;
         }
         let mut for_clients: Vec<_> =
             bound.iter().filter(|(name, _)| !controllers.contains(name)).collect();
         if for_clients.is_empty() {
             return Err(source.error("has no listener for clients: add PLAINTEXT://:9092"));
         }
-        for_clients.sort_by_key(|(name, _)| **name != internal);
+        for_clients.sort_by_key(|(name, _)| **name != inter_broker_name);
         let complete = |(name, address): (&String, &Address)| {
             let protocol = protocols.get(name).map_or(PLAINTEXT, String::as_str);
             KafkaListener {
@@ -155,8 +155,8 @@ impl KafkaListeners {
 }
 
 /// Reads a list of `NAME://HOST:PORT`.
-fn parse(property: &Property) -> Result<Named, ConfigError> {
-    let mut named = Named::new();
+fn parse(property: &Property) -> Result<AddressesByName, ConfigError> {
+    let mut named = AddressesByName::new();
     for item in property.items() {
         let (name, address) = parse_one(item).ok_or_else(|| {
             property.invalid(item, "a list of NAME://HOST:PORT, such as PLAINTEXT://:9092")
@@ -202,28 +202,28 @@ fn take_implied(
     advertising: Option<&Property>,
     map: Option<&Property>,
     default_host: &str,
-) -> Result<Option<(Property, Named)>, ConfigError> {
-    let of_image = advertising.filter(|property| {
+) -> Result<Option<(Property, AddressesByName)>, ConfigError> {
+    let advertised_by_container = advertising.filter(|property| {
         property.name == "advertised.listeners"
             && matches!(&property.origin, Origin::Environment(name) if !name.starts_with(BITNAMI_PREFIX))
     });
-    let host = if of_image.is_none() { settings.take("host.name") } else { None };
-    let port = if of_image.is_none() { settings.take("port") } else { None };
+    let host = if advertised_by_container.is_none() { settings.take("host.name") } else { None };
+    let port = if advertised_by_container.is_none() { settings.take("port") } else { None };
     let number = match &port {
         Some(port) => port.value.parse().map_err(|_| port.invalid(&port.value, "a port number"))?,
         None => DEFAULT_PORT,
     };
-    let for_network = advertising.filter(|it| it.name != "advertised.port");
-    let for_network = for_network.or(map.filter(|map| secures_default_listener(map)));
-    let for_port = advertising.or(port.as_ref().filter(|_| number != DEFAULT_PORT));
-    let (source, host) = match (&host, for_network, for_port) {
+    let opens_all_addresses = advertising.filter(|it| it.name != "advertised.port");
+    let opens_all_addresses = opens_all_addresses.or(map.filter(|map| secures_default_listener(map)));
+    let sets_port = advertising.or(port.as_ref().filter(|_| number != DEFAULT_PORT));
+    let (source, host) = match (&host, opens_all_addresses, sets_port) {
         (Some(host), ..) => (host, host_of(host)?),
         (None, Some(source), _) => (source, String::new()),
         // A port alone does not bring a broker onto the network.
         (None, None, Some(source)) => (source, default_host.to_owned()),
         (None, None, None) => return Ok(None),
     };
-    let mut bound = of_image.map(parse).transpose()?.unwrap_or_else(|| default_listener(number));
+    let mut bound = advertised_by_container.map(parse).transpose()?.unwrap_or_else(|| default_listener(number));
     for address in bound.values_mut() {
         address.host.clone_from(&host);
     }
@@ -236,8 +236,8 @@ fn host_of(property: &Property) -> Result<String, ConfigError> {
     host.ok_or_else(|| property.invalid(&property.value, "a host name or an IP address"))
 }
 
-fn default_listener(port: u16) -> Named {
-    Named::from([(PLAINTEXT.to_owned(), Address::new("", port))])
+fn default_listener(port: u16) -> AddressesByName {
+    AddressesByName::from([(PLAINTEXT.to_owned(), Address::new("", port))])
 }
 
 /// Whether the map gives the listener that Kafka opens by default another protocol than its name
@@ -250,7 +250,7 @@ fn secures_default_listener(map: &Property) -> bool {
 /// The security protocol of each listener. The map may name other protocols for unused names.
 fn protocols(
     property: &Property,
-    listeners: &Named,
+    listeners: &AddressesByName,
     map: Option<&Property>,
     controllers: &[String],
 ) -> Result<BTreeMap<String, String>, ConfigError> {
@@ -278,7 +278,7 @@ fn protocols(
     listeners.keys().map(protocol_of).collect()
 }
 
-fn check_exists(property: &Property, name: &str, bound: &Named) -> Result<(), ConfigError> {
+fn check_exists(property: &Property, name: &str, bound: &AddressesByName) -> Result<(), ConfigError> {
     if bound.contains_key(name) {
         return Ok(());
     }

@@ -1,7 +1,8 @@
 //! Parses the syntax of `java.util.Properties`, and tells such a file from TOML.
 //!
-//! The file may be UTF-8, UTF-16 or Latin-1. Without `.properties` in its name, it is recognised
-//! only if all its names are Kafka's.
+//! The caller has decoded the text from UTF-8, UTF-16 or Latin-1. A file without `.properties` in
+//! its name counts as Kafka's only if it has a setting that is translated, and neither a section
+//! nor a setting of Thalweg.
 
 use std::path::Path;
 

@@ -1,4 +1,7 @@
 //! Translates all of Kafka's settings, and reports those that are refused or ignored.
+//!
+//! `given` has the settings under Kafka's names. Each is taken out when it is used, and the rest is
+//! reported as ignored. `own` has the settings under Thalweg's names, which take precedence.
 
 use thalweg_protocol::BrokerId;
 
@@ -15,7 +18,8 @@ use crate::config::setting::{Collected, Raw, SourceSetting};
 
 const QUOTAS: &str = "clients have only the quotas of `thalweg quota`";
 
-/// A limit or feature without a counterpart that keeps no client out.
+/// A limit or feature of Kafka that Thalweg lacks. It is no protection against clients without
+/// rights, so it causes only a warning.
 struct LostLimit {
     name: &'static str,
     /// The value that changes nothing.
@@ -228,7 +232,8 @@ impl Translation<'_> {
             Listener { advertised: listed.or(listener.advertised), ..listener }
         });
         let has_secret = self.has_own("cluster_secret_file");
-        if quorum.addresses().eq(own_address) {
+        let is_only_voter = quorum.addresses().eq(own_address);
+        if is_only_voter {
             // With a secret, nodes that are only brokers may come and join this one.
             return Ok(controller.filter(|_| has_secret));
         }

@@ -134,6 +134,7 @@ impl Value for Vec<UserName> {
                 let name = |item: &DeValue<'_>| Some(Raw::Text(item.as_str()?.to_owned()));
                 items.map(|item| name(item.get_ref())).collect::<Option<_>>()?
             }
+            // Without `=` this is no certificate name, but a list with the wrong separator.
             Raw::Loose(text) if text.contains(',') && !text.contains('=') => return None,
             Raw::Loose(text) => {
                 let names = text.split(';').filter(|name| !name.trim().is_empty());

@@ -7,7 +7,8 @@ use super::lookup::Lookup;
 use crate::config::kafka::given::Property;
 use crate::config::kafka::listeners::KafkaListeners;
 
-/// Whether access stays open despite an authorizer. Warns of either result.
+/// Whether access stays open despite an authorizer. Warns if it does, or if only `may_open`, the
+/// decision of `opened.rs`, prevents it.
 pub(super) fn leave_open(
     lookup: &mut Lookup<'_>,
     listeners: Option<&KafkaListeners>,
@@ -18,9 +19,9 @@ pub(super) fn leave_open(
     });
     let Some(reason) = allowance(lookup).filter(|_| !is_secured) else { return false };
     let mode = lookup.own.iter().rfind(|it| it.key == "access.mode");
-    let is_wanted = mode.is_some_and(|it| it.raw.text() == Some("open"));
-    if !is_wanted {
-        // Such a setting shows that the operator expects users and rights.
+    let is_explicitly_open = mode.is_some_and(|it| it.raw.text() == Some("open"));
+    if !is_explicitly_open {
+        // Any setting in `access` or `oidc` shows that the operator expects users and rights.
         let mut settings = lookup.own.iter().chain(&lookup.collected.settings);
         if settings
             .any(|setting| setting.key.starts_with("access.") || setting.key.starts_with("oidc."))

@@ -64,6 +64,7 @@ impl Store {
         let Some(file) = location.or_else(|| get(&format!("{kind}.filename")).map(in_image)) else {
             return Ok(None);
         };
+        // Looked up only so that it is not reported as ignored.
         get(&format!("{kind}.type"));
         // A PKCS#12 store has one password for itself and its key; a PEM file has only that of the
         // key.
@@ -158,8 +159,8 @@ pub(super) fn translate_ssl(
             store.set(lookup, &source, file, password);
         }
     }
-    // A plain controller listener gets the TLS of the brokers, who could not join through it
-    // otherwise.
+    // Only listeners for clients stay plain. A plain controller listener gets the TLS of the
+    // brokers, which could not join through it otherwise.
     for plain in listeners.for_clients.iter_mut().filter(|it| !it.has_tls) {
         plain.listener.security.tls = Some(TlsMode::Off).filter(|mode| *mode != common_mode);
     }

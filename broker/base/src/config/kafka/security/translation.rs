@@ -136,8 +136,8 @@ fn enforce(lookup: &mut Lookup<'_>, source: &Property) -> Result<(), ConfigError
     let mut names = Vec::new();
     for principal in supers.value.split(';').map(str::trim).filter(|it| !it.is_empty()) {
         match principal.strip_prefix("User:") {
-            // Kafka needs the first for plain connections between brokers, and takes the second for
-            // a name.
+            // Kafka needs `ANONYMOUS` here for plain connections between brokers, and treats `*` as
+            // a literal name.
             Some(name @ ("ANONYMOUS" | "*")) => {
                 lookup.warn(
                     supers,
@@ -160,8 +160,8 @@ fn translate_logins(
     listeners: &mut KafkaListeners,
 ) -> Result<(), ConfigError> {
     let source = listeners.source.clone();
-    // Kafka serves no records there, so it must not be a way around the logins of the other
-    // listeners.
+    // Kafka serves no records on the controller listener, so it must not be a way around the logins
+    // of the other listeners.
     if let Some(controller) = &mut listeners.controller {
         controller.listener.security.logins = Some(Logins::default());
     }
