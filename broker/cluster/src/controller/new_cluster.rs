@@ -2,8 +2,8 @@
 //!
 //! The new cluster has another id and this broker only, so it knows no address of the original, and
 //! the brokers of the two clusters refuse each other. The topics stay, each partition with one
-//! replica, and so do users, ACLs and quotas. The defaults of the cluster stay, too, because other
-//! defaults could delete records.
+//! replica, and so do users, ACLs, quotas, and the settings of groups and queues. The defaults of
+//! the cluster stay, too, because other defaults could delete records.
 
 use std::sync::Arc;
 
@@ -49,6 +49,7 @@ pub fn plan_new_cluster(
         }
         Record::TopicCreated(_)
         | Record::TopicsGone(_)
+        | Record::GroupConfigChanged(_)
         | Record::HeadsChanged(_)
         | Record::StoreClaimChanged(_)
         | Record::ProducerIdsReserved(_) => Some(record),

@@ -4,6 +4,7 @@ use thalweg_protocol::access::{Acl, Operation, Pattern, ResourceKind};
 
 use super::*;
 use crate::controller::{AccessEdit, plan_new_cluster};
+use crate::metadata::record::GroupConfigChanged;
 
 const NEW: ClusterId = ClusterId::from_bytes([9; 16]);
 
@@ -49,4 +50,16 @@ fn copy_of_a_secured_cluster_keeps_its_acls() {
     let acl = Acl::allow("billing", Operation::Read, Pattern::literal(ResourceKind::Topic, "t"));
     original.image = original.image.with_access(&[AccessEdit::AddAcl { acl }]).unwrap();
     assert_eq!(copy_of(&original, 1).image.access(), original.image.access());
+}
+
+#[test]
+fn copy_keeps_the_settings_of_queues() {
+    let mut original = Cluster::with_partition(&[]);
+    let changes = [("share.delivery.count.limit".to_owned(), Some("9".to_owned()))].into();
+    let changed = GroupConfigChanged { group: "jobs".to_owned(), changes };
+    let image = &original.image;
+    original.image =
+        image.with_entry(image.index().next(), image.term(), &[changed.into()]).unwrap();
+    assert_eq!(original.image.group_configs().iter().count(), 1);
+    assert_eq!(copy_of(&original, 1).image.group_configs(), original.image.group_configs());
 }
