@@ -13,7 +13,10 @@ const COLUMNS_MAX: usize = 100;
 /// A `let` with an `else` may do so, because it tests several values for one exit.
 pub(crate) fn packed_statements(files: &[Source]) -> Vec<String> {
     let mut complaints = Vec::new();
-    for file in files {
+    // Parsing is slow, and few files assign anything that begins with a parenthesis.
+    let assigns_tuple =
+        |file: &&Source| file.text.split(") =").any(|rest| rest.trim_start().starts_with('('));
+    for file in files.iter().filter(assigns_tuple) {
         let mut search = PackedStatements::default();
         search.visit_file(&syn::parse_file(&file.text).expect(&file.path));
         complaints.extend(search.found_in.iter().map(|function| {

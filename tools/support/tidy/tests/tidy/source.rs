@@ -21,6 +21,7 @@ impl Source {
         path.contains("/tests/")
             || path.ends_with("/tests.rs")
             || path.starts_with("benches/")
+            || path.starts_with("tools/support/shutdown/")
             || path.contains("/examples/")
             || path.ends_with("_test.rs")
             || path.ends_with("/suite.rs")
