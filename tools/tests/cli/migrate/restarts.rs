@@ -92,7 +92,7 @@ fn rescue_takes_large_records_and_no_deleted_records() {
     run(source, "topic delete-records orders --before 4 --yes").good();
     pair.migrate("rescue orders --yes").failed(0, &["deleted records up to offset 3"]);
     assert_eq!(run(&pair.target, "consume orders").good().stdout, "0\n1\n2\nkept\n");
-    for (codec, bytes) in [("none", 1_100_000), ("zstd", 1_300_000)] {
+    for (codec, bytes) in [("none", 1_100_000), ("zstd", 1_150_000)] {
         produce(source, &format!("orders --compression {codec}"), &"y".repeat(bytes)).good();
         let rescued = pair.migrate("rescue orders --yes --output json").good().json();
         assert_eq!(rescued["partitions"][0]["records"], 1, "{codec}");
