@@ -284,7 +284,8 @@ impl Admin {
                 .router
                 .ask_cluster("list topics", self.any(), &request, |answer, _| Ok(answer.topics))
                 .await?;
-            let (moving, settled): (Vec<_>, Vec<_>) = topics.into_iter().partition(may_overcount_replicas);
+            let (moving, settled): (Vec<_>, Vec<_>) =
+                topics.into_iter().partition(may_overcount_replicas);
             let mut listed: Vec<_> = moving.into_iter().map(listing).collect();
             for topics in listed.chunks_mut(DESCRIBED_MAX) {
                 self.limit_to_factors(topics).await?;

@@ -170,7 +170,8 @@ impl ServeArgs {
         let format = log.format;
         let logs = logging::for_broker(&log)
             .map_err(|error| Failure::usage(format!("log.level {:?}: {error}", log.level)));
-        let result = logs.and(config).and_then(|config| self.run_until_stopped(config, candidates, console));
+        let result =
+            logs.and(config).and_then(|config| self.run_until_stopped(config, candidates, console));
         match format {
             LogFormat::Human => result,
             LogFormat::Json => result.map_err(crate::exit::logged),

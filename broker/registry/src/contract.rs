@@ -136,7 +136,8 @@ pub(crate) fn matcher(content: &Content, likeness: Likeness) -> impl Fn(&Version
             }
             (wanted, stored) => wanted == stored,
         };
-        number_matches && (takes_any_metadata || wanted.metadata == stored.metadata)
+        number_matches
+            && (takes_any_metadata || wanted.metadata == stored.metadata)
             && (takes_any_rules || wanted.rules == stored.rules)
     }
 }

@@ -106,7 +106,9 @@ impl Registry {
                     .version(&own.key)
                     .is_none_or(|other| other.schema.content != own.schema.content)
             };
-            if let Some(other) = self.with_id(version.context(), id).filter(differs).find(is_only_here) {
+            if let Some(other) =
+                self.with_id(version.context(), id).filter(differs).find(is_only_here)
+            {
                 return Err(format!(
                     "id {id} is {key} in the store, but another schema here, {}",
                     other.key

@@ -151,7 +151,8 @@ impl Call for Request {
         let gather = || services.pacer.gathering(context.silence, &*services.clock);
         let gathering = self.may_be_paced().then(gather).flatten();
         let mut appending = Appending::new(self, context.rights, context.timeout, gathering);
-        match append_together(|| appending.append_until_slow(&services, is_queued.then_some(queue))) {
+        match append_together(|| appending.append_until_slow(&services, is_queued.then_some(queue)))
+        {
             None if appending.unpermitted.is_empty() => appending.finish(services),
             slow => {
                 // Take it before the connection flushes its queue.
@@ -230,7 +231,11 @@ impl Appending {
     }
 
     /// Appends or queues batches up to the next slow one, which it returns, or to the last.
-    fn append_until_slow(&mut self, services: &Services, queue: Option<&AppendQueue>) -> Option<Slow> {
+    fn append_until_slow(
+        &mut self,
+        services: &Services,
+        queue: Option<&AppendQueue>,
+    ) -> Option<Slow> {
         while let Some(item) = self.left.next() {
             let checked: Result<_, Failure> = SCRATCH.with_borrow_mut(|scratch| {
                 let partition = services.table.get(item.partition)?;

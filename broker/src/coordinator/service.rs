@@ -152,7 +152,11 @@ impl Coordinator {
         tasks.spawn("orphans", &data, Orphans::new(calls.clone()).run(orphan_interval));
         let this = Self { router, permits: Permits::new(calls.clone()), calls, lag };
         let lag_interval = config.groups.lag_interval_ms.duration();
-        tasks.spawn("group lag", &control, this.clone().run_periodically(options.series, lag_interval));
+        tasks.spawn(
+            "group lag",
+            &control,
+            this.clone().run_periodically(options.series, lag_interval),
+        );
         this
     }
 

@@ -130,7 +130,9 @@ impl AfterRestart {
         let state = Some((image.index(), ended));
         // The request that unfences this broker must come first: it names the logs that lack
         // records.
-        if known.is_none_or(|broker| broker.fenced || broker.stopping) || self.last_requested == state {
+        if known.is_none_or(|broker| broker.fenced || broker.stopping)
+            || self.last_requested == state
+        {
             return Vec::new();
         }
         self.last_requested = state;

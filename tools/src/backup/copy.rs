@@ -171,7 +171,11 @@ impl Run<'_> {
         }
     }
 
-    fn warn_of_kept_lost_ranges(&self, source: &Source<'_>, kept: &Partition) -> Result<(), Failure> {
+    fn warn_of_kept_lost_ranges(
+        &self,
+        source: &Source<'_>,
+        kept: &Partition,
+    ) -> Result<(), Failure> {
         for segment in kept.segments.iter().filter(|segment| segment.is_gap()) {
             usable(read_segment(self.folder, source.at(), segment, &mut |batches| {
                 warn_of_lost_ranges(&source.to_string(), kept.log_start, batches, self.progress);

@@ -25,13 +25,17 @@ fn closeness(typed: &str, name: &str) -> Closeness {
     // short names, which are often similar by chance.
     const SHORT: usize = 4;
     let whole = distance(typed, name);
-    let section_bytes = |text: &'_ str| text.split_once('.').map_or(0, |(section, _)| section.len() + 1);
+    let section_bytes =
+        |text: &'_ str| text.split_once('.').map_or(0, |(section, _)| section.len() + 1);
     let typed_without_section = &typed[section_bytes(typed)..];
     let name_without_section = &name[section_bytes(name)..];
     if typed_without_section.len() < SHORT {
         return Closeness { mistakes: whole, whole };
     }
-    Closeness { mistakes: whole.min(distance(typed_without_section, name_without_section) + 2), whole }
+    Closeness {
+        mistakes: whole.min(distance(typed_without_section, name_without_section) + 2),
+        whole,
+    }
 }
 
 /// The number of letters to insert, delete, replace or swap to get from `a` to `b`. `-` and `_` are

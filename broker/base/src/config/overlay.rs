@@ -185,7 +185,9 @@ impl Sources {
             collected.errors.push(error);
             Vec::new()
         });
-        own.extend(self.environment.iter().filter_map(|(name, value)| setting_of_variable(name, value)));
+        own.extend(
+            self.environment.iter().filter_map(|(name, value)| setting_of_variable(name, value)),
+        );
         for flag in &self.flags {
             match setting_of_flag(flag) {
                 Ok(setting) => own.push(setting),
@@ -207,7 +209,10 @@ impl Sources {
 
     /// Returns the settings of the file that have Thalweg's names, and adds the others to
     /// `kafka_settings`.
-    fn read_file(&self, kafka_settings: &mut KafkaSettings) -> Result<Vec<SourceSetting>, ConfigError> {
+    fn read_file(
+        &self,
+        kafka_settings: &mut KafkaSettings,
+    ) -> Result<Vec<SourceSetting>, ConfigError> {
         let Some(path) = &self.file else { return Ok(Vec::new()) };
         let text = self.text.clone().map_or_else(|| fs::read_to_string(path), Ok);
         let text = text.map_err(|error| ConfigError::Read { path: path.clone(), error })?;

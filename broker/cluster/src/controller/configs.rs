@@ -123,7 +123,8 @@ pub(super) fn altered(
         TieringBefore::Off
     };
     let name = &topic.name;
-    let facts = TopicFacts { name, internal, replicas, longest, minimum_max, metadata_version, tiering };
+    let facts =
+        TopicFacts { name, internal, replicas, longest, minimum_max, metadata_version, tiering };
     let settings = if asked.replaces_configs {
         TopicSettings::new(&rules.topic_defaults, internal)
     } else {

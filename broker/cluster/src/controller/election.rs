@@ -46,9 +46,11 @@ pub(super) fn elect(image: &Image, draft: &mut PartitionDraft<'_>) {
     if partition.replica(leader).is_some_and(|replica| is_live(image, replica)) {
         return;
     }
-    let needs_no_comparison = |one| partition.is_electable(one) && !partition.recovering.contains(&one);
+    let needs_no_comparison =
+        |one| partition.is_electable(one) && !partition.recovering.contains(&one);
     let is_confirmed = |one| partition.is_electable(one) && is_confirmed(partition, one);
-    let complete = best(image, partition, needs_no_comparison).or_else(|| best(image, partition, is_confirmed));
+    let complete = best(image, partition, needs_no_comparison)
+        .or_else(|| best(image, partition, is_confirmed));
     let mut awaits_store = image.tiering().is_awaiting(draft.topic_id());
     if planted(Defect::ElectBeforeAttach) {
         awaits_store = false;

@@ -156,7 +156,9 @@ pub fn plan_restoration(
     plan.add(change_settings(plan.image(), &edits, &rules)?)?;
     let Defaults { topics: defaults, .. } = plan.image().settings().defaults(BrokerId::NONE);
     let replica = Replica { broker, directory };
-    plan.add(topics.iter().map(|topic| topic.without_defaults_of(&defaults).record(&replica)).collect())?;
+    plan.add(
+        topics.iter().map(|topic| topic.without_defaults_of(&defaults).record(&replica)).collect(),
+    )?;
     plan.change_partitions(
         |_| true,
         |_, topic, draft| {

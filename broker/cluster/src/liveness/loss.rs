@@ -120,13 +120,17 @@ impl Loss {
         self.probe_times.retain(|broker, _| image.broker(*broker).is_some());
         self.links.retain(|_, link| now < link.measured + MEASUREMENT_AGE_MAX);
         let clean = self.links.iter().filter(|(_, link)| link.is_clean());
-        let (witnesses_with_clean_link, peers_with_clean_link): (BTreeSet<_>, BTreeSet<_>) = clean.map(|(ends, _)| *ends).unzip();
+        let (witnesses_with_clean_link, peers_with_clean_link): (BTreeSet<_>, BTreeSet<_>) =
+            clean.map(|(ends, _)| *ends).unzip();
         let accusers = |broker: BrokerId| {
-            let links = witnesses_with_clean_link.iter().filter_map(|witness| self.links.get(&(*witness, broker)));
+            let links = witnesses_with_clean_link
+                .iter()
+                .filter_map(|witness| self.links.get(&(*witness, broker)));
             links.filter(|link| link.is_lossy()).count()
         };
-        let is_accused =
-            |broker: &BrokerId| !peers_with_clean_link.contains(broker) && accusers(*broker) >= WITNESSES_MIN;
+        let is_accused = |broker: &BrokerId| {
+            !peers_with_clean_link.contains(broker) && accusers(*broker) >= WITNESSES_MIN
+        };
         let accused: Vec<_> = image.brokers().map(|broker| broker.id).filter(is_accused).collect();
         if 2 * accused.len() < image.brokers().len() {
             self.blamed.extend(accused.into_iter().map(|broker| (broker, now)));

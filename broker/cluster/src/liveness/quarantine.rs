@@ -189,7 +189,8 @@ impl Quarantine {
     ) -> BTreeMap<BrokerId, Sickness> {
         self.note_signs(image, loss, now);
         let sick = self.histories.iter().filter_map(|(broker, history)| {
-            let period = history.last.filter(|period| history.sign.is_some() || now < period.until)?;
+            let period =
+                history.last.filter(|period| history.sign.is_some() || now < period.until)?;
             Some((history.sign.is_none(), period.sickness, *broker))
         });
         let mut sick: Vec<_> = sick.collect();

@@ -266,7 +266,11 @@ pub(crate) fn decode_log(bytes: &Bytes, base: MetadataIndex) -> Result<LogConten
             refuse_damage(bytes, start, last.0.next().get(), "entry")?;
             break;
         };
-        let whole = if format > FORMAT_1 { bytes.slice(start..end) } else { convert_format_1(&body, changed) };
+        let whole = if format > FORMAT_1 {
+            bytes.slice(start..end)
+        } else {
+            convert_format_1(&body, changed)
+        };
         let entry = decode_entry(whole.clone(), whole.slice(FRAME_HEAD_BYTES..))
             .map_err(|source| StoredError::Record { index: last.0.next(), source })?;
         let EntryId { index, term, .. } = entry.id;

@@ -83,7 +83,8 @@ impl ClusterChecker {
             // The check does not rely on such a broker, and asks it only for its problems.
             let is_wholly_troubled =
                 |broker: &&Arc<Broker>| !broker.fenced && !broker.stopping && !is_well(broker);
-            let sick = before.brokers().filter(|broker| stop.is_none() && is_wholly_troubled(broker));
+            let sick =
+                before.brokers().filter(|broker| stop.is_none() && is_wholly_troubled(broker));
             let sick: Vec<_> = sick.map(|it| self.ask_sick(it)).collect();
             let (answers, of_sick, first_confirmation) =
                 join3(join_all(asked), join_all(sick), confirmed()).await;

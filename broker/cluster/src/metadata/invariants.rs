@@ -61,7 +61,8 @@ fn check_change(topic: &Topic, old: &Partition, new: &Partition) -> Result<(), V
         let were_electable = new.isr.iter().chain(&new.eligible).all(|it| old.is_electable(*it));
         invariant!(were_electable, "only a leader makes a replica electable", name, old, new);
     }
-    let isr_can_commit = new.leader != BrokerId::NONE && new.isr.len() >= topic.insync_replicas_min();
+    let isr_can_commit =
+        new.leader != BrokerId::NONE && new.isr.len() >= topic.insync_replicas_min();
     if isr_can_commit && (new.leader != old.leader || new.isr != old.isr) {
         invariant!(new.eligible.is_empty(), "an ISR that commits ends eligibility", name, old, new);
     }

@@ -539,7 +539,8 @@ fn check_replicas(topic: TopicId, partition: &Partition) -> Result<(), ReplayErr
     let isr = &partition.isr;
     let listed: Vec<BrokerId> =
         [isr, &partition.eligible, &partition.unclean].into_iter().flatten().copied().collect();
-    let is_subset_of_replicas = |list: &[BrokerId]| are_distinct(list) && list.iter().all(|it| replicas.contains(it));
+    let is_subset_of_replicas =
+        |list: &[BrokerId]| are_distinct(list) && list.iter().all(|it| replicas.contains(it));
     let mut lists_of_move = partition.moving.iter().flat_map(|moving| [&moving.from, &moving.to]);
     let holds = are_distinct(&replicas)
         && is_subset_of_replicas(&listed)

@@ -162,8 +162,11 @@ impl Elections {
 
     /// The time of this voter's next election, unless the leader sends a message before.
     pub(super) fn due(&self) -> Monotonic {
-        let delay =
-            if self.has_leader_ended { LEASE } else { SILENCE_MAX + DELAY_MAX.mul_f64(self.random) };
+        let delay = if self.has_leader_ended {
+            LEASE
+        } else {
+            SILENCE_MAX + DELAY_MAX.mul_f64(self.random)
+        };
         self.last_message.plus(delay).max(self.not_before)
     }
 

@@ -34,7 +34,8 @@ impl Assignor for Range {
         for (topic, count) in topics {
             // Only the first `count` subscribers can get a partition.
             let first = |cohort: &usize| cohorts.members[*cohort].iter().take(*count).copied();
-            let mut subscribers: Vec<usize> = cohorts.of_topic(*topic).iter().flat_map(first).collect();
+            let mut subscribers: Vec<usize> =
+                cohorts.of_topic(*topic).iter().flat_map(first).collect();
             subscribers.sort_unstable();
             let mut next = 0;
             for (rank, place) in subscribers.iter().enumerate() {

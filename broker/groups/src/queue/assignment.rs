@@ -13,10 +13,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::group::Group;
 use crate::member::Member;
 use crate::options::GroupContext;
 use crate::partitions::Partitions;
-use crate::group::Group;
 
 /// The time without a heartbeat after which other members take a member's partitions, long before
 /// its session ends.

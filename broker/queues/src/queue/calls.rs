@@ -205,7 +205,8 @@ impl Queue {
     pub(super) fn locate(&mut self, at: TopicPartition, log: LogFacts, context: &QueueContext<'_>) {
         let Some(tracked) = self.tracked.get_mut(&at) else { return };
         let Stage::Locating(opened, arrived, location) = &mut tracked.stage else { return };
-        let lacks_offset = matches!(opened.basis, Basis::Commit { offset, .. } if offset < Offset::ZERO);
+        let lacks_offset =
+            matches!(opened.basis, Basis::Commit { offset, .. } if offset < Offset::ZERO);
         let lacks_own_save = opened.saves.iter().all(Save::is_copied);
         if !tracked.may_begin && (lacks_offset || lacks_own_save && log.is_mirror) {
             let start = match opened.basis {

@@ -226,8 +226,7 @@ impl Queue {
         for id in self.requests.impatient.clone() {
             let Some(pending) = self.requests.get(id) else { continue };
             let has_nothing = pending.is_brief && !self.is_busy(pending, context.now);
-            if has_nothing
-                || self.early_end(pending, context).is_some_and(|end| end <= context.now)
+            if has_nothing || self.early_end(pending, context).is_some_and(|end| end <= context.now)
             {
                 self.end_wait(id);
             }

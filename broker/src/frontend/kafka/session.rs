@@ -248,7 +248,8 @@ impl FetchSession {
         let mut positions = self.partitions.iter_mut();
         for topic in &mut *topics {
             topic.partitions.retain(|fetched| {
-                let is_new = positions.next().is_none_or(|position| position.note_response(fetched));
+                let is_new =
+                    positions.next().is_none_or(|position| position.note_response(fetched));
                 is_new || !request.is_incremental
             });
         }

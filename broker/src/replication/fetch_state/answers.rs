@@ -59,7 +59,8 @@ impl FetchState {
             return;
         };
         let epoch = last_sent.leader_epoch;
-        let must_resend_position = !matches!(&answer, ReplicaAnswer::Records(it) if it.records.is_empty());
+        let must_resend_position =
+            !matches!(&answer, ReplicaAnswer::Records(it) if it.records.is_empty());
         if must_resend_position {
             followed.last_sent = None;
         }

@@ -146,14 +146,19 @@ pub(super) struct Attempt {
 }
 
 impl Attempt {
-    pub(super) fn new(repairer: Arc<Repairer>, partition: Arc<Partition>, earlier_attempts: u32) -> Self {
+    pub(super) fn new(
+        repairer: Arc<Repairer>,
+        partition: Arc<Partition>,
+        earlier_attempts: u32,
+    ) -> Self {
         Self { repairer, partition, earlier_attempts, attempted: Attempted::default() }
     }
 
     pub(super) async fn run(mut self) -> Attempted {
         let failure = self.repair_ranges().await;
         // Attempts are repeated for as long as there is damage, so only one attempt logs.
-        if let Some((range, reason)) = failure.filter(|_| self.earlier_attempts == PATIENT_ATTEMPTS) {
+        if let Some((range, reason)) = failure.filter(|_| self.earlier_attempts == PATIENT_ATTEMPTS)
+        {
             let partition = &self.partition;
             let BadRange { from, next_good } = range;
             tracing::error!(%partition, %from, %next_good, reason, "damaged records are not repaired; trying again");

@@ -88,7 +88,11 @@ impl OpenFetch {
             drop(state);
             // The notification may have been for the later fetch.
             self.session.changes().wake();
-            return Some(if is_closed { ReplicaFetched::session_lost() } else { self.take_response(now) });
+            return Some(if is_closed {
+                ReplicaFetched::session_lost()
+            } else {
+                self.take_response(now)
+            });
         }
         let candidates = state.logs.take_ready();
         drop(state);

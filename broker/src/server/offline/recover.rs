@@ -193,7 +193,8 @@ impl StoppedBroker {
                 replica.broker != controller && replica.directory != DirectoryId::NONE
             })
         };
-        let on_controller = image.partitions().filter(|(_, partition)| !has_replica_elsewhere(partition));
+        let on_controller =
+            image.partitions().filter(|(_, partition)| !has_replica_elsewhere(partition));
         let others = image.brokers().filter(|it| it.id != self.broker);
         let address = |broker: &Arc<crate::cluster::Broker>| {
             let endpoint = broker.endpoints.first();

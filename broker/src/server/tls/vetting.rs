@@ -202,7 +202,12 @@ impl Vetting {
     }
 
     /// The reason why none of `trusts` verifies the chain, if so.
-    fn why_untrusted(&self, identity: &Identity, trusts: &[Trust], now: SystemTime) -> Option<String> {
+    fn why_untrusted(
+        &self,
+        identity: &Identity,
+        trusts: &[Trust],
+        now: SystemTime,
+    ) -> Option<String> {
         let verify = |trust| verify_server_chain(trust, identity.chain(), now).err();
         let errors: Vec<_> = trusts.iter().map(verify).collect::<Option<_>>()?;
         if let Some(error) = errors.iter().find(|error| error.cause() != Cause::UnknownIssuer) {

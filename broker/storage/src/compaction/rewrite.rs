@@ -166,7 +166,9 @@ impl Rewrite {
         let remainder = match (content, &records) {
             (Content::Control, _) => {
                 let marker = ControlRecord::from_batch(batch).map_err(|it| source.corrupt(&it))?;
-                marker.map_or(Remainder::Whole, |_| self.decide_marker(header, segment, rules, totals))
+                marker.map_or(Remainder::Whole, |_| {
+                    self.decide_marker(header, segment, rules, totals)
+                })
             }
             (Content::Valid, Some(records)) => {
                 self.decide_records(header, records, segment, rules, totals, source)?

@@ -266,7 +266,8 @@ impl Run<'_> {
                 );
             }
             let to = (&mut *output, first);
-            let done = self.rewrite.segment(&mut source, segment, rules, to, &mut self.totals, pace);
+            let done =
+                self.rewrite.segment(&mut source, segment, rules, to, &mut self.totals, pace);
             done.map_err(|error| self.report_write_error(error))?;
             expected = source.expected();
         }

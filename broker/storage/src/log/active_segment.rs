@@ -119,8 +119,10 @@ impl ActiveSegment {
         let step = reserve_step(self.position);
         let last = block_end(segment_bytes);
         let is_running_out = self.position + step / 2 >= reserved && reserved < last;
-        let wants_blocks = reserves && is_running_out && self.extension_requested_at != Some(reserved);
-        let wants_file = !self.is_next_file_requested && self.position > 0 && self.position + step >= last;
+        let wants_blocks =
+            reserves && is_running_out && self.extension_requested_at != Some(reserved);
+        let wants_file =
+            !self.is_next_file_requested && self.position > 0 && self.position + step >= last;
         if !wants_blocks && !wants_file {
             return None;
         }
@@ -130,7 +132,8 @@ impl ActiveSegment {
         self.is_next_file_requested |= wants_file;
         Some(PreparationRequest {
             segment: Arc::clone(&self.segment),
-            reserve_end: wants_blocks.then(|| reserve_end(self.position, reserved + 1, segment_bytes)),
+            reserve_end: wants_blocks
+                .then(|| reserve_end(self.position, reserved + 1, segment_bytes)),
             next_map_bytes: wants_file.then_some(segment_bytes),
             reserves,
         })

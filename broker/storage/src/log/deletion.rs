@@ -181,7 +181,8 @@ impl Log {
         let producers = self.producers.below(start, &self.options);
         let producers = producers
             .map_err(|error| self.failed("read", &self.shared.partition_dir.path, error))?;
-        let has_saved_producers = self.producers.snapshots().keep_deleted_producers(start, &producers)?;
+        let has_saved_producers =
+            self.producers.snapshots().keep_deleted_producers(start, &producers)?;
         self.store_segments(Segments::new(stay.to_vec()));
         self.splitter.cancel();
         let mut removed = DeletedSegments::default();

@@ -353,7 +353,8 @@ impl Producers {
             && self.shared.reader().unexplained_gap().is_none()
             && self.shared.compaction_progress() == CompactionProgress::NOTHING;
         let known = producers.discarded_end().max(self.table.discarded_end());
-        let assumed = || if is_whole { ProducerId::new(0) } else { self.shared.dir.producer_next() };
+        let assumed =
+            || if is_whole { ProducerId::new(0) } else { self.shared.dir.producer_next() };
         producers.raise_discarded_end(known.or_else(|| Some(assumed())));
         let from = from.or(first).unwrap_or_else(|| self.shared.local_start());
         // An older snapshot has forgotten its open transactions, so this replay would miss their

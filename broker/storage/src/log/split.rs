@@ -117,7 +117,9 @@ impl Splitter {
         let log_start = self.shared.local_start();
         let bytes = segment.visible();
         let contains_log_start = segment.base_offset() < log_start && log_start < end;
-        if !contains_log_start || segment.bad().all().iter().any(|range| range.next_good > log_start) {
+        if !contains_log_start
+            || segment.bad().all().iter().any(|range| range.next_good > log_start)
+        {
             return Ok(None);
         }
         let file = segment.file_to_read()?;

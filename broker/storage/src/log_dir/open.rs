@@ -365,7 +365,8 @@ fn refuse_foreign_files(fs: &dyn FileSystem, dir: &Path) -> Result<(), OpenDirEr
     let listed = fs.list(dir).map_err(|source| unusable(dir, "list it", source))?;
     for path in listed {
         let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
-        let needs_properties = name.ends_with(".checkpoint") || name == CLEAN_FILE || is_journal(&name);
+        let needs_properties =
+            name.ends_with(".checkpoint") || name == CLEAN_FILE || is_journal(&name);
         let expected = is_known(&name) && !needs_properties;
         if !expected || FolderName::parse(&name).is_some() {
             return Err(OpenDirError::NotOurs { dir: dir.to_owned(), found: name });

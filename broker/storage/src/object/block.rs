@@ -174,7 +174,11 @@ impl Block {
         Ok(times)
     }
 
-    fn is_visible_to(&self, header: &BatchHeader, consumer: Option<Isolation>) -> Result<bool, ReadError> {
+    fn is_visible_to(
+        &self,
+        header: &BatchHeader,
+        consumer: Option<Isolation>,
+    ) -> Result<bool, ReadError> {
         match consumer {
             Some(_) if header.attributes.is_control() => Ok(false),
             Some(Isolation::ReadCommitted) if header.attributes.is_transactional() => {

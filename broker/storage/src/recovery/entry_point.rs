@@ -39,7 +39,8 @@ pub(crate) fn start_walk<'a>(
     let mut rebuilds = false;
     if synced_end > base && bytes > 0 {
         let has_indexes = load_indexes(segment);
-        if has_indexes && let Some((first, newest)) = entry_point(segment, file, bytes, synced_end)? {
+        if has_indexes && let Some((first, newest)) = entry_point(segment, file, bytes, synced_end)?
+        {
             truncate_indexes(segment, &first, newest);
             segment.record_times(newest, TimestampMs::NONE);
             let base = first.header.base_offset;

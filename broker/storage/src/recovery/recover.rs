@@ -316,12 +316,13 @@ impl<'a> Recovery<'a> {
     ) -> io::Result<Case> {
         // Damage that begins in deleted records may reach above the log start. The records hidden
         // there were never synced, unless the recovery point is above the log start, too.
-        let reaches_live_records = good_here.or(at.next).is_some_and(|next_good_offset| next_good_offset > self.log_start);
-        let is_below =
-            expected.max(self.log_start) < self.synced_end || (expected < self.log_start && !reaches_live_records);
+        let reaches_live_records =
+            good_here.or(at.next).is_some_and(|next_good_offset| next_good_offset > self.log_start);
+        let is_below = expected.max(self.log_start) < self.synced_end
+            || (expected < self.log_start && !reaches_live_records);
         let is_crash_tail = !is_below && self.stop == Stop::Crash;
-        let good =
-            good_here.is_some() || (is_crash_tail && self.good_in_later_segments(file_index, expected)?);
+        let good = good_here.is_some()
+            || (is_crash_tail && self.good_in_later_segments(file_index, expected)?);
         Ok(Case {
             stop: self.stop,
             region: if is_below { Region::Below } else { Region::Above },

@@ -100,7 +100,8 @@ impl Segment {
         slot.remap(to_usize(map_bytes)?);
         // The new file counts as dirty until its first sync.
         slot.pin();
-        let segment = Self::from_parts(partition_dir, base_offset, slot, map_bytes, Extent::of_new());
+        let segment =
+            Self::from_parts(partition_dir, base_offset, slot, map_bytes, Extent::of_new());
         Ok(Self { reserved: ReservedBlocks::new(reserved), ..segment })
     }
 
@@ -246,7 +247,8 @@ impl Segment {
         self.reserved.close();
         let slot = Arc::clone(&self.slot);
         let extent = self.extent.sealed(bytes);
-        let segment = Self::from_parts(&self.partition_dir, self.base_offset, slot, map_bytes, extent);
+        let segment =
+            Self::from_parts(&self.partition_dir, self.base_offset, slot, map_bytes, extent);
         segment.reserved.close();
         segment.record_times(self.newest(), self.last_append());
         segment.has_complete_times.store(self.has_complete_times(), Ordering::Release);

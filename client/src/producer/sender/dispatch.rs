@@ -104,7 +104,9 @@ impl Sender {
         };
         let requests_max = requests_max(&connection);
         let is_memory_awaited = self.accumulator.memory.has_waiters();
-        if let Some(at) = broker.next_request_at(requests_max).filter(|at| *at > now && !is_memory_awaited) {
+        if let Some(at) =
+            broker.next_request_at(requests_max).filter(|at| *at > now && !is_memory_awaited)
+        {
             self.wake_at = self.wake_at.min(at);
             return;
         }

@@ -197,7 +197,13 @@ impl Sender {
         self.deadline_error(index, batch.attempts, waited_ms, maybe_stored)
     }
 
-    fn deadline_error(&self, index: usize, attempts: u32, waited_ms: u64, maybe_stored: bool) -> SendError {
+    fn deadline_error(
+        &self,
+        index: usize,
+        attempts: u32,
+        waited_ms: u64,
+        maybe_stored: bool,
+    ) -> SendError {
         let (topic, partition) = self.topic_partition(index);
         let queue = self.queues.get(&index).map(|queue| queue.last_trouble.as_str());
         let known = queue.into_iter().chain([self.last_trouble.as_str()]);

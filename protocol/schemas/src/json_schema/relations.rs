@@ -276,10 +276,9 @@ impl<'a> Relations<'a> {
         if let Some(values) = read.values(reader, budget) {
             return values.iter().all(|value| written.rejects(writer, value, budget));
         }
-        if types
-            .each()
-            .all(|kind| self.are_disjoint_in_type(&read.only(kind), &written.only(kind), depth, budget))
-        {
+        if types.each().all(|kind| {
+            self.are_disjoint_in_type(&read.only(kind), &written.only(kind), depth, budget)
+        }) {
             return true;
         }
         if let Some(subsets) = read.split(reader, budget) {
@@ -292,7 +291,13 @@ impl<'a> Relations<'a> {
     }
 
     /// Both sets have the same one type.
-    fn are_disjoint_in_type(&self, read: &Set, written: &Set, depth: usize, budget: &mut Budget) -> bool {
+    fn are_disjoint_in_type(
+        &self,
+        read: &Set,
+        written: &Set,
+        depth: usize,
+        budget: &mut Budget,
+    ) -> bool {
         let reader = self.reader;
         let writer = self.writer;
         let disjoint_counts = |of| {

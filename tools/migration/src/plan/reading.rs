@@ -229,7 +229,9 @@ impl Reading {
             self.next = Next::Bounds(self.end);
             return Ok(None);
         }
-        let Some(first) = first.or(is_all_deleted.then_some(self.source_start)) else { return Ok(None) };
+        let Some(first) = first.or(is_all_deleted.then_some(self.source_start)) else {
+            return Ok(None);
+        };
         piece.end = piece.end.max(first);
         piece.batches = batches.slice(..length);
         piece.is_overtaken = self.end < self.source_start;

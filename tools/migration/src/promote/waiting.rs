@@ -205,7 +205,8 @@ impl Waiting<'_> {
             }
             match promotion.step(wall_clock(), &self.ready.readiness) {
                 PromotionStep::Wait(index, obstacle) => {
-                    self.wait(describe(&self.ready.partitions[index], obstacle), POLL_INTERVAL).await;
+                    self.wait(describe(&self.ready.partitions[index], obstacle), POLL_INTERVAL)
+                        .await;
                 }
                 PromotionStep::CommitGroups => {
                     if !has_failed {

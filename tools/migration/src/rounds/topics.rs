@@ -302,7 +302,10 @@ impl Visit<'_> {
         if has_grown {
             let count = partition(source.partitions.len()).get();
             let growth = AlterTopic::new(self.name).partitions(count);
-            self.warn_if_refused(self.context.admin.alter_topic(growth).await, "the new partitions")?;
+            self.warn_if_refused(
+                self.context.admin.alter_topic(growth).await,
+                "the new partitions",
+            )?;
         }
         if self.context.promoting.is_some() {
             self.lengthen_retention(differences.changes).await?;
@@ -388,7 +391,11 @@ impl Visit<'_> {
     }
 
     /// Turns a refusal into a warning.
-    fn warn_if_refused(&self, altered: Result<(), AdminError>, change: &str) -> Result<(), Failure> {
+    fn warn_if_refused(
+        &self,
+        altered: Result<(), AdminError>,
+        change: &str,
+    ) -> Result<(), Failure> {
         match altered {
             Err(AdminError::Refused { message, .. }) => {
                 let name = self.name;

@@ -104,7 +104,8 @@ fn matches_key(filter: &RecordFilter, json: &str) -> bool {
     let parsed = serde_json::from_str::<Value>(json).unwrap_or_default();
     let only_field =
         parsed.as_object().filter(|it| it.len() == 1).and_then(|it| it.values().next());
-    let wanted_json = filter.key.as_deref().and_then(|key| serde_json::from_slice::<Value>(key).ok());
+    let wanted_json =
+        filter.key.as_deref().and_then(|key| serde_json::from_slice::<Value>(key).ok());
     matches(json)
         || match only_field.unwrap_or(&parsed) {
             Value::String(content) => matches(content),

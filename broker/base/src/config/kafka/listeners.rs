@@ -214,7 +214,8 @@ fn take_implied(
         None => DEFAULT_PORT,
     };
     let opens_all_addresses = advertising.filter(|it| it.name != "advertised.port");
-    let opens_all_addresses = opens_all_addresses.or(map.filter(|map| secures_default_listener(map)));
+    let opens_all_addresses =
+        opens_all_addresses.or(map.filter(|map| secures_default_listener(map)));
     let sets_port = advertising.or(port.as_ref().filter(|_| number != DEFAULT_PORT));
     let (source, host) = match (&host, opens_all_addresses, sets_port) {
         (Some(host), ..) => (host, host_of(host)?),
@@ -223,7 +224,8 @@ fn take_implied(
         (None, None, Some(source)) => (source, default_host.to_owned()),
         (None, None, None) => return Ok(None),
     };
-    let mut bound = advertised_by_container.map(parse).transpose()?.unwrap_or_else(|| default_listener(number));
+    let mut bound =
+        advertised_by_container.map(parse).transpose()?.unwrap_or_else(|| default_listener(number));
     for address in bound.values_mut() {
         address.host.clone_from(&host);
     }
@@ -278,7 +280,11 @@ fn protocols(
     listeners.keys().map(protocol_of).collect()
 }
 
-fn check_exists(property: &Property, name: &str, bound: &AddressesByName) -> Result<(), ConfigError> {
+fn check_exists(
+    property: &Property,
+    name: &str,
+    bound: &AddressesByName,
+) -> Result<(), ConfigError> {
     if bound.contains_key(name) {
         return Ok(());
     }

@@ -127,8 +127,13 @@ impl State {
         let round: Vec<_> = round.iter().map(partition).collect();
         if !round.is_empty() {
             let recent = std::mem::take(&mut self.round.recent);
-            self.round =
-                Tally { logs: round.len(), began: now, last_progress: now, recent, ..Tally::default() };
+            self.round = Tally {
+                logs: round.len(),
+                began: now,
+                last_progress: now,
+                recent,
+                ..Tally::default()
+            };
         }
         round
     }

@@ -123,7 +123,8 @@ impl<'a> Printer<'a> {
         for (owner, statement) in statements.iter_mut().enumerate() {
             let position = |field: &&Field| Some(self.group(outer, field, &siblings)?.position);
             statement.fields.sort_by_cached_key(position);
-            group_statements.extend(statement.fields.iter().filter_map(position).map(|it| (it, owner)));
+            group_statements
+                .extend(statement.fields.iter().filter_map(position).map(|it| (it, owner)));
         }
         let mut statements: Vec<_> = statements.into_iter().map(Some).collect();
         for (position, message) in scope.messages.iter().enumerate() {

@@ -247,7 +247,10 @@ impl Redrive {
         self.report.repeated += 1;
         let may_be_gone = self.log_starts.get(source).is_none_or(|start| entry.job < *start);
         if self.sources.lost_jobs > 0 && may_be_gone && entry.has_copy() {
-            self.possibly_lost.entry(source.topic.clone()).or_default().push((entry.job, entry.letter));
+            self.possibly_lost
+                .entry(source.topic.clone())
+                .or_default()
+                .push((entry.job, entry.letter));
         }
     }
 

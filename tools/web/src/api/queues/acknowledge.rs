@@ -218,7 +218,8 @@ impl Decision {
             );
             return Err(HttpError::invalid(message));
         }
-        let all = receipts.iter().map(|text| self.acknowledgement_for(text)).collect::<Result<_, _>>()?;
+        let all =
+            receipts.iter().map(|text| self.acknowledgement_for(text)).collect::<Result<_, _>>()?;
         let mut acknowledged = sender.acknowledge(group, all, receipts).await?;
         acknowledged.lock_ms.take_if(|_| self.verdict != Verdict::Renew);
         // A failure that a repetition may end takes precedence.
