@@ -8,7 +8,7 @@ use std::process::{Child, Command, Stdio};
 use std::sync::{Mutex, PoisonError, mpsc};
 use std::time::Duration;
 
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process, waitid};
 use serde::Deserialize;
 
 /// The address with which the system chooses a free port.
@@ -25,7 +25,26 @@ impl Process {
 
     /// Sends a signal to a process that is not reaped yet, so that no other process has its id.
     pub fn signal(&self, signal: Signal) -> io::Result<()> {
-        Ok(kill_process(Pid::from_child(&self.0), signal)?)
+        kill_process(Pid::from_child(&self.0), signal)?;
+        if signal == Signal::STOP {
+            self.await_suspension()?;
+        }
+        Ok(())
+    }
+
+    /// Until one thread has handled SIGSTOP, the other threads still answer requests. The wait
+    /// ends after two seconds, because a thread cannot stop while it waits for a stalled disk.
+    #[expect(clippy::disallowed_methods, reason = "`waitid` has no deadline")]
+    fn await_suspension(&self) -> io::Result<()> {
+        let states = WaitIdOptions::STOPPED | WaitIdOptions::EXITED;
+        let options = states | WaitIdOptions::NOHANG | WaitIdOptions::NOWAIT;
+        for _ in 0..1_000 {
+            if waitid(WaitId::Pid(Pid::from_child(&self.0)), options)?.is_some() {
+                break;
+            }
+            std::thread::sleep(Duration::from_millis(2));
+        }
+        Ok(())
     }
 
     /// Sends SIGKILL and waits for the end of the process.
