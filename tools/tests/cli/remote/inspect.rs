@@ -122,7 +122,7 @@ fn sweep_has_an_emptied_object_stored_again() {
     store(&broker, "two");
     let first = site.objects().remove(0);
     fs::write(&first, b"").unwrap();
-    until_blocking("the object is back", || fs::metadata(&first).unwrap().len() > 0);
+    until_blocking("the object is back", || fs::metadata(&first).is_ok_and(|it| it.len() > 0));
     until_blocking("it is intact", || run(&broker, "remote verify --records").code == 0);
 }
 

@@ -27,7 +27,7 @@ pub fn play(broker: &Broker, name: &str) {
         let command = lines.next().and_then(|line| line.strip_prefix("$ "));
         let command = command.unwrap_or_else(|| panic!("{file}: expected `$ COMMAND`: {step}"));
         let mut shell = program(Path::new("sh"));
-        shell.args(["-c", command]).current_dir(folder.path());
+        shell.args(["-c", command]).current_dir(folder.path()).env_remove("CLICOLOR_FORCE");
         let ran = run(shell.env("PATH", &path).env("THALWEG_BROKER", &broker.address), b"");
         assert!(is_as_shown(&ran, lines), "{file} expects\n{step}\nbut got {ran:#?}");
     }
