@@ -1,8 +1,11 @@
 //! Decides where a queue continues when the log is no longer the log that it has scanned.
 //!
-//! A saved queue counts each record below its scanned end as finished, unless an entry stands for
-//! it. An unclean election or a lost disk may put other records at those offsets, and no worker
-//! would ever get them. So an open lowers the scanned end to the offset at which the logs diverge.
+//! A leader *opens* a queue from its *saves*: a snapshot of the state, and the deltas since then.
+//!
+//! The saves list the unfinished records. Every other record below the scanned end counts as
+//! finished. An unclean election or a lost disk may put other records at those offsets, and no
+//! worker would ever get them. So opening lowers the scanned end to the offset at which the logs
+//! diverge.
 //!
 //! Leader epochs reveal that offset. One leader writes all records of an epoch, so two logs that
 //! have the same epoch at an offset are equal up to there:
@@ -17,7 +20,7 @@
 //!
 //! A replacement may have an earlier epoch than the scanned record, as offsets 3 and 4 do, if
 //! another election had lost it. So the last epoch is not enough, and a snapshot stores the first
-//! offset of each epoch ([`epochs_below`]). An open compares them in two steps:
+//! offset of each epoch ([`epochs_below`]). Opening compares them in two steps:
 //!
 //! 1. [`ScannedLog::common_end_on_disk`] uses the epochs of the local log, without a read.
 //! 2. Below the local start, only the batches in the store tell their epochs. While

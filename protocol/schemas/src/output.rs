@@ -52,7 +52,8 @@ pub struct Annotations {
     pub times: BTreeMap<String, String>,
     /// The paths of the values that do not fit their type, and so are shown raw.
     pub raw_fields: Vec<String>,
-    /// The JSON of a whole Avro decimal if it is also valid with a length, as Apicurio writes it.
+    /// If the schema is a single Avro decimal, its bytes may also be valid as a length followed by
+    /// the number, which is how Apicurio writes them. This is the JSON of that second reading.
     pub other_reading: Option<String>,
 }
 

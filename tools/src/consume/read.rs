@@ -47,10 +47,11 @@ impl ConsumeArgs {
         let result = super::member::read(&self, group, &client, &printer, decoder, console).await;
         console.flush()?;
         let records = result?;
-        if !self.follow
-            && !self.note_gaps(console, &self.gaps_of_group(&client, group).await)
-            && records == 0
-        {
+        if self.follow {
+            return Ok(());
+        }
+        let has_noted_gaps = self.note_gaps(console, &self.gaps_of_group(&client, group).await);
+        if !has_noted_gaps && records == 0 {
             console.note(&format!(
                 "note: nothing of {} was left for this member; `thalweg group describe {group}` shows where the group stands",
                 self.subject()
@@ -101,7 +102,8 @@ impl ConsumeArgs {
     async fn check_for_group(&self, client: &Client) -> Result<(), Failure> {
         let Subject::Topic(_) = self.subject() else { return Ok(()) };
         let mut request = self.request();
-        // The group may have committed another offset than that of `--from`.
+        // With `--follow`, check only the broker and the topic: the group may continue at its
+        // committed offset, and never need the offset of `--from`.
         if self.follow {
             request.start = Start::At(StartAt::Earliest);
         }
@@ -144,8 +146,11 @@ impl ConsumeArgs {
             }
         }
         console.flush()?;
-        if !waits && !self.note_gaps(console, reader.gaps()) && records == 0 && self.last != Some(0)
-        {
+        if waits {
+            return Ok(());
+        }
+        let has_noted_gaps = self.note_gaps(console, reader.gaps());
+        if !has_noted_gaps && records == 0 && self.last != Some(0) {
             self.note_no_record(console);
         }
         Ok(())

@@ -47,7 +47,7 @@ pub(super) struct Members {
 /// The result as JSON.
 #[derive(Debug, Serialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
-pub(super) struct Summed {
+pub(super) struct GroupSummary {
     members: usize,
     killed: u32,
     owners_before: Vec<String>,
@@ -78,13 +78,13 @@ impl Members {
 
     /// Publishes a round, meanwhile kills one of the members, and checks that the others have read
     /// every event.
-    pub(super) async fn tell(
+    pub(super) async fn read_through_a_kill(
         mut self,
         console: &mut Console,
         client: &Client,
         round: Round,
         tally: &Tally,
-    ) -> Result<Summed, Failure> {
+    ) -> Result<GroupSummary, Failure> {
         let before = self.until(client, "each of three owns a partition", |group, _| {
             group.state == GroupState::Stable && owners(group).len() == MEMBERS
         });
@@ -110,7 +110,7 @@ impl Members {
         );
         detail(console, "taken over", &text)?;
         self.show(console, &victim, &before, &after)?;
-        let summed = self.summed(&victim, &before, &after);
+        let summed = self.summary(&victim, &before, &after);
         self.end().await;
         Ok(summed)
     }
@@ -142,11 +142,11 @@ impl Members {
     /// Kills the owner of the first partition.
     async fn kill(&mut self, group: &DescribedGroup) -> Result<Member, Failure> {
         let owner = partitions(group).next().map(|it| it.owner.clone()).unwrap_or_default();
-        let place = self.members.iter().position(|member| member.id == owner).unwrap_or_default();
+        let index = self.members.iter().position(|member| member.id == owner).unwrap_or_default();
         if self.members.is_empty() {
             return Err(Failure::failed("the group has no members"));
         }
-        let mut victim = self.members.swap_remove(place);
+        let mut victim = self.members.swap_remove(index);
         let killed = victim.child.kill().await;
         killed.map_err(|error| Failure::failed(format!("cannot kill a member: {error}")))?;
         Ok(victim)
@@ -159,7 +159,7 @@ impl Members {
         before: &DescribedGroup,
         after: &DescribedGroup,
     ) -> Result<(), Failure> {
-        let summed = self.summed(victim, before, after);
+        let summed = self.summary(victim, before, after);
         if console.is_json() {
             return Ok(());
         }
@@ -193,7 +193,12 @@ impl Members {
         )
     }
 
-    fn summed(&self, victim: &Member, before: &DescribedGroup, after: &DescribedGroup) -> Summed {
+    fn summary(
+        &self,
+        victim: &Member,
+        before: &DescribedGroup,
+        after: &DescribedGroup,
+    ) -> GroupSummary {
         let all = self.members.iter().chain([victim]);
         let processes: BTreeMap<&str, u32> =
             all.map(|member| (member.id.as_str(), member.pid)).collect();
@@ -205,7 +210,7 @@ impl Members {
             partitions(group).map(owner).collect()
         };
         let counted = self.counted.locked();
-        Summed {
+        GroupSummary {
             members: MEMBERS,
             killed: victim.pid,
             owners_before: named(before),
@@ -253,9 +258,9 @@ impl Joining {
         spawn(async move {
             let mut lines = BufReader::new(out).lines();
             while let Ok(Some(line)) = lines.next_line().await {
-                if let Some(place) = place(&line) {
+                if let Some(position) = partition_and_offset(&line) {
                     let mut counted = counted.locked();
-                    *counted.entry(place).or_default() += 1;
+                    *counted.entry(position).or_default() += 1;
                 }
             }
         });
@@ -274,7 +279,7 @@ async fn joined(errors: &mut Lines<BufReader<ChildStderr>>) -> Option<String> {
     None
 }
 
-fn place(line: &str) -> Option<(i32, i64)> {
+fn partition_and_offset(line: &str) -> Option<(i32, i64)> {
     let (partition, offset) = line.split_once(' ')?;
     Some((partition.parse().ok()?, offset.parse().ok()?))
 }

@@ -21,7 +21,7 @@ use tokio::time::{interval, timeout};
 
 use super::check::complaints;
 use super::events::{self, Event};
-use super::group::{Members, Summed};
+use super::group::{GroupSummary, Members};
 use super::narrate::{detail, good, step, title, verdict};
 use super::publish::{EventId, Round, TOPIC, Tally, reached};
 use super::read::{self, Live};
@@ -100,7 +100,7 @@ struct Stage<'a> {
     live: Live,
 }
 
-async fn tell(folder: &Path, console: &mut Console) -> Result<(), Failure> {
+async fn read_through_a_kill(folder: &Path, console: &mut Console) -> Result<(), Failure> {
     let started = Started::now();
     let events = events::all()?;
     let networks: BTreeSet<&str> = events.iter().map(|event| event.network.as_str()).collect();
@@ -263,7 +263,7 @@ impl Stage<'_> {
     }
 
     /// Three members share the topic; one is killed while the events are published once more.
-    async fn share(&mut self, broker: &Broker) -> Result<Summed, Failure> {
+    async fn share(&mut self, broker: &Broker) -> Result<GroupSummary, Failure> {
         step(
             self.console,
             5,
@@ -273,7 +273,7 @@ impl Stage<'_> {
         let members = Members::start(&broker.address).await?;
         let tally = Arc::new(Tally::default());
         let round = self.round(3, &tally);
-        members.tell(self.console, &self.client, round, &tally).await
+        members.read_through_a_kill(self.console, &self.client, round, &tally).await
     }
 
     async fn end(&mut self, broker: Broker) -> Result<(), Failure> {

@@ -28,7 +28,7 @@ pub enum AuditOutcome {
 }
 
 impl AuditOutcome {
-    /// Whether something has changed. Clients can cause the other events at any rate.
+    /// Whether the event is a change or a reload. Clients can cause the other events at any rate.
     pub(super) const fn is_change(self) -> bool {
         matches!(self, Self::Changed | Self::Reloaded | Self::ReloadFailed)
     }
@@ -114,14 +114,15 @@ impl Entry {
         Self { detail: detail.to_owned(), ..self }
     }
 
-    /// The entry without the fields in which similar events differ. Each start of a job may have
-    /// another client id.
-    pub(super) fn of_resource(&self) -> Self {
+    /// The key under which similar events on one resource are counted. It has no client id, because
+    /// each start of a job may have another client id.
+    pub(super) fn resource_key(&self) -> Self {
         Self { client_id: String::new(), ..self.clone().with_detail("") }
     }
 
-    /// The entry without the fields that a client can vary at will.
-    pub(super) fn of_principal(&self) -> Self {
+    /// The key under which a principal's events are counted. It has no field that a client can vary
+    /// at will.
+    pub(super) fn principal_key(&self) -> Self {
         let principal = &self.principal;
         let request = &self.request;
         Self::of(&AuditEvent { principal, request, ..AuditEvent::new(self.outcome) })

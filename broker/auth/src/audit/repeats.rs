@@ -66,9 +66,9 @@ impl Repeats {
             Counting::Never => Seen::First,
             Counting::Equal => tallies.count(entry, entry, 1),
             Counting::Similar => {
-                match tallies.count(&entry.of_resource(), entry, SIMILAR_LINES_MAX) {
+                match tallies.count(&entry.resource_key(), entry, SIMILAR_LINES_MAX) {
                     Seen::Surplus => {
-                        self.by_principal.count(&entry.of_principal(), entry, SIMILAR_LINES_MAX)
+                        self.by_principal.count(&entry.principal_key(), entry, SIMILAR_LINES_MAX)
                     }
                     seen => seen,
                 }

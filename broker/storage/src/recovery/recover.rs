@@ -65,8 +65,8 @@ pub(crate) struct DataFile {
 pub(crate) struct Recovery<'a> {
     pub(super) partition_dir: &'a Arc<PartitionDir>,
     pub(super) stop: Stop,
-    /// Everything below it was synced in these files.
-    recovery_point: Offset,
+    /// The recovery point: everything below it was synced in these files.
+    point: Offset,
     /// The replay of the journal has restored everything below it, unless the journal was damaged.
     synced_end: Offset,
     /// Records below it were deleted, so their bytes may be missing.
@@ -134,7 +134,7 @@ impl<'a> Recovery<'a> {
         Self {
             partition_dir,
             stop: if clean { Stop::Clean } else { Stop::Crash },
-            recovery_point,
+            point: recovery_point,
             synced_end,
             log_start,
             map_bytes,
@@ -173,7 +173,7 @@ impl<'a> Recovery<'a> {
         let segment = Segment::existing(self.partition_dir, base_offset, bytes, self.map_bytes)?;
         let segment = Arc::new(segment);
         let file = segment.file()?;
-        let known = next.map_or(self.recovery_point, |next| next.min(self.recovery_point));
+        let known = next.map_or(self.point, |next| next.min(self.point));
         let start = start_walk(&segment, &*file, bytes, known)?;
         self.report.rebuilt_indexes += u64::from(start.rebuilds);
         let walk = start.walk;
@@ -231,7 +231,7 @@ impl<'a> Recovery<'a> {
             }
             WalkStep::Bad => obstacle(true, damage_at(&at.walk)?),
             // If the last batch has a damaged last offset, there seems to be a gap after it.
-            WalkStep::End if at.next.unwrap_or(self.recovery_point) != here.from => {
+            WalkStep::End if at.next.unwrap_or(self.point) != here.from => {
                 let damage = damage_at(&at.walk)?;
                 obstacle(damage.position != here.position, damage)
             }
@@ -242,7 +242,7 @@ impl<'a> Recovery<'a> {
     /// Adds the batch to the log if it is valid.
     fn accept(&mut self, at: &mut Progress<'_>, found: &LocatedBatch) -> io::Result<bool> {
         let header = &found.header;
-        let is_above = header.last_offset() >= self.recovery_point;
+        let is_above = header.last_offset() >= self.point;
         if (is_above || !found.has_plausible_time()) && !at.has_valid_checksum(found)? {
             return Ok(false);
         }

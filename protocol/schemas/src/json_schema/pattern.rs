@@ -13,9 +13,10 @@ use crate::error::short;
 /// These limits bound the time and the memory for the patterns of one schema.
 const PATTERNS_MAX: usize = 1000;
 const TEXT_BYTES_MAX: usize = 64 * 1024;
+const DFA_CACHE_BYTES_MAX: usize = 128 * 1024;
 
-/// A class of Unicode, such as `\p{L}`, takes as long to compile as this much text.
-const CLASS_BYTES: usize = 256;
+/// A Unicode property, such as `\p{L}`, takes as long to compile as this much text.
+const PROPERTY_BYTES: usize = 256;
 
 /// The sizes that are tried in turn. At worst, each byte of a text visits the whole program.
 const SIZES: [Size; 3] = [
@@ -32,7 +33,7 @@ struct Size {
 
 enum Compiled {
     Linear(Arc<Regex>, &'static Size),
-    /// Has an expression for each class of the pattern.
+    /// Has an expression for each character class of the pattern.
     Lookaround(Lookaround, Vec<Arc<Regex>>),
 }
 
@@ -54,17 +55,23 @@ impl Patterns {
     }
 
     fn compile(&mut self, pattern: &str) -> Option<Compiled> {
-        let classes = pattern.matches(r"\p").chain(pattern.matches(r"\P")).count();
-        let text_bytes = self.text_bytes + pattern.len() + classes * CLASS_BYTES;
-        self.text_bytes = Some(text_bytes).filter(|bytes| *bytes <= TEXT_BYTES_MAX)?;
+        let properties = pattern.matches(r"\p").chain(pattern.matches(r"\P")).count();
+        let text_bytes = self.text_bytes + pattern.len() + properties * PROPERTY_BYTES;
+        if text_bytes > TEXT_BYTES_MAX {
+            return None;
+        }
+        self.text_bytes = text_bytes;
         if let Some(parsed) = Lookaround::parse(pattern) {
             let classes = parsed.classes.iter().map(|it| self.class(it)).collect::<Option<_>>()?;
             return Some(Compiled::Lookaround(parsed, classes));
         }
         let mut builder = RegexBuilder::new(&translate(pattern)?);
-        builder.dfa_size_limit(SIZES[1].compiled_bytes);
+        builder.dfa_size_limit(DFA_CACHE_BYTES_MAX);
         for (size, attempts) in SIZES.iter().zip(&mut self.attempts) {
-            *attempts = Some(*attempts + 1).filter(|attempts| *attempts <= size.patterns_max)?;
+            if *attempts >= size.patterns_max {
+                return None;
+            }
+            *attempts += 1;
             match builder.size_limit(size.compiled_bytes).build() {
                 Err(regex::Error::CompiledTooBig(_)) => {}
                 built => return Some(Compiled::Linear(Arc::new(built.ok()?), size)),

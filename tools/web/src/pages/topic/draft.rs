@@ -182,7 +182,7 @@ impl Fields {
         match self.encoding {
             Encoding::Text => record["value"] = json!(self.value()),
             Encoding::Base64 => {
-                record["value_base64"] = json!(self.value().as_deref().map(without_whitespace))
+                record["value_base64"] = json!(self.value().as_deref().map(without_whitespace));
             }
         }
         let headers = self.header_pairs();
