@@ -47,7 +47,7 @@ pub(super) struct Members {
 /// The result as JSON.
 #[derive(Debug, Serialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
-pub(super) struct GroupSummary {
+pub(super) struct GroupOutcome {
     members: usize,
     killed: u32,
     owners_before: Vec<String>,
@@ -84,7 +84,7 @@ impl Members {
         client: &Client,
         round: Round,
         tally: &Tally,
-    ) -> Result<GroupSummary, Failure> {
+    ) -> Result<GroupOutcome, Failure> {
         let before = self.until(client, "each of three owns a partition", |group, _| {
             group.state == GroupState::Stable && owners(group).len() == MEMBERS
         });
@@ -110,9 +110,9 @@ impl Members {
         );
         detail(console, "taken over", &text)?;
         self.show(console, &victim, &before, &after)?;
-        let summed = self.summary(&victim, &before, &after);
+        let outcome = self.outcome(&victim, &before, &after);
         self.end().await;
-        Ok(summed)
+        Ok(outcome)
     }
 
     /// Polls the description of the group until `condition` returns true.
@@ -159,14 +159,14 @@ impl Members {
         before: &DescribedGroup,
         after: &DescribedGroup,
     ) -> Result<(), Failure> {
-        let summed = self.summary(victim, before, after);
+        let outcome = self.outcome(victim, before, after);
         if console.is_json() {
             return Ok(());
         }
         console.line("")?;
         let heads = ["#partition", "owner before", "owner after", "#committed", "#log end", "#lag"];
         let mut table = Table::new(&heads);
-        let owners = summed.owners_before.iter().zip(&summed.owners_after);
+        let owners = outcome.owners_before.iter().zip(&outcome.owners_after);
         for (offset, (owner, next)) in partitions(after).zip(owners) {
             let numbers = [offset.committed.get(), offset.high_watermark.get(), offset.lag_records];
             let [committed, end, lag] = numbers.map(|number| number.to_string());
@@ -182,8 +182,8 @@ impl Members {
         console.table_indented(&table, 5)?;
         console.line("")?;
         good(console, "the other two have taken over, and lag is back at zero")?;
-        let events = grouped(summed.events as u64);
-        let twice = grouped(summed.counted_twice as u64);
+        let events = grouped(outcome.events as u64);
+        let twice = grouped(outcome.counted_twice as u64);
         good(
             console,
             &format!(
@@ -193,12 +193,12 @@ impl Members {
         )
     }
 
-    fn summary(
+    fn outcome(
         &self,
         victim: &Member,
         before: &DescribedGroup,
         after: &DescribedGroup,
-    ) -> GroupSummary {
+    ) -> GroupOutcome {
         let all = self.members.iter().chain([victim]);
         let processes: BTreeMap<&str, u32> =
             all.map(|member| (member.id.as_str(), member.pid)).collect();
@@ -210,7 +210,7 @@ impl Members {
             partitions(group).map(owner).collect()
         };
         let counted = self.counted.locked();
-        GroupSummary {
+        GroupOutcome {
             members: MEMBERS,
             killed: victim.pid,
             owners_before: named(before),

@@ -21,7 +21,7 @@ use tokio::time::{interval, timeout};
 
 use super::check::complaints;
 use super::events::{self, Event};
-use super::group::{GroupSummary, Members};
+use super::group::{GroupOutcome, Members};
 use super::narrate::{detail, good, step, title, verdict};
 use super::publish::{EventId, Round, TOPIC, Tally, reached};
 use super::read::{self, Live};
@@ -263,7 +263,7 @@ impl Stage<'_> {
     }
 
     /// Three members share the topic; one is killed while the events are published once more.
-    async fn share(&mut self, broker: &Broker) -> Result<GroupSummary, Failure> {
+    async fn share(&mut self, broker: &Broker) -> Result<GroupOutcome, Failure> {
         step(
             self.console,
             5,

@@ -5,7 +5,7 @@ use thalweg_operations::clock::Started;
 use thalweg_operations::failure::Failure;
 use thalweg_operations::values;
 
-use super::group::GroupSummary;
+use super::group::GroupOutcome;
 use super::show::Latencies;
 use crate::console::{Console, Paint};
 
@@ -27,7 +27,7 @@ pub(crate) struct Summary {
     /// Empty if no record was lost, duplicated or reordered.
     pub(super) complaints: Vec<String>,
     /// The consumer group, one of whose members is killed.
-    pub(super) group: GroupSummary,
+    pub(super) group: GroupOutcome,
     pub(super) seconds: f64,
 }
 
