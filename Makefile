@@ -122,6 +122,7 @@ upgrade-test: ## brokers of each earlier release and of this build in one cluste
 OPTIMISED := $(shell test 0$(N) -ge 1000 && echo --release)
 sim-cluster: export CARGO_PROFILE_RELEASE_DEBUG_ASSERTIONS = true
 sim-cluster: export CARGO_PROFILE_RELEASE_LTO = off
+sim-cluster: export CARGO_PROFILE_RELEASE_CODEGEN_UNITS = 4
 sim-cluster: ## three to five simulated brokers under every kind of fault: make sim-cluster N=1000 SEED=7; MOVES=1, TRANSACTIONS=1, QUEUES=1, TIERING=1 and MIRRORS=1 add those, and MIXED=1 all of them
 	$(TEST) $(OPTIMISED) --test sim -- --include-ignored --nocapture --exact random::histories
 

@@ -18,8 +18,8 @@ if [ $# -gt 1 ] || [[ ! $triple =~ ^(x86_64|aarch64)-unknown-linux-musl$ ]]; the
     exit 2
 fi
 
-# One unit for each package and link-time optimisation keep each function once, which makes the binary smaller.
-export CARGO_PROFILE_RELEASE_CODEGEN_UNITS=1 CARGO_PROFILE_RELEASE_LTO=fat
+# Link-time optimisation keeps each function once, which makes the binary smaller.
+export CARGO_PROFILE_RELEASE_LTO=fat
 # Zig supplies musl and its start-up code. A position-independent binary is loaded at a random address.
 scripts/cross/cargo.sh "$triple" rustc --profile "$profile" --package thalweg --bin thalweg -- \
     -C link-self-contained=no -C link-arg=-pie -C strip=symbols >&2
