@@ -100,7 +100,7 @@ struct Stage<'a> {
     live: Live,
 }
 
-async fn read_through_a_kill(folder: &Path, console: &mut Console) -> Result<(), Failure> {
+async fn tell(folder: &Path, console: &mut Console) -> Result<(), Failure> {
     let started = Started::now();
     let events = events::all()?;
     let networks: BTreeSet<&str> = events.iter().map(|event| event.network.as_str()).collect();
