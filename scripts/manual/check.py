@@ -19,7 +19,11 @@ RELEASED = [
 ]
 
 # These files name pages that are invented, or that belong to earlier releases.
-NOT_SEARCHED = ("CHANGELOG.md", "scripts/manual/check_test.py", "tools/support/tidy/tests/tidy/words.rs")
+NOT_SEARCHED = (
+    "CHANGELOG.md",
+    "scripts/manual/check_test.py",
+    "tools/support/tidy/tests/tidy/words.rs",
+)
 
 NAMED_PAGE = re.compile(r"(?<!\w/)\b(docs/[\w/-]+\.md)(?:#([\w-]+))?")
 
