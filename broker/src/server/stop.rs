@@ -3,8 +3,8 @@
 //! marked as cleanly stopped.
 //!
 //! A stop takes at most `stop_delay_ms`, eight seconds for another controller, five seconds for the
-//! leaderships, `drain_ms_max`, and the closing of the logs. A broker that is still starting gets
-//! five seconds to complete its start.
+//! leaderships, `drain_ms_max`, the closing of the logs, and three seconds for the last responses
+//! by HTTP. A broker that is still starting gets five seconds to complete its start.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -35,6 +35,9 @@ const LEAVE_MAX: Duration = Duration::from_secs(1);
 /// proposed it for the ISR again, and commit nothing until they get a response.
 const LAST_ANSWERS: Duration = Duration::from_millis(500);
 
+/// The time for the HTTP ports to send their last responses.
+const HTTP_DRAIN_MAX: Duration = Duration::from_secs(3);
+
 impl Broker {
     /// Drains and stops the broker. Blocks for the stop's delay, the handing over of its roles, the
     /// drain and the closing of the logs. Returns false if the stop was not clean: the next start
@@ -52,8 +55,8 @@ impl Broker {
         self.join_threads();
         self.clock_watch.save();
         let closed = self.close_logs();
+        self.drain_http();
         self.audit.flush();
-        self.stop_http.cancel();
         for runtime in
             [self.http.take(), self.data.take(), self.control.take()].into_iter().flatten()
         {
@@ -143,6 +146,18 @@ impl Broker {
         if !control.block_on(ended) {
             let left = self.connections.running();
             tracing::warn!(left, drain_max = ?self.drain_max, "connections were still busy; closing them");
+        }
+    }
+
+    /// Closes the HTTP ports, and waits until they have sent their responses. Otherwise a client
+    /// could miss the confirmation of its write, or the reason why its wait has ended.
+    fn drain_http(&self) {
+        self.stop_http.cancel();
+        let Some(control) = &self.control else { return };
+        let patience = HTTP_DRAIN_MAX.min(self.drain_max);
+        let ended = async { tokio::time::timeout(patience, self.http_servers.ended()).await };
+        if control.block_on(ended).is_err() {
+            tracing::info!(waited = ?patience, "HTTP connections were still busy; closing them");
         }
     }
 

@@ -10,7 +10,6 @@ use tokio::runtime::{Builder, Runtime};
 use super::error::StartError;
 use super::listening::Listening;
 use super::sockets::bind_one;
-use super::supervision::supervised;
 use crate::config::{Address, Protocol};
 use crate::server::admin_http::{self, HttpAccess, Sources};
 use crate::server::http_api::{HttpApi, HttpPort};
@@ -74,7 +73,7 @@ impl Listening {
         }
         let access = HttpAccess::new(&self.config, at.ip(), Arc::clone(&self.clients));
         let serving = admin_http::serve(socket, tls, access, sources, self.stop_http.clone());
-        supervised(&self.metrics).spawn("http", runtime.handle(), serving);
+        self.http_servers.spawn("http", runtime.handle(), serving);
         Ok(at)
     }
 

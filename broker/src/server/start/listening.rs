@@ -62,6 +62,8 @@ pub(super) struct Listening {
     pub(super) registry_address: Option<SocketAddr>,
     /// The tasks of connections.
     pub(super) connections: Tasks,
+    /// A task for each HTTP port, which ends after its last response.
+    pub(super) http_servers: Tasks,
     /// Set when the broker serves clients, which ends the wait of those that have connected.
     pub(super) clients: Arc<SetOnce<ClientService>>,
     pub(super) gate: Arc<ClientGate>,
@@ -107,6 +109,7 @@ impl Listening {
             http_address: None,
             registry_address: None,
             connections: supervised(&metrics),
+            http_servers: supervised(&metrics),
             clients: Arc::new(SetOnce::new()),
             gate: Arc::default(),
             brokers: Arc::new(brokers),

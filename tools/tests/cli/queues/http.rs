@@ -285,3 +285,14 @@ fn wait_at_the_end_of_a_line_ends_in_time() {
         assert_eq!(response(worker)["error"], "unavailable");
     }
 }
+
+/// Some of these requests are still asking the broker for the first time.
+#[test]
+fn stop_answers_waits_that_have_just_begun() {
+    let (_folder, mut broker) = started("", "");
+    let workers = wait_in(&broker, &["mail"; 30]);
+    assert_eq!(broker.stop(), 0, "{}", broker.log());
+    for worker in &workers {
+        assert_eq!(response(worker)["error"], "unavailable");
+    }
+}

@@ -27,6 +27,10 @@ const FRONT_MAX: usize = 32;
 /// answered yet.
 const OVERTIME_MAX: Duration = Duration::from_secs(10);
 
+/// How long an interrupted request still waits for the brokers, which may have locked records for
+/// it. A broker that has stopped never answers.
+const INTERRUPTED_WAIT_MAX: Duration = Duration::from_millis(500);
+
 pub(super) struct Line {
     queue: Queue,
     /// Counts this line among the users of the client.
@@ -62,7 +66,7 @@ impl Line {
         if let Some(reason) = (&mut interruption).now_or_never() {
             return Err(reason);
         }
-        let deliveries = self.queue.receive(count, Duration::ZERO).await?;
+        let deliveries = self.ask_once(count, &mut interruption).await?;
         if !deliveries.is_empty() {
             return Ok(deliveries);
         }
@@ -88,6 +92,22 @@ impl Line {
             Failure::new(FailureKind::Unavailable, text)
         })?;
         Ok(permit.ok())
+    }
+
+    async fn ask_once(
+        &self,
+        count: usize,
+        interruption: &mut Interruption,
+    ) -> Result<Vec<Delivery>, HttpError> {
+        let request = pin!(self.queue.receive(count, Duration::ZERO));
+        let (reason, request) = match select(request, interruption).await {
+            Either::Left((deliveries, _)) => return Ok(deliveries?),
+            Either::Right(interrupted) => interrupted,
+        };
+        match timeout(INTERRUPTED_WAIT_MAX, request).await {
+            Ok(Ok(deliveries)) if !deliveries.is_empty() => Ok(deliveries),
+            _ => Err(reason),
+        }
     }
 
     async fn watch(&self, count: usize, deadline: Instant) -> Result<Vec<Delivery>, HttpError> {
