@@ -3,6 +3,9 @@
 //! The time index gives a batch to start at, headers lead to the right batch, and that batch is
 //! decompressed to find the record. Timestamps need not rise from record to record: the result is
 //! the first record, in offset order, that is not older than the requested time.
+//!
+//! Damage may have lowered the timestamp in a header. So a lookup verifies the batches that it
+//! passes over, and records their damage: see [`LogReader::bad_ranges`].
 
 use std::io;
 use std::ops::{ControlFlow, Range};
@@ -13,6 +16,7 @@ use thalweg_protocol::batch::{Batch, BatchHeader, TimestampType};
 use thalweg_protocol::{Isolation, LeaderEpoch, Offset, TimestampMs};
 
 use super::reader::LogReader;
+use super::verifier::Verifier;
 use super::visit::visit;
 use crate::error::ReadError;
 use crate::segment::{LocatedBatch, Lookup, Segment, SegmentAge, Segments, total_bytes};
@@ -84,7 +88,8 @@ impl LogReader {
         }
         let Some((place, segment)) = found else { return Ok(None) };
         let end_offset = segments.end_of(place, log_end);
-        let floor = time_floor(segment, time, end_offset)
+        let mut verifier = Verifier::new(&segments, log_end);
+        let floor = time_floor(segment, time, end_offset, &mut verifier)
             .map_err(|error| ReadError::io("search by time in", &segment.log_path(), error))?;
         let from = floor.max(log_start);
         let below = offsets.end.min(log_end);
@@ -93,13 +98,15 @@ impl LogReader {
             if found.header.base_offset >= below {
                 return ControlFlow::Break(());
             }
-            if found.header.max_timestamp < time && found.has_plausible_time() {
-                return ControlFlow::Continue(());
-            }
             let wanted =
                 |offset, timestamp| offset >= log_start && offset < below && timestamp >= time;
+            let first = if found.header.max_timestamp < time && found.has_plausible_time() {
+                pass_over(&mut verifier, segment, found).map(|()| None)
+            } else {
+                first_record(segment, found, wanted)
+            };
             // `first_record` verifies the header on which `counts` relies.
-            let counted = first_record(segment, found, wanted).and_then(|record| match record {
+            let counted = first.and_then(|record| match record {
                 Some(_) if !counts(&segments, &found.header)? => Ok(None),
                 record => Ok(record),
             });
@@ -148,15 +155,20 @@ impl LogReader {
         let segments = self.segments();
         let mut best: Option<TimedOffset> = None;
         let mut failed = Ok(());
+        let mut verifier = Verifier::new(&segments, self.log_end());
         let seen = visit(&segments, from, below, |segment, found| {
             let header = &found.header;
             let above = |timestamp| best.is_none_or(|best| timestamp > best.timestamp);
-            if !above(header.max_timestamp) {
-                return ControlFlow::Continue(());
-            }
-            // If the batch reaches out of the range, its largest timestamp may belong to a record
-            // outside.
-            match largest_record(segment, found, log_start, below) {
+            let largest = if above(header.max_timestamp) {
+                // If the batch reaches out of the range, its largest timestamp may belong to a
+                // record outside.
+                largest_record(segment, found, log_start, below)
+            } else if above(segment.newest()) {
+                pass_over(&mut verifier, segment, found).map(|()| None)
+            } else {
+                Ok(None)
+            };
+            match largest {
                 Ok(Some(record)) if above(record.timestamp) => best = Some(record),
                 Ok(_) => {}
                 Err(error) => {
@@ -215,7 +227,12 @@ fn complete_times(segment: &Segment) -> Result<(), ReadError> {
 
 /// An offset such that all earlier records of the segment are older than `time`. The index entry is
 /// used only if it matches its batch.
-fn time_floor(segment: &Segment, time: TimestampMs, end_offset: Offset) -> io::Result<Offset> {
+fn time_floor(
+    segment: &Segment,
+    time: TimestampMs,
+    end_offset: Offset,
+    verifier: &mut Verifier<'_>,
+) -> io::Result<Offset> {
     let older = segment.last_time_where(|entry| entry.timestamp < time);
     let Some(entry) = older else { return Ok(segment.base_offset()) };
     let offset = segment.absolute(entry.relative);
@@ -223,12 +240,27 @@ fn time_floor(segment: &Segment, time: TimestampMs, end_offset: Offset) -> io::R
     let end = segment.visible();
     if let Lookup::Batch(found, _) = segment.find(&*file, offset, end, end_offset)?
         && found.header.last_offset() == offset
-        && found.header.max_timestamp == entry.timestamp
     {
-        return Ok(offset.next());
+        if found.header.max_timestamp == entry.timestamp {
+            return Ok(offset.next());
+        }
+        // The entry may be right. The new index would then hide the batch from later lookups.
+        verifier.verify(segment, &found)?;
     }
     segment.rebuild_index(&*file, end)?;
     Ok(segment.base_offset())
+}
+
+/// Records the damage, if any, of a batch that is too old according to its header.
+fn pass_over(
+    verifier: &mut Verifier<'_>,
+    segment: &Segment,
+    found: &LocatedBatch,
+) -> Result<(), ReadError> {
+    match verifier.verify(segment, found) {
+        Ok(_) => Ok(()),
+        Err(error) => Err(ReadError::io("read", &segment.log_path(), error)),
+    }
 }
 
 fn first_record(

@@ -143,3 +143,40 @@ fn damaged_checksum_is_not_compared() {
     it.disk.flip_bit(&it.path(0, FileKind::Log), 18, 0).unwrap();
     assert_eq!(it.reader().checksum_before(offset(2)).unwrap(), None);
 }
+
+/// Three batches of two records, whose largest timestamps are 2, 4 and `last_ms` after `NOW`.
+/// Damage has lowered that of the second batch to `NOW`, which is plausible.
+fn with_lowered_timestamp(last_ms: i64) -> Fixture {
+    /// The byte of a batch that has the lowest bits of its largest timestamp.
+    const TIMESTAMP_BYTE: usize = 42;
+    let mut it = Fixture::with(LogOptions { index_interval_bytes: 1, ..LogOptions::default() });
+    for ms in [2, 4, last_ms] {
+        let mut builder = BatchBuilder::new(Compression::None, 1 << 20);
+        for time in [NOW, NOW.plus(ms)] {
+            builder.try_append(time, None, None, NO_HEADERS).unwrap();
+        }
+        let bytes = builder.build(ProducerId::NONE, ProducerEpoch::NONE, Sequence::NONE);
+        let batch = CheckedBatch::new(Batch::decode(&bytes).unwrap().header, bytes);
+        _ = it.log().append(&batch, LeaderEpoch::FIRST, NOW).unwrap().appended().unwrap();
+    }
+    it.reader().sync().unwrap();
+    let size = it.read(0).unwrap().len() / 3;
+    it.disk.flip_bit(&it.path(0, FileKind::Log), size + TIMESTAMP_BYTE, 2).unwrap();
+    it
+}
+
+#[test]
+fn lookups_by_time_notice_a_lowered_timestamp() {
+    let damaged = [BadRange { from: offset(2), next_good: offset(4) }];
+    // The first lookup passes over the batch, and the second begins at its index entry.
+    for ms in [4, 5] {
+        let it = with_lowered_timestamp(8);
+        let found = it.reader().offset_at_time(NOW.plus(ms), offset(0)..offset(6)).unwrap();
+        assert_eq!(found.unwrap().offset, offset(5));
+        assert_eq!(it.reader().bad_ranges(), damaged, "{ms} ms");
+    }
+    let it = with_lowered_timestamp(1);
+    let found = it.reader().max_timestamp(offset(0)..offset(6)).unwrap();
+    assert_eq!(found.unwrap().offset, offset(1));
+    assert_eq!(it.reader().bad_ranges(), damaged);
+}
