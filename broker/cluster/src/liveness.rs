@@ -223,6 +223,11 @@ impl Liveness {
         self.loss.measured(witness, found, self.active_time);
     }
 
+    /// The witness and the peer of each link that loses packets, even if no broker is blamed.
+    pub(crate) fn lossy_links(&self) -> Vec<(BrokerId, BrokerId)> {
+        self.loss.lossy_links()
+    }
+
     /// Decides about one start from the results of probing all its addresses.
     pub fn judge(
         &mut self,

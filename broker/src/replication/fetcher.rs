@@ -24,6 +24,7 @@ use super::inbox::Inbox;
 use super::messages::{FetchId, ReplicaFetched};
 use super::repairs::{Repair, Repaired, Repairs};
 use crate::base::{FutureSet, Monotonic, run_blocking, run_blocking_unboxed};
+use crate::log_rate_limiter::LogRateLimiter;
 use crate::metrics::LagMetrics;
 use crate::partition::{
     Deletion, Divergence, Partition, PartitionError, ReplicaPosition, append_together,
@@ -52,6 +53,7 @@ pub(super) struct Fetcher {
     /// The messages about stopped replicas that wait for the leader's answer; one for each replica
     /// and epoch.
     halts: FuturesUnordered<BoxFuture<'static, ()>>,
+    log_limiter: LogRateLimiter,
 }
 
 enum Event {
@@ -72,7 +74,18 @@ impl Fetcher {
         let state = FetchState::new(options.me, lane.first_session(), options.fetch);
         let repairs = Repairs::default();
         let halts = FuturesUnordered::new();
-        Self { leader, lane, options, inbox, state, lag, lag_due: Monotonic::ZERO, repairs, halts }
+        Self {
+            leader,
+            lane,
+            options,
+            inbox,
+            state,
+            lag,
+            lag_due: Monotonic::ZERO,
+            repairs,
+            halts,
+            log_limiter: LogRateLimiter::default(),
+        }
     }
 
     /// Fetches until the broker stops.
@@ -122,8 +135,9 @@ impl Fetcher {
             }
             Event::Fetched(id, Ok(fetched)) => {
                 let now = self.options.clock.now();
-                let is_bulk =
-                    self.state.is_behind() && fetched.record_bytes() >= BLOCKING_BYTES_MIN;
+                let bytes = fetched.record_bytes();
+                self.log_large_response(bytes, now);
+                let is_bulk = self.state.is_behind() && bytes >= BLOCKING_BYTES_MIN;
                 let mut appends = Vec::new();
                 let mut slow_steps = Vec::new();
                 let mut deletions = Vec::new();
@@ -162,12 +176,39 @@ impl Fetcher {
                 self.options.catch_up.copied(self.state.take_backlog_bytes(), now);
             }
             Event::Fetched(id, Err(error)) => {
-                tracing::debug!(leader = %self.leader, %error, "replica fetch failed; retrying");
+                self.log_failure(&error);
                 self.state.fetch_failed(id, self.options.clock.now());
             }
         }
         // Update the lag after failures too, because it continues to grow.
         self.show_lag();
+    }
+
+    /// Lanes share no budget, so the log has to explain the memory that their responses take.
+    fn log_large_response(&self, bytes: usize, now: Monotonic) {
+        if bytes > self.options.fetch.bytes_max && self.log_limiter.is_new("large response", now) {
+            tracing::info!(
+                leader = %self.leader,
+                bytes,
+                "large responses of a leader take memory outside of the budgets"
+            );
+        }
+    }
+
+    /// The link warns if it cannot connect. A path that loses only large packets still connects.
+    fn log_failure(&self, error: &PeerError) {
+        let leader = self.leader;
+        let is_timeout = matches!(error, PeerError::TimedOut { .. });
+        if is_timeout && self.log_limiter.is_new("timeout", self.options.clock.now()) {
+            tracing::warn!(
+                %leader,
+                %error,
+                "fetches from a leader time out, so its writes may stall; check that broker, and \
+                 the link for a cut, packet loss or a wrong MTU"
+            );
+        } else {
+            tracing::debug!(%leader, %error, "replica fetch failed; retrying");
+        }
     }
 
     fn show_lag(&mut self) {

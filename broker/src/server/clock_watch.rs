@@ -14,7 +14,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use thalweg_foundation::MutexExt;
-use thalweg_protocol::BrokerId;
+use thalweg_protocol::{BrokerId, TimestampMs};
 use thalweg_storage::LogDir;
 use tokio::sync::Notify;
 
@@ -42,6 +42,9 @@ const CONTROLLER_TIME_KEPT: Duration = Duration::from_secs(15);
 
 /// The pause after a failed write of the state.
 const STORE_AGAIN: Duration = Duration::from_mins(1);
+
+/// The shortest downtime that a single broker warns of.
+const LONG_STOP_MINUTES: i64 = 60;
 
 /// The part of the readiness.
 const CLOCK: &str = "clock";
@@ -97,9 +100,18 @@ impl ClockWatch {
         }
     }
 
-    /// Asks the other brokers for their time. Takes at most a second.
+    /// Asks the other brokers for their time at the start, before the state is saved again. Takes
+    /// at most a second.
     pub(super) async fn compare(&self) {
-        self.options.clock.compared(&self.read(|_| true).await);
+        let clock = &self.options.clock;
+        let times = self.read(|_| true).await;
+        clock.compared(&times);
+        if times.is_alone
+            && clock.pause().is_none()
+            && let Some(stored) = self.file.stored()
+        {
+            log_long_stop(stored.reference, clock.wall());
+        }
     }
 
     /// Asks all brokers, unless the clock is trusted, the schedule allows a shortcut, and the
@@ -193,6 +205,18 @@ impl ClockWatch {
     }
 }
 
+/// A single broker cannot tell a long stop from a clock that was set ahead during the stop.
+fn log_long_stop(stopped: TimestampMs, started: TimestampMs) {
+    let minutes = started.since(stopped) / 60_000;
+    if minutes >= LONG_STOP_MINUTES {
+        tracing::warn!(
+            "the clock has advanced by {} h since this broker last ran, and no other broker can \
+             confirm that; if the clock is ahead, records expire too early",
+            minutes / 60
+        );
+    }
+}
+
 fn remedy(pause: ExpiryPause, broker: BrokerId) -> String {
     match pause {
         ExpiryPause::Differs { .. } => "synchronise the clocks with NTP".to_owned(),
@@ -200,5 +224,23 @@ fn remedy(pause: ExpiryPause, broker: BrokerId) -> String {
             "expiry continues when other brokers confirm the clock, or after 24 hours. Correct the clock; if it is right, \
              run `thalweg cluster resume-expiry {broker}`"
         ),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use thalweg_harness::Log;
+
+    use super::*;
+
+    #[test]
+    fn only_a_long_stop_is_logged() {
+        let log = Log::of_thread();
+        let stopped = TimestampMs::new(1_800_000_000_000);
+        log_long_stop(stopped, stopped.plus(3_599_999));
+        log_long_stop(stopped, stopped.plus(-7_200_000));
+        assert_eq!(log.text(), "");
+        log_long_stop(stopped, stopped.plus(7_200_000));
+        assert!(log.has_line(&["WARN", "advanced by 2 h"]), "{}", log.text());
     }
 }

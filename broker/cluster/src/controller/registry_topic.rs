@@ -48,7 +48,8 @@ pub(super) fn check(
 /// Refuses to delete the registry's topic, unless it is a mirror, which holds only a copy.
 pub(super) fn check_deletion(topic: &Topic) -> Result<(), Refusal> {
     if topic.is_registry() && !topic.is_mirror() {
-        let reason = "the topic holds the schemas without which records cannot be decoded; to delete it anyway, first set \
+        let reason = "the topic holds the schemas without which records cannot be decoded, and a \
+            new topic would give their ids to other schemas; to delete it anyway, first set \
             schema.registry=false";
         return Err(refuse(&topic.name, reason));
     }

@@ -115,6 +115,10 @@ impl Loss {
         }
     }
 
+    pub(super) fn lossy_links(&self) -> Vec<(BrokerId, BrokerId)> {
+        self.links.iter().filter(|(_, link)| link.is_lossy()).map(|(ends, _)| *ends).collect()
+    }
+
     /// Updates which brokers are blamed.
     pub(super) fn decide(&mut self, image: &Image, now: Duration) {
         self.probe_times.retain(|broker, _| image.broker(*broker).is_some());
@@ -167,5 +171,21 @@ impl Link {
     fn is_clean(&self) -> bool {
         let mean = self.previous_percent.map(|previous| previous.midpoint(self.percent));
         mean.is_some_and(|mean| mean < CLEAN_PERCENT)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn single_link_is_lossy_after_two_measurements() {
+        let [witness, peer] = [1, 2].map(BrokerId::new);
+        let mut loss = Loss::default();
+        let lossy = [20, 20, 0].map(|percent| {
+            loss.measured(witness, &[MeasuredLoss { peer, percent }], Duration::ZERO);
+            loss.lossy_links()
+        });
+        assert_eq!(lossy, [vec![], vec![(witness, peer)], vec![]]);
     }
 }

@@ -65,6 +65,7 @@ async fn check_sessions(service: &ControllerService) {
     let mut running = FuturesUnordered::new();
     running.extend(others(service).into_iter().map(|broker| examine(service, broker).boxed()));
     let mut sick = BTreeMap::new();
+    let mut lossy = Vec::new();
     while service.is_controller() && service.image().brokers().len() > 1 {
         tokio::select! {
             _ = ticks.tick() => {
@@ -72,6 +73,7 @@ async fn check_sessions(service: &ControllerService) {
                 let witnesses = service.liveness.locked().begin_survey(&service.image());
                 running.extend(witnesses.into_iter().map(|broker| survey(service, broker).boxed()));
                 log_quarantines(service, &mut sick);
+                log_lossy_links(service, &mut lossy);
                 resign_if_sick(service);
             }
             _ = probes.tick() => {
@@ -128,6 +130,16 @@ fn log_quarantines(service: &ControllerService, before: &mut BTreeMap<BrokerId, 
         tracing::info!(%broker, "broker has left its quarantine");
     }
     *before = sick;
+}
+
+/// Logs the links that have become lossy since `before`, and updates it. Loss on a single link puts
+/// no broker in quarantine, so nothing else names it.
+fn log_lossy_links(service: &ControllerService, before: &mut Vec<(BrokerId, BrokerId)>) {
+    let lossy = service.liveness.locked().lossy_links();
+    for (broker, peer) in lossy.iter().filter(|link| !before.contains(link)) {
+        tracing::warn!(%broker, %peer, "the link between two brokers loses packets");
+    }
+    *before = lossy;
 }
 
 /// The brokers that are not fenced, except the controller.

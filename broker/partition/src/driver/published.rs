@@ -107,6 +107,11 @@ impl PublishedRole {
         self.follower_read_epoch.store(epoch.get(), Ordering::Release);
     }
 
+    /// Whether the last reads from a follower were in an earlier epoch.
+    pub(crate) fn had_follower_reads_before(&self, epoch: LeaderEpoch) -> bool {
+        (0..epoch.get()).contains(&self.follower_read_epoch.load(Ordering::Acquire))
+    }
+
     pub(crate) fn has_follower_reads_in(&self, epoch: LeaderEpoch) -> bool {
         self.follower_read_epoch.load(Ordering::Acquire) == epoch.get()
     }

@@ -423,8 +423,16 @@ impl Partition {
             .follower()
             .filter(|follower| follower.is_compared() && !follower.is_halted())?;
         let epoch = follower.following().epoch;
+        let is_new_epoch = self.role.had_follower_reads_before(epoch);
         // Store it under the lock, so that each later commit wakes the waiting consumers.
         self.role.note_follower_read(epoch);
+        drop(replica);
+        if is_new_epoch {
+            tracing::info!(
+                partition = %self,
+                "consumers of this follower may get records late until they ask the new leader"
+            );
+        }
         (known == LeaderEpoch::UNCHECKED || known == epoch).then_some(epoch)
     }
 
