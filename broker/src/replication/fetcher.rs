@@ -198,12 +198,18 @@ impl Fetcher {
     /// The link warns if it cannot connect. A path that loses only large packets still connects.
     fn log_failure(&self, error: &PeerError) {
         let leader = self.leader;
-        let is_timeout = matches!(error, PeerError::TimedOut { .. });
-        if is_timeout && self.log_limiter.is_new("timeout", self.options.clock.now()) {
+        let now = self.options.clock.now();
+        let is_stall = match error {
+            PeerError::TimedOut { .. } => true,
+            // A leader that stops breaks its connection, too, but only once.
+            PeerError::Broken { .. } => !self.log_limiter.is_new("broken", now),
+            _ => false,
+        };
+        if is_stall && self.log_limiter.is_new("stall", now) {
             tracing::warn!(
                 %leader,
                 %error,
-                "fetches from a leader time out, so its writes may stall; check that broker, and \
+                "fetches from a leader fail, so its writes may stall; check that broker, and \
                  the link for a cut, packet loss or a wrong MTU"
             );
         } else {
