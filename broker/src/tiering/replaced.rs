@@ -8,8 +8,8 @@
 //! where an earlier attachment has continued the chain.
 //!
 //! Heads alone do not show these losses, so this broker's replica is compared with the objects. The
-//! replicas of other brokers cannot be read here, and count as having all records that they may
-//! have.
+//! replicas of other brokers cannot be read here. Unless this replica is in sync, they count as
+//! having all records that they may have, and as deleting them.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -19,6 +19,7 @@ use thalweg_protocol::batch::BatchHeader;
 use thalweg_storage::object::Seams;
 use thalweg_storage::{Head, LogReader};
 use thalweg_tiering::{Cause, Chain, Objects, RemoteError, StoreError, is_loss_mark, object_sizes};
+use tokio::time::Instant;
 
 use super::hidden::{Continued, HiddenRange, Hiding};
 use crate::base::run_blocking;
@@ -35,6 +36,8 @@ pub(crate) struct OwnCopy<'a> {
     replica: Option<Arc<Partition>>,
     /// Whether `replica` is the only replica.
     is_sole: bool,
+    /// Whether the next leader has the same committed records as `replica`.
+    is_in_sync: bool,
 }
 
 impl<'a> OwnCopy<'a> {
@@ -45,16 +48,22 @@ impl<'a> OwnCopy<'a> {
         objects: &Objects,
     ) -> Option<Self> {
         let replica = table.get(continued.at).ok();
-        let is_sole = image.partition(continued.at)?.replicas.len() == 1 && replica.is_some();
+        let entry = image.partition(continued.at)?;
+        let is_sole = entry.replicas.len() == 1 && replica.is_some();
+        let is_in_sync = is_sole || entry.isr.contains(&table.me());
         let head = image.tiering().head(continued.at);
         let objects = objects.uncached_view();
-        Some(Self { continued, chain: continued.chain()?, objects, head, replica, is_sole })
+        let chain = continued.chain()?;
+        Some(Self { continued, chain, objects, head, replica, is_sole, is_in_sync })
     }
 
-    /// The offsets that the store lacks, and that the next leader may delete on its disk.
-    pub(crate) async fn dropped(&self) -> Result<Vec<HiddenRange>, StoreError> {
+    /// The offsets that the store lacks, and that the next leader may delete on its disk. Reads
+    /// blocks until the `deadline`, and returns the remaining offsets as unread.
+    pub(crate) async fn dropped(&self, deadline: Instant) -> Result<Vec<HiddenRange>, StoreError> {
         let held = match &self.replica {
-            Some(replica) if replica.keeps_records_under(&self.continued.head) => {
+            Some(replica)
+                if self.is_in_sync && replica.keeps_records_under(&self.continued.head) =>
+            {
                 return Ok(Vec::new());
             }
             Some(replica) if self.is_sole => self.overlap(replica.reader()),
@@ -63,14 +72,49 @@ impl<'a> OwnCopy<'a> {
         if held.is_empty() {
             return Ok(Vec::new());
         }
-        let lacking = match self.lacking(&Chain { log_start: held.start, ..self.chain }).await {
+        let mut lacking = match self.lacking(&Chain { log_start: held.start, ..self.chain }).await {
             Ok(lacking) => lacking,
             Err(RemoteError::Store(error)) if error.cause != Cause::NoCatalog => return Err(error),
             Err(_) => vec![held.clone()],
         };
+        let mut unread = self.on_disks();
+        while !unread.is_empty() && Instant::now() < deadline {
+            unread.start = match self.read_object(&unread).await {
+                Ok(end) => end,
+                Err(RemoteError::Damaged { offsets, .. } | RemoteError::Lost { offsets, .. }) => {
+                    let end = offsets.end.max(unread.start.next());
+                    lacking.push(offsets);
+                    end
+                }
+                // The store is empty, so all offsets are lacking already.
+                Err(RemoteError::Store(error)) if error.cause == Cause::NoCatalog => unread.end,
+                Err(RemoteError::Store(error)) => return Err(error),
+            };
+        }
         let within =
             lacking.into_iter().map(|hole| hole.start.max(held.start)..hole.end.min(held.end));
-        Ok(within.filter_map(|offsets| self.continued.hides(offsets, Hiding::Dropped)).collect())
+        let dropped = within.filter_map(|offsets| self.continued.hides(offsets, Hiding::Dropped));
+        Ok(dropped.chain(self.continued.hides(unread, Hiding::Unread)).collect())
+    }
+
+    /// The offsets of the chain that a disk may have, without those that local retention has
+    /// deleted here.
+    fn on_disks(&self) -> Range<Offset> {
+        let remote_end = self.chain.last.name.end;
+        let Some(replica) = &self.replica else { return self.chain.log_start..remote_end };
+        let own = self.overlap(replica.reader());
+        if self.is_in_sync { own } else { own.start..remote_end }
+    }
+
+    /// Reads the blocks with these offsets in their first object, and returns that object's end.
+    async fn read_object(&self, offsets: &Range<Offset>) -> Result<Offset, RemoteError> {
+        let trailer = self.objects.find(&self.chain, offsets.start).await?;
+        for entry in trailer.blocks_from(offsets.start) {
+            if entry.offsets.start < offsets.end {
+                self.objects.block(&trailer, entry).await?;
+            }
+        }
+        Ok(trailer.object.name.end)
     }
 
     async fn lacking(&self, chain: &Chain) -> Result<Vec<Range<Offset>>, RemoteError> {

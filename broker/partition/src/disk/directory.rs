@@ -34,6 +34,8 @@ pub struct Directory {
     changes: Operations,
     /// Whether the new copy of a damaged log may wait for its compaction.
     pub(crate) has_new_copies: AtomicBool,
+    /// Whether the local retention of tiered partitions waits for a check of their objects.
+    pub(crate) awaits_object_checks: AtomicBool,
     pub(crate) ticks: TickList,
 }
 
@@ -52,6 +54,7 @@ impl Directory {
             metrics,
             changes: Operations::default(),
             has_new_copies: AtomicBool::new(false),
+            awaits_object_checks: AtomicBool::new(false),
             ticks: TickList::default(),
         }
     }

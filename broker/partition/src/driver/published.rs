@@ -2,6 +2,7 @@
 //!
 //! Decides nothing: the values are copies from the pure [`Replica`] and from the image.
 
+use std::ops::Range;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicI32, AtomicI64, Ordering};
 
@@ -131,6 +132,10 @@ pub(crate) struct PublishedHead {
     pending_markers: Mutex<Vec<PendingMarker>>,
     /// The log start of the head, or -1. Each fetch reads it.
     log_start: AtomicI64,
+    /// The end of the records that local retention wants to delete; 0 once their check has begun.
+    expired_end: AtomicI64,
+    /// The end of the expired records whose objects were found in the store.
+    confirmed_end: AtomicI64,
 }
 
 impl PublishedHead {
@@ -139,6 +144,8 @@ impl PublishedHead {
             head: Mutex::default(),
             pending_markers: Mutex::default(),
             log_start: AtomicI64::new(Offset::NONE.get()),
+            expired_end: AtomicI64::new(0),
+            confirmed_end: AtomicI64::new(0),
         }
     }
 
@@ -157,6 +164,23 @@ impl PublishedHead {
     pub(crate) fn log_start(&self) -> Option<Offset> {
         let log_start = Offset::new(self.log_start.load(Ordering::Acquire));
         (log_start != Offset::NONE).then_some(log_start)
+    }
+
+    /// Asks for a check of the objects below `end`, and returns how far they are confirmed. A
+    /// confirmation beyond `end` is dropped: it would be outdated when those records expire.
+    pub(crate) fn request_check(&self, end: Offset) -> Offset {
+        let confirmed_end = self.confirmed_end.fetch_min(end.get(), Ordering::AcqRel);
+        self.expired_end.store(end.get(), Ordering::Release);
+        Offset::new(confirmed_end).min(end)
+    }
+
+    pub(crate) fn take_requested_check(&self) -> Range<Offset> {
+        let end = self.expired_end.swap(0, Ordering::AcqRel);
+        Offset::new(self.confirmed_end.load(Ordering::Acquire))..Offset::new(end)
+    }
+
+    pub(crate) fn confirm(&self, end: Offset) {
+        self.confirmed_end.store(end.get(), Ordering::Release);
     }
 
     pub(crate) fn pending_markers(&self) -> Vec<PendingMarker> {

@@ -123,6 +123,14 @@ impl Table {
         self.directories.iter().any(|directory| directory.dir().has_lost_metadata())
     }
 
+    /// Makes the local retention of tiered partitions wait for [`Partition::confirm_objects`],
+    /// except on a full disk. Call it before retention starts.
+    pub fn require_object_checks(&self) {
+        for directory in &self.directories {
+            directory.awaits_object_checks.store(true, Ordering::Release);
+        }
+    }
+
     pub const fn me(&self) -> BrokerId {
         self.me
     }

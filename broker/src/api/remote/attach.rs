@@ -178,6 +178,8 @@ impl Attach<'_> {
             }
         }
         let Restoration { versions, mut warnings } = restoration;
+        warnings.extend(unread_in_words(&hidden));
+        hidden.retain(|range| range.cause != Hiding::Unread);
         if let Some(newest) = decode(order.newest.as_ref()).filter(|_| order.take_over) {
             hidden.extend(abandoned_ranges(&newest, &continued));
         }
@@ -252,7 +254,7 @@ impl Attach<'_> {
         let Some(copy) = OwnCopy::of(continued, &image, table, self.objects) else {
             return Ok((replaced, hidden));
         };
-        hidden.extend(copy.dropped().await?);
+        hidden.extend(copy.dropped(self.began + self.timeout / 3).await?);
         if is_adopted {
             let estimate = replaced.map(|range| range.start..range.end);
             replaced = copy.replaced(estimate).await?.map(|offsets| ReplacedRange {
@@ -359,7 +361,22 @@ fn hidden_in_words(hidden: &[HiddenRange]) -> Vec<String> {
              Or save the records, copy the data folders, and accept the loss with --discard-local"
         )
     });
-    deleted.into_iter().chain(dropped).collect()
+    let unread = unread_in_words(hidden).map(|risk| {
+        format!(
+            "{risk}. Allow a longer --timeout. Or copy the data folders, and add --discard-local"
+        )
+    });
+    deleted.into_iter().chain(dropped).chain(unread).collect()
+}
+
+fn unread_in_words(hidden: &[HiddenRange]) -> Option<String> {
+    let partitions = hidden.iter().filter(|range| range.cause == Hiding::Unread).count();
+    (partitions > 0).then(|| {
+        format!(
+            "the objects of {partitions} of the partitions were not all read in time, so the attach may delete the last good \
+             copy of a damaged block on this cluster's disks"
+        )
+    })
 }
 
 fn name_ranges(hidden: &[HiddenRange], cause: Hiding) -> Option<String> {

@@ -129,6 +129,9 @@ impl Parts {
             checkpoint_interval: storage.checkpoint_interval_ms.duration(),
             retention_interval: storage.retention_check_interval_ms.duration(),
         };
+        if self.cache.is_some() {
+            self.table.require_object_checks();
+        }
         Maintenance::start(options, &self.table, &self.listening.clock, &self.threads)
             .map_err(StartError::Thread)
     }

@@ -11,8 +11,8 @@ use super::parts::Parts;
 use crate::config::Text;
 use crate::coordinator::SchemaRegistry;
 use crate::tiering::{
-    TieringOptions, TieringReport, copy_schemas, mend_store, recheck_damage, retain, survey,
-    sweep_store, upload, write_catalogs,
+    TieringOptions, TieringReport, confirm_expired, copy_schemas, mend_store, recheck_damage,
+    retain, survey, sweep_store, upload, write_catalogs,
 };
 
 /// The store with its cache; `None` without `tiering.url`. Checks the settings and their files, and
@@ -69,6 +69,7 @@ impl Parts {
         self.spawn("survey of tiered partitions", survey(options.clone(), led));
         self.spawn("uploads", upload(options.clone(), surveys.clone()));
         self.spawn("mending of the store", mend_store(options.clone(), surveys.clone()));
+        self.spawn("checks for local retention", confirm_expired(options.clone(), surveys.clone()));
         self.spawn("checks of damaged objects", recheck_damage(options.clone()));
         self.spawn("copies of the schemas", copy_schemas(options.clone(), registry));
         self.spawn("remote retention", retain(options.clone(), surveys));

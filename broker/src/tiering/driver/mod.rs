@@ -2,6 +2,7 @@
 //! tiered topic.
 
 mod backlog_sizes;
+mod confirmation;
 mod controller;
 mod damage;
 mod directory_reads;
@@ -14,6 +15,7 @@ mod uploader;
 
 #[cfg(test)]
 pub(super) use backlog_sizes::BacklogSizes;
+pub(crate) use confirmation::confirm_expired;
 pub(crate) use controller::{sweep_store, write_catalogs};
 pub(crate) use damage::recheck_damage;
 pub(crate) use mender::mend_store;

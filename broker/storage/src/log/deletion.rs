@@ -81,7 +81,7 @@ impl Log {
     }
 
     /// The end of the whole segments that retention no longer keeps, if there are any.
-    fn expired_end(&self, now: Option<TimestampMs>, high_watermark: Offset) -> Option<Offset> {
+    pub fn expired_end(&self, now: Option<TimestampMs>, high_watermark: Offset) -> Option<Offset> {
         let limits =
             RetentionLimits { ms: self.options.retention_ms, bytes: self.options.retention_bytes };
         let state = RetentionState { log_start: self.local_start(), high_watermark, now };

@@ -37,6 +37,10 @@ fn attach_keeps_the_last_copy_of_a_record() {
     let older = recover(&site, "older");
     let first = site.objects().remove(0);
     let refusal = ["last copy", "history:0 from offset 0 to 0"];
+    let mut damaged = std::fs::read(&first).unwrap();
+    damaged[30] ^= 1;
+    std::fs::write(&first, damaged).unwrap();
+    await_refusal(&older, &refusal);
     std::fs::write(&first, b"").unwrap();
     await_refusal(&older, &refusal);
     std::fs::remove_file(&first).unwrap();

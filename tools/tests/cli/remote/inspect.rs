@@ -181,3 +181,21 @@ fn hidden_topics_do_not_pass_as_verified() {
         secured.run_as("operator", "remote verify history").code == 0
     });
 }
+
+#[test]
+fn local_retention_waits_for_a_truncated_object() {
+    let site = Site::new();
+    let url = format!("tiering.url=file://{}", site.path("store").display());
+    let settings =
+        [url.as_str(), "storage.retention_check_interval_ms=50ms", "tiering.sweep_delay_ms=1h"];
+    let broker = site.broker_with("data", &settings);
+    run(&broker, CREATE).good();
+    store(&broker, "one");
+    store(&broker, "two");
+    fs::write(&site.objects()[0], b"").unwrap();
+    run(&broker, "topic alter history --config local.retention.ms=1 --yes").good();
+    until_blocking("the records leave the disk", || {
+        json(&broker, "topic describe history")["partitions"][0]["local_start"] == 2
+    });
+    assert_eq!(run(&broker, "consume history").good().stdout, "one\ntwo\n");
+}

@@ -10,7 +10,9 @@
 //! start* is the first offset on this disk. Without tiering the two starts are equal.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use thalweg_base::Clock;
 use thalweg_foundation::defects::{Defect, planted};
@@ -184,6 +186,7 @@ impl Partition {
         self.traffic.displaced_producers.increment(log.take_displaced_producers());
         if !self.leads_in(LeaderEpoch::FIRST) {
             // A follower deletes the same records as its leader.
+            self.head.confirm(Offset::ZERO);
             return Ok(0);
         }
         if self.check_state_is_whole().is_err() {
@@ -195,13 +198,38 @@ impl Partition {
         let failed = |error| self.log_failed(error);
         // The log start of a tiered partition rises first, possibly under an earlier leader.
         let mut removed = log.delete_below(bounds.deleted_end).map_err(failed)?;
-        let expired = log.apply_retention(now, bounds.retention_end).map_err(failed)?;
+        let retention_end = self.limit_to_confirmed(log, now, bounds.retention_end);
+        let expired = log.apply_retention(now, retention_end).map_err(failed)?;
         removed.segments += expired.segments;
         drop(guard);
         if removed.segments > 0 || self.reader.local_start() > local_start {
             self.count_removed(&removed);
         }
         Ok(removed.segments)
+    }
+
+    /// Lowers `end` to the expired records whose objects were found in the store, and asks for a
+    /// check of the others. An object may have been lost or truncated since its upload.
+    fn limit_to_confirmed(&self, log: &Log, now: Option<TimestampMs>, end: Offset) -> Offset {
+        let is_required = self.directory.awaits_object_checks.load(Ordering::Acquire);
+        let Some(head) = self.head().filter(|_| is_required) else { return end };
+        // Also during a suspicion, which objects that stay lost renew in each sweep.
+        let saved_end = head.saved_end.max(log.local_start()).min(self.high_watermark());
+        let expired_end = log.expired_end(now, saved_end).unwrap_or(Offset::ZERO);
+        self.head.request_check(expired_end).max(log.local_start()).min(end)
+    }
+
+    /// The offsets that local retention deletes once their objects are confirmed. Each round of
+    /// retention offers them once.
+    pub fn take_unconfirmed(&self) -> Option<Range<Offset>> {
+        let requested = self.head.take_requested_check();
+        let start = requested.start.max(self.reader.local_start());
+        (start < requested.end).then_some(start..requested.end)
+    }
+
+    /// Notes that the store has the objects of the local records below `end`.
+    pub fn confirm_objects(&self, end: Offset) {
+        self.head.confirm(end);
     }
 
     /// Applies retention without regard to segments, for a full disk. A follower does so itself:
