@@ -2,6 +2,9 @@
 //!
 //! A mirror is a read-only copy of a topic of another cluster, at the same offsets.
 
+/// The topic in which copiers keep their state.
+pub const MIGRATION_TOPIC: &str = "__thalweg_migration";
+
 /// The setting that names the source of a mirror. The topic is a mirror while it has this setting.
 pub const MIRROR_SOURCE: &str = "mirror.source";
 

@@ -11,6 +11,7 @@
 //! On a busy broker, small requests are also *paced*: their sync and replication wait in a
 //! `Gathering` for a common *round* (`pacing/`).
 
+mod audit;
 mod commits;
 mod permits;
 mod queued;
@@ -23,9 +24,11 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use thalweg_protocol::batch::{BriefCheck, Scratch};
+use thalweg_protocol::mirror::MIGRATION_TOPIC;
 use thalweg_protocol::{ErrorCode, LeaderEpoch, Offset, ProducerId, TimestampMs, TopicPartition};
 use thalweg_storage::{CheckedBatch, Repetition};
 
+use self::audit::audit_migration;
 use self::commits::{Uncommitted, wait};
 use self::permits::{Attempted, PermittedRound, Unpermitted, append_permitted};
 use self::queued::{Queued, may_queue};
@@ -253,6 +256,9 @@ impl Appending {
                 }
             };
             let Item { leader_epoch, records, .. } = item;
+            if partition.topic().as_str() == MIGRATION_TOPIC && self.rights.audits_changes() {
+                audit_migration(&self.rights, &records, matches!(check, BriefCheck::Valid(_)));
+            }
             let BriefCheck::Valid(header) = check else {
                 return Some(Slow { partition, leader_epoch, check: SlowCheck::Validate(records) });
             };

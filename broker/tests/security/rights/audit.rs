@@ -4,13 +4,17 @@ use thalweg_broker::config::AccessMode;
 use thalweg_protocol::access::Operation::{AlterConfigs, Read, Write};
 use thalweg_protocol::access::ResourceKind::{Group, Topic};
 use thalweg_protocol::access::{Quota, QuotaEntity, QuotaKey, QuotaName, QuotaValue};
+use thalweg_protocol::batch::{BatchBuilder, Compression, NO_HEADERS};
 use thalweg_protocol::kafka::alter_share_group_offsets::{
     AlterShareGroupOffsetsRequest, AlterSharePartition, AlterShareTopic,
 };
+use thalweg_protocol::mirror::MIGRATION_TOPIC;
 use thalweg_protocol::native::{self, AccessChange, AlterAccessRequest, ConfigChange};
-use thalweg_protocol::{ErrorCode, Offset, TopicId, kafka};
+use thalweg_protocol::{
+    ErrorCode, Offset, ProducerEpoch, ProducerId, Sequence, TimestampMs, TopicId, kafka,
+};
 
-use super::setup::{FIRST, Setup, allow, commit, create, init, share_fetch};
+use super::setup::{FIRST, Setup, allow, commit, create, init, produce, share_fetch};
 
 fn setting(key: &str, value: Option<&str>) -> ConfigChange {
     ConfigChange { key: key.to_owned(), value: value.map(str::to_owned) }
@@ -71,6 +75,20 @@ async fn changes_of_the_cluster_have_old_and_new_values() {
         r#"set producer_byte_rate of user "ann" to 2000 (was 1000)"#,
     ];
     assert_eq!(changes[changes.len() - 2..], expected);
+}
+
+#[tokio::test]
+async fn forgotten_promotion_is_audited() {
+    let mut setup = Setup::start(AccessMode::Enforce).await;
+    let mut request = produce(setup.topic(MIGRATION_TOPIC).await);
+    let key = br#"{"kind":"promoted","source":"old","name":"orders"}"#;
+    let mut builder = BatchBuilder::new(Compression::None, 1 << 20);
+    builder.try_append(TimestampMs::new(1), Some(key), None, NO_HEADERS).unwrap();
+    request.topics[0].partitions[0].records =
+        builder.build(ProducerId::NONE, ProducerEpoch::NONE, Sequence::NONE);
+    setup.admin.native(&request).await.unwrap();
+    let detail = "forget the promotion of topic orders";
+    setup.broker.audited(&[("outcome", "allowed"), ("detail", detail)]).await;
 }
 
 #[tokio::test]

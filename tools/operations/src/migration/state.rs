@@ -19,7 +19,7 @@ use tokio::time::{sleep, timeout};
 use crate::{Failure, FailureKind};
 
 /// The topic is created with its first entry.
-pub const STATE_TOPIC: &str = "__thalweg_migration";
+pub const STATE_TOPIC: &str = thalweg_protocol::mirror::MIGRATION_TOPIC;
 
 /// A read waits for open transactions. This is longer than a killed `thalweg migrate rescue`, which
 /// writes to the topic, can leave a transaction of the usual size open.
