@@ -7,6 +7,7 @@
 //! A forced promotion aborts the mirror's open transactions, which the source may still commit.
 //! Their copied records are appended again, in the rescue's first transaction for a partition. The
 //! source has ended all of them by then, because its last stable offset has passed the promotion.
+//! They can be of any size, so their batches are read again while they are sent.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -85,6 +86,46 @@ impl ProducerOptions {
     fn new(compression: Compression, bytes: usize) -> Self {
         let minutes = 1 + (bytes / BYTES_PER_MINUTE) as u64;
         Self { compression, timeout: Duration::from_mins(minutes).min(TIMEOUT_MAX) }
+    }
+}
+
+/// The sizes from which a transaction gets its [`ProducerOptions`].
+#[derive(Clone, Copy, Default)]
+struct Volume {
+    /// Includes the batches that the transaction reads and skips.
+    bytes: usize,
+    record_bytes_max: usize,
+    /// The codec of the largest record.
+    codec: Option<Compression>,
+}
+
+impl Volume {
+    fn include(&mut self, batch: &Batch) {
+        self.bytes += batch.bytes().len();
+        let record_bytes = largest_record_bytes(batch);
+        if record_bytes >= self.record_bytes_max {
+            self.record_bytes_max = record_bytes;
+            self.codec = batch.header.attributes.compression().ok();
+        }
+    }
+}
+
+/// The copied parts of the transactions that a failover has aborted, and the source has committed.
+struct Beginnings {
+    /// The base offset of each transaction's first batch.
+    starts: BTreeMap<ProducerId, Offset>,
+    /// Covers the offsets that are not sent yet, up to the end of the copied records.
+    cursor: Cursor,
+    volume: Volume,
+    records: u64,
+}
+
+impl Beginnings {
+    fn contains(&self, header: &BatchHeader) -> bool {
+        header.attributes.is_transactional()
+            && !header.attributes.is_control()
+            && header.next_offset() <= self.cursor.end
+            && self.starts.get(&header.producer).is_some_and(|start| *start <= header.base_offset)
     }
 }
 
@@ -197,23 +238,27 @@ impl Rescue<'_> {
             spanning.clear();
         }
         let log_start = self.logs.start(Side::Source, &place).await?;
-        let mut batches = self.aborted_here(&mut place, log_start..start, &mut spanning).await?;
-        rescued.warnings.extend(repetition_warning(&place, &batches, log_start)?);
-        let first = batches.first().map_or(start, |batch| batch.header.base_offset);
+        let starts = self.aborted_here(&mut place, log_start..start, &mut spanning).await?;
+        let first = starts.values().copied().min().unwrap_or(start);
+        let mut beginnings = self.measure(&mut place, starts, first.max(log_start)..start).await?;
+        rescued.warnings.extend(repetition_warning(&place, beginnings.records));
         let mut cursor = Cursor::new(Side::Source, start, end);
         let mut deleted_end = log_start;
         let mut records = 0;
         let mut position = first;
         while position < end {
-            let (later, next) = self.next_batches(&mut place, &mut cursor).await?;
-            batches.extend(later.into_iter().filter(|batch| is_committed(&batch.header, &markers)));
+            let (mut batches, next) = self.next_batches(&mut place, &mut cursor).await?;
+            batches.retain(|batch| is_committed(&batch.header, &markers));
             if cursor.start > start {
                 deleted_end = deleted_end.max(cursor.start);
             }
             // The log start may lie inside a batch.
-            records += self.append(index, &batches, position.max(deleted_end)..next).await?;
-            batches.clear();
+            let offsets = position.max(deleted_end)..next;
+            records += self.append(index, &mut place, &mut beginnings, &batches, offsets).await?;
             position = next;
+        }
+        if beginnings.cursor.start > first {
+            deleted_end = deleted_end.max(beginnings.cursor.start);
         }
         let last = deleted_end.plus(-1);
         let deleted = format!("{place}: the source has deleted records up to offset {last}");
@@ -255,53 +300,83 @@ impl Rescue<'_> {
         Ok(found)
     }
 
-    /// The batches of the transactions that these producers had open at the end of `copied`.
+    /// The starts of the transactions that these producers had open at the end of `copied`.
     /// Searches backwards, and removes each producer whose transaction is complete.
     async fn aborted_here(
         &mut self,
         place: &mut Place,
         copied: Range<Offset>,
         producers: &mut BTreeSet<ProducerId>,
-    ) -> Result<Vec<Batch>, Failure> {
-        let mut found: Vec<Batch> = Vec::new();
+    ) -> Result<BTreeMap<ProducerId, Offset>, Failure> {
+        let mut found = BTreeMap::new();
         let mut end = copied.end;
         while end > copied.start && !producers.is_empty() {
             let length = copied.end.since(end).max(SEARCH_OFFSETS_MIN);
             let start = end.plus(-length.min(end.since(copied.start)));
             let mut cursor = Cursor::new(Side::Source, start, end);
-            let mut open: BTreeMap<ProducerId, Vec<Batch>> =
-                producers.iter().map(|producer| (*producer, Vec::new())).collect();
+            let mut open: BTreeMap<ProducerId, Option<Offset>> =
+                producers.iter().map(|producer| (*producer, None)).collect();
             end = start;
             while let Some(batch) = self.logs.next(place, &mut cursor).await? {
                 let header = batch.header;
                 // The next step must not return this batch again.
                 end = end.min(header.base_offset);
-                let Some(batches) = open.get_mut(&header.producer) else { continue };
+                let Some(first) = open.get_mut(&header.producer) else { continue };
                 if header.attributes.is_control() || is_first_of_epoch(&header) {
                     producers.remove(&header.producer);
                 }
                 if header.attributes.is_control() {
-                    batches.clear();
+                    *first = None;
                 } else if header.attributes.is_transactional() && header.next_offset() <= copied.end
                 {
-                    batches.push(batch);
+                    first.get_or_insert(header.base_offset);
                 }
             }
-            found.extend(open.into_values().flatten());
+            found.extend(open.into_iter().filter_map(|(producer, first)| Some((producer, first?))));
         }
-        found.sort_by_key(|batch| batch.header.base_offset);
+        Ok(found)
+    }
+
+    /// Counts the records and bytes of these transactions in `offsets`, and keeps no batch.
+    async fn measure(
+        &mut self,
+        place: &mut Place,
+        starts: BTreeMap<ProducerId, Offset>,
+        offsets: Range<Offset>,
+    ) -> Result<Beginnings, Failure> {
+        let whole = || Cursor::new(Side::Source, offsets.start, offsets.end);
+        let mut found =
+            Beginnings { starts, cursor: whole(), volume: Volume::default(), records: 0 };
+        let mut cursor = whole();
+        while let Some(batch) = self.logs.next(place, &mut cursor).await? {
+            if !found.contains(&batch.header) {
+                found.volume.bytes += batch.bytes().len();
+                continue;
+            }
+            found.volume.include(&batch);
+            let records = batch.records().map_err(Failure::from_error)?;
+            for record in &records {
+                let offset = record.map_err(Failure::from_error)?.offset;
+                found.records += u64::from(offset >= cursor.start);
+            }
+        }
         Ok(found)
     }
 
     /// Takes the codec of the largest record, which may fit into the topic only if compressed,
     /// and a timeout that suffices for all batches.
-    async fn adapt_producer(&mut self, batches: &[Batch]) -> Result<(), Failure> {
+    async fn adapt_producer(
+        &mut self,
+        mut volume: Volume,
+        batches: &[Batch],
+    ) -> Result<(), Failure> {
         if self.producer.is_none() {
             return Ok(());
         }
-        let largest = batches.iter().max_by_key(|batch| largest_record_bytes(batch));
-        let codec = largest.and_then(|batch| batch.header.attributes.compression().ok());
-        let bytes: usize = batches.iter().map(|batch| batch.bytes().len()).sum();
+        for batch in batches {
+            volume.include(batch);
+        }
+        let Volume { codec, bytes, .. } = volume;
         let options = ProducerOptions::new(codec.unwrap_or(self.options.compression), bytes);
         if options == self.options {
             return Ok(());
@@ -338,19 +413,28 @@ impl Rescue<'_> {
         Ok((batches, cursor.end))
     }
 
-    /// Appends the records in `offsets`, and returns their number.
+    /// Appends the records in `offsets`, and returns their number. The first call uses up the
+    /// `beginnings`.
     async fn append(
         &mut self,
         index: usize,
+        place: &mut Place,
+        beginnings: &mut Beginnings,
         batches: &[Batch],
         offsets: Range<Offset>,
     ) -> Result<u64, Failure> {
-        self.adapt_producer(batches).await?;
+        self.adapt_producer(std::mem::take(&mut beginnings.volume), batches).await?;
         let mut transaction = match &mut self.producer {
             Some(producer) => Some(producer.begin().await?),
             None => None,
         };
         let mut count = 0;
+        while let Some(batch) = self.logs.next(place, &mut beginnings.cursor).await? {
+            if beginnings.contains(&batch.header) {
+                let kept = offsets.start.max(beginnings.cursor.start)..offsets.end;
+                count += send(transaction.as_mut(), &self.topic.name, index, &batch, &kept).await?;
+            }
+        }
         for batch in batches {
             count += send(transaction.as_mut(), &self.topic.name, index, batch, &offsets).await?;
         }
@@ -370,25 +454,14 @@ impl Rescue<'_> {
 type Markers = BTreeMap<(ProducerId, Offset), Marker>;
 
 /// The warning about records of which the promoted topic has an aborted copy.
-fn repetition_warning(
-    place: &Place,
-    aborted: &[Batch],
-    log_start: Offset,
-) -> Result<Option<String>, Failure> {
-    let mut count = 0_u64;
-    for batch in aborted {
-        let records = batch.records().map_err(Failure::from_error)?;
-        for record in &records {
-            count += u64::from(record.map_err(Failure::from_error)?.offset >= log_start);
-        }
-    }
+fn repetition_warning(place: &Place, count: u64) -> Option<String> {
     let records = values::count(count, "record");
-    Ok((count > 0).then(|| {
+    (count > 0).then(|| {
         format!(
             "{place}: consumers with isolation.level=read_uncommitted, which is Java's default, \
              get {records} twice, because they also read the copies that the failover has aborted"
         )
-    }))
+    })
 }
 
 fn marker_of(batch: &Batch) -> Result<Option<Marker>, Failure> {

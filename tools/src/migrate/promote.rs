@@ -156,7 +156,7 @@ fn print(promoted: &Promoted, console: &mut Console) -> Result<(), Failure> {
     }
     if !promoted.groups.is_empty() {
         console.heading(&format!(
-            "groups with the source's last offsets: {}",
+            "groups with the source's last offsets, in these topics or in other mirrors: {}",
             names(&promoted.groups)
         ))?;
     }

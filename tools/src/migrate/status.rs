@@ -1,5 +1,6 @@
 //! `thalweg migrate status`: the state of the mirrors, as copiers have reported it.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use clap::Args;
@@ -38,7 +39,15 @@ pub(super) fn print(status: &MigrationStatus, console: &mut Console) -> Result<(
     } else {
         print_mirrors(status, console)?;
     }
-    print_findings(&status.findings, console)
+    let mut printed = BTreeSet::new();
+    for mirror in &status.topics {
+        for remark in mirror.remarks() {
+            printed.insert(format!("topic {}: {remark}", mirror.topic));
+        }
+    }
+    let mut findings = status.findings.clone();
+    findings.retain(|finding| finding.is_difference || !printed.contains(&finding.message));
+    print_findings(&findings, console)
 }
 
 pub(super) fn print_findings(findings: &[Finding], console: &mut Console) -> Result<(), Failure> {

@@ -68,6 +68,8 @@ pub struct Copied {
     pub records: u64,
     /// Offsets that the source has deleted before they were copied.
     pub skipped: u64,
+    /// The gaps above the source's log start.
+    pub gaps: u64,
 }
 
 /// The state of a partition as its planner knows it.
@@ -385,6 +387,7 @@ impl Planner {
             bytes += next.batches.len();
             piece.end = next.end;
             piece.records += next.records;
+            piece.gaps += next.gaps;
             parts.push(next.batches);
         }
         let batches = if parts.len() == 1 { parts.remove(0) } else { Bytes::from(parts.concat()) };
@@ -458,6 +461,7 @@ impl Planner {
         self.copied.bytes += bytes as u64;
         self.copied.records += piece.records;
         self.copied.skipped += piece.skipped;
+        self.copied.gaps += piece.gaps;
         self.target_pause = Pause::default();
         self.update(now, mirror, piece.end);
         self.freshness.reach(now, piece.end);

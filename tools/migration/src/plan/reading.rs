@@ -59,6 +59,8 @@ pub(super) struct Piece {
     pub(super) is_overtaken: bool,
     /// Offsets that the source has deleted before they were copied.
     pub(super) skipped: u64,
+    /// The gaps above the source's log start.
+    pub(super) gaps: u64,
 }
 
 /// The result of a fetch that has passed the overlap.
@@ -217,6 +219,7 @@ impl Reading {
             };
             let header = &batch.header;
             first.get_or_insert(header.base_offset);
+            piece.gaps += u64::from(header.base_offset > piece.end.max(self.source_start));
             length += batch.bytes().len();
             piece.end = header.next_offset();
             piece.records += u64::from(header.record_count.unsigned_abs());
@@ -265,6 +268,11 @@ impl Reading {
         }
         if header.base_offset < end {
             return Err(Stop::Straddles { mirror_end: end });
+        }
+        // A raised base offset looks like a gap, but the next batch contradicts it.
+        let overlaps = |next: Batch| next.header.base_offset < header.next_offset();
+        if header.base_offset > offset && Batch::decode(reader.rest()).is_ok_and(overlaps) {
+            return Err(Stop::Damaged { offset });
         }
         Ok(Some(batch))
     }

@@ -162,6 +162,25 @@ fn gap_without_a_batch_needs_a_lookup_of_the_end() {
 }
 
 #[test]
+fn gap_is_damage_if_the_next_batch_contradicts_it() {
+    let mut planner = located();
+    answer(&mut planner, fetched(&[batch(0, "ab")], 9));
+    answer(&mut planner, fetched(&[batch(6, "c"), batch(3, "d")], 9));
+    assert_eq!(planner.0.progress(NOW).stop, Some(Stop::Damaged { offset: Offset::new(2) }));
+    assert_eq!(planner.poll_target(NOW), None);
+}
+
+#[test]
+fn gaps_above_the_log_start_are_counted() {
+    let mut planner = located();
+    answer(&mut planner, fetched(&[batch(0, "ab"), batch(2, "c")], 8));
+    answer(&mut planner, fetched(&[batch(6, "d"), batch(7, "e")], 8));
+    assert!(planner.poll_target(NOW).is_some());
+    planner.target_answered(NOW, mirror(0, 8));
+    assert_eq!(planner.0.progress(NOW).copied.gaps, 1);
+}
+
+#[test]
 fn bad_batch_stops_behind_the_good_batches() {
     let changed = |position: usize, byte| {
         let mut bytes = batch(3, "d");

@@ -215,6 +215,13 @@ impl Worker {
         let after = partition.planner.progress(now).copied;
         figures.copied_bytes.fetch_add(after.bytes - before.bytes, Ordering::Relaxed);
         figures.copied_records.fetch_add(after.records - before.records, Ordering::Relaxed);
+        if after.gaps > before.gaps && head.limits.tombstone_retention_ms.is_none() {
+            self.context.notes.warn(&format!(
+                "topic {}: the source's offsets have a gap; unless the topic was compacted \
+                 earlier, the source's log is damaged, and the mirror may lack records",
+                head.name
+            ));
+        }
         self.check_and_poll(slot, head, partition, now);
     }
 

@@ -27,6 +27,9 @@ use crate::source::{Setting, SourceError, Topic};
 /// The most unchanged mirrors whose settings one round compares. Later rounds take the others.
 const COMPARED_MAX: usize = 200;
 
+const NO_IDS_WARNING: &str = "the source has no topic ids, so an empty partition of a mirror can \
+    get the records of a topic that was created again; delete the mirror together with its source";
+
 type Reports = BTreeMap<(TopicId, PartitionIndex), Reported>;
 
 pub(crate) struct TopicRound {
@@ -241,9 +244,21 @@ impl Visit<'_> {
             return Ok(Visited::Described(topic.into()));
         };
         if origin.cluster == context.source.cluster_id() {
+            if self.source.is_some_and(|source| source.id.is_none()) {
+                context.notes.warn(NO_IDS_WARNING);
+            }
             let topic_name = TopicName::new(name).map_err(Failure::from_error)?;
             if self.alter(&topic_name, &topic, &origin, settings.as_ref()).await? {
+                let id = topic.id;
                 topic = context.admin.describe_topic_metadata(name).await?;
+                // A change names the topic, so it also reaches a successor of the mirror.
+                if topic.id != id || !matches!(Role::of(&topic), Role::Mirror(_)) {
+                    context.notes.warn(&format!(
+                        "topic {name} was promoted or replaced while it got the source's \
+                         settings; check them with `thalweg topic describe {name}`"
+                    ));
+                    return Ok(Visited::Described(topic.into()));
+                }
             }
             self.adopt(topic_name, &topic, &origin, settings.as_ref());
         }

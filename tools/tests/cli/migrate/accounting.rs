@@ -141,7 +141,7 @@ fn offsets_that_a_promotion_skips_stay_named() {
     for ran in [pair.migrate("--once"), pair.migrate("verify"), run(&pair.target, "migrate status")]
     {
         let output = ran.good().stdout;
-        assert!(losses.iter().all(|loss| output.contains(loss)), "{output}");
+        assert!(losses.iter().all(|loss| output.matches(loss.as_str()).count() == 1), "{output}");
     }
     assert_eq!(json(&pair.target, "migrate status users")["topics"][0]["skipped_records"], 2);
 }
