@@ -322,3 +322,24 @@ fn interrupted_redrive_is_repeated_and_runs_no_job_twice() {
     assert_eq!(redrive(&broker, "--all"), (0, JOBS as u64));
     await_lag(&broker, 0);
 }
+
+#[test]
+fn unfinished_job_of_a_new_topic_is_not_the_original() {
+    for (value, reason) in [("0", "is newer than the letter"), ("1", "differs from the letter")] {
+        let (_folder, broker) = with_dead_jobs(1);
+        run(&broker, "topic delete jobs --yes").good();
+        run(&broker, "topic create jobs --partitions 1").good();
+        broker.run_with(&["produce", "jobs", "--key", "k0"], value.as_bytes()).good();
+        assert_eq!(take(&broker, 1).len(), 1);
+        let ran = run(&broker, "queue redrive mail --all").failed(1, &["1 letter cannot"]);
+        assert!(ran.stdout.contains(reason) && !ran.stdout.contains("runs anyway"), "{ran:?}");
+    }
+}
+
+#[test]
+fn original_that_a_reset_repeats_counts_as_unfinished() {
+    let (_folder, broker) = with_dead_jobs(1);
+    run(&broker, "group reset mail --to-earliest --execute").good();
+    assert_eq!(take(&broker, 1).len(), 1);
+    assert_eq!(json_of(&broker, "queue redrive mail --all")["unfinished"], 1);
+}

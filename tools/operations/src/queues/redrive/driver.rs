@@ -29,6 +29,9 @@ const BATCH_MAX: usize = 500;
 /// The most positions and ranges of a request, which are read one by one.
 const RANGES_MAX: usize = 1_000;
 
+/// Unfinished jobs up to this many offsets apart are read together.
+const READ_DISTANCE_MAX: i64 = 1_000;
+
 /// The letters whose jobs run again.
 #[derive(Clone, Debug, Default, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
@@ -70,6 +73,7 @@ pub async fn redrive(
 /// A redrive whose letters are read.
 #[derive(Debug)]
 pub struct Redrive {
+    client: Client,
     sources: Sources,
     is_forced: bool,
     /// The letters that are not sent yet, by the partitions of their jobs.
@@ -82,6 +86,8 @@ pub struct Redrive {
     log_starts: BTreeMap<Source, Offset>,
     /// The letters of earlier redrives whose jobs may be among the lost jobs, by the jobs' topic.
     possibly_lost: BTreeMap<String, Vec<(Offset, Place)>>,
+    /// The letters at whose offsets the leaders have unfinished jobs, which may be other jobs.
+    unfinished: BTreeMap<Source, Vec<Entry>>,
     /// The partitions that have no room for further jobs.
     full: BTreeSet<Source>,
     failed: BTreeMap<Source, Failure>,
@@ -124,7 +130,7 @@ impl Redrive {
             problems: unread.map(|gap| format!("letters were not read in {gap}")).collect(),
             ..RedriveReport::default()
         };
-        let mut redrive = Self::new(sources, letters, report, request.force);
+        let mut redrive = Self::new(client.clone(), sources, letters, report, request.force);
         if redrive.sources.lost_jobs > 0 {
             Box::pin(redrive.find_log_starts(&admin)).await;
         }
@@ -140,14 +146,22 @@ impl Redrive {
         }
     }
 
-    fn new(sources: Sources, letters: Letters<'_>, report: RedriveReport, is_forced: bool) -> Self {
+    fn new(
+        client: Client,
+        sources: Sources,
+        letters: Letters<'_>,
+        report: RedriveReport,
+        is_forced: bool,
+    ) -> Self {
         let mut redrive = Self {
+            client,
             sources,
             is_forced,
             pending: BTreeMap::new(),
             stranded: BTreeMap::new(),
             log_starts: BTreeMap::new(),
             possibly_lost: BTreeMap::new(),
+            unfinished: BTreeMap::new(),
             full: BTreeSet::new(),
             failed: BTreeMap::new(),
             still_dead: 0,
@@ -182,7 +196,7 @@ impl Redrive {
                 requests.push(self.send(admin, source, entries));
             }
             if requests.is_empty() {
-                return;
+                break;
             }
             for (source, outcomes) in join_all(requests).await {
                 match outcomes {
@@ -191,6 +205,51 @@ impl Redrive {
                 }
             }
         }
+        while let Some((source, entries)) = self.unfinished.pop_first() {
+            if let Err(failure) = Box::pin(self.strand_mismatches(&source, entries)).await {
+                self.report.summary.push(format!(
+                    "not all unfinished jobs were compared with their letters: {}",
+                    failure.into_text()
+                ));
+                // Each further failure could take a whole timeout.
+                break;
+            }
+        }
+    }
+
+    /// Compares unfinished jobs with their letters. A leader goes by the offset, which a topic that
+    /// was created again uses for another job.
+    async fn strand_mismatches(
+        &mut self,
+        source: &Source,
+        mut entries: Vec<Entry>,
+    ) -> Result<(), Failure> {
+        let client = self.client.clone();
+        let logs = ReadRequest::new(&source.topic).ranges(&client).await?;
+        let Some(log) = logs.iter().find(|log| log.partition == source.index()) else {
+            return Ok(());
+        };
+        entries.retain(|entry| log.offsets.contains(&entry.job));
+        entries.sort_unstable_by_key(|entry| entry.job);
+        let groups: Vec<_> =
+            entries.chunk_by(|one, next| next.job.since(one.job) <= READ_DISTANCE_MAX).collect();
+        for group in groups {
+            let mut range = log.clone();
+            range.start_at(group[0].job);
+            range.stop_before(group[group.len() - 1].job.plus(1));
+            let compare = |record: &ConsumedRecord| {
+                let first = group.partition_point(|entry| entry.job < record.offset);
+                for entry in group[first..].iter().take_while(|entry| entry.job == record.offset) {
+                    if let Some(cause) = entry.mismatch(record) {
+                        self.report.unfinished -= 1;
+                        self.strand(source, cause, entry);
+                    }
+                }
+                Ok(())
+            };
+            scan(&client, &range, compare).await?;
+        }
+        Ok(())
     }
 
     async fn send(
@@ -224,7 +283,10 @@ impl Redrive {
             match outcome {
                 JobOutcome::Changed => self.report.redriven += 1,
                 JobOutcome::Repeated => self.note_repeated(source, &entry),
-                JobOutcome::Unfinished => self.report.unfinished += 1,
+                JobOutcome::Unfinished => {
+                    self.report.unfinished += 1;
+                    self.unfinished.entry(source.clone()).or_default().push(entry);
+                }
                 JobOutcome::Gone => self.strand(source, Cause::Gone, &entry),
                 JobOutcome::Differs => self.strand(source, Cause::Differs, &entry),
                 JobOutcome::Forgotten => self.strand(source, Cause::Forgotten, &entry),

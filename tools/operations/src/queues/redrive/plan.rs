@@ -11,6 +11,7 @@ use std::num::NonZeroU64;
 use thalweg_client::{ConsumedRecord, JobChange, LetterRef, Offset, TimestampMs, TopicId};
 use thalweg_protocol::native::job_checksum;
 
+use super::report::Cause;
 use crate::queues::letters::{Letter, place_of};
 use crate::read::Place;
 
@@ -54,6 +55,15 @@ impl Entry {
 
     pub(super) const fn has_copy(&self) -> bool {
         self.checksum.is_some()
+    }
+
+    /// Why the record at the job's offset is not the job of this letter.
+    pub(super) fn mismatch(&self, record: &ConsumedRecord) -> Option<Cause> {
+        let checksum = job_checksum(record.key.as_deref(), record.value.as_deref());
+        if self.checksum.is_some_and(|copied| copied.get() != checksum) {
+            return Some(Cause::Differs);
+        }
+        (record.timestamp > self.time).then_some(Cause::Newer)
     }
 
     /// Whether to send this letter instead of another letter of the same job.

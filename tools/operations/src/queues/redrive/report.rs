@@ -13,6 +13,9 @@ use crate::values::{self, count, shell_word};
 
 const FORGOTTEN: &str = "the queue has forgotten its earlier redrives, for example by a reset, so a job could run twice";
 
+const NEWER: &str =
+    "is newer than the letter, so it is another job, unless its timestamp was in the future";
+
 /// The result of a redrive. Each of its `jobs` is counted in `redriven`, `repeated`, `unfinished`,
 /// `stranded` or `remaining`.
 #[derive(Clone, Debug, Default, Serialize, JsonSchema)]
@@ -66,6 +69,7 @@ pub struct StrandedLetters {
 pub(super) enum Cause {
     Gone,
     Differs,
+    Newer,
     TopicGone,
     Forgotten,
 }
@@ -88,6 +92,7 @@ impl StrandedLetters {
             Cause::Differs => {
                 ("differs", format!("the record in topic {topic} differs from the letter"))
             }
+            Cause::Newer => ("differs", format!("the unfinished job in topic {topic} {NEWER}")),
             Cause::TopicGone => {
                 ("topic_gone", format!("topic {topic} was deleted, or has left the queue"))
             }
@@ -126,11 +131,12 @@ impl RedriveReport {
         let letters = count(self.letters, "letter");
         let chosen =
             format!("{letters} of queue {} in topic {}", self.group, self.dead_letter_topic);
-        self.summary.push(if self.executed {
+        let headline = if self.executed {
             format!("redrove {} from {chosen}", count(self.redriven, "job"))
         } else {
             format!("would redrive up to {} from {chosen}", count(self.remaining, "job"))
-        });
+        };
+        self.summary.insert(0, headline);
         let others = [
             (self.letters - self.jobs, "whose job has another letter"),
             (self.repeated, "with which an earlier redrive has dealt"),
