@@ -111,6 +111,15 @@ impl Import {
         for (scope, config) in mem::take(&mut self.source.configs) {
             self.copy_config(target, scope.as_deref(), config).await?;
         }
+        for (alias, config) in mem::take(&mut self.source.aliases) {
+            if before.versions.keys().any(|name| name.subject == alias) {
+                let reason = "it would hide the subject of that name";
+                let warning = format!("the alias {alias} is left out: {reason}; {REPLACE}");
+                self.report.warnings.push(warning);
+            } else {
+                self.copy_config(target, Some(&alias), config).await?;
+            }
+        }
         for (scope, mode) in mem::take(&mut self.source.modes) {
             if let Err(reason) = conflict(self.target_modes.set(target, &scope, &mode).await)? {
                 self.report.conflicts.push(format!("the mode of {scope}: {reason}"));

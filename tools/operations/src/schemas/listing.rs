@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use thalweg_schemas::{Registry, RegistryError, Version, VersionName, escaped};
 
@@ -51,6 +52,25 @@ pub(super) async fn all<T: DeserializeOwned + Ord>(
         items.extend(offered(page)?.into_iter().flatten());
     }
     Ok(items)
+}
+
+/// The aliases with this prefix. The list of subjects lacks those without versions of their own.
+pub(super) async fn aliases(
+    registry: &Registry,
+    prefix: &str,
+) -> Result<BTreeSet<String>, RegistryError> {
+    /// The subject keeps the items distinct, whose number is the offset of the next page.
+    #[derive(Deserialize, PartialEq, Eq, PartialOrd, Ord)]
+    struct Aliased {
+        subject: String,
+        aliases: Option<Vec<String>>,
+    }
+    let path = format!(
+        "/schemas?aliases=true&latestOnly=true&deleted=true&subjectPrefix={}&limit={PAGE_VERSIONS}",
+        escaped(prefix)
+    );
+    let listed = all::<Aliased>(registry, &path).await?;
+    Ok(listed.into_iter().filter_map(|item| item.aliases).flatten().collect())
 }
 
 /// The versions of the subjects with this prefix. No alias or other context stands in for a subject

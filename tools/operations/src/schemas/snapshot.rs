@@ -36,6 +36,8 @@ pub(super) struct Snapshot {
     pub(super) unreadable: BTreeMap<VersionName, String>,
     /// Each scope comes after those that it inherits from. `None` stands for the whole registry.
     pub(super) configs: Vec<(Option<String>, Config)>,
+    /// The settings of the aliases that have no versions of their own.
+    pub(super) aliases: BTreeMap<String, Config>,
     /// The own modes of contexts and subjects.
     pub(super) modes: BTreeMap<String, String>,
     pub(super) warnings: Vec<String>,
@@ -75,6 +77,11 @@ impl Snapshot {
             }
         }
         names.extend(snapshot.versions.keys().map(|name| name.subject.clone()));
+        for prefix in contexts.iter().map(String::as_str).chain([""]) {
+            if let Err(error) = offered(snapshot.read_aliases(source, prefix, &names).await) {
+                snapshot.warnings.push(format!("aliases may be left out: {error}"));
+            }
+        }
         snapshot.read_defaults(source, contexts).await?;
         let has_modes = snapshot.registry_mode.is_some();
         let names = Vec::from_iter(names);
@@ -99,6 +106,24 @@ impl Snapshot {
         let live = listing::versions(registry, prefix, false).await?;
         self.deleted.extend(all.keys().filter(|name| !live.contains_key(name)).cloned());
         self.versions.extend(all);
+        Ok(())
+    }
+
+    async fn read_aliases(
+        &mut self,
+        source: &Registry,
+        prefix: &str,
+        subjects: &BTreeSet<String>,
+    ) -> Result<(), RegistryError> {
+        let mut aliases = listing::aliases(source, prefix).await?;
+        aliases.retain(|alias| !subjects.contains(alias));
+        for alias in aliases {
+            if let Some(config) = own_config(source, Some(&alias)).await? {
+                self.aliases.insert(alias, config);
+            } else {
+                self.warnings.push(format!("the alias {alias} is left out: it has no settings"));
+            }
+        }
         Ok(())
     }
 

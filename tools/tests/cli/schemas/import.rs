@@ -241,3 +241,18 @@ fn versions_that_the_source_has_withdrawn_are_named() {
     target.run("schema delete gone --yes").good();
     assert_eq!(import(&source, &target).good().json()["warnings"], json!([]));
 }
+
+#[test]
+fn alias_is_imported_unless_it_hides_a_subject() {
+    let source = Site::with_orders();
+    let target = Site::with_orders();
+    target.add("taken", r#""int""#).good();
+    for path in ["/registry/config/free", "/registry/config/taken"] {
+        source.http().json("PUT", path, &json!({"alias": "orders-value"})).good();
+    }
+    import(&source, &target).failed(0, &["the alias taken is left out"]);
+    for (subject, id) in [("free", 1), ("taken", 2)] {
+        let path = format!("/registry/subjects/{subject}/versions/1");
+        assert_eq!(target.http().get(&path).good().json()["id"], id);
+    }
+}
