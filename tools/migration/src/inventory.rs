@@ -309,20 +309,6 @@ impl Inventory {
     }
 }
 
-/// The number of the target's topics that the user may not describe. A deletion between a count
-/// and a list looks the same, so a difference has to last.
-pub(crate) async fn hidden_targets(admin: &Admin) -> Result<usize, Failure> {
-    let mut hidden = usize::MAX;
-    for _ in 0..3 {
-        let all = usize::try_from(admin.describe_cluster().await?.topics).unwrap_or(usize::MAX);
-        hidden = hidden.min(all.saturating_sub(admin.list_topics().await?.len()));
-        if hidden == 0 {
-            break;
-        }
-    }
-    Ok(hidden)
-}
-
 /// The request that creates the mirror of a topic.
 pub(crate) fn new_mirror(
     source: &Source,

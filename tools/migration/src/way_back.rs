@@ -27,10 +27,11 @@ use thalweg_client::{
     Admin, Client, Consumer, ErrorCode, Isolation, Offset, OffsetQuery, PartitionIndex, StartAt,
 };
 use thalweg_operations::migration::STATE_TOPIC;
+use thalweg_operations::topics::count_hidden;
 use thalweg_operations::{Failure, FailureKind, values};
 use thalweg_protocol::{TopicId, TopicPartition};
 
-use crate::inventory::{Action, Inventory, Role, hidden_targets, of_source};
+use crate::inventory::{Action, Inventory, Role, of_source};
 use crate::mirrors::partition;
 use crate::plan::Side;
 use crate::promote::Wanted;
@@ -379,7 +380,7 @@ async fn check_rights(
         Failure::new(FailureKind::Refused(ErrorCode::NotAuthorized), text)
     };
     inventory.state.require_readable()?;
-    if let hidden @ 1.. = hidden_targets(admin).await? {
+    if let hidden @ 1.. = count_hidden(admin).await? {
         return Err(refusal(&values::count(hidden, "topic")));
     }
     // Without its settings, a mirror looks like a topic that began here.

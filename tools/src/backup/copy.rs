@@ -45,11 +45,15 @@ use super::manifest::{Partition, Segment, Topic};
 use super::medium::FileError;
 use super::merge::{first_to_merge, merge};
 use super::progress::Progress;
-use super::segment::{SegmentWriter, check_size, ends_with, last_headers, read_segment};
+use super::segment::{SegmentWriter, check_size, ends_with, headers, last_headers, read_segment};
 use crate::runtime::Runtime;
 
 /// The size of one fetch.
 const FETCH_BYTES: u32 = 2 << 20;
+
+/// Roughly how much of a copy's end is compared with the log. The last batch is not enough, because
+/// a replay can write the same batch into another history.
+const COMPARED_BYTES: u32 = 1 << 20;
 
 /// How often a copy may begin, if the log changes under it.
 const ATTEMPTS_MAX: usize = 5;
@@ -85,6 +89,15 @@ enum Restart {
     LogChanged,
     /// The records after those of the former run were compacted.
     Compacted,
+}
+
+/// The result of comparing the end of a file with the log.
+enum Comparison {
+    /// No batch contradicts the log.
+    Consistent,
+    Replaced,
+    /// The log cannot be read at present.
+    Unreadable,
 }
 
 type Fetch = JoinHandle<Result<StoredBatches, AdminError>>;
@@ -197,10 +210,9 @@ impl Run<'_> {
         if former.log_end <= start {
             return Ok(None);
         }
-        let last = former.segments.iter().rfind(|file| !file.is_gap() && file.end_offset > start);
         if end < former.log_end
             || self.has_diverged(source, former.last_epoch, former.log_end, end)?
-            || last.map_or(Ok(false), |last| self.is_replaced(source, last))?
+            || self.is_replaced(source, &former.segments, start)?
         {
             if self.prunes {
                 return Ok(None);
@@ -251,7 +263,7 @@ impl Run<'_> {
             if !continues
                 || end < segment.end_offset
                 || self.has_diverged(source, last_epoch, segment.end_offset, end)?
-                || self.is_replaced(source, &segment)?
+                || self.is_replaced(source, &[segment], copy.log_start)?
                 || !is_usable(read_segment(self.folder, source.at(), &segment, &mut |_| Ok(())))?
             {
                 break;
@@ -288,36 +300,104 @@ impl Run<'_> {
         Ok(found.is_none_or(|found| found.epoch != epoch || found.end.get() < end))
     }
 
-    /// Whether the log has other records in place of the last batches of a file. Epochs do not show
-    /// that after a start from an older copy of the data folder, which uses its epochs again.
-    fn is_replaced(&self, source: &Source<'_>, segment: &Segment) -> Result<bool, Failure> {
+    /// Whether the log from `start` on has other records in place of the last batches of `files`.
+    /// Epochs do not show that after a start from an older copy of the data folder, which uses its
+    /// epochs again.
+    fn is_replaced(
+        &self,
+        source: &Source<'_>,
+        files: &[Segment],
+        start: i64,
+    ) -> Result<bool, Failure> {
+        let mut bytes_left = u64::from(COMPARED_BYTES);
+        for file in files.iter().rev().filter(|file| !file.is_gap() && file.end_offset > start) {
+            let offsets = file.end_offset.abs_diff(file.base_offset);
+            let compared = offsets.saturating_mul(bytes_left).div_ceil(file.bytes.max(1));
+            let from = file.end_offset.saturating_sub_unsigned(compared.min(offsets)).max(start);
+            match self.compare_file(source, file, from)? {
+                Comparison::Replaced => return Ok(true),
+                Comparison::Consistent if bytes_left > file.bytes => bytes_left -= file.bytes,
+                Comparison::Consistent | Comparison::Unreadable => break,
+            }
+        }
+        Ok(false)
+    }
+
+    /// Compares a file from this offset on, or further back if the log has no records there.
+    fn compare_file(
+        &self,
+        source: &Source<'_>,
+        file: &Segment,
+        from: i64,
+    ) -> Result<Comparison, Failure> {
         let at = source.at();
-        let last = match self.header_at(source, segment.end_offset - 1) {
-            // A batch that waits for its repair must not keep newer records out of the backup. The
-            // copy of a compacted topic needs that batch anyway.
+        let mut tail = match self.log_headers(source, file, from) {
+            // A batch that waits for its repair or for the store must not keep newer records out of
+            // the backup. The copy of a compacted topic needs that batch anyway.
             Err(failure)
-                if source.described.replicas.len() > 1
+                if (source.described.replicas.len() > 1 || source.topic.is_tiered())
                     && !source.topic.config().cleanup_policy.compacts() =>
             {
                 let warning = "the backup was compared with the log only by leader epochs";
                 let cause = failure.into_text();
                 self.progress.note(&format!("warning: {source}: {warning}: {cause}"));
-                return Ok(false);
+                return Ok(Comparison::Unreadable);
             }
             read => read?,
         };
-        if let Some(last) = last
-            && usable(ends_with(self.folder, at, segment, &last))? == Some(true)
+        if tail.iter().any(|header| header.record_count > 0)
+            && usable(ends_with(self.folder, at, file, &tail))? == Some(true)
         {
-            return Ok(false);
+            return Ok(Comparison::Consistent);
         }
-        let headers = usable(last_headers(self.folder, at, segment))?.unwrap_or_default();
-        for copied in headers.iter().rev() {
-            if let Some(current) = self.header_at(source, copied.last_offset().get())? {
-                return Ok(contradicts(copied, &current));
+        tail.retain(|header| header.record_count > 0);
+        let in_file = usable(last_headers(self.folder, at, file, from))?.unwrap_or_default();
+        let mut has_compared = false;
+        for copied in in_file.iter().rev() {
+            let offset = copied.last_offset();
+            let current = if offset.get() >= from {
+                let index = tail.partition_point(|header| header.last_offset() < offset);
+                tail.get(index).copied().filter(|header| header.base_offset <= offset)
+            } else if has_compared {
+                break;
+            } else {
+                self.header_at(source, offset.get())?
+            };
+            if current.is_some_and(|current| contradicts(copied, &current)) {
+                return Ok(Comparison::Replaced);
             }
+            has_compared |= current.is_some();
         }
-        Ok(false)
+        Ok(Comparison::Consistent)
+    }
+
+    /// The headers of the log's intact batches from `offset` up to the end of a file.
+    fn log_headers(
+        &self,
+        source: &Source<'_>,
+        file: &Segment,
+        mut offset: i64,
+    ) -> Result<Vec<BatchHeader>, Failure> {
+        let bytes_max = u32::try_from(file.bytes).unwrap_or(u32::MAX).min(COMPARED_BYTES);
+        let mut found = Vec::new();
+        while offset < file.end_offset {
+            let from = source.position(offset, LeaderEpoch::UNCHECKED);
+            let read = self.admin.read_batches(source.topic.name.as_str(), from, bytes_max);
+            let next = match self.runtime.block_on(read)? {
+                StoredBatches::Read(batches) => {
+                    found.extend(headers(&batches));
+                    found.last().map_or(offset, |last: &BatchHeader| last.next_offset().get())
+                }
+                StoredBatches::Damaged { next } => next.get(),
+                StoredBatches::Gone => self.find(source, OffsetQuery::Earliest)?,
+            };
+            if next <= offset {
+                break;
+            }
+            offset = next;
+        }
+        found.retain(|header| header.base_offset.get() < file.end_offset);
+        Ok(found)
     }
 
     /// The header of the log's batch with this offset, unless it is deleted, damaged or empty.
@@ -461,7 +541,7 @@ impl Run<'_> {
             )));
         }
         self.progress.note(&format!(
-            "warning: {damage}; the backup marks them as lost, even after a repair"
+            "warning: {damage}; the backup marks them as lost; after a repair, back up into a new folder"
         ));
         let delta = i32::try_from(last.since(from)).unwrap_or(i32::MAX);
         let lost = Attributes::default().with_lost();

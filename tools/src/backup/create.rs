@@ -12,6 +12,7 @@ use thalweg_broker::base::ProblemKind;
 use thalweg_client::{Admin, AdminError, CallError, ClusterId, TopicName};
 use thalweg_operations::clock::wall_clock;
 use thalweg_operations::failure::Failure;
+use thalweg_operations::topics::count_hidden;
 use thalweg_operations::values::{count, size};
 use thalweg_protocol::ErrorCode;
 use thalweg_protocol::native::SCHEMAS_TOPIC;
@@ -150,7 +151,7 @@ impl CreateArgs {
         if !self.without_users || !self.topics.is_empty() {
             return;
         }
-        match count_hidden_topics(admin).await {
+        match count_hidden(admin).await {
             Ok(0) => {}
             Ok(hidden) => console.note(&format!(
                 "warning: the backup lacks {} that this user may not describe; that number includes internal topics",
@@ -197,21 +198,12 @@ fn check_cluster(
     )))
 }
 
-/// The number of topics that this user may not describe. Takes the lower of two totals, so that a
-/// topic that is created or deleted meanwhile does not count as hidden.
-async fn count_hidden_topics(admin: &Admin) -> Result<usize, AdminError> {
-    let before = admin.describe_cluster().await?.topics;
-    let visible = admin.describe_topics().await?.len();
-    let all = before.min(admin.describe_cluster().await?.topics);
-    Ok((all as usize).saturating_sub(visible))
-}
-
 async fn has_lost_metadata(admin: &Admin) -> Result<bool, AdminError> {
     let found = admin.survey().await?.problems(None).await?;
     Ok(found.problems.iter().any(|problem| problem.code == ProblemKind::MetadataLost.code()))
 }
 
-/// A backup needs neither the right to check the cluster, nor a release that has the check.
+/// A first backup needs neither the right to check the cluster, nor a release that has the check.
 fn is_check_unavailable(error: &AdminError) -> bool {
     error.code() == Some(ErrorCode::NotAuthorized)
         || matches!(error, AdminError::Unreachable { last: CallError::Unsupported { .. }, .. })
@@ -236,6 +228,10 @@ fn check_metadata(
             "warning: the cluster has lost metadata, so this backup may have outdated settings, by which a restored broker \
              deletes records; see `thalweg cluster check`",
         ),
+        Err(error) if is_update => console.note(&format!(
+            "warning: the cluster was not checked for lost metadata, after which an update replaces the backup's settings \
+             and groups by outdated ones: {error}"
+        )),
         Err(error) if !is_check_unavailable(&error) => {
             console.note(&format!("warning: the cluster's metadata was not checked: {error}"));
         }

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use crc_fast::{CrcAlgorithm, Digest};
 use thalweg_operations::failure::Failure;
 use thalweg_protocol::TopicPartition;
-use thalweg_protocol::batch::{Batch, BatchHeader, BatchReader, HEADER_BYTES};
+use thalweg_protocol::batch::{Batch, BatchHeader, BatchReader};
 
 use super::folder::{Folder, segment_name};
 use super::manifest::Segment;
@@ -16,7 +16,7 @@ use super::medium::{FileError, NewFile};
 /// The size of one read from a file.
 const READ_BYTES: u64 = 4 << 20;
 
-/// The number of a file's batches that may be compared with the log. Each takes a fetch.
+/// The number of a file's batches that may be compared with the log by a fetch each.
 const COMPARED_BATCHES_MAX: usize = 32;
 
 /// Checks that a batch is intact and begins at `offset`. Returns the offset after the batch.
@@ -134,39 +134,42 @@ pub(super) fn read_segment(
     Ok(())
 }
 
-/// Whether the last batch of a file has this header. Reads nothing else.
+/// Whether the last batches of a file have these headers. Reads nothing else.
 pub(super) fn ends_with(
     folder: &Folder,
     at: TopicPartition,
     segment: &Segment,
-    header: &BatchHeader,
+    tail: &[BatchHeader],
 ) -> Result<bool, FileError> {
     check_size(folder, at, segment)?;
-    let Some(start) = segment.bytes.checked_sub(header.total_bytes() as u64) else {
-        return Ok(false);
-    };
-    let range = start..start + HEADER_BYTES as u64;
+    let bytes: usize = tail.iter().map(BatchHeader::total_bytes).sum();
+    let Some(start) = segment.bytes.checked_sub(bytes as u64) else { return Ok(false) };
+    let range = start..segment.bytes;
     let mut found = Vec::new();
     folder.medium().read(&segment_name(at, segment), range, &mut found)?;
-    Ok(found == header.encode())
+    let found = Bytes::from(found);
+    Ok(headers(&found).eq(tail.iter().copied()))
 }
 
-/// The headers of a file's last batches that have records. Reads the whole file.
+/// The headers of a file's last batches that have records, including all from the offset `from` on.
+/// Reads the whole file.
 pub(super) fn last_headers(
     folder: &Folder,
     at: TopicPartition,
     segment: &Segment,
+    from: i64,
 ) -> Result<VecDeque<BatchHeader>, FileError> {
-    let mut last = VecDeque::new();
+    let mut last = VecDeque::<BatchHeader>::new();
     read_segment(folder, at, segment, &mut |batches| {
         last.extend(headers(batches).filter(|header| header.record_count > 0));
-        last.drain(..last.len().saturating_sub(COMPARED_BATCHES_MAX));
+        let earlier = last.partition_point(|header| header.last_offset().get() < from);
+        last.drain(..earlier.min(last.len().saturating_sub(COMPARED_BATCHES_MAX)));
         Ok(())
     })?;
     Ok(last)
 }
 
-/// The headers of batches that [`read_segment`] has checked.
+/// The headers of whole batches, up to the first malformed batch.
 pub(super) fn headers(batches: &Bytes) -> impl Iterator<Item = BatchHeader> {
     BatchReader::new(batches.clone()).map_while(Result::ok).map(|batch| batch.header)
 }

@@ -3,10 +3,11 @@
 use futures_util::future::LocalBoxFuture;
 use thalweg_client::{Admin, ErrorCode};
 use thalweg_operations::migration::{self, MirrorStatus};
+use thalweg_operations::topics::count_hidden;
 use thalweg_operations::{Failure, FailureKind};
 use thalweg_protocol::native::SCHEMAS_TOPIC;
 
-use crate::inventory::{Origin, Role, hidden_targets};
+use crate::inventory::{Origin, Role};
 use crate::notes::Notes;
 use crate::options::NamePattern;
 use crate::source::Source;
@@ -56,7 +57,7 @@ async fn choose(
     };
     let all = migration::mirrors(admin).await?;
     if (wanted.is_all() || !wanted.patterns.is_empty())
-        && hidden_targets(admin).await.is_ok_and(|hidden| hidden > 0)
+        && count_hidden(admin).await.is_ok_and(|hidden| hidden > 0)
     {
         notes.warn("you may not see all topics here; mirrors among the others are not promoted");
     }

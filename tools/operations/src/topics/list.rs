@@ -6,7 +6,7 @@ use futures_util::future::BoxFuture;
 use schemars::JsonSchema;
 use serde::Serialize;
 use thalweg_client::access::{ResourceKind, WILDCARD};
-use thalweg_client::{Admin, ErrorCode, TopicId};
+use thalweg_client::{Admin, AdminError, ErrorCode, TopicId};
 
 use crate::access::{pattern, topic_pattern};
 use crate::migration::mirror_source;
@@ -81,6 +81,22 @@ pub fn list(admin: &Admin) -> BoxFuture<'_, Result<Vec<ListedTopic>, Failure>> {
             internal: topic.internal,
         });
         Ok(topics.collect())
+    })
+}
+
+/// The number of topics that the user may not describe, including internal topics. A deletion
+/// between a count and a list looks the same, so a difference has to last.
+pub fn count_hidden(admin: &Admin) -> BoxFuture<'_, Result<usize, AdminError>> {
+    Box::pin(async move {
+        let mut hidden = usize::MAX;
+        for _ in 0..3 {
+            let all = usize::try_from(admin.describe_cluster().await?.topics).unwrap_or(usize::MAX);
+            hidden = hidden.min(all.saturating_sub(admin.list_topics().await?.len()));
+            if hidden == 0 {
+                break;
+            }
+        }
+        Ok(hidden)
     })
 }
 

@@ -24,7 +24,7 @@ pub use delete::{
 pub use describe::{PartitionDescription, SettingSources, TopicDescription, TopicSetting};
 pub use health::{damage_warnings, lagging, out_of_sync, placement, trouble};
 pub use key_order::{moved_keys_note, overtaking_warnings};
-pub use list::{ListedTopic, TopicNames, TopicSummary, is_pattern, list, select};
+pub use list::{ListedTopic, TopicNames, TopicSummary, count_hidden, is_pattern, list, select};
 pub use loss::{losses, losses_by_defaults};
 pub use settings::{MINIMUM, insync_replicas_min, seconds_warnings};
 pub use units::{Quantity, readable_value, typed_value};

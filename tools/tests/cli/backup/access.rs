@@ -129,3 +129,14 @@ fn backup_says_that_it_lacks_forbidden_schemas() {
     secured.run("user grant billing --read _schemas").good();
     assert_eq!(secured.run_as("billing", create).good().json()["topics"], 2);
 }
+
+#[test]
+fn update_warns_if_it_may_not_check_the_metadata() {
+    let secured = Secured::start();
+    secured.run("topic create orders").good();
+    secured.add("billing", "--read orders");
+    for is_update in [false, true] {
+        let ran = secured.run_as("billing", "backup create backup --without-users").good();
+        assert_eq!(ran.stderr.contains("not checked for lost metadata"), is_update, "{ran:?}");
+    }
+}

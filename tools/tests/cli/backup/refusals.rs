@@ -214,3 +214,31 @@ fn cluster_with_lost_metadata_updates_no_backup() {
     let created = site.run("backup create new").good();
     assert!(created.stderr.contains("outdated settings"), "{created:?}");
 }
+
+#[test]
+fn equal_last_batch_hides_no_other_history() {
+    let replay = |site: &Site| {
+        site.produce("events --format json", r#"{"value":"same","timestamp":1700000000000}"#);
+    };
+    let mut site = Site::start();
+    site.run("topic create events --config retention.ms=-1").good();
+    site.produce("events", "one\n");
+    assert_eq!(site.broker.stop(), 0);
+    copy_folder(&site.path("data"), &site.path("older"));
+    site.broker = site.broker.restart();
+    site.produce("events", "lost\n");
+    site.run("backup create two-files").good();
+    replay(&site);
+    let updates = ["backup create one-file", "backup create two-files"];
+    for line in updates {
+        site.run(line).good();
+    }
+    assert_eq!(site.broker.stop(), 0);
+
+    site.broker = Broker::start(&site.path("older"));
+    site.produce("events", "kept\n");
+    replay(&site);
+    for line in updates {
+        site.run(line).failed(1, &["events:0", "the cluster has lost"]);
+    }
+}
