@@ -39,6 +39,10 @@ const BLOCKING_BYTES_MIN: usize = 128 * 1024;
 /// The shortest interval in which a lag is measured, which visits every log that is behind.
 const LAG_INTERVAL: Duration = Duration::from_millis(100);
 
+/// A failed fetch counts as a stall if its response was overdue by this time. A leader that stops
+/// breaks its fetches, too, but sooner.
+const OVERDUE_MIN: Duration = Duration::from_millis(250);
+
 /// Copies the logs of one lane from one leader broker.
 #[derive(Debug)]
 pub(super) struct Fetcher {
@@ -57,7 +61,8 @@ pub(super) struct Fetcher {
 }
 
 enum Event {
-    Fetched(FetchId, Result<ReplicaFetched, PeerError>),
+    /// With the time at which the fetch was sent.
+    Fetched(FetchId, Monotonic, Result<ReplicaFetched, PeerError>),
     Repaired(Repaired),
     /// The inbox has changed, or a report was sent.
     Updated,
@@ -101,7 +106,7 @@ impl Fetcher {
                 let id = fetch.id();
                 let leader = self.leader;
                 let answer = leaders.fetch(leader, fetch);
-                fetches.push(async move { (id, answer.await) });
+                fetches.push(async move { (id, now, answer.await) });
             }
             // One message at a time carries all reports.
             if reports.is_empty()
@@ -112,7 +117,7 @@ impl Fetcher {
             let paused = self.state.paused_until().since(now);
             let event = tokio::select! {
                 () = stop.cancelled() => return,
-                Some((id, answer)) = fetches.next() => Event::Fetched(id, answer),
+                Some((id, sent, answer)) = fetches.next() => Event::Fetched(id, sent, answer),
                 Some(repaired) = self.repairs.next(&self.options) => Event::Repaired(repaired),
                 Some(()) = self.halts.next() => Event::Updated,
                 // Ignore failures: the next fetch contains the same information.
@@ -133,7 +138,7 @@ impl Fetcher {
                 let now = self.options.clock.now();
                 self.state.failed(at, partition.position(), now);
             }
-            Event::Fetched(id, Ok(fetched)) => {
+            Event::Fetched(id, _, Ok(fetched)) => {
                 let now = self.options.clock.now();
                 let bytes = fetched.record_bytes();
                 self.log_large_response(bytes, now);
@@ -175,8 +180,8 @@ impl Fetcher {
                 let now = self.options.clock.now();
                 self.options.catch_up.copied(self.state.take_backlog_bytes(), now);
             }
-            Event::Fetched(id, Err(error)) => {
-                self.log_failure(&error);
+            Event::Fetched(id, sent, Err(error)) => {
+                self.log_failure(&error, sent);
                 self.state.fetch_failed(id, self.options.clock.now());
             }
         }
@@ -196,15 +201,12 @@ impl Fetcher {
     }
 
     /// The link warns if it cannot connect. A path that loses only large packets still connects.
-    fn log_failure(&self, error: &PeerError) {
+    fn log_failure(&self, error: &PeerError, sent: Monotonic) {
         let leader = self.leader;
         let now = self.options.clock.now();
-        let is_stall = match error {
-            PeerError::TimedOut { .. } => true,
-            // A leader that stops breaks its connection, too, but only once.
-            PeerError::Broken { .. } => !self.log_limiter.is_new("broken", now),
-            _ => false,
-        };
+        tracing::debug!(%leader, %error, "replica fetch failed; retrying");
+        let is_stall = matches!(error, PeerError::TimedOut { .. } | PeerError::Broken { .. })
+            && now.since(sent) > self.options.fetch.wait_max + OVERDUE_MIN;
         if is_stall && self.log_limiter.is_new("stall", now) {
             tracing::warn!(
                 %leader,
@@ -212,8 +214,6 @@ impl Fetcher {
                 "fetches from a leader fail, so its writes may stall; check that broker, and \
                  the link for a cut, packet loss or a wrong MTU"
             );
-        } else {
-            tracing::debug!(%leader, %error, "replica fetch failed; retrying");
         }
     }
 

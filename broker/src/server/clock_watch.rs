@@ -43,7 +43,7 @@ const CONTROLLER_TIME_KEPT: Duration = Duration::from_secs(15);
 /// The pause after a failed write of the state.
 const STORE_AGAIN: Duration = Duration::from_mins(1);
 
-/// The shortest downtime that a single broker warns of.
+/// The shortest downtime that a single broker logs.
 const LONG_STOP_MINUTES: i64 = 60;
 
 /// The part of the readiness.
@@ -205,13 +205,14 @@ impl ClockWatch {
     }
 }
 
-/// A single broker cannot tell a long stop from a clock that was set ahead during the stop.
+/// A single broker cannot tell a long stop from a clock that was set ahead during the stop. Long
+/// stops are usual, so this is no warning.
 fn log_long_stop(stopped: TimestampMs, started: TimestampMs) {
     let minutes = started.since(stopped) / 60_000;
     if minutes >= LONG_STOP_MINUTES {
-        tracing::warn!(
-            "the clock has advanced by {} h since this broker last ran, and no other broker can \
-             confirm that; if the clock is ahead, records expire too early",
+        tracing::info!(
+            "the clock has advanced by {} h since this broker last ran; that time counts for \
+             retention",
             minutes / 60
         );
     }
@@ -241,6 +242,6 @@ mod tests {
         log_long_stop(stopped, stopped.plus(-7_200_000));
         assert_eq!(log.text(), "");
         log_long_stop(stopped, stopped.plus(7_200_000));
-        assert!(log.has_line(&["WARN", "advanced by 2 h"]), "{}", log.text());
+        assert!(log.has_line(&["INFO", "advanced by 2 h"]), "{}", log.text());
     }
 }

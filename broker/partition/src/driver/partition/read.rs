@@ -8,9 +8,11 @@
 //! gives their range: from the log start to the *remote end*. The disk begins at the *local start*.
 //! This file never calls the store: it returns a `RemoteRead` for the caller to execute.
 
-use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
+use thalweg_foundation::MutexExt;
 use thalweg_foundation::defects::{Defect, planted};
 use thalweg_metrics::TopicMetrics;
 use thalweg_protocol::batch::{BatchHeader, HEADER_BYTES};
@@ -23,6 +25,7 @@ use thalweg_storage::{
     DirState, Head, LogReader, LogSlice, OpenTransaction, Read, ReadError, RemotePiece,
     SearchRequest, SearchResult,
 };
+use tokio::time::Instant;
 
 use super::Partition;
 use crate::driver::queries::{
@@ -33,6 +36,9 @@ use crate::error::PartitionError;
 
 /// The bytes that are copied at a time to look at the headers of emptied batches.
 const HEADERS_PIECE_BYTES: usize = 8 * 1024;
+
+/// A restart changes the leaders of thousands of partitions, so one line stands for all of them.
+const LATE_READS_LOG_INTERVAL: Duration = Duration::from_mins(1);
 
 /// Maximum number of hits in one result.
 const HITS_MAX: usize = 10_000;
@@ -428,12 +434,23 @@ impl Partition {
         self.role.note_follower_read(epoch);
         drop(replica);
         if is_new_epoch {
-            tracing::info!(
-                partition = %self,
-                "consumers of this follower may get records late until they ask the new leader"
-            );
+            self.log_late_reads();
         }
         (known == LeaderEpoch::UNCHECKED || known == epoch).then_some(epoch)
+    }
+
+    fn log_late_reads(&self) {
+        static LOGGED: Mutex<Option<Instant>> = Mutex::new(None);
+        let mut logged = LOGGED.locked();
+        if logged.is_some_and(|time| time.elapsed() < LATE_READS_LOG_INTERVAL) {
+            return;
+        }
+        *logged = Some(Instant::now());
+        drop(logged);
+        tracing::info!(
+            first_partition = %self,
+            "consumers of this follower may get records late until they ask the new leader"
+        );
     }
 
     /// Accepts the result of a read that this follower began in `epoch`. Checks the role again,
