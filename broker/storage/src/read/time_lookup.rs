@@ -101,6 +101,11 @@ impl LogReader {
             let wanted =
                 |offset, timestamp| offset >= log_start && offset < below && timestamp >= time;
             let first = if found.header.max_timestamp < time && found.has_plausible_time() {
+                // After a marker or a deleted record with a late time, the walk can cover the whole
+                // log. Do not read the segments whose index confirms the headers.
+                if segment.has_complete_times() && segment.newest() < time {
+                    return ControlFlow::Continue(());
+                }
                 pass_over(&mut verifier, segment, found).map(|()| None)
             } else {
                 first_record(segment, found, wanted)
