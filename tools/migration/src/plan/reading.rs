@@ -14,7 +14,7 @@
 
 use bytes::Bytes;
 use thalweg_protocol::Offset;
-use thalweg_protocol::batch::{Batch, BatchReader, MAGIC, cut_below};
+use thalweg_protocol::batch::{Batch, BatchHeader, BatchReader, MAGIC, cut_below};
 
 use super::messages::{SourceAnswer, SourceRequest};
 use super::overlap::{Agreement, Overlap};
@@ -269,10 +269,13 @@ impl Reading {
         if header.base_offset < end {
             return Err(Stop::Straddles { mirror_end: end });
         }
-        // A raised base offset looks like a gap, but the next batch contradicts it.
-        let overlaps = |next: Batch| next.header.base_offset < header.next_offset();
-        if header.base_offset > offset && Batch::decode(reader.rest()).is_ok_and(overlaps) {
-            return Err(Stop::Damaged { offset });
+        // A raised base offset looks like a gap, but its batch reaches into the next batch, which
+        // may be partial, or beyond the high watermark.
+        if header.base_offset > offset {
+            let next = BatchHeader::decode(reader.rest());
+            if header.next_offset() > next.map_or(watermark, |next| next.base_offset) {
+                return Err(Stop::Damaged { offset });
+            }
         }
         Ok(Some(batch))
     }

@@ -171,6 +171,18 @@ fn gap_is_damage_if_the_next_batch_contradicts_it() {
 }
 
 #[test]
+fn raised_offset_of_the_last_whole_batch_is_damage() {
+    let partial = batch(3, "d")[..65].to_vec();
+    for response in [fetched(&[batch(6, "c"), partial], 9), fetched(&[batch(3, "cd")], 4)] {
+        let mut planner = located();
+        answer(&mut planner, fetched(&[batch(0, "ab")], 4));
+        answer(&mut planner, response);
+        assert_eq!(planner.0.progress(NOW).stop, Some(Stop::Damaged { offset: Offset::new(2) }));
+        assert_eq!(planner.poll_target(NOW), None);
+    }
+}
+
+#[test]
 fn gaps_above_the_log_start_are_counted() {
     let mut planner = located();
     answer(&mut planner, fetched(&[batch(0, "ab"), batch(2, "c")], 8));
