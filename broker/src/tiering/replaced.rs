@@ -19,7 +19,7 @@ use thalweg_protocol::batch::BatchHeader;
 use thalweg_storage::object::Seams;
 use thalweg_storage::{Head, LogReader};
 use thalweg_tiering::{Cause, Chain, Objects, RemoteError, StoreError, is_loss_mark, object_sizes};
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout_at};
 
 use super::hidden::{Continued, HiddenRange, Hiding};
 use crate::base::run_blocking;
@@ -79,7 +79,9 @@ impl<'a> OwnCopy<'a> {
         };
         let mut unread = self.on_disks();
         while !unread.is_empty() && Instant::now() < deadline {
-            unread.start = match self.read_object(&unread).await {
+            // From a slow store, one object may take longer than the whole request.
+            let Ok(read) = timeout_at(deadline, self.read_object(&unread)).await else { break };
+            unread.start = match read {
                 Ok(end) => end,
                 Err(RemoteError::Damaged { offsets, .. } | RemoteError::Lost { offsets, .. }) => {
                     let end = offsets.end.max(unread.start.next());

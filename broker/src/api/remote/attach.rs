@@ -267,6 +267,12 @@ impl Attach<'_> {
         Ok((replaced, hidden))
     }
 
+    /// The end of the searches in the store. Reading blocks may take the first third of the time,
+    /// and the last third is for the controller.
+    fn search_deadline(&self) -> Instant {
+        self.began + self.timeout * 2 / 3
+    }
+
     async fn ask_controller(
         &self,
         order: AttachOrder,
@@ -290,7 +296,7 @@ impl Attach<'_> {
             async |chain: Chain| (chain.partition, self.objects.find_pending_markers(&chain).await);
         let searches: Vec<_> = continued.iter().filter_map(Continued::chain).map(search).collect();
         let searches = stream::iter(searches).buffer_unordered(PARTITIONS_AT_ONCE);
-        let found = timeout_at(self.began + self.timeout / 2, searches.collect::<Vec<_>>()).await;
+        let found = timeout_at(self.search_deadline(), searches.collect::<Vec<_>>()).await;
         let found = found.map_err(|_| Refusal::Attach { reason: SLOW_SEARCH.to_owned() })?;
         let mut unread = 0;
         for (at, markers) in found {
@@ -308,8 +314,8 @@ impl Attach<'_> {
         }))
     }
 
-    /// Adds the records that have expired or are missing in the store to `hidden`. Uses at most
-    /// half of the request's time, and returns a warning if that leaves partitions out.
+    /// Adds the records that have expired or are missing in the store to `hidden`. Returns a
+    /// warning if the deadline leaves partitions out.
     async fn add_stored_ranges(
         &self,
         continued: &[Continued],
@@ -320,7 +326,7 @@ impl Attach<'_> {
             continued.iter().map(|partition| partition.stored_records(self.objects, now)).collect();
         let mut checks = stream::iter(checks).buffer_unordered(PARTITIONS_AT_ONCE);
         let mut unnamed = continued.len();
-        while let Ok(Some(found)) = timeout_at(self.began + self.timeout / 2, checks.next()).await {
+        while let Ok(Some(found)) = timeout_at(self.search_deadline(), checks.next()).await {
             let Ok(found) = found else { continue };
             unnamed -= usize::from(found.len() <= RANGES_MAX);
             hidden.extend(found.into_iter().take(RANGES_MAX));
@@ -361,20 +367,17 @@ fn hidden_in_words(hidden: &[HiddenRange]) -> Vec<String> {
              Or save the records, copy the data folders, and accept the loss with --discard-local"
         )
     });
-    let unread = unread_in_words(hidden).map(|risk| {
-        format!(
-            "{risk}. Allow a longer --timeout. Or copy the data folders, and add --discard-local"
-        )
-    });
-    deleted.into_iter().chain(dropped).chain(unread).collect()
+    deleted.into_iter().chain(dropped).collect()
 }
 
+/// Only a warning: the broker limits the time of a request, so no timeout suffices for large logs.
 fn unread_in_words(hidden: &[HiddenRange]) -> Option<String> {
     let partitions = hidden.iter().filter(|range| range.cause == Hiding::Unread).count();
     (partitions > 0).then(|| {
         format!(
             "the objects of {partitions} of the partitions were not all read in time, so the attach may delete the last good \
-             copy of a damaged block on this cluster's disks"
+             copy of a damaged block on this cluster's disks; keep the backup or an earlier copy of the data folders until \
+             `thalweg remote verify --records` passes"
         )
     })
 }
@@ -436,5 +439,24 @@ fn response(attachment: Attachment, mut hidden: Vec<HiddenRange>) -> AttachRemot
         restored_schemas: 0,
         hold_ms: 0,
         warnings: Vec::new(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use thalweg_protocol::{Offset, PartitionIndex, TopicId, TopicPartition};
+
+    use super::*;
+
+    #[test]
+    fn unread_objects_cause_a_warning_and_no_refusal() {
+        let hidden = [HiddenRange {
+            topic: "history".parse().unwrap(),
+            partition: TopicPartition::new(TopicId::NONE, PartitionIndex::new(0)),
+            offsets: Offset::ZERO..Offset::new(1),
+            cause: Hiding::Unread,
+        }];
+        assert!(hidden_in_words(&hidden).is_empty());
+        assert!(unread_in_words(&hidden).unwrap().contains("remote verify --records"));
     }
 }

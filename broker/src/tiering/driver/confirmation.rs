@@ -48,7 +48,7 @@ async fn confirm(
     let Some(chain) = partition.head().and_then(|head| Chain::of(at, &head)) else { return };
     let end = offsets.end.min(chain.last.name.end);
     let uncached = objects.uncached_view();
-    let Err(error) = read_trailers(&uncached, &chain, offsets.start..end).await else {
+    let Err(error) = confirm_each(&uncached, partition, &chain, offsets.start..end).await else {
         partition.confirm_objects(end);
         return;
     };
@@ -68,8 +68,10 @@ async fn confirm(
     }
 }
 
-async fn read_trailers(
+/// Confirms object by object, so that a failed request does not restart a long check.
+async fn confirm_each(
     objects: &Objects,
+    partition: &Partition,
     chain: &Chain,
     offsets: Range<Offset>,
 ) -> Result<(), RemoteError> {
@@ -82,6 +84,7 @@ async fn read_trailers(
             }
             objects.stored_trailer(chain.partition, &object).await?;
             from = object.name.end;
+            partition.confirm_objects(from.min(offsets.end));
         }
     }
     Ok(())

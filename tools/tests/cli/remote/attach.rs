@@ -18,7 +18,8 @@ fn await_refusal(broker: &Broker, texts: &[&str]) {
         let ran = run(broker, "remote attach --take-over --dry-run");
         texts.iter().all(|text| ran.stderr.contains(text)).then_some(()).ok_or(ran)
     });
-    run(broker, "remote attach --take-over --yes").failed(1, texts);
+    // The search for damaged blocks gets only a part of the timeout.
+    run(broker, "remote attach --take-over --yes --timeout 1min").failed(1, texts);
 }
 
 #[test]
