@@ -166,6 +166,11 @@ impl KeyLists {
         heads
     }
 
+    /// Whether records below this offset may wait without being in a list.
+    pub(crate) fn may_have_unlisted_below(&self, offset: Offset) -> bool {
+        self.incomplete.first().is_some_and(|(end, _)| *end < offset)
+    }
+
     /// Removes the offsets below the log start, and returns their number. The unlisted records
     /// count as evenly spread up to the scanned `end`.
     pub(crate) fn remove_below(&mut self, log_start: Offset, end: Offset) -> u64 {
@@ -233,5 +238,22 @@ impl KeyLists {
         let listed = self.listed;
         invariant!(listed == counted, "the lists add up to their total", listed, counted);
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn loss_is_estimated_only_beyond_an_incomplete_list() {
+        let mut lists = KeyLists::with_unlisted(3);
+        lists.begin(1, Offset::ZERO, None);
+        lists.begin(2, Offset::new(1), Some(Offset::new(5)));
+        assert!(!lists.may_have_unlisted_below(Offset::new(5)));
+        let log_start = Offset::new(6);
+        assert!(lists.may_have_unlisted_below(log_start));
+        lists.extend(Offset::ZERO..=log_start, false, [].iter());
+        assert!(!lists.may_have_unlisted_below(log_start));
     }
 }

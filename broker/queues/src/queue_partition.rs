@@ -253,6 +253,8 @@ impl QueuePartition {
         {
             self.backlog.entries.make_available(offset, due);
         }
+        let is_estimate = self.backlog.keys().may_have_unlisted_below(log.log_start);
+        self.tally.estimated_losses += u64::from(is_estimate);
         let lost = self.backlog.forget_below(log.log_start);
         self.tally.lost += lost;
         self.summary.lost_jobs += lost;

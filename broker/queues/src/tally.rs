@@ -12,6 +12,8 @@ pub struct Tally {
     pub dead: u64,
     /// Unfinished offsets that retention has deleted.
     pub lost: u64,
+    /// Deletions whose number of lost offsets is an estimate.
+    pub estimated_losses: u64,
     pub rescanned_bytes: u64,
     pub paused_scans: u64,
 }
@@ -25,6 +27,7 @@ impl Tally {
         self.returned += other.returned;
         self.dead += other.dead;
         self.lost += other.lost;
+        self.estimated_losses += other.estimated_losses;
         self.rescanned_bytes += other.rescanned_bytes;
         self.paused_scans += other.paused_scans;
     }

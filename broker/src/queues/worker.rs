@@ -98,6 +98,7 @@ pub(super) struct Worker {
     effects: FuturesUnordered<BoxFuture<'static, Done>>,
     watched: Watched,
     next_warning: Monotonic,
+    next_estimate_warning: Monotonic,
 }
 
 impl Worker {
@@ -114,6 +115,7 @@ impl Worker {
             replies: HashMap::new(),
             effects: FuturesUnordered::new(),
             next_warning: Monotonic::ZERO,
+            next_estimate_warning: Monotonic::ZERO,
         };
         options.tasks.spawn("queue", &options.data, worker.run(messages));
     }
@@ -296,6 +298,15 @@ impl Worker {
                 queue = self.group,
                 offsets = tally.lost,
                 "retention has deleted unfinished records of a queue"
+            );
+        }
+        // Other warnings must not suppress this warning, whose cause may not occur again.
+        if tally.estimated_losses > 0 && now >= self.next_estimate_warning {
+            self.next_estimate_warning = now.plus(WARNING_INTERVAL);
+            tracing::warn!(
+                queue = self.group,
+                "the number of lost jobs is an estimate, because retention has deleted records \
+                 behind a blocked key"
             );
         }
         let metrics = &self.workers.executor.options().metrics.queues;

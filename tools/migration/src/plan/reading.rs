@@ -61,6 +61,8 @@ pub(super) struct Piece {
     pub(super) skipped: u64,
     /// The gaps above the source's log start.
     pub(super) gaps: u64,
+    /// The gaps before the last batch of a response, whose offset no later batch has confirmed.
+    pub(super) unconfirmed_gaps: u64,
 }
 
 /// The result of a fetch that has passed the overlap.
@@ -219,7 +221,10 @@ impl Reading {
             };
             let header = &batch.header;
             first.get_or_insert(header.base_offset);
-            piece.gaps += u64::from(header.base_offset > piece.end.max(self.source_start));
+            if header.base_offset > piece.end.max(self.source_start) {
+                piece.gaps += 1;
+                piece.unconfirmed_gaps += u64::from(BatchHeader::decode(reader.rest()).is_err());
+            }
             length += batch.bytes().len();
             piece.end = header.next_offset();
             piece.records += u64::from(header.record_count.unsigned_abs());

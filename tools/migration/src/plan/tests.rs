@@ -193,6 +193,17 @@ fn gaps_above_the_log_start_are_counted() {
 }
 
 #[test]
+fn gap_before_the_last_batch_of_a_response_is_unconfirmed() {
+    let mut planner = located();
+    answer(&mut planner, fetched(&[batch(0, "ab"), batch(3, "c"), batch(4, "d")], 9));
+    answer(&mut planner, fetched(&[batch(6, "e")], 9));
+    assert!(planner.poll_target(NOW).is_some());
+    planner.target_answered(NOW, mirror(0, 7));
+    let copied = planner.0.progress(NOW).copied;
+    assert_eq!((copied.gaps, copied.unconfirmed_gaps), (2, 1));
+}
+
+#[test]
 fn bad_batch_stops_behind_the_good_batches() {
     let changed = |position: usize, byte| {
         let mut bytes = batch(3, "d");
