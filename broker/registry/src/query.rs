@@ -17,6 +17,7 @@
 //! - `aliases` adds the aliases that have the prefix, and the subjects for which they stand.
 //! - `offset` and `limit` select a part of any list. A limit below 1 is none.
 //! - `verbose` adds the reasons of a check as `messages`.
+//! - `warnings`, which Confluent lacks, adds the risks of a compatible schema as `warnings`.
 //! - `defaultToGlobal` also returns inherited settings and modes.
 //! - `force` allows the mode `IMPORT` for a scope with versions.
 //! - `recursive` deletes the modes of a context's subjects together with its own mode.

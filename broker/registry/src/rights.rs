@@ -37,4 +37,7 @@ pub trait Caller {
 
     /// The error has `description` in place of a topic that the caller may not describe.
     fn require(&self, need: Need<'_>, description: &str) -> Result<(), String>;
+
+    /// Reports a risk of an accepted call. Confluent's responses have no place for a warning.
+    fn warn(&self, _warning: &str) {}
 }

@@ -181,6 +181,15 @@ impl Definition {
         }
     }
 
+    /// The first reasons why a reader with this JSON Schema may refuse the records of a writer,
+    /// although [`Self::check_reading`] finds none.
+    pub fn reading_risks(&self, writer: &Self, policy: Policy) -> Vec<Finding> {
+        match (&self.model, &writer.model) {
+            (Model::Json(reader), Model::Json(writer)) => reader.reading_risks(writer, policy),
+            _ => Vec::new(),
+        }
+    }
+
     /// The first reasons why a reader with this schema may fail on the records of a writer. The
     /// schemas are compatible if there is no reason.
     pub fn check_reading(&self, writer: &Self, policy: Policy) -> Vec<Finding> {

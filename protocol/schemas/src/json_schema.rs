@@ -18,6 +18,7 @@ mod pattern;
 mod relations;
 mod validator;
 
+use self::compatibility::Exceptions;
 use self::graph::Graph;
 use self::validator::{Validator, Verdict};
 use crate::budget::Budget;
@@ -67,8 +68,18 @@ impl JsonSchema {
     }
 
     pub(crate) fn check_reading(&self, writer: &Self, policy: Policy) -> Vec<Finding> {
+        self.compare(writer, policy, Exceptions::Allowed)
+    }
+
+    pub(crate) fn reading_risks(&self, writer: &Self, policy: Policy) -> Vec<Finding> {
+        // A risk blocks no registration, so it needs no advice on an undecided check.
+        let findings = self.compare(writer, policy, Exceptions::Reported).into_iter();
+        findings.map(|finding| Finding { is_undecided: false, ..finding }).collect()
+    }
+
+    fn compare(&self, writer: &Self, policy: Policy, exceptions: Exceptions) -> Vec<Finding> {
         match (&self.dynamic, &writer.dynamic) {
-            (None, None) => compatibility::check(&self.graph, &writer.graph, policy),
+            (None, None) => compatibility::check(&self.graph, &writer.graph, policy, exceptions),
             (reader, writer) if reader == writer => Vec::new(),
             _ => vec![Finding::undecided(".", "a dynamic reference has several targets")],
         }

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use serde_json::json;
-use thalweg_schema_formats::{Definition, Finding};
+use thalweg_schema_formats::{Definition, Finding, Policy, SchemaFormat};
 
 use super::submitted::{Purpose, Submitted};
 use crate::call::Wanted;
@@ -22,6 +22,16 @@ const RESERVED: &str = "confluent:reserved";
 /// The most reserved names that a response reports.
 const REPORTED_MAX: usize = 10;
 
+/// Compares the schema of a reader with the schema of a writer.
+type Compare = fn(&Definition, &Definition, Policy) -> Vec<Finding>;
+
+struct Assessment {
+    /// The reasons why a schema is incompatible.
+    problems: Vec<String>,
+    /// The reasons why a reader may refuse records although the schema is compatible.
+    warnings: Vec<String>,
+}
+
 /// Tells whether a schema is compatible with one version, or with all that count.
 pub(crate) fn check(request: &Request<'_>, wanted: Option<Wanted>) -> Result<Response, Error> {
     let mut submitted = Submitted::read(request, Purpose::Check)?;
@@ -36,18 +46,26 @@ pub(crate) fn check(request: &Request<'_>, wanted: Option<Wanted>) -> Result<Res
             vec![found.map_err(|error| Code::NoVersion.because(error.message))?]
         }
     };
-    let problems = problems(request, &submitted, earlier)?;
+    let Assessment { problems, warnings } = assess(request, &submitted, earlier)?;
     let mut body = json!({ "is_compatible": problems.is_empty() });
     if request.query.is_set("verbose") {
         body["messages"] = problems.into();
+    }
+    // Java's clients take any message for a refusal, and old clients fail on unknown members.
+    if request.query.is_set("warnings") {
+        body["warnings"] = warnings.into();
     }
     Ok(Response::json(&body))
 }
 
 /// Refuses a new version that is incompatible, or whose compatibility cannot be decided.
 pub(crate) fn require_compatible(request: &Request<'_>, new: &Submitted<'_>) -> Result<(), Error> {
-    let problems = problems(request, new, request.versions(Visible::Live).rev().collect())?;
+    let Assessment { problems, warnings } =
+        assess(request, new, request.versions(Visible::Live).rev().collect())?;
     if problems.is_empty() {
+        if !warnings.is_empty() {
+            request.caller.warn(&format!("{}: {}", request.subject, warnings.join("; ")));
+        }
         return Ok(());
     }
     Err(Code::Incompatible.because(format!(
@@ -58,12 +76,12 @@ pub(crate) fn require_compatible(request: &Request<'_>, new: &Submitted<'_>) -> 
     )))
 }
 
-/// The reasons why `new` is incompatible. `earlier` begins with the newest version.
-fn problems(
+/// `earlier` begins with the newest version.
+fn assess(
     request: &Request<'_>,
     new: &Submitted<'_>,
     mut earlier: Vec<&Version>,
-) -> Result<Vec<String>, Error> {
+) -> Result<Assessment, Error> {
     let Submitted { config, content, .. } = new;
     let definition = new.definition()?;
     let mut problems = Vec::new();
@@ -74,8 +92,21 @@ fn problems(
         earlier.retain(|old| property(&old.schema.content, group) == property(content, group));
     }
     earlier.truncate(config.level.unwrap_or_default().versions());
-    problems.extend(reading_problems(request, definition, config, &earlier));
-    Ok(problems)
+    problems.extend(reading_problems(
+        request,
+        definition,
+        config,
+        &earlier,
+        Definition::check_reading,
+    ));
+    let mut warnings = Vec::new();
+    if problems.is_empty() && content.format == SchemaFormat::Json {
+        let risks =
+            reading_problems(request, definition, config, &earlier, Definition::reading_risks);
+        warnings
+            .extend(risks.iter().map(|risk| format!("a consumer may refuse records when {risk}")));
+    }
+    Ok(Assessment { problems, warnings })
 }
 
 fn reservation_problems(
@@ -104,6 +135,7 @@ fn reading_problems(
     new: &Definition,
     config: &Config,
     earlier: &[&Version],
+    compare: Compare,
 ) -> Vec<String> {
     let mut sizes = earlier.iter().map(|version| sources::bytes(request.registry, version));
     if sizes.try_fold(PARSED_BYTES_MAX, usize::checked_sub).is_none() {
@@ -113,7 +145,8 @@ fn reading_problems(
         );
         return vec![Finding::undecided(".", reason).to_string()];
     }
-    let mut each = earlier.iter().map(|version| problems_with(request, new, config, version));
+    let mut each =
+        earlier.iter().map(|version| problems_with(request, new, config, version, compare));
     each.find(|problems| !problems.is_empty()).unwrap_or_default()
 }
 
@@ -122,6 +155,7 @@ fn problems_with(
     new: &Definition,
     config: &Config,
     earlier: &Version,
+    compare: Compare,
 ) -> Vec<String> {
     let level = config.level.unwrap_or_default();
     let number = earlier.key.number;
@@ -134,14 +168,14 @@ fn problems_with(
     };
     let mut problems = Vec::new();
     if level.is_backward() {
-        let findings = new.check_reading(&old, config.policy()).into_iter();
+        let findings = compare(new, &old, config.policy()).into_iter();
         problems.extend(
             findings
                 .map(|finding| format!("reading version {number} with the new schema: {finding}")),
         );
     }
     if level.is_forward() {
-        let findings = old.check_reading(new, config.policy()).into_iter();
+        let findings = compare(&old, new, config.policy()).into_iter();
         problems.extend(
             findings
                 .map(|finding| format!("reading the new schema with version {number}: {finding}")),

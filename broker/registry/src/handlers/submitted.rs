@@ -90,6 +90,8 @@ pub(crate) struct Submitted<'a> {
     definition: OnceCell<Result<Definition, Error>>,
     /// The forms besides the normalized one in which the subject may have the schema.
     other_forms: Vec<Definition>,
+    /// The form among them that numbers a nested message differently than the client.
+    renumbered: Option<Identity>,
 }
 
 impl<'a> Submitted<'a> {
@@ -144,6 +146,7 @@ impl<'a> Submitted<'a> {
             is_inherited,
             definition: OnceCell::new(),
             other_forms: Vec::new(),
+            renumbered: None,
         };
         submitted.normalize()?;
         Ok(submitted)
@@ -173,6 +176,8 @@ impl<'a> Submitted<'a> {
         normal.text().clone_into(&mut self.content.text);
         let given = self.definition.take().and_then(Result::ok).filter(|_| keeps_indexes);
         if !is_import {
+            let renumbered = uncompiled.as_ref().filter(|form| !form.has_indexes_of(&normal));
+            self.renumbered = renumbered.map(Definition::identity);
             self.other_forms = given.into_iter().chain(uncompiled).collect();
         }
         self.definition = OnceCell::from(Ok(normal));
@@ -263,12 +268,26 @@ impl<'a> Submitted<'a> {
             let matches = contract::matcher(content, likeness);
             let similar = || versions.iter().copied().filter(|version| matches(version));
             let found = self.find_linked(similar()).or_else(|| self.find_resolved(similar()));
-            if found.is_some() {
+            if let Some(version) = found {
+                self.warn_if_renumbered(version);
                 return Ok(found);
             }
         }
         // Without a match, a schema that does not parse is an error.
         self.definition().map(|_| None)
+    }
+
+    /// A refusal would also stop the many producers that write only the outer message.
+    fn warn_if_renumbered(&self, found: &Version) {
+        let Request { registry, caller, .. } = self.request;
+        if self.renumbered.is_some() && self.renumbered == sources::identity(registry, found) {
+            let Version { key, id, .. } = found;
+            caller.warn(&format!(
+                "{key} with the id {id} numbers a nested message differently than the client; if \
+                 the client writes that message as whole records, Confluent's deserializers cannot \
+                 find their type, so let it register without normalize"
+            ));
+        }
     }
 
     /// The first of `versions` with which the schema may share an id.

@@ -48,6 +48,49 @@ fn setting_normalizes_only_for_clients_that_learn_of_it() {
 }
 
 #[test]
+fn descriptor_that_finds_other_indexes_causes_a_warning() {
+    let text = "syntax = \"proto3\"; message Jar { map<string, string> m = 1; message Lid {} }";
+    let compiled = "CgdqLnByb3RvIk4KA0phchIWCgFtGAEgAygLMgsuSmFyLk1FbnRyeRooCgZNRW50cnkSCwoD\
+        a2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ARoFCgNMaWRiBnByb3RvMw==";
+    let [text, compiled] =
+        [text, compiled].map(|it| json!({ "schemaType": "PROTOBUF", "schema": it }));
+    let mut site = Site::new();
+    site.register("s", text.clone());
+    for path in ["/subjects/s?normalize=true", "/subjects/s/versions?normalize=true"] {
+        assert!(site.warnings(path, &compiled).contains("numbers a nested message differently"));
+        assert_eq!(site.warnings(path, &text), "");
+        assert_eq!(site.ok(&format!("POST {path}"), compiled.clone())["id"], 1);
+    }
+}
+
+#[test]
+fn lax_json_rules_pass_with_a_warning() {
+    let object = |required: &[&str]| {
+        let properties = json!({ "a": { "default": 0 } });
+        json!({ "type": "object", "properties": properties, "required": required })
+    };
+    let events = json!({ "oneOf": [object(&["b"]), object(&["c"])] });
+    for (old, new, risk) in [
+        (object(&[]), object(&["a"]), "validators ignore its default"),
+        (object(&["b"]), events, "may match the branches 1 and 2"),
+        (object(&["a"]), object(&[]), ""),
+    ] {
+        let [old, new] =
+            [old, new].map(|it| json!({ "schemaType": "JSON", "schema": it.to_string() }));
+        let mut site = Site::new();
+        site.register("s", old);
+        let check = "POST /compatibility/subjects/s/versions?verbose=true";
+        assert_eq!(site.ok(check, new.clone()), json!({ "is_compatible": true, "messages": [] }));
+        let checked = site.ok(&format!("{check}&warnings=true"), new.clone());
+        assert!(checked["warnings"].to_string().contains(risk), "{checked}");
+        let logged = site.warnings("/subjects/s/versions", &new);
+        assert!(logged.contains(risk), "{logged}");
+        assert_eq!(logged.is_empty(), risk.is_empty());
+        assert_eq!(site.register("s", new), (2, 2));
+    }
+}
+
+#[test]
 fn import_stores_any_text_as_it_is() {
     let mut site = Site::new();
     let default = json!({ "properties": { "a": "b" } });

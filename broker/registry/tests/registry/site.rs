@@ -1,5 +1,7 @@
 //! A registry whose changes are committed at once.
 
+use std::cell::RefCell;
+
 use serde_json::{Value, json};
 use thalweg_protocol::access::Operation;
 use thalweg_registry::{Call, Caller, Facts, Need, Record, Registry, Response, Step, handle};
@@ -26,6 +28,28 @@ impl Caller for Rights {
 
     fn require(&self, need: Need<'_>, description: &str) -> Result<(), String> {
         self.allows(need).then_some(()).ok_or_else(|| format!("no right on {description}"))
+    }
+}
+
+/// A caller with all rights that keeps its warnings.
+#[derive(Default)]
+struct Warned(RefCell<Vec<String>>);
+
+impl Caller for Warned {
+    fn name(&self) -> &'static str {
+        "admin"
+    }
+
+    fn allows(&self, _need: Need<'_>) -> bool {
+        true
+    }
+
+    fn require(&self, _need: Need<'_>, _description: &str) -> Result<(), String> {
+        Ok(())
+    }
+
+    fn warn(&self, warning: &str) {
+        self.0.borrow_mut().push(warning.to_owned());
     }
 }
 
@@ -64,6 +88,14 @@ impl Site {
                 change.confirmation(&self.registry).unwrap()
             }
         }
+    }
+
+    /// The warnings that a `POST` would log. Changes nothing.
+    pub fn warnings(&self, path: &str, body: &Value) -> String {
+        let call = Call::parse("POST", path).unwrap();
+        let caller = Warned::default();
+        handle(&self.registry, &call, body.to_string().as_bytes(), &self.log.facts(), &caller);
+        caller.0.into_inner().join("\n")
     }
 
     pub fn append(&mut self, records: &[Record]) -> Vec<String> {

@@ -24,7 +24,7 @@ use crate::api::{
     View, Wait, native_fields,
 };
 use crate::cluster::{Image, REGISTRY_SINCE};
-use crate::coordinator::{Handled, Leadership, RegistryCall, RegistryError};
+use crate::coordinator::{Handled, Leadership, RegistryCall, RegistryError, SchemaRegistry};
 
 /// The memory of the registry, and the share of a memory limit that it may take instead.
 const MEMORY_BYTES_MAX: u64 = 256 * 1024 * 1024;
@@ -79,7 +79,8 @@ impl Call for CallRegistry {
         };
         let view =
             View::new(services.metadata.image(), Arc::clone(&context.rights), context.request);
-        let call = Arc::new(RegistryCall { call, body: self.body, caller: Box::new(view) });
+        let caller = Box::new(Sender { view, registry: Arc::clone(&services.registry) });
+        let call = Arc::new(RegistryCall { call, body: self.body, caller });
         Started::pending(async move {
             // Give up a little before the connection's timeout, whose error would say less.
             let result =
@@ -274,17 +275,26 @@ fn deciding_topic<'a>(view: &View, need: Need<'a>) -> &'a str {
     if stands_in { SCHEMAS_TOPIC } else { topic }
 }
 
-impl Caller for View {
+struct Sender {
+    view: View,
+    registry: Arc<SchemaRegistry>,
+}
+
+impl Caller for Sender {
     fn name(&self) -> &str {
-        self.user_name()
+        self.view.user_name()
     }
 
     fn allows(&self, need: Need<'_>) -> bool {
-        Self::allows(self, need.operation, Resource::Topic(deciding_topic(self, need)))
+        self.view.allows(need.operation, Resource::Topic(deciding_topic(&self.view, need)))
     }
 
     fn require(&self, need: Need<'_>, description: &str) -> Result<(), String> {
-        let topic = deciding_topic(self, need);
-        self.require_concealed(need.operation, topic, description).map_err(|it| it.message)
+        let topic = deciding_topic(&self.view, need);
+        self.view.require_concealed(need.operation, topic, description).map_err(|it| it.message)
+    }
+
+    fn warn(&self, warning: &str) {
+        self.registry.warn(self.name(), warning);
     }
 }

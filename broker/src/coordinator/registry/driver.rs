@@ -21,6 +21,7 @@ use tokio_util::sync::CancellationToken;
 use super::error::RegistryError;
 use super::led::{Leadership, Led};
 use crate::base::{Clock, ReadPool, Tasks};
+use crate::log_rate_limiter::LogRateLimiter;
 use crate::metrics::SchemaMetrics;
 use crate::partition::Partition;
 use crate::tiering::SchemaSource;
@@ -34,6 +35,7 @@ pub(crate) struct SchemaRegistry {
     /// Held by the call whose change is next, so that no stream of other changes keeps outdating
     /// its decision.
     turn: tokio::sync::Mutex<()>,
+    log_limiter: LogRateLimiter,
     reads: ReadPool,
     metrics: Arc<SchemaMetrics>,
     clock: Arc<dyn Clock>,
@@ -67,7 +69,14 @@ impl SchemaRegistry {
         stop: CancellationToken,
     ) -> Self {
         let (led, compiler, turn) = Default::default();
-        Self { led, compiler, turn, reads, metrics, clock, tasks, stop }
+        let log_limiter = LogRateLimiter::default();
+        Self { led, compiler, turn, log_limiter, reads, metrics, clock, tasks, stop }
+    }
+
+    pub(crate) fn warn(&self, user: &str, warning: &str) {
+        if let Some(suppressed) = self.log_limiter.permit(self.clock.now()) {
+            tracing::warn!(user, warning, suppressed, "the registry accepts a schema with a risk");
+        }
     }
 
     /// Handles a call at the leader. The caller has to set a deadline, and may drop the future at

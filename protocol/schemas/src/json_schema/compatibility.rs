@@ -31,9 +31,22 @@ use crate::finding::{Finding, Policy};
 use crate::value::Json;
 use crate::walk::Walk;
 
-pub(super) fn check(reader: &Graph, writer: &Graph, policy: Policy) -> Vec<Finding> {
+/// Whether the two exceptions of Confluent's registry apply.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Exceptions {
+    Allowed,
+    Reported,
+}
+
+pub(super) fn check(
+    reader: &Graph,
+    writer: &Graph,
+    policy: Policy,
+    exceptions: Exceptions,
+) -> Vec<Finding> {
     let relations = Relations::new(reader, writer);
-    let mut comparison = Comparison { reader, writer, policy, relations, walk: Walk::new() };
+    let mut comparison =
+        Comparison { reader, writer, policy, exceptions, relations, walk: Walk::new() };
     let written = comparison.set([writer.root]);
     comparison.compare(reader.root, &written);
     comparison.walk.finish()
@@ -61,6 +74,7 @@ struct Comparison<'a> {
     writer: &'a Graph,
     /// The policy for the subschemas that are being compared.
     policy: Policy,
+    exceptions: Exceptions,
     relations: Relations<'a>,
     walk: Walk<'a, Visit>,
 }

@@ -165,15 +165,20 @@ async fn ask(
         is_compatible: bool,
         #[serde(default)]
         messages: Vec<String>,
+        #[serde(default)]
+        warnings: Vec<String>,
     }
-    let path =
-        format!("/compatibility/subjects/{}/versions?verbose=true", escaped(&schema.subject));
+    let path = format!(
+        "/compatibility/subjects/{}/versions?verbose=true&warnings=true",
+        escaped(&schema.subject)
+    );
     let mut response: Compatibility =
         registry.send("POST", &path, document).await.map_err(|error| about(schema, error))?;
     let latest = VersionName::new(&schema.subject, None);
     if response.is_compatible && matches!(registry.version(&latest, false).await, Ok(None)) {
         response.messages.push("the subject is new, so nothing was compared".to_owned());
     }
+    response.messages.append(&mut response.warnings);
     Ok((response.is_compatible, response.messages))
 }
 

@@ -7,7 +7,7 @@
 
 use std::collections::{HashMap, HashSet};
 
-use super::Comparison;
+use super::{Comparison, Exceptions};
 use crate::finding::Finding;
 use crate::json_schema::graph::{Choice, Node, NodeId, Types};
 use crate::json_schema::relations::Set;
@@ -132,7 +132,8 @@ impl Comparison<'_> {
         let is_rival = |(index, branch): &(usize, &NodeId)| {
             *index != matched
                 && !self.relations.is_disjoint(**branch, *index, written, &mut self.walk.budget)
-                && !self.is_other_event(**branch, written)
+                && (self.exceptions == Exceptions::Reported
+                    || !self.is_other_event(**branch, written))
         };
         if let Some((rival, _)) = choice.branches.iter().enumerate().find(is_rival) {
             let [first, second] = [matched.min(rival) + 1, matched.max(rival) + 1];

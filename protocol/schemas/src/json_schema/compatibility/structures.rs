@@ -7,7 +7,7 @@
 
 use std::collections::BTreeSet;
 
-use super::Comparison;
+use super::{Comparison, Exceptions};
 use crate::error::{Segment, list, short};
 use crate::json_schema::graph::{Count, Node, NodeId, Types};
 use crate::json_schema::relations::Set;
@@ -73,10 +73,14 @@ impl<'a> Comparison<'a> {
         let count = written.count(writer, |it| it.property_count).and(at_least);
         self.count(node.limits.property_count, count, "properties");
         for name in node.limits.required.iter().filter(|name| !required.contains(name)) {
-            if !self.has_default(node, name) {
-                let reason = "only the reader requires this property, and it has no default";
-                self.within(Segment::Member(name.into()), |it| it.walk.refuse(reason));
-            }
+            let reason = match (self.has_default(node, name), self.exceptions) {
+                (false, _) => "only the reader requires this property, and it has no default",
+                (true, Exceptions::Reported) => {
+                    "only the reader requires this property, and validators ignore its default"
+                }
+                (true, Exceptions::Allowed) => continue,
+            };
+            self.within(Segment::Member(name.into()), |it| it.walk.refuse(reason));
         }
         let declared: BTreeSet<_> =
             written.nodes(writer).flat_map(|it| it.properties.keys()).collect();
