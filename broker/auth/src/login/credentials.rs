@@ -1,10 +1,13 @@
 //! Finds the credential of a user: the built-in admin's in its file, all others in the metadata.
 
+use std::future::poll_fn;
 use std::path::Path;
+use std::pin::pin;
 use std::sync::Arc;
+use std::task::Poll;
 
 use thalweg_base::config::AccessConfig;
-use thalweg_cluster::{Image, ImagePart, ImageWatches};
+use thalweg_cluster::{Image, ImagePart, ImageWatch, ImageWatches};
 use thalweg_protocol::access::{ADMIN, ScramCredential, ScramHash};
 use thalweg_sasl::{decoy_credential, derive_credential, random_bytes};
 use thalweg_tls::KeyFile;
@@ -74,13 +77,13 @@ impl Credentials {
         &self,
         user: &str,
         credential: &ScramCredential,
-        images: Images,
+        mut images: Images,
         watches: &Arc<ImageWatches>,
     ) {
         let Some(mut admin) = self.admin.clone().filter(|_| user == ADMIN) else {
             let users = watches.watch([ImagePart::Users]);
             while self.is_current(user, credential, &images) {
-                users.changed().await;
+                next_change(&users, &mut images).await;
             }
             return;
         };
@@ -91,6 +94,18 @@ impl Credentials {
             }
         }
     }
+}
+
+/// Waits until the users may have changed. `users` wakes the task, but learns of a new image late.
+/// So each poll also looks for a new image, or a response could overtake a new password.
+async fn next_change(users: &ImageWatch, images: &mut Images) {
+    let mut announced = pin!(users.changed());
+    poll_fn(|task| match images.has_changed() {
+        Ok(true) => Poll::Ready(()),
+        _ => announced.as_mut().poll(task),
+    })
+    .await;
+    images.mark_unchanged();
 }
 
 /// The principal that a password for `user` proves.

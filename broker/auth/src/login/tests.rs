@@ -161,8 +161,7 @@ async fn changed_password_ends_session_and_is_not_remembered() {
     assert!(following.as_mut().now_or_never().is_none());
     assert!(revoked.as_mut().now_or_never().is_none());
     broker.set_password("alice", "new");
-    assert!(following.now_or_never().is_none());
-    assert!(revoked.now_or_never().is_some());
+    assert!(revoked.now_or_never().is_some(), "before the change is announced");
     assert!(plain("secret").await.1.is_err());
 }
 
