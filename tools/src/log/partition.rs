@@ -178,13 +178,21 @@ impl Partition {
             transactions: Transactions::default(),
         };
         let segments: Vec<(Offset, &PathBuf)> = self.segments().collect();
-        if let Some((first, path)) = segments.first().filter(|(first, _)| *first > self.log_start)
-            && self.has_start_mark
-        {
+        if let Some((first, path)) = segments.first().filter(|(first, _)| *first > self.log_start) {
             let what =
                 format!("the segments before it are missing: the log starts at {}", self.log_start);
-            let gap = Finding::of_file(path, what).with_offsets(self.log_start.get(), first.get());
-            check.findings.damages.push(gap);
+            let mut gap =
+                Finding::of_file(path, what).with_offsets(self.log_start.get(), first.get());
+            if self.has_start_mark {
+                check.findings.damages.push(gap);
+            } else if self.end_min.is_some() {
+                // `end_min` is known only if all segments of the folder are checked.
+                gap.what.push_str(
+                    ". Release 0.3.0 or earlier may have deleted them. If they were lost, and no other \
+                     replica has them, restore the files before the next start, which gives them up",
+                );
+                check.findings.notes.push(gap);
+            }
         }
         for (place, (base, path)) in segments.iter().enumerate() {
             let end = segments.get(place + 1).map(|(base, _)| *base);

@@ -94,6 +94,27 @@ fn dump_prints_every_record_of_a_clean_log() {
     assert!(text.contains("offsets 0–") && text.contains("valid"), "{text}");
 }
 
+/// Releases up to 0.3.0 write no mark of the log start, so their gaps may be deletions.
+#[test]
+fn gap_without_a_start_mark_gets_a_note() {
+    let (folder, mut broker) = broker();
+    broker.run(&["topic", "create", "events", "-c", "segment.bytes=1024"]).good();
+    for _ in 0..2 {
+        broker.run_with(&["produce", "events", "--compression", "none"], &[b'x'; 800]).good();
+    }
+    assert_eq!(broker.stop(), 0, "{}", broker.log());
+    let data = folder.path().join("data");
+    let segments = segments(&data);
+    let has_note = |path: &Path| {
+        verify(path).good().json()["notes"].to_string().contains("restore the files before")
+    };
+    std::fs::remove_file(segments[0].with_file_name("log-start-00000000000000000000.tmp")).unwrap();
+    assert!(!has_note(&data));
+    assert!(!has_note(&segments[1]));
+    std::fs::remove_file(&segments[0]).unwrap();
+    assert!(has_note(&data));
+}
+
 /// Epochs of deleted records are removed, which is not damage.
 #[test]
 fn deleted_records_cause_no_note() {

@@ -149,7 +149,8 @@ impl Partition {
         }
         tracing::warn!(
             partition = %self, from = %gap.from, %start,
-            "the first records are missing, and no other in-sync replica has them; they count as deleted, because earlier releases did not record each deletion"
+            "the first records are missing, and no other in-sync replica has them; they count as deleted, because earlier releases did not record each deletion. \
+             If their files were lost, copy your backup now: its next update drops these records"
         );
         let removed = self.open(&mut guard)?.delete_below(start);
         drop(guard);
