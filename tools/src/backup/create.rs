@@ -137,6 +137,7 @@ impl CreateArgs {
             settings: inventory.settings.unwrap_or_default(),
         };
         folder.commit(&manifest)?;
+        note_newer_format(former, &manifest, console);
 
         let mut summary = Summary::of(&manifest, access.as_ref());
         summary.copied_bytes = Some(progress.bytes());
@@ -262,6 +263,15 @@ fn warn(mut unfinished_commits: Vec<String>, inventory: &Inventory, console: &mu
         console.note(&format!(
             "warning: the backup has queues without their dead-letter topics, which must be created after a restore: {}",
             first_names(&missing)
+        ));
+    }
+}
+
+fn note_newer_format(former: Option<&Manifest>, manifest: &Manifest, console: &Console) {
+    let format = manifest.format();
+    if let Some(before) = former.map(Manifest::format).filter(|before| *before < format) {
+        console.note(&format!(
+            "note: the backup now has format {format} instead of {before}, so an earlier release may refuse to restore it"
         ));
     }
 }

@@ -227,7 +227,7 @@ impl Manifest {
         encode(Some(self), None)
     }
 
-    fn format(&self) -> u32 {
+    pub(super) fn format(&self) -> u32 {
         if self.groups.iter().flat_map(|group| &group.offsets).any(|it| it.entries.is_some()) {
             return THIRD_FORMAT;
         }

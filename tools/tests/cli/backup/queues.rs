@@ -24,7 +24,10 @@ fn restored_queue_skips_no_record() {
     worker.publish("jobs", &["e1"]);
     let partial = site.run("backup create partial --topic jobs").good();
     assert!(partial.stderr.contains("dead-letter topics, which must be created"), "{partial:?}");
-    assert!(!site.run("backup create backup").good().stderr.contains("warning"));
+    assert!(!partial.stderr.contains("now has format"), "{partial:?}");
+    let updated = site.run("backup create backup").good();
+    assert!(!updated.stderr.contains("warning"), "{updated:?}");
+    assert!(updated.stderr.contains("now has format 3 instead of 1"), "{updated:?}");
     assert_eq!(site.manifest()["format"], 3);
 
     let restored = site.restored("restored");
