@@ -2,7 +2,7 @@
 
 use clap::Args;
 use serde::Serialize;
-use thalweg_client::ClusterUpgrade;
+use thalweg_client::{Admin, ClusterUpgrade};
 use thalweg_operations::failure::Failure;
 
 use crate::confirm::ask_people;
@@ -40,6 +40,9 @@ impl UpgradeArgs {
     pub(super) async fn run(self, console: &mut Console) -> Result<(), Failure> {
         let admin = self.connect.client()?.admin();
         let ClusterUpgrade { former_version: former, version } = admin.validate_upgrade().await?;
+        if former == version {
+            warn_of_old_controller(&admin, version, console).await;
+        }
         let raises = former < version && !self.dry_run;
         if raises {
             if !self.yes {
@@ -65,5 +68,15 @@ impl UpgradeArgs {
         } else {
             format!("the metadata version is {version} already, the highest that the brokers support")
         })?)
+    }
+}
+
+/// A controller of an earlier release knows no version above its own, so it does not refuse.
+async fn warn_of_old_controller(admin: &Admin, version: u16, console: &Console) {
+    let Ok(cluster) = admin.describe_cluster().await else { return };
+    if cluster.brokers.iter().any(|broker| broker.metadata_version_max > version) {
+        console.note(
+            "warning: not all brokers are upgraded, so the version cannot rise yet; `thalweg cluster status` shows their releases",
+        );
     }
 }
