@@ -47,7 +47,7 @@ pub(crate) use hidden::{Continued, HiddenRange, Hiding, abandoned_ranges};
 pub use led::{Led, led_partitions};
 pub use log_starts::{LogStarts, RetentionFacts, RetentionRound};
 pub use mending::{Mended, Mending};
-pub(crate) use replaced::OwnCopy;
+pub(crate) use replaced::{KeptRecords, OwnCopy};
 pub(crate) use report::{StoreState, TieringReport};
 pub use schemas::SchemasConfirmation;
 pub(crate) use schemas::{StoredSchemas, schemas_key};

@@ -11,11 +11,12 @@
 //! replicas of other brokers cannot be read here. Unless this replica is in sync, they count as
 //! having all records that they may have, and as deleting them.
 
+use std::collections::BTreeSet;
 use std::ops::Range;
 use std::sync::Arc;
 
-use thalweg_protocol::Offset;
 use thalweg_protocol::batch::BatchHeader;
+use thalweg_protocol::{Offset, PartitionIndex, TopicName, TopicPartition};
 use thalweg_storage::object::Seams;
 use thalweg_storage::{Head, LogReader};
 use thalweg_tiering::{Cause, Chain, Objects, RemoteError, StoreError, is_loss_mark, object_sizes};
@@ -23,7 +24,7 @@ use tokio::time::{Instant, timeout_at};
 
 use super::hidden::{Continued, HiddenRange, Hiding};
 use crate::base::run_blocking;
-use crate::cluster::Image;
+use crate::cluster::{Image, ReplacedRange};
 use crate::partition::{Partition, Table};
 
 /// This cluster's copy of a partition that has objects after the attachment.
@@ -223,6 +224,50 @@ impl<'a> OwnCopy<'a> {
     fn overlap(&self, reader: &LogReader) -> Range<Offset> {
         let start = reader.local_start().max(self.chain.log_start);
         start..reader.log_end().min(self.chain.last.name.end)
+    }
+}
+
+/// This cluster's records beyond the end of an adopted catalog. They stay, because a drill's
+/// records cannot be told from real records that were not uploaded yet.
+#[derive(Default)]
+pub(crate) struct KeptRecords {
+    /// The first such offset of each partition.
+    pub(crate) starts: Vec<(TopicName, PartitionIndex, Offset)>,
+    /// The number of partitions in which only other brokers may have such records.
+    pub(crate) unchecked: usize,
+}
+
+impl KeptRecords {
+    /// Blocks on the disk.
+    pub(crate) fn find(
+        image: &Image,
+        catalog: &Image,
+        table: &Table,
+        replaced: &[ReplacedRange],
+    ) -> Self {
+        let replaced: BTreeSet<_> =
+            replaced.iter().map(|range| (&range.topic, range.partition)).collect();
+        let mut kept = Self::default();
+        for (topic, entry) in image.partitions() {
+            let is_tiered =
+                topic.is_tiered() || catalog.topic(topic.id).is_some_and(|it| it.is_tiered());
+            if !is_tiered || replaced.contains(&(&topic.name, entry.index)) {
+                continue;
+            }
+            let at = TopicPartition::new(topic.id, entry.index);
+            let Ok(replica) = table.get(at) else {
+                kept.unchecked += 1;
+                continue;
+            };
+            let stored_end = catalog.tiering().head(at).map_or(Offset::ZERO, |it| it.remote_end);
+            let start = stored_end.max(replica.reader().local_start());
+            if has_records_from(replica.reader(), start) {
+                kept.starts.push((topic.name.clone(), entry.index, start));
+            } else if entry.replicas.len() > 1 && !entry.isr.contains(&table.me()) {
+                kept.unchecked += 1;
+            }
+        }
+        kept
     }
 }
 

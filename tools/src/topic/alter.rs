@@ -55,7 +55,9 @@ impl AlterArgs {
         let names = topics::select(&admin, &self.name).await?;
         let asks = !self.validate && !self.yes && can_ask(console);
         let is_pattern = topics::is_pattern(&self.name);
-        if !self.validate && (asks || is_pattern) {
+        // The consent to switch tiering off is a setting, which may remain from an earlier change.
+        let warns = is_pattern || change.concerns_tiering();
+        if !self.validate && (asks || warns) {
             // Check all topics first: if one refuses the change, none is changed.
             let trial = TopicChange { validate: true, ..self.change() };
             for name in &names {
@@ -66,7 +68,7 @@ impl AlterArgs {
             ask_about(console, &topics::losses(&admin, &names, &change).await?)?;
             self.confirm_lower_factor(&admin, &names, console).await?;
             self.confirm_overtaking(&admin, &names, console).await?;
-        } else if self.validate || is_pattern {
+        } else if self.validate || warns {
             // Scripts go on, and need no right to describe the topics.
             note_losses(
                 &topics::losses(&admin, &names, &change).await.unwrap_or_default(),

@@ -324,7 +324,8 @@ fn empty_topic(image: &Image, stored: &Topic) -> Result<Record, Refusal> {
     let name = stored.name.clone();
     if image.topic_named(name.as_str()).is_some() {
         let reason = format!(
-            "its catalog has a topic {name}, and so has this cluster, with another id; delete this cluster's topic first"
+            "its catalog has a topic {name}, and so has this cluster, with another id; delete this cluster's topic first, \
+             after saving its records with `thalweg consume --format json`"
         );
         return Err(Refusal::Attach { reason });
     }

@@ -11,6 +11,7 @@
 //! 4. The controller carries the order out, unless the request is `validate_only`.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -27,12 +28,15 @@ use super::store::{catalog_name, described, in_time, objects, store_failed};
 use crate::api::audit::{AuditedChanges, Effect, Intent};
 use crate::api::native_fields::{count, millis};
 use crate::api::{Call, Checked, Failure, Guard, Permit, Services, Started, Verdict};
+use crate::base::run_blocking;
 use crate::cluster::request::AttachStore;
 use crate::cluster::{
     AttachOrder, Attachment, Catalog, CatalogName, KnownCatalog, Refusal, ReplacedRange,
     WITNESSES_SINCE,
 };
-use crate::tiering::{Continued, HiddenRange, Hiding, OwnCopy, abandoned_ranges, newest_catalog};
+use crate::tiering::{
+    Continued, HiddenRange, Hiding, KeptRecords, OwnCopy, abandoned_ranges, newest_catalog,
+};
 
 /// The partitions whose objects are listed at a time.
 const PARTITIONS_AT_ONCE: usize = 16;
@@ -50,6 +54,9 @@ const SLOW_SEARCH: &str = "the search for unfinished transactions in its last ob
 
 const TAKES_WRITES: &str = "this cluster has no records that the catalog replaces, but it accepts writes at the catalog's \
     offsets. Stop its producers, and confirm that with --discard-local";
+
+const READERS_WARNING: &str = "consumers that have read replaced records skip the new records at those offsets. Stop \
+    them, and move their offsets back to the first replaced offset";
 
 impl Call for AttachRemoteRequest {
     type Response = AttachRemoteResponse;
@@ -167,6 +174,10 @@ impl Attach<'_> {
             restoration
                 .warnings
                 .extend((!catalog.tells_retention()).then(|| RETENTION_WARNING.to_owned()));
+            restoration
+                .warnings
+                .extend((!plan.replaced.is_empty()).then(|| READERS_WARNING.to_owned()));
+            restoration.warnings.extend(kept_in_words(&self.find_kept(catalog, &plan).await));
             let keeps_markers = image.metadata_version() >= WITNESSES_SINCE;
             let is_needed = !(self.validate_only && keeps_markers);
             if catalog.image().metadata_version() < WITNESSES_SINCE && is_needed {
@@ -265,6 +276,14 @@ impl Attach<'_> {
             });
         }
         Ok((replaced, hidden))
+    }
+
+    async fn find_kept(&self, catalog: &Catalog, plan: &Attachment) -> KeptRecords {
+        let image = self.services.metadata.image();
+        let catalog = Box::new(catalog.clone());
+        let table = Arc::clone(&self.services.table);
+        let replaced = plan.replaced.clone();
+        run_blocking(move || KeptRecords::find(&image, catalog.image(), &table, &replaced)).await
     }
 
     /// The end of the searches in the store. Reading blocks may take the first third of the time,
@@ -378,6 +397,26 @@ fn unread_in_words(hidden: &[HiddenRange]) -> Option<String> {
             "the objects of {partitions} of the partitions were not all read in time, so the attach may delete the last good \
              copy of a damaged block on this cluster's disks; keep the backup or an earlier copy of the data folders until \
              `thalweg remote verify --records` passes"
+        )
+    })
+}
+
+fn kept_in_words(kept: &KeptRecords) -> Option<String> {
+    let starts = kept.starts.iter().take(NAMED_MAX);
+    let mut named: Vec<_> = starts
+        .map(|(topic, partition, start)| format!("in {topic}:{partition} from offset {start}"))
+        .collect();
+    if let more @ 1.. = kept.starts.len() - named.len() {
+        named.push(format!("in {more} more"));
+    }
+    if kept.unchecked > 0 {
+        named.push(format!("perhaps in {} of the partitions on other brokers", kept.unchecked));
+    }
+    (!named.is_empty()).then(|| {
+        format!(
+            "this cluster keeps its own records beyond the catalog's end, even with --discard-local, and a take-over uploads \
+             them: {}. If a drill has written them, attach a new cluster instead",
+            named.join(", ")
         )
     })
 }

@@ -20,6 +20,9 @@ use crate::{Failure, values};
 const SCHEMAS_WARNING: &str = "neither the store nor this cluster has schemas. If the records of these topics \
     have schemas, restore or import them, or they cannot be decoded";
 
+const GROUPS_WARNING: &str = "not all groups could be checked for offsets after replaced records; look at them with \
+    `thalweg group describe`";
+
 #[derive(Clone, Copy, Debug)]
 #[expect(clippy::struct_excessive_bools, reason = "independent switches of a command")]
 pub struct AttachOptions<'a> {
@@ -130,6 +133,7 @@ pub async fn attach(admin: &Admin, options: AttachOptions<'_>) -> Result<Attachm
         start: range.offsets.start.get(),
         end: range.offsets.end.get(),
     });
+    let replaced: Vec<_> = replaced.collect();
     let hidden = effect.hidden.into_iter().map(|range| HiddenRecords {
         topic: range.topic,
         partition: range.partition.get(),
@@ -139,6 +143,9 @@ pub async fn attach(admin: &Admin, options: AttachOptions<'_>) -> Result<Attachm
     });
     let mut warnings = effect.warnings;
     warnings.extend(lacks_schemas.then(|| SCHEMAS_WARNING.to_owned()));
+    if !replaced.is_empty() {
+        warnings.extend(Box::pin(group_warnings(admin, &replaced)).await);
+    }
     Ok(Attachment {
         dry_run,
         changed: effect.is_changed,
@@ -150,12 +157,47 @@ pub async fn attach(admin: &Admin, options: AttachOptions<'_>) -> Result<Attachm
         partitions: effect.partitions,
         created_topics: effect.created_topics,
         skipped_topics: effect.skipped_topics,
-        replaced: replaced.collect(),
+        replaced,
         hidden: hidden.collect(),
         restored_schemas: effect.restored_schemas,
         hold_ms: u64::try_from(effect.hold.as_millis()).unwrap_or(u64::MAX),
         warnings,
     })
+}
+
+/// Names the groups that have committed replaced records. Their offsets stay, because a range may
+/// be an estimate as wide as the whole log. Queues go back by themselves.
+async fn group_warnings(admin: &Admin, replaced: &[ReplacedRecords]) -> Vec<String> {
+    let Ok((listing, queues)) = admin.list_groups_and_queues(&[]).await else {
+        return vec![GROUPS_WARNING.to_owned()];
+    };
+    let mut is_complete = listing.missing.is_empty();
+    let mut warnings = Vec::new();
+    for listed in listing.groups {
+        if queues.contains(&listed.group) {
+            continue;
+        }
+        let Ok(offsets) = admin.group_offsets(&listed.group).await else {
+            is_complete = false;
+            continue;
+        };
+        let group = values::printable(&values::shell_word(&listed.group));
+        for committed in offsets {
+            let passed = replaced.iter().find(|range| {
+                range.topic == committed.topic.as_str()
+                    && range.partition == committed.partition.get()
+                    && range.start < committed.offset.get()
+            });
+            let Some(ReplacedRecords { topic, partition, start, .. }) = passed else { continue };
+            let skipped = offsets_of(topic, *partition, *start..committed.offset.get());
+            warnings.push(format!(
+                "group {group} may skip the new records at {skipped}. Stop its members, and after the attach run \
+                 `thalweg group reset {group} --topic {topic}:{partition} --to-offset {start} --execute`"
+            ));
+        }
+    }
+    warnings.extend((!is_complete).then(|| GROUPS_WARNING.to_owned()));
+    warnings
 }
 
 impl Attachment {

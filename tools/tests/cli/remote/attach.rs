@@ -69,6 +69,31 @@ fn refusal_names_all_losses_of_a_recovered_drill() {
 }
 
 #[test]
+fn attach_names_the_records_and_offsets_left_by_a_drill() {
+    let site = Site::new();
+    let original = site.broker("original");
+    run(&original, CREATE).good();
+    store(&original, "one");
+    let drill = site.broker("drill");
+    run(&drill, "remote attach --yes").good();
+    produce(&drill, "only in the drill");
+    run(&drill, "group reset careful --topic history --to-offset 1 --execute").good();
+    run(&drill, "group reset ahead --topic history --to-offset 2 --execute").good();
+    let quiet = run(&drill, "remote attach --take-over --dry-run").good().stderr;
+    assert!(quiet.contains("uploads them: in history:0 from offset 1."), "{quiet}");
+    assert!(!quiet.contains("group reset"), "{quiet}");
+
+    store(&original, "two");
+    let reset = "group reset ahead --topic history:0 --to-offset 1 --execute";
+    for option in ["--dry-run", "--yes"] {
+        let busy = run(&drill, &format!("remote attach --discard-local {option}")).good().stderr;
+        assert!(busy.contains(reset), "{busy}");
+        assert!(!busy.contains("careful") && !busy.contains("uploads them"), "{busy}");
+    }
+    run(&drill, reset).good();
+}
+
+#[test]
 fn second_cluster_takes_over_only_when_told() {
     let site = Site::new();
     let original = site.broker("original");

@@ -54,6 +54,10 @@ fn commands_http_and_console_show_the_tiers() {
     let off = "topic alter history --reset remote.storage.enable --config remote.log.delete.on.disable=true --dry-run";
     let warned = run(&broker, off).good().stderr;
     assert!(warned.contains("stops being tiered"), "{warned}");
+
+    run(&broker, "topic alter history --config remote.log.delete.on.disable=true").good();
+    let off = run(&broker, "topic alter history --config remote.storage.enable=false").good();
+    assert!(off.stderr.contains("stops being tiered"), "{off:?}");
 }
 
 #[test]
