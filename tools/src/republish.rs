@@ -44,7 +44,7 @@ pub(crate) struct RepublishArgs {
 impl RepublishArgs {
     pub(crate) fn run(self, console: &mut Console) -> Result<(), Failure> {
         let Self { topic, records, to, as_jobs, connect } = &self;
-        let copies = runtime()?.block_on(async {
+        let done = runtime()?.block_on(async {
             let client = connect.client()?;
             let publisher = Publisher::default();
             if *as_jobs {
@@ -53,6 +53,10 @@ impl RepublishArgs {
                 republish(&client, &publisher, topic, records, to).await
             }
         })?;
+        for warning in &done.warnings {
+            console.note(&format!("warning: {warning}"));
+        }
+        let copies = done.result;
         if console.is_json() {
             return console.json(&copies);
         }

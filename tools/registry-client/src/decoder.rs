@@ -173,16 +173,27 @@ impl Decoder {
         value: Option<&[u8]>,
         headers: HeadersRef<'_>,
     ) -> DecodedRecord {
-        let named = |header| headers.last(header).flatten().and_then(split_header);
+        let named =
+            [KEY_SCHEMA_HEADER, VALUE_SCHEMA_HEADER].map(|name| headers.last(name).flatten());
+        self.key_and_value(key, value, named).await
+    }
+
+    /// Like [`Self::record`], with only the values of the key's and the value's schema header.
+    pub async fn key_and_value(
+        &self,
+        key: Option<&[u8]>,
+        value: Option<&[u8]>,
+        [key_header, value_header]: [Option<&[u8]>; 2],
+    ) -> DecodedRecord {
         let mut decoded = DecodedRecord::NONE;
         if let Some(key) = key.filter(|_| self.parts.key) {
-            decoded.key = match named(KEY_SCHEMA_HEADER) {
+            decoded.key = match key_header.and_then(split_header) {
                 Some(header) => self.decode_as(Part::Key, header, key).await,
                 None => self.key(key, value).await,
             };
         }
         if let Some(value) = value.filter(|_| self.parts.value) {
-            decoded.value = match named(VALUE_SCHEMA_HEADER) {
+            decoded.value = match value_header.and_then(split_header) {
                 Some(header) => self.decode_as(Part::Value, header, value).await,
                 // Without a named registry, values may be integers as well as keys may.
                 None if self.uses_cluster() && !self.is_search => {

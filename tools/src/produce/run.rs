@@ -10,7 +10,7 @@ use std::pin::pin;
 
 use thalweg_client::{Delivered, Receipt, SendError};
 use thalweg_operations::failure::{Failure, undelivered};
-use thalweg_operations::publish::{Shape, TopicRules};
+use thalweg_operations::publish::{CopyCheck, Shape, TopicRules};
 use thalweg_operations::{text, values};
 
 use super::lines::{EXACT_HINT, Input};
@@ -30,6 +30,7 @@ struct Sent {
 pub(super) struct Run<'a, S> {
     shape: &'a Shape,
     rules: TopicRules,
+    copy_check: CopyCheck,
     input: Input,
     sink: &'a mut S,
     /// Records without a receipt, in the order of their lines.
@@ -42,13 +43,14 @@ impl<'a, S: Sink> Run<'a, S> {
     pub(super) fn new(
         shape: &'a Shape,
         rules: TopicRules,
+        copy_check: CopyCheck,
         input: Input,
         sink: &'a mut S,
         progress: Progress,
     ) -> Self {
         let waiting = VecDeque::new();
         let counts = Counts::default();
-        Self { shape, rules, input, sink, waiting, counts, progress }
+        Self { shape, rules, copy_check, input, sink, waiting, counts, progress }
     }
 
     /// Publishes all lines and waits for all receipts. The first signal stops reading the input,
@@ -147,6 +149,10 @@ impl<'a, S: Sink> Run<'a, S> {
                     self.progress.note(&format!("warning: {position}: {warning}"));
                 }
                 self.counts.ignored_edits += 1;
+            }
+            if let Some(warning) = self.copy_check.warning(&draft).await {
+                let position = self.input.describe(position);
+                self.progress.note(&format!("warning: {position}: {warning}"));
             }
             let kept = self.rules.kept_partition(self.shape, line);
             let kept = kept.map_err(|failure| self.failed(position, &failure.into_text()))?;

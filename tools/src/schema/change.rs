@@ -93,7 +93,8 @@ impl DeleteArgs {
         let name = &self.name;
         let registry = Registry::of_cluster(self.connect.client()?.admin());
         if !self.yes {
-            // Report a misspelt name before asking for confirmation.
+            // Report a misspelt name or an alias before asking for confirmation.
+            schemas::check_deletion(&registry, &name.subject).await?;
             schemas::show(&registry, name).await?;
             let what = if name.version.is_some() { "version" } else { "all versions of" };
             let effect = if self.permanent {

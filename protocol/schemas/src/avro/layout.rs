@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use serde_json::Value;
 
-use super::logical::{Logical, time_unit};
+use super::logical::{Logical, time_name, time_unit};
 use crate::cells::TimeUnit;
 use crate::cycle::find_cycle;
 use crate::error::{cause, short};
@@ -115,6 +115,7 @@ pub(super) struct Layout {
     names: HashMap<String, TypeId>,
     /// The integers that stand for dates and times.
     pub(super) time_units: HashMap<TypeId, TimeUnit>,
+    pub(super) time_names: HashMap<TypeId, &'static str>,
 }
 
 impl Layout {
@@ -132,6 +133,7 @@ impl Layout {
                 types: parser.types,
                 names: parser.names,
                 time_units: parser.time_units,
+                time_names: parser.time_names,
             }),
         }
     }
@@ -226,6 +228,7 @@ struct Parser {
     names: HashMap<String, TypeId>,
     unresolved: Vec<NameUse>,
     time_units: HashMap<TypeId, TimeUnit>,
+    time_names: HashMap<TypeId, &'static str>,
 }
 
 /// A use of a name, whose type is a placeholder until the name is defined.
@@ -282,6 +285,7 @@ impl Parser {
         };
         let id = self.add(parsed);
         self.time_units.extend(time_unit(schema).map(|unit| (id, unit)));
+        self.time_names.extend(time_name(schema).map(|name| (id, name)));
         Ok(id)
     }
 

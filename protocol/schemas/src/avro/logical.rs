@@ -30,6 +30,17 @@ const TIME_TYPES: [(&str, TimeUnit); 9] = [
     ("local-timestamp-nanos", TimeUnit::Local { nanos: 1 }),
 ];
 
+/// Debezium marks its times with `connect.name` instead of a logical type.
+const DEBEZIUM_TIMES: [(&str, &str); 7] = [
+    ("Date", "date"),
+    ("Time", "time-millis"),
+    ("MicroTime", "time-micros"),
+    ("NanoTime", "time-nanos"),
+    ("Timestamp", "timestamp-millis"),
+    ("MicroTimestamp", "timestamp-micros"),
+    ("NanoTimestamp", "timestamp-nanos"),
+];
+
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Logical {
     None,
@@ -136,9 +147,13 @@ pub(super) fn time_unit(schema: &Value) -> Option<TimeUnit> {
     find(name).or_else(|| find(name.trim_start_matches("local-")))
 }
 
-/// The inverse of [`time_unit`].
-pub(super) fn time_name(unit: TimeUnit) -> Option<&'static str> {
-    TIME_TYPES.iter().find(|entry| entry.1 == unit).map(|entry| entry.0)
+/// The logical type of a date or a time, or its equivalent.
+pub(super) fn time_name(schema: &Value) -> Option<&'static str> {
+    if let Some(unit) = time_unit(schema) {
+        return TIME_TYPES.iter().find(|entry| entry.1 == unit).map(|entry| entry.0);
+    }
+    let name = schema["connect.name"].as_str()?.strip_prefix("io.debezium.time.")?;
+    DEBEZIUM_TIMES.iter().find(|entry| entry.0 == name).map(|entry| entry.1)
 }
 
 /// The digits of a number at this scale; `None` if the number would be rounded, or is too large.

@@ -7,7 +7,6 @@ use std::collections::BTreeMap;
 
 use super::binary::Input;
 use super::layout::{Layout, Record, Type, TypeId};
-use super::logical::time_name;
 use crate::output::Output;
 
 pub(super) struct Reader<'a> {
@@ -46,7 +45,7 @@ impl Reader<'_> {
     }
 
     fn integer(&mut self, id: TypeId) -> Result<(), String> {
-        if let Some(name) = self.layout.time_units.get(&id).copied().and_then(time_name) {
+        if let Some(name) = self.layout.time_names.get(&id).copied() {
             self.output.name_time(name);
         }
         self.output.literal(self.input.long()?)

@@ -3,7 +3,7 @@
 //! The bytes are those of Google's serializers: fields are in the order of their numbers, and
 //! implicit zeros are left out. So a key has the same partition as with those serializers.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, HashMap, HashSet};
 
 use prost_types::field_descriptor_proto::Type;
 
@@ -141,8 +141,9 @@ impl Writer<'_> {
         match field.kind {
             _ if !field.is_repeated => self.occurrence(number, field, value, output),
             Kind::Message(id) if self.catalog[id].is_map_entry => {
+                let mut keys = HashSet::new();
                 for (key, value) in value.object()? {
-                    let entry = self.entry(&self.catalog[id], key, value);
+                    let entry = self.entry(&self.catalog[id], key, value, &mut keys);
                     Wire::Bytes(&entry.map_err(|it| it.in_member(key))?).write(number, output);
                 }
                 Ok(())
@@ -185,7 +186,14 @@ impl Writer<'_> {
         Ok(())
     }
 
-    fn entry(&self, entry: &Message, key: &str, value: &Json) -> Result<Vec<u8>, Misfit> {
+    /// `keys` collects the encoded keys of the map.
+    fn entry(
+        &self,
+        entry: &Message,
+        key: &str,
+        value: &Json,
+        keys: &mut HashSet<Vec<u8>>,
+    ) -> Result<Vec<u8>, Misfit> {
         let kind = |number| entry.fields.get(&number).map_or(Kind::Unknown, |field| field.kind);
         let key = match (kind(1), key.parse()) {
             (Kind::Scalar(Type::Bool), Ok(flag)) => Json::Bool(flag),
@@ -193,6 +201,9 @@ impl Writer<'_> {
         };
         let mut bytes = Vec::new();
         self.single(kind(1), &key, &mut Vec::new())?.write(1, &mut bytes);
+        if !keys.insert(bytes.clone()) {
+            return Err(Misfit::new("the key occurs in two spellings"));
+        }
         self.single(kind(2), value, &mut Vec::new())?.write(2, &mut bytes);
         Ok(bytes)
     }

@@ -250,3 +250,13 @@ fn time_keeps_its_logical_type() {
     }
     assert_eq!(convert(&avro(&time("date")), &avro(&json!("long")), None, &[8]).unwrap(), [8]);
 }
+
+#[test]
+fn time_of_debezium_keeps_its_unit() {
+    let time = |name: &str| avro(&json!({"type": "long", "logicalType": name}));
+    let marked = avro(&json!({"type": "long", "connect.name": "io.debezium.time.Timestamp"}));
+    let micros = time("timestamp-micros");
+    assert_eq!(convert(&marked, &time("timestamp-millis"), None, &[8]).unwrap(), [8]);
+    assert_contains(&convert(&marked, &micros, None, &[8]).unwrap_err(), "would be read as");
+    assert_contains(&convert(&micros, &marked, None, &[8]).unwrap_err(), "would be read as");
+}

@@ -322,6 +322,7 @@ fn misfit_names_its_field() {
         ("[]", "at .: expected an object, found an array"),
         (r#"{"order_id":-1}"#, "at .order_id: expected a number of the type uint64, found -1"),
         (r#"{"order_id":1,"id":1}"#, "occurs under two names"),
+        (r#"{"item_map":{"1":{},"01":{}}}"#, "occurs in two spellings"),
         (r#"{"next":{"item_map":{"1":{"sku":1}}}}"#, "at .next.item_map.1.sku: expected a string"),
         (r#"{"item_map":{"x":{}}}"#, "at .item_map.x: expected a number of the type sint32"),
         (r#"{"states":[0,"X"]}"#, "at .states[1]: expected one of DONE, LOST, NEW, PAID"),

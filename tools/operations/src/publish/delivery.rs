@@ -8,6 +8,7 @@ use thalweg_client::{Delivered, Producer, Receipt, SendError};
 
 use super::body::{Body, Parts};
 use super::check::Pace;
+use super::schemas::CopyCheck;
 use super::shape::Shape;
 use crate::clock::Started;
 use crate::{Failure, FailureKind, values};
@@ -22,6 +23,7 @@ pub(super) async fn deliver(
     shape: &Shape,
     body: &Body,
     mut parts: Parts<'_>,
+    mut copy_check: CopyCheck,
 ) -> Publication {
     let started = Started::now();
     let before = producer.stats();
@@ -31,6 +33,7 @@ pub(super) async fn deliver(
     let mut waiting: VecDeque<(u32, Receipt)> = VecDeque::new();
     let mut unsent = Vec::new();
     let mut warnings = Vec::new();
+    let mut copy_warning = None;
     while let Ok(Some((line, part))) = parts.read() {
         if pace.is_due(part.len()) {
             tokio::task::yield_now().await;
@@ -50,6 +53,9 @@ pub(super) async fn deliver(
             && warnings.is_empty()
         {
             warnings.push(format!("{}: {warning}; later cases are not named", body.name(line)));
+        }
+        if let Some(warning) = copy_check.warning(&draft).await {
+            copy_warning = Some(format!("{}: {warning}", body.name(line)));
         }
         bytes += part.len() as u64;
         match producer.send(shape.record(&draft, kept)).await {
@@ -77,6 +83,7 @@ pub(super) async fn deliver(
         sent_bytes: after.bytes - before.bytes,
         retries: after.retries - before.retries,
     };
+    warnings.extend(copy_warning);
     warnings.extend(parts.take_warnings());
     Publication { totals, offsets, failed: tally.failed, warnings }
 }

@@ -1,8 +1,13 @@
 //! The parts of a record that were parsed from an input line.
 
 use std::borrow::Cow;
+use std::collections::BTreeMap;
 
+use serde::Deserialize;
 use thalweg_client::TimestampMs;
+use thalweg_schemas::{Decoded, DecodedRecord};
+
+use crate::values::text_crc;
 
 /// A parsed record, which borrows from its line.
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -13,6 +18,44 @@ pub struct Draft<'a> {
     pub headers: Vec<Header<'a>>,
     /// The warning if a `_base64` field of the line overrides a text that differs from it.
     pub ignored_edit: Option<String>,
+    /// The meaning that copied bytes had at their source.
+    pub meanings: Meanings,
+}
+
+/// The meanings of a key and a value, each if a schema has decoded it.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub struct Meanings {
+    pub(super) key: Option<Meaning>,
+    pub(super) value: Option<Meaning>,
+}
+
+impl Meanings {
+    pub(super) fn of(decoded: &DecodedRecord) -> Self {
+        Self {
+            key: decoded.key.as_ref().and_then(Meaning::of),
+            value: decoded.value.as_ref().and_then(Meaning::of),
+        }
+    }
+}
+
+/// The result of a decoding, in the fields of a printed `key_schema` or `value_schema`.
+#[derive(Debug, PartialEq, Eq, Deserialize)]
+pub(super) struct Meaning {
+    text_crc: u32,
+    #[serde(rename = "type")]
+    type_name: Option<String>,
+    #[serde(default)]
+    times: BTreeMap<String, String>,
+}
+
+impl Meaning {
+    pub(super) fn of(decoded: &Decoded) -> Option<Self> {
+        Some(Self {
+            text_crc: text_crc(decoded.json.as_deref().ok()?),
+            type_name: decoded.annotations.type_name.clone(),
+            times: decoded.annotations.times.clone(),
+        })
+    }
 }
 
 /// Name and value of a header.

@@ -16,7 +16,7 @@ use serde_json::value::RawValue;
 use thalweg_client::TimestampMs;
 use thalweg_schemas::{Origin, schema_id};
 
-use super::draft::{Draft, Header};
+use super::draft::{Draft, Header, Meaning, Meanings};
 use super::encoding::{Encoders, Spelling, Spellings};
 use crate::values::text_crc;
 use crate::{text, timestamp};
@@ -54,6 +54,17 @@ struct Printed<'a> {
 }
 
 impl Printed<'_> {
+    /// The meanings of the parts whose exact bytes are published.
+    fn meanings(&self, encoders: &Encoders) -> Meanings {
+        let parse = |schema: &RawValue| serde_json::from_str::<Meaning>(schema.get()).ok();
+        let copies_key = self.key_base64.is_some() && !encoders.encodes_keys();
+        let copies_value = self.value_base64.is_some() && !encoders.encodes_values();
+        Meanings {
+            key: self.key_schema.filter(|_| copies_key).and_then(parse),
+            value: self.value_schema.filter(|_| copies_value).and_then(parse),
+        }
+    }
+
     /// Fails with a warning if the exact bytes replace a text that was edited, as for a redaction.
     fn check_edits(&self, encoders: &Encoders) -> Result<(), String> {
         if self.encoding == Some(Encoding::Base64) {
@@ -159,6 +170,7 @@ pub(super) fn record<'a>(
     })?;
     // Invalid Base64 is refused below.
     let ignored_edit = printed.check_edits(encoders).err();
+    let meanings = printed.meanings(encoders);
     let timestamp = printed.timestamp.map(|time| moment(time.get(), printed.offset.is_some()));
     let timestamp = timestamp.transpose()?.flatten();
     let is_base64 = printed.encoding == Some(Encoding::Base64);
@@ -199,6 +211,7 @@ pub(super) fn record<'a>(
         timestamp,
         headers: headers?,
         ignored_edit,
+        meanings,
     };
     Ok((draft, spellings))
 }

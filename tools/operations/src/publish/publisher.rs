@@ -14,6 +14,7 @@ use super::body::Body;
 use super::check::TopicRules;
 use super::delivery::{Publication, deliver};
 use super::draft::Draft;
+use super::schemas::CopyCheck;
 use super::shape::Shape;
 use crate::Failure;
 
@@ -71,7 +72,8 @@ impl Publisher {
         let purpose = Purpose::new(rules, rules.check_all(shape, body).await?);
         let of_schemas = shape.encoders.context_warnings(client, &shape.topic).await;
         let producer = self.take(client, purpose).await?;
-        let mut publication = deliver(&producer, shape, body, body.parts(shape)?).await;
+        let copy_check = CopyCheck::new(client, &shape.topic);
+        let mut publication = deliver(&producer, shape, body, body.parts(shape)?, copy_check).await;
         publication.warnings.extend(rules.delay_warning(shape));
         publication.warnings.extend(of_schemas);
         if publication.failed.is_empty() {

@@ -7,13 +7,15 @@ use futures_util::future::BoxFuture;
 use schemars::JsonSchema;
 use serde::Serialize;
 use thalweg_client::{Client, ConsumedRecord, DELIVER_AT_HEADER, Isolation};
+use thalweg_schemas::Decoder;
 
 use super::check::TopicRules;
-use super::draft::Draft;
+use super::draft::{Draft, Meanings};
 use super::publisher::Publisher;
+use super::schemas::CopyCheck;
 use super::shape::Shape;
-use crate::read::{self, Place};
-use crate::{Failure, FailureKind, values};
+use crate::read::{self, Encoding, Place};
+use crate::{Failure, FailureKind, Warned, values};
 
 /// The most records of one request, which are read one by one.
 pub(crate) const REPUBLISHED_MAX: usize = 500;
@@ -65,7 +67,7 @@ pub fn republish<'a>(
     source: &'a str,
     places: &'a [Place],
     target: &'a str,
-) -> BoxFuture<'a, Result<Vec<Republished>, Failure>> {
+) -> BoxFuture<'a, Result<Warned<Vec<Republished>>, Failure>> {
     Box::pin(copy(client, publisher, source, places, target, CopyKind::Record))
 }
 
@@ -77,7 +79,7 @@ pub fn republish_as_jobs<'a>(
     source: &'a str,
     places: &'a [Place],
     target: &'a str,
-) -> BoxFuture<'a, Result<Vec<Republished>, Failure>> {
+) -> BoxFuture<'a, Result<Warned<Vec<Republished>>, Failure>> {
     Box::pin(copy(client, publisher, source, places, target, CopyKind::Job))
 }
 
@@ -88,7 +90,7 @@ async fn copy(
     places: &[Place],
     target: &str,
     kind: CopyKind,
-) -> Result<Vec<Republished>, Failure> {
+) -> Result<Warned<Vec<Republished>>, Failure> {
     let places: BTreeSet<Place> = places.iter().copied().collect();
     if !(1..=REPUBLISHED_MAX).contains(&places.len()) {
         return Err(Failure::usage(format!(
@@ -103,12 +105,20 @@ async fn copy(
     let read = |place: Place| {
         read::record(client, source, place.partition, place.offset, Isolation::ReadCommitted)
     };
+    let decoder = Decoder::of_cluster(client.admin());
+    let mut copy_check = CopyCheck::new(client, target);
+    let mut warnings = Vec::new();
     let mut ranked = BTreeSet::new();
     // Each record is read twice, so that only one record at a time is in memory.
     for &place in &places {
         let check = async {
             let record = read(place).await?;
-            rules.check(&shape, &kind.draft(&record)?)?;
+            let mut draft = kind.draft(&record)?;
+            rules.check(&shape, &draft)?;
+            draft.meanings = Meanings::of(&Encoding::Text.decode(&decoder, &record).await);
+            if let Some(warning) = copy_check.warning(&draft).await {
+                warnings.push(format!("{place}: {warning}"));
+            }
             Ok::<_, Failure>(kind.rank(&record))
         };
         let rank = check.await.map_err(|failure| {
@@ -135,7 +145,7 @@ async fn copy(
             offset: copy.offset.get(),
         });
     }
-    Ok(copies)
+    Ok(Warned { result: copies, warnings })
 }
 
 fn job_draft(letter: &ConsumedRecord) -> Result<Draft<'_>, Failure> {
@@ -163,6 +173,6 @@ fn draft(record: &ConsumedRecord) -> Result<Draft<'_>, Failure> {
         // The producer gives the current time to a record without a timestamp.
         timestamp: (record.timestamp.get() >= 0).then_some(record.timestamp),
         headers,
-        ignored_edit: None,
+        ..Draft::default()
     })
 }

@@ -1,12 +1,18 @@
-//! Notices a record without a schema on its way into a topic whose consumers expect schemas.
+//! Notices a record without a schema on its way into a topic whose consumers expect schemas,
+//! and a copy whose schema id has another meaning in its new topic.
 
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use thalweg_client::Client;
-use thalweg_schemas::{SchemaId, may_be_coincidence, schema_id};
+use thalweg_schemas::{
+    Decoded, Decoder, KEY_SCHEMA_HEADER, SchemaId, VALUE_SCHEMA_HEADER, may_be_coincidence,
+    schema_id,
+};
 
-use super::draft::Draft;
+use super::draft::{Draft, Meaning};
 use crate::read::{ReadRequest, newest};
+use crate::values::printable;
 
 /// The number of records that are looked at, so that a few plain records do not hide the others.
 const SAMPLE_COUNT: usize = 20;
@@ -37,6 +43,61 @@ pub async fn missing_schema(
 fn lacking<'a>(new: Option<&[u8]>, stored: impl Iterator<Item = &'a [u8]>) -> Option<SchemaId> {
     new.filter(|bytes| schema_id(bytes).is_none())?;
     stored.filter(|bytes| !may_be_coincidence(bytes)).find_map(schema_id)
+}
+
+/// Decodes copied bytes as the readers of their new topic will. Another cluster or context may have
+/// another schema under the same id.
+#[derive(Debug)]
+pub struct CopyCheck {
+    decoder: Decoder,
+    has_warned: bool,
+}
+
+impl CopyCheck {
+    pub fn new(client: &Client, topic: &str) -> Self {
+        Self { decoder: Decoder::of_cluster(client.admin()).for_topic(topic), has_warned: false }
+    }
+
+    /// Warns only of the first draft whose meaning changes.
+    pub async fn warning(&mut self, draft: &Draft<'_>) -> Option<String> {
+        if self.has_warned || (draft.meanings.key.is_none() && draft.meanings.value.is_none()) {
+            return None;
+        }
+        let change = self.change(draft).await?;
+        self.has_warned = true;
+        Some(format!(
+            "{}; unless its readers use another registry, import the schemas first, or encode the \
+             records anew; later records are not checked",
+            printable(&change)
+        ))
+    }
+
+    fn change<'a>(&'a self, draft: &'a Draft<'a>) -> BoxFuture<'a, Option<String>> {
+        let headers = [KEY_SCHEMA_HEADER, VALUE_SCHEMA_HEADER]
+            .map(|name| draft.headers.iter().rfind(|header| header.0 == name))
+            .map(|header| header.and_then(|header| header.1.as_deref()));
+        let key = draft.key.as_deref();
+        let value = draft.value.as_deref();
+        let before = &draft.meanings;
+        Box::pin(async move {
+            let after = self.decoder.key_and_value(key, value, headers).await;
+            change_of_part("value", before.value.as_ref(), after.value.as_ref())
+                .or_else(|| change_of_part("key", before.key.as_ref(), after.key.as_ref()))
+        })
+    }
+}
+
+fn change_of_part(part: &str, before: Option<&Meaning>, after: Option<&Decoded>) -> Option<String> {
+    let before = before?;
+    let Some(after) = after else {
+        return Some(format!("the {part} has no fitting schema in the target topic"));
+    };
+    if let Err(error) = &after.json {
+        return Some(format!("the {part} cannot be decoded in the target topic: {error}"));
+    }
+    (Meaning::of(after).as_ref() != Some(before)).then(|| {
+        format!("schema {} gives the {part} another meaning in the target topic", after.schema)
+    })
 }
 
 #[cfg(test)]

@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use schemars::JsonSchema;
 use serde::Deserialize;
+use serde_json::Value;
 use serde_json::value::RawValue;
 use thalweg_client::{DELIVER_AT_HEADER, Record, TimestampMs};
 use thalweg_schemas::Notation;
@@ -232,7 +233,15 @@ impl Shape {
         if let KeySource::Field(field) = &self.key {
             // An empty cell is the null of CSV.
             let key = find(field)?.key(json)?.filter(|key| !(is_row && key.is_empty()));
-            draft.key = key.map(|key| key.into_owned().into_bytes().into());
+            let is_read_as_json = !is_row && self.encoders.encodes_keys();
+            draft.key = key.map(|key| {
+                let mut key = key.into_owned();
+                if is_read_as_json && key.trim_start().starts_with('"') {
+                    // These quotation marks belong to the key, so the encoder must not remove them.
+                    key = Value::String(key).to_string();
+                }
+                key.into_bytes().into()
+            });
         }
         Ok(())
     }

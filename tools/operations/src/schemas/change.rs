@@ -9,9 +9,9 @@ use schemars::JsonSchema;
 use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
-use thalweg_schemas::{Registry, RegistryError, VersionName, escaped};
+use thalweg_schemas::{Registry, RegistryError, VersionName, escaped, split_context};
 
-use crate::{Failure, Warned};
+use crate::{Failure, FailureKind, Warned};
 
 /// The scope whose settings apply to all contexts. Without settings of its own, it shows those of
 /// the registry.
@@ -205,6 +205,10 @@ pub fn set<'a>(
 ) -> BoxFuture<'a, Result<Warned<Settings>, Failure>> {
     Box::pin(async move {
         let before = settings(registry, subject).await?;
+        let mut warnings = Vec::new();
+        if let Some(subject) = subject.filter(|_| changes != SettingChanges::default()) {
+            warnings.extend(subject_warning(registry, subject).await?);
+        }
         let mode = changes.mode;
         // A read-only subject refuses changes of its settings. So set that mode last, and any other
         // mode first.
@@ -214,8 +218,44 @@ pub fn set<'a>(
         set_config(registry, subject, changes).await?;
         set_mode(registry, subject, mode_after, force).await?;
         let after = settings(registry, subject).await?;
-        Ok(Warned { warnings: changes.side_effects(&before, &after), result: after })
+        warnings.extend(changes.side_effects(&before, &after));
+        Ok(Warned { result: after, warnings })
     })
+}
+
+/// The warning if the settings of this name apply to no version.
+async fn subject_warning(registry: &Registry, subject: &str) -> Result<Option<String>, Failure> {
+    if split_context(subject).1.is_empty() {
+        return Ok(None);
+    }
+    if let Some(real) = aliased(registry, subject).await? {
+        return Ok(Some(format!(
+            "{subject} is an alias for {real}, to which these settings do not apply"
+        )));
+    }
+    let path = format!("/subjects/{}/versions?deleted=true", escaped(subject));
+    let is_missing = matches!(registry.find::<IgnoredAny>(&path).await, Ok(None));
+    Ok(is_missing.then(|| format!("there is no subject {subject} yet")))
+}
+
+/// The other subject for which this name is an alias.
+async fn aliased(registry: &Registry, subject: &str) -> Result<Option<String>, Failure> {
+    let path = setting_path("config", Some(subject));
+    let config: Value = registry.find(&path).await?.unwrap_or_default();
+    let alias = config["alias"].as_str().filter(|alias| !alias.is_empty());
+    let real = alias.map(|alias| VersionName::new(alias, None).seen_from(subject).subject);
+    Ok(real.filter(|real| real != subject))
+}
+
+/// Fails for an alias, through which the registry would delete the versions of another subject.
+pub async fn check_deletion(registry: &Registry, subject: &str) -> Result<(), Failure> {
+    let Some(real) = aliased(registry, subject).await? else { return Ok(()) };
+    let path = setting_path("config", Some(subject));
+    let text = format!(
+        "nothing was deleted: {subject} is an alias for {real}; name {real} to delete its \
+         versions, or remove the alias with DELETE /registry{path}"
+    );
+    Err(Failure::new(FailureKind::Conflict, text))
 }
 
 async fn set_config(
@@ -269,6 +309,7 @@ pub fn delete<'a>(
     permanent: bool,
 ) -> BoxFuture<'a, Result<Deleted, Failure>> {
     Box::pin(async move {
+        check_deletion(registry, &name.subject).await?;
         let versions = if permanent {
             RegistryError::optional(delete_once(registry, name, false).await)?;
             delete_once(registry, name, true).await?

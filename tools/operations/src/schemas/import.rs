@@ -16,7 +16,7 @@
 //! mode of their own meanwhile. Each response of the source may have 32 MiB. If the source limits
 //! its rate, a request is repeated for a minute.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::mem;
 
 use schemars::JsonSchema;
@@ -25,9 +25,9 @@ use serde::de::IgnoredAny;
 use serde_json::json;
 use thalweg_schemas::{Registry, RegistryError, Version, VersionName, escaped, split_context};
 
-use super::change::{setting_path, settings};
+use super::change::{delete, setting_path, settings};
 use super::comparison::{is_descriptor, other_part, targets};
-use super::listing::Versions;
+use super::listing::{Versions, highest_id};
 use super::modes::TargetModes;
 use super::snapshot::{Config, LEVEL, Snapshot};
 use crate::values::count;
@@ -39,6 +39,11 @@ const UNCHECKED_WARNING: &str = "the registry now has the source's level NONE, a
 
 /// The most subjects that a warning names.
 const NAMED_MAX: usize = 20;
+
+/// A schema that decodes no record.
+const PLACEHOLDER: &str = r#"{"type":"enum","name":"Reserved","symbols":[]}"#;
+
+const REUSE: &str = "new schemas may get the ids of versions that the source has deleted";
 
 const REPLACE: &str = "delete it here permanently, and import again";
 
@@ -61,6 +66,8 @@ pub struct ImportReport {
 #[derive(Debug, Default)]
 pub struct Import {
     source: Snapshot,
+    /// By context, the source's highest id if its version is gone. Records may still name it.
+    withdrawn_ids: BTreeMap<String, u32>,
     /// The ids that the target has, each with the prefix of its context.
     ids: BTreeSet<(String, u32)>,
     /// The versions whose texts are not compared, because the target may spell them differently:
@@ -75,11 +82,23 @@ pub struct Import {
 impl Import {
     /// Reads the whole source. Tells `progress` how many subjects are read, and how many there are.
     pub async fn read(source: &Registry, progress: impl Fn(usize, usize)) -> Result<Self, Failure> {
-        let mut source = Snapshot::of_source(source, progress).await?;
-        let warnings = mem::take(&mut source.warnings);
+        let mut snapshot = Snapshot::of_source(source, progress).await?;
+        let mut warnings = mem::take(&mut snapshot.warnings);
+        let mut listed = BTreeMap::<String, u32>::new();
+        for (context, id) in snapshot.versions.values().map(id_in_context) {
+            let highest = listed.entry(context).or_default();
+            *highest = id.max(*highest);
+        }
+        let mut withdrawn_ids = BTreeMap::new();
+        for (context, known) in listed {
+            match highest_id(source, &context, known).await {
+                Ok(id) => withdrawn_ids.extend((id > known).then_some((context, id))),
+                Err(error) => warnings.push(format!("{REUSE}: {error}")),
+            }
+        }
         let report =
-            ImportReport { subjects: source.subjects, warnings, ..ImportReport::default() };
-        Ok(Self { source, report, ..Self::default() })
+            ImportReport { subjects: snapshot.subjects, warnings, ..ImportReport::default() };
+        Ok(Self { source: snapshot, withdrawn_ids, report, ..Self::default() })
     }
 
     /// Tells `progress` how many versions are done, and how many there are. [`Self::finish`] must
@@ -107,6 +126,11 @@ impl Import {
                 self.copy_deletion(target, &name).await?;
             }
             progress(done, versions.len());
+        }
+        for (context, id) in mem::take(&mut self.withdrawn_ids) {
+            if let Err(reason) = conflict(self.reserve(target, &context, id).await)? {
+                self.report.warnings.push(format!("{REUSE}: {reason}"));
+            }
         }
         for (scope, config) in mem::take(&mut self.source.configs) {
             self.copy_config(target, scope.as_deref(), config).await?;
@@ -223,6 +247,24 @@ impl Import {
         }
         let report = &mut self.report;
         *(if known.is_none() { &mut report.imported } else { &mut report.unchanged }) += 1;
+        Ok(())
+    }
+
+    /// Makes the target assign only higher ids. No route sets its counter, so this imports a
+    /// placeholder and deletes it again. A later import can still use the id.
+    async fn reserve(&mut self, target: &Registry, context: &str, id: u32) -> Result<(), Failure> {
+        let known = self.ids.iter().rfind(|entry| entry.0 == context).map(|entry| entry.1);
+        if let Some(known) = known
+            && highest_id(target, context, known).await? >= id
+        {
+            return Ok(());
+        }
+        let subject = format!("{context}thalweg-reserved-id-{id}");
+        self.target_modes.allow_import(target, &subject).await?;
+        let path = format!("/subjects/{}/versions", escaped(&subject));
+        let version = json!({"id": id, "version": 1, "schema": PLACEHOLDER});
+        target.send::<IgnoredAny>("POST", &path, &version).await?;
+        delete(target, &VersionName::new(&subject, 1), true).await?;
         Ok(())
     }
 

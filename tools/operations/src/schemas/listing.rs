@@ -54,6 +54,25 @@ pub(super) async fn all<T: DeserializeOwned + Ord>(
     Ok(items)
 }
 
+/// The highest id that a context has ever assigned. The question needs a `known` id of the context,
+/// which is also the result if the registry does not tell.
+pub(super) async fn highest_id(
+    registry: &Registry,
+    context: &str,
+    known: u32,
+) -> Result<u32, RegistryError> {
+    #[derive(Deserialize)]
+    struct Counted {
+        #[serde(rename = "maxId")]
+        id_max: Option<u32>,
+    }
+    let scope =
+        if context.is_empty() { String::new() } else { format!("&subject={}", escaped(context)) };
+    let path = format!("/schemas/ids/{known}?fetchMaxId=true{scope}");
+    let counted = offered(get::<Counted>(registry, &path).await)?;
+    Ok(counted.and_then(|counted| counted.id_max).unwrap_or(known))
+}
+
 /// The aliases with this prefix. The list of subjects lacks those without versions of their own.
 pub(super) async fn aliases(
     registry: &Registry,

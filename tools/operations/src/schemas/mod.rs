@@ -16,7 +16,8 @@ mod topic;
 
 pub use add::{Added, FormatName, NewSchema, Verdict, add, check, reference};
 pub use change::{
-    Deleted, JsonPolicy, Level, Mode, SettingChanges, Settings, Switch, delete, set, settings,
+    Deleted, JsonPolicy, Level, Mode, SettingChanges, Settings, Switch, check_deletion, delete,
+    set, settings,
 };
 pub use clap::ValueEnum;
 pub use import::{Import, ImportReport};

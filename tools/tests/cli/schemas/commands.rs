@@ -172,3 +172,15 @@ fn id_with_two_schemas_is_named_and_not_spread() {
     produce().good();
     assert_eq!(site.values("orders"), "{\"id\":7}\n{\"id\":8}\n");
 }
+
+#[test]
+fn alias_is_not_taken_for_its_subject() {
+    let site = Site::with_orders();
+    site.http().json("PUT", "/registry/config/old", &json!({"alias": "orders-value"})).good();
+    for arguments in ["old", "old@1 --yes", "old --permanent --yes"] {
+        site.run(&format!("schema delete {arguments}")).failed(1, &["alias for orders-value"]);
+    }
+    assert_eq!(site.json("schema show orders-value")["versions"], json!([1]));
+    site.run("schema set old --mode readonly").failed(0, &["alias for orders-value"]);
+    site.run("schema set typo --mode readonly").failed(0, &["no subject typo"]);
+}

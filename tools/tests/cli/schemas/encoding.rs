@@ -119,3 +119,30 @@ fn copy_neither_drops_an_edit_nor_changes_a_time() {
     site.run_with(encode, &line.to_string()).good();
     assert_eq!(site.json("consume copy")["value"], line["value"]);
 }
+
+#[test]
+fn copy_warns_if_its_id_names_another_schema() {
+    let site = Site::with_orders();
+    site.run("topic create weights -p 1").good();
+    site.add(":.eu:weights-value", r#""long""#).good();
+    site.run_with("produce weights --value-schema :.eu:weights-value", "7").good();
+    let printed = site.run("consume weights --format json").good().stdout;
+    for (topic, warns) in [("orders", true), ("weights", false)] {
+        let path = format!("/v1/topics/{topic}/records?format=json");
+        for text in [
+            site.run_with(&format!("produce {topic} --format json"), &printed).good().stderr,
+            site.run(&format!("republish weights 0/0 --to {topic}")).good().stderr,
+            site.http().post(&path, "application/x-ndjson", &printed).good().text(),
+        ] {
+            assert_eq!(text.contains("in the target topic"), warns, "{text}");
+        }
+    }
+}
+
+#[test]
+fn key_from_a_field_keeps_its_quotation_marks() {
+    let site = Site::with_orders();
+    site.add("orders-key", r#""string""#).good();
+    site.run_with("produce orders --key-schema orders-key -k id", r#"{"id":"\"q\""}"#).good();
+    assert_eq!(site.json("consume orders")["key"], r#""\"q\"""#);
+}

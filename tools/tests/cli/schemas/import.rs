@@ -256,3 +256,19 @@ fn alias_is_imported_unless_it_hides_a_subject() {
         assert_eq!(target.http().get(&path).good().json()["id"], id);
     }
 }
+
+#[test]
+fn id_that_the_source_has_deleted_is_not_assigned() {
+    let source = Site::with_orders();
+    let target = Site::start();
+    source.add(":.eu:kept", CUSTOMER).good();
+    for subject in ["gone", ":.eu:gone"] {
+        source.add(subject, r#""int""#).good();
+        source.run(&format!("schema delete {subject} --permanent --yes")).good();
+    }
+    assert_eq!(import(&source, &target).good().json()["warnings"], json!([]));
+    for subject in ["fresh", ":.eu:fresh"] {
+        let added = target.add(&format!("{subject} --output json"), r#""long""#).good().json();
+        assert_eq!(added["id"], 3);
+    }
+}

@@ -148,7 +148,7 @@ impl Fields {
             value: self.value().map(|value| decode("value", &value, self.encoding)).transpose()?,
             timestamp: None,
             headers,
-            ignored_edit: None,
+            ..Draft::default()
         })
     }
 

@@ -88,7 +88,10 @@ async fn publish(
     let copies = copies.map_err(HttpError::from);
     let body = html! {
         @match &copies {
-            Ok(copies) => (done(&topic, target, copies)),
+            Ok(copies) => {
+                (form::warnings(&copies.warnings))
+                (done(&topic, target, &copies.result))
+            }
             Err(error) => {
                 form.form method="post" action=(action(&topic)) {
                     (form::error(Some(error)))
