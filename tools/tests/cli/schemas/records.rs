@@ -217,7 +217,7 @@ fn each_caller_decodes_with_its_own_rights() {
     let backup = "backup create backup --topic orders --without-users";
     let ran = secured.run_as("ada", backup).good();
     assert!(ran.stderr.contains("may not read topic _schemas"), "{ran:?}");
-    secured.run("user grant ada --read _schemas").good();
+    secured.run("user grant ada --read _schemas --monitor").good();
     let ran = secured.run_as("ada", &format!("{backup} --output json")).good();
     assert_eq!((&ran.json()["topics"], &*ran.stderr), (&json!(2), ""));
 }
