@@ -298,9 +298,37 @@ fn name(file_type: FileType, path: &Path) -> &'static str {
         FileType::CompactionCopy => "copy of the progress of compaction",
         FileType::PartitionMetadata => "partition metadata",
         FileType::Identity => "identity of a log directory",
-        FileType::Checkpoint => Kind::of(path).map_or("not a file of ours", Kind::name),
+        FileType::Checkpoint => Kind::of(path).map_or_else(|| checkpoint_name(path), Kind::name),
         FileType::KafkaText => "checkpoint of Kafka",
         FileType::Unknown if StartMark::of_file(path).is_some() => "mark of the log start",
+        FileType::Unknown if path.extension().is_some_and(|it| it == "journal") => "journal",
         FileType::Unknown => "not a file of ours",
+    }
+}
+
+/// The name of a checkpoint whose content is not printed.
+fn checkpoint_name(path: &Path) -> &'static str {
+    match path.file_stem().and_then(|stem| stem.to_str()) {
+        Some("boot") => "boot checkpoint",
+        Some("clock") => "clock checkpoint",
+        Some("journal") => "journal checkpoint",
+        Some("lost-frame") => "checkpoint of lost frames",
+        Some("metadata") => "metadata checkpoint",
+        Some("peers") => "checkpoint of peers",
+        Some("synced-end") => "checkpoint of synced ends",
+        _ => "not a file of ours",
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn checkpoints_without_rows_are_named() {
+        for stem in ["boot", "clock", "metadata"] {
+            let path = Path::new(stem).with_extension("checkpoint");
+            assert_eq!(name(files::file_type(&path), &path), format!("{stem} checkpoint"));
+        }
     }
 }
