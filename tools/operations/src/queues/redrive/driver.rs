@@ -81,10 +81,11 @@ pub struct Redrive {
     /// The offset of each job with the position of its letter. The report sorts by that offset, so
     /// that the commands that it suggests keep the order of a key.
     stranded: BTreeMap<Stranding, Vec<(Offset, Place)>>,
-    /// The log starts of the jobs' partitions, below which a job may be lost. Only fetched if the
-    /// queue has lost jobs.
+    /// The log starts of the jobs' partitions, below which a job may be lost. Only fetched for
+    /// repeated letters.
     log_starts: BTreeMap<Source, Offset>,
-    /// The letters of earlier redrives whose jobs may be among the lost jobs, by the jobs' topic.
+    /// The letters of earlier redrives whose jobs may have been stranded or lost, by the jobs'
+    /// topic.
     possibly_lost: BTreeMap<String, Vec<(Offset, Place)>>,
     /// The letters at whose offsets the leaders have unfinished jobs, which may be other jobs.
     unfinished: BTreeMap<Source, Vec<Entry>>,
@@ -130,18 +131,12 @@ impl Redrive {
             problems: unread.map(|gap| format!("letters were not read in {gap}")).collect(),
             ..RedriveReport::default()
         };
-        let mut redrive = Self::new(client.clone(), sources, letters, report, request.force);
-        if redrive.sources.lost_jobs > 0 {
-            Box::pin(redrive.find_log_starts(&admin)).await;
-        }
-        Ok(redrive)
+        Ok(Self::new(client.clone(), sources, letters, report, request.force))
     }
 
-    async fn find_log_starts(&mut self, admin: &Admin) {
-        for source in self.pending.keys() {
-            let found = admin.list_offset(&source.topic, source.index(), OffsetQuery::Earliest);
-            // Each further failure could take a whole timeout.
-            let Ok(start) = found.await else { return };
+    async fn find_log_start(&mut self, admin: &Admin, source: &Source) {
+        let found = admin.list_offset(&source.topic, source.index(), OffsetQuery::Earliest);
+        if let Ok(start) = found.await {
             self.log_starts.insert(source.clone(), start.offset);
         }
     }
@@ -200,7 +195,14 @@ impl Redrive {
             }
             for (source, outcomes) in join_all(requests).await {
                 match outcomes {
-                    Ok(outcomes) => self.record(&source, outcomes),
+                    Ok(outcomes) => {
+                        if outcomes.contains(&JobOutcome::Repeated)
+                            && !self.log_starts.contains_key(&source)
+                        {
+                            Box::pin(self.find_log_start(admin, &source)).await;
+                        }
+                        self.record(&source, outcomes);
+                    }
                     Err(failure) => drop(self.failed.insert(source, failure)),
                 }
             }
@@ -307,8 +309,9 @@ impl Redrive {
 
     fn note_repeated(&mut self, source: &Source, entry: &Entry) {
         self.report.repeated += 1;
-        let may_be_gone = self.log_starts.get(source).is_none_or(|start| entry.job < *start);
-        if self.sources.lost_jobs > 0 && may_be_gone && entry.has_copy() {
+        let log_start = self.log_starts.get(source);
+        let may_be_gone = log_start.map_or(self.sources.lost_jobs > 0, |start| entry.job < *start);
+        if may_be_gone && entry.has_copy() {
             self.possibly_lost
                 .entry(source.topic.clone())
                 .or_default()

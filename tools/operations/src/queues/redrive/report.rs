@@ -156,12 +156,17 @@ impl RedriveReport {
         }
     }
 
-    /// The queue only counts its lost jobs, so some jobs of these `letters` may have run.
+    /// The queue only counts its lost jobs, and remembers a stranded letter like a redriven letter.
+    /// So some jobs of these `letters` may have run.
     pub(super) fn note_losses(&mut self, lost_jobs: u64, topic: &str, letters: &[String]) {
+        let cause = if lost_jobs > 0 {
+            format!("the queue has {}, and", count(lost_jobs, "lost job"))
+        } else {
+            "the originals are gone, and the queue".to_owned()
+        };
         self.summary.push(format!(
-            "the queue has {}, and cannot tell whether the jobs of these letters have run since \
-             their redrive; publish the copies of those that have not:",
-            count(lost_jobs, "lost job")
+            "{cause} cannot tell whether the jobs of these letters have run since their redrive; \
+             publish only the copies of those that have neither run nor been published:"
         ));
         for chunk in letters.chunks(REPUBLISHED_MAX) {
             self.summary.push(republish_command(&self.dead_letter_topic, chunk, topic));
