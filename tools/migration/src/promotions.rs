@@ -96,6 +96,13 @@ impl PromotedTopic {
         self.copied.in_source(topic, index).max(self.rescued.in_source(topic, index))
     }
 
+    /// Notes that the copied records from this offset on are no longer those of the source.
+    pub(crate) fn note_divergence(&mut self, index: usize, offset: Offset) {
+        if let Some(end) = self.copied.offsets.get_mut(index) {
+            *end = offset.get();
+        }
+    }
+
     pub(crate) fn note_rescued(&mut self, topic: &Topic, index: usize, end: Offset) {
         let end_of =
             |other| if other == index { end } else { self.rescued.in_source(topic, other) };

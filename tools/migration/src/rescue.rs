@@ -32,7 +32,7 @@ use crate::mirrors::partition;
 use crate::plan::Side;
 use crate::promotions::PromotedTopic;
 use crate::source::{Boundary, Source, Topic};
-use crate::verify::{Cursor, Logs, Place};
+use crate::verify::{Cursor, Logs, Place, find_divergence, uncompared};
 
 /// A transaction takes batches until they have this size.
 const TRANSACTION_BYTES: usize = 4 << 20;
@@ -72,6 +72,8 @@ struct Rescue<'a> {
     /// `None` in a dry run.
     producer: Option<TransactionalProducer>,
     options: ProducerOptions,
+    /// The offset from which the source has replaced copied records, in the current partition.
+    divergence: Option<Offset>,
 }
 
 /// The options that depend on the batches of a transaction.
@@ -196,7 +198,8 @@ async fn rescue_topic(
     }
     let read_bytes = AtomicU64::new(0);
     let logs = Logs::new(admin, source, &read_bytes);
-    let mut rescue = Rescue { admin, source, topic, promoted, logs, producer, options };
+    let mut rescue =
+        Rescue { admin, source, topic, promoted, logs, producer, options, divergence: None };
     let mut rescued = Rescued { topic: name.to_owned(), ..Rescued::default() };
     for (index, place) in Place::all(topic, ours.id).enumerate() {
         rescue.partition(index, place, &mut rescued).await?;
@@ -216,14 +219,14 @@ impl Rescue<'_> {
         mut place: Place,
         rescued: &mut Rescued,
     ) -> Result<(), Failure> {
-        let start = self.promoted.left_from(self.topic, index);
+        let start = self.find_start(index, &mut place, rescued).await?;
         let asked = [(place.name.clone(), place.at.partition)];
         let stable = self.source.offsets(&asked, Boundary::LastStable).await.remove(0);
         let end = stable.map_err(|error| of_source(&error))?;
         let high_watermark = self.logs.end(Side::Source, &place).await?;
         let log_end =
             self.source.leaders_ends(&asked).await.remove(0).map_err(|error| of_source(&error))?;
-        if end.max(start) < log_end {
+        if end < log_end {
             rescued.warnings.push(format!(
                 "{place}: the source's records from offset {end} on are not committed yet; repeat the rescue later"
             ));
@@ -276,6 +279,31 @@ impl Rescue<'_> {
             });
         }
         Ok(())
+    }
+
+    /// The offset from which only the source has the records of a partition.
+    async fn find_start(
+        &mut self,
+        index: usize,
+        place: &mut Place,
+        rescued: &mut Rescued,
+    ) -> Result<Offset, Failure> {
+        self.divergence = None;
+        let start = self.promoted.left_from(self.topic, index);
+        if start > self.promoted.copied.in_source(self.topic, index) {
+            return Ok(start);
+        }
+        match Box::pin(find_divergence(&mut self.logs, place, start)).await {
+            Ok(divergence) => self.divergence = divergence,
+            Err(failure) if failure.kind().is_retriable() => return Err(failure),
+            Err(failure) => rescued.warnings.push(uncompared(place, failure)),
+        }
+        let Some(offset) = self.divergence else { return Ok(start) };
+        rescued.warnings.push(format!(
+            "{place}: the logs differ from offset {offset} on, so the rescue begins there; \
+             records that were committed in both histories arrive twice"
+        ));
+        Ok(offset)
     }
 
     async fn transactions(
@@ -441,6 +469,9 @@ impl Rescue<'_> {
         let Some(mut transaction) = transaction else { return Ok(count) };
         // Readers of the state topic wait from its record until the commit, so keep that short.
         transaction.flush().await?;
+        if let Some(offset) = self.divergence {
+            self.promoted.note_divergence(index, offset);
+        }
         self.promoted.note_rescued(self.topic, index, offsets.end);
         let change = Change::set(self.source.cluster_id(), &self.topic.name, &self.promoted);
         let (key, value) = change.encode();

@@ -199,7 +199,7 @@ fn finish(
     match names[..] {
         [] => copier.differing_groups().first().map_or(Ok(()), |group| {
             Err(Failure::failed(format!(
-                "the offsets of group {group} are not copied; the reason is above"
+                "the offsets or settings of group {group} are not copied; the reason is above"
             )))
         }),
         [name] => Err(Failure::failed(format!("topic {name} is not copied; the reason is above"))),

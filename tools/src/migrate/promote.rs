@@ -126,11 +126,17 @@ fn question(mirrors: &[MirrorStatus], is_forced: bool) -> String {
 
 /// The records that a failover leaves behind, as far as the target knows.
 fn loss(mirrors: &[MirrorStatus]) -> String {
+    let unknown =
+        mirrors.iter().filter(|mirror| mirror.state.is_stopped() || mirror.lag_records.is_none());
+    let unknown: Vec<_> = unknown.map(|it| it.topic.clone()).collect();
     let lag: i64 = mirrors.iter().filter_map(|it| it.lag_records).sum();
     let age_ms = mirrors.iter().map(|it| it.report_age_ms).collect::<Option<Vec<_>>>();
     let known = age_ms.and_then(|ages| ages.into_iter().max()).map_or_else(
         || "no copier has reported about some of the topics".to_owned(),
         |ms| {
+            if !unknown.is_empty() {
+                return format!("the number of missing records is unknown for {}", names(&unknown));
+            }
             format!(
                 "{} ago, the mirrors were {} behind",
                 status::time(Some(ms)),

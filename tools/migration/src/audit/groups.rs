@@ -14,10 +14,12 @@ use thalweg_operations::migration::{
 };
 use thalweg_operations::{Failure, FailureKind};
 
+use super::queues::{Reaches, export_ours, unreadable_settings};
 use super::result::{Audit, Clusters};
 use crate::inventory::{Action, of_source, source_groups};
 use crate::plan::GroupCommit;
-use crate::source::{Group, GroupOffset, GroupOffsets};
+use crate::rounds::digest;
+use crate::source::{Group, GroupKind, GroupOffset, GroupOffsets};
 
 /// The most groups in one description.
 const DESCRIBED_MAX: usize = 100;
@@ -46,6 +48,11 @@ fn partition_key(topic: &str, partition: PartitionIndex) -> String {
     format!("{topic}/{partition}")
 }
 
+/// The key of a queue's reach in a [`MovedGroup`].
+fn reach_key(topic: &str, partition: PartitionIndex) -> String {
+    format!("{topic}/{partition}/reach")
+}
+
 /// The change that removes the stored offsets which these commits outdate. A copier stores it
 /// before it commits. Each commit comes with the name of its topic.
 pub(crate) fn before_commit<'a>(
@@ -56,6 +63,7 @@ pub(crate) fn before_commit<'a>(
 ) -> Option<Change> {
     let mut moved: MovedGroup = state.get(source, group)?;
     for (topic, commit) in commits {
+        moved.0.remove(&reach_key(topic, commit.partition.partition));
         let key = partition_key(topic, commit.partition.partition);
         if moved.0.get(&key) != Some(&commit.offset.get()) {
             moved.0.remove(&key);
@@ -111,6 +119,7 @@ pub(super) async fn compare(clusters: &Clusters<'_>, audit: &mut Audit) -> Resul
     state.refresh(admin).await?;
     let actions: BTreeMap<_, _> = inventory.audited(scope).into_iter().collect();
     let cluster = source.cluster_id();
+    let mut queues = Vec::new();
     for (group, read) in groups.iter().zip(source.group_offsets(&groups).await) {
         let name = &group.name;
         let ours = unlisted.remove(name);
@@ -123,15 +132,29 @@ pub(super) async fn compare(clusters: &Clusters<'_>, audit: &mut Audit) -> Resul
                 continue;
             }
         };
+        let exported = export_ours(admin, ours, &theirs).await?;
+        let is_mirrored = theirs
+            .offsets
+            .iter()
+            .any(|offset| matches!(actions.get(&offset.topic), Some(Action::Follow(_))));
+        if group.kind == GroupKind::Share && is_mirrored {
+            queues.push(group.clone());
+        }
         let stored: MovedGroup = state.get(cluster, name).unwrap_or_default();
         let mut moved = stored.clone();
         let mut equal = BTreeMap::new();
         audit.findings.extend(ours.and_then(|ours| outdated(ours, &theirs, &actions)));
-        let findings = theirs.offsets.iter().filter_map(|theirs| {
-            judge(name, theirs, actions.get(&theirs.topic)?, ours, &mut moved, &mut equal)
-        });
+        let mut findings = Vec::new();
+        for theirs in &theirs.offsets {
+            let Some(action) = actions.get(&theirs.topic) else { continue };
+            findings.extend(judge(name, theirs, None, action, ours, &mut moved, &mut equal));
+            let reaches = ours.and_then(|ours| Reaches::of(theirs, ours, &exported));
+            if reaches.is_some() {
+                findings.extend(judge(name, theirs, reaches, action, ours, &mut moved, &mut equal));
+            }
+        }
         // Judge every offset, but report only one: a difference rather than a remark.
-        audit.findings.extend(findings.min_by_key(|finding| !finding.is_difference));
+        audit.findings.extend(findings.into_iter().min_by_key(|finding| !finding.is_difference));
         audit.changes.extend((moved != stored).then(|| moved.change(cluster, name)));
         if !equal.is_empty() {
             moved.0.append(&mut equal);
@@ -141,6 +164,7 @@ pub(super) async fn compare(clusters: &Clusters<'_>, audit: &mut Audit) -> Resul
     for ours in unlisted.into_values() {
         audit.findings.extend(outdated(ours, &GroupOffsets::default(), &actions));
     }
+    audit.findings.extend(unreadable_settings(source, &queues).await?);
     Ok(())
 }
 
@@ -172,26 +196,45 @@ fn outdated(
 }
 
 /// The finding about one offset of the source's group. Updates `moved`, and adds the offset to
-/// `equal` if the target has it, too, and that is not stored yet.
+/// `equal` if the target has it, too, and that is not stored yet. With `reaches`, judges them
+/// instead of the committed offsets.
 fn judge(
     name: &str,
     theirs: &GroupOffset,
+    reaches: Option<Reaches>,
     action: &Action,
     ours: Option<&DescribedGroup>,
     moved: &mut MovedGroup,
     equal: &mut BTreeMap<String, i64>,
 ) -> Option<Finding> {
-    let GroupOffset { topic, partition, offset, .. } = theirs;
+    let GroupOffset { topic, partition, entries, .. } = theirs;
     let topics = ours.iter().flat_map(|group| &group.offsets).filter(|it| it.name == *topic);
     let mut partitions = topics.flat_map(|it| &it.partitions);
     let found =
         partitions.find(|ours| ours.partition == *partition && ours.committed != Offset::NONE);
-    let is_behind = found.map_or(Offset::ZERO, |it| it.committed) < *offset;
-    let here = found.map_or_else(|| "none".to_owned(), |it| it.committed.to_string());
+    let offset = reaches.map_or(theirs.offset, |it| it.theirs);
+    let our_offset = found.map(|found| reaches.map_or(found.committed, |it| it.ours));
+    let (key, subject) = if reaches.is_some() {
+        (reach_key(topic, *partition), "the end of its delivered jobs")
+    } else {
+        (partition_key(topic, *partition), "its offset")
+    };
+    let is_behind = our_offset.unwrap_or(Offset::ZERO) < offset;
+    let here = our_offset.map_or_else(|| "none".to_owned(), |it| it.to_string());
     let offsets = format!(
-        "in partition {partition} of topic {topic}, its offset is {offset} in the source, and {here} in the target"
+        "in partition {partition} of topic {topic}, {subject} is {offset} in the source, and {here} in the target"
     );
-    let key = partition_key(topic, *partition);
+    // The retry of an earlier job moves neither the start offset nor the reach.
+    let may_have_retried = reaches.is_some()
+        && found.zip(entries.as_ref()).is_some_and(|(ours, entries)| {
+            ours.committed < offset && ours.metadata != digest(entries)
+        });
+    let doubt = may_have_retried.then(|| {
+        format!(
+            "queue {name} has unfinished jobs of topic {topic} in both clusters; jobs that a \
+             worker has finished in the source since their copy run again here"
+        )
+    });
     let has_moved = ours.is_some_and(|group| !group.members.is_empty())
         || found.is_some_and(|ours| ours.leader_epoch != LeaderEpoch::COPIED);
     let remark = match action {
@@ -202,9 +245,10 @@ fn judge(
                  offsets, stop it here and run `thalweg group delete-offsets`; to keep its offsets, add --exclude-group"
             );
             return (is_behind || has_gone_on)
-                .then(|| Finding::difference(Subject::Group, name, message));
+                .then(|| Finding::difference(Subject::Group, name, message))
+                .or_else(|| doubt.map(|doubt| Finding::remark(Subject::Group, name, doubt)));
         }
-        Action::Follow(_) if found.is_some_and(|it| it.committed == *offset) => {
+        Action::Follow(_) if our_offset == Some(offset) => {
             if moved.0.get(&key) == Some(&offset.get()) {
                 return None;
             }
@@ -214,7 +258,7 @@ fn judge(
         Action::Follow(_) => None,
         Action::Promoted => is_behind.then(|| {
             format!("group {name} is not copied in a promoted topic, and is further in the source: {offsets}")
-        }),
+        }).or(doubt),
         Action::Create | Action::Leave(_) => {
             Some(format!("group {name} has offsets in topic {topic}, which has no mirror"))
         }

@@ -7,6 +7,7 @@
 mod acls;
 mod all;
 mod groups;
+mod queues;
 mod result;
 mod topics;
 

@@ -245,7 +245,7 @@ impl Reading {
         piece.is_overtaken = self.end < self.source_start;
         // A new mirror begins where the source begins, and has missed nothing.
         if piece.is_overtaken && self.end > Offset::ZERO {
-            piece.skipped = first.min(self.source_start).since(self.end).unsigned_abs();
+            piece.skipped = piece.end.min(self.source_start).since(self.end).unsigned_abs();
         }
         self.position = piece.end;
         self.end = piece.end;

@@ -55,7 +55,10 @@ pub fn fail_over<'a>(
     Box::pin(async move {
         let mut promoted = Promoted { forced: true, ..make_writable(admin, mirrors).await? };
         match thalweg_operations::migration::findings(admin).await {
-            Ok(findings) => promoted.warnings.extend(findings.into_iter().map(|it| it.message)),
+            Ok(mut findings) => {
+                findings.retain(|finding| !promoted.warnings.contains(&finding.message));
+                promoted.warnings.extend(findings.into_iter().map(|it| it.message));
+            }
             Err(failure) => promoted.warnings.push(failure.into_text()),
         }
         Ok(promoted)

@@ -8,8 +8,8 @@
 //! A share group becomes a queue. A queue of Thalweg also brings its *entries*: the state of single
 //! records above its start offset.
 //!
-//! The settings of a queue are copied before each commit, and its entries are truncated at the
-//! mirror's end.
+//! The settings of a queue are copied in each round, before its commit. Its entries are truncated
+//! at the mirror's end.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -149,6 +149,8 @@ struct Pass<'a> {
     /// The groups that have members in the source, unless only changes are copied.
     running_there: BTreeSet<String>,
     running_here: BTreeSet<String>,
+    /// The groups with commits of their own in the target, in any topic.
+    committed_here: BTreeSet<String>,
     /// The offsets of groups that have members here.
     moved: Vec<(GroupKey, Offset)>,
     /// The copied offsets in the target that the source has not listed.
@@ -184,6 +186,7 @@ impl GroupCopy {
             context.notes.warn(&failure.into_text());
         }
         pass.commit(&result, &round).await;
+        pass.copy_idle_settings(&result).await;
         let moved: BTreeMap<_, _> = result.moved.into_iter().chain(pass.moved).collect();
         let unsettled =
             moved.keys().chain(&pass.unlisted).map(|(group, _)| group).chain(&pass.running_there);
@@ -267,6 +270,7 @@ impl<'a> Pass<'a> {
             groups,
             running_there,
             running_here: BTreeSet::new(),
+            committed_here: BTreeSet::new(),
             moved: Vec::new(),
             unlisted: BTreeSet::new(),
             copied: BTreeSet::new(),
@@ -313,6 +317,9 @@ impl<'a> Pass<'a> {
             for topic in group.offsets {
                 for stored in topic.partitions.iter().filter(|it| it.committed != Offset::NONE) {
                     let is_copied = stored.leader_epoch == LeaderEpoch::COPIED;
+                    if !is_copied {
+                        self.committed_here.insert(group.group.clone());
+                    }
                     let offset = OurOffset {
                         offset: stored.committed,
                         commit_time: stored.commit_time,
@@ -548,6 +555,28 @@ impl<'a> Pass<'a> {
             }
         }
         let failures: Vec<_> = stream::iter(commits).buffer_unordered(REQUESTS_MAX).collect().await;
+        self.failures.extend(failures.into_iter().flatten());
+    }
+
+    /// Copies the settings of the queues without a commit: a pause, for example, moves no offset.
+    async fn copy_idle_settings(&mut self, result: &GroupCommits) {
+        let context = self.context;
+        let busy: BTreeSet<_> = result.commits.iter().map(|it| &it.group).collect();
+        let mut copies = Vec::new();
+        for group in &self.groups {
+            let name = &group.name;
+            if group.kind == GroupKind::Share
+                && self.copied.contains(name)
+                && !busy.contains(name)
+                && !self.committed_here.contains(name)
+            {
+                copies.push(async move {
+                    let failure = queues::copy_settings(context, group).await.err();
+                    failure.map(|failure| (name.clone(), failure.into_text()))
+                });
+            }
+        }
+        let failures: Vec<_> = stream::iter(copies).buffer_unordered(REQUESTS_MAX).collect().await;
         self.failures.extend(failures.into_iter().flatten());
     }
 

@@ -17,5 +17,6 @@ pub(crate) use audits::repeat_audits;
 pub(crate) use groups::{Demand, GroupCopy};
 pub(crate) use keys::compare_unverified;
 pub(crate) use leaders::follow_leaders;
+pub(crate) use queues::digest;
 pub(crate) use reports::{Occasion, Reporter, forget_reports};
 pub(crate) use topics::TopicRound;

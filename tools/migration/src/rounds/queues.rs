@@ -17,7 +17,7 @@ const ENTRIES_SINCE: u16 = 6;
 pub(super) const PARTIAL: &str = "entries:partial";
 
 /// The commit metadata of a queue with these entries.
-pub(super) fn digest(entries: &[u8]) -> String {
+pub(crate) fn digest(entries: &[u8]) -> String {
     if entries.is_empty() {
         String::new()
     } else {

@@ -12,13 +12,14 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use futures_util::future::{LocalBoxFuture, try_join_all};
 use schemars::JsonSchema;
 use serde::Serialize;
+use thalweg_base::config::GroupSettings;
 use thalweg_client::{Admin, ErrorCode, LeaderEpoch, Offset, TopicId};
 use thalweg_operations::migration::Finding;
 use thalweg_operations::{Failure, values};
 
 use super::keys::compare_keys;
 use super::logs::{Logs, Place};
-use super::records::compare_records;
+use super::records::{compare_records, find_divergence, uncompared};
 use crate::audit::run_audit;
 use crate::inventory::{Action, Inventory, Role, of_source, source_groups};
 use crate::mirrors::missing_beginning;
@@ -26,7 +27,7 @@ use crate::options::Scope;
 use crate::patience::{Patience, patiently};
 use crate::plan::Side;
 use crate::settings::{Settings, setting, tombstone_retention};
-use crate::source::{Group, GroupOffset, Source};
+use crate::source::{Boundary, Group, GroupKind, GroupOffset, Setting, Source};
 
 /// The partitions that are compared at a time.
 const READERS: usize = 3;
@@ -157,6 +158,7 @@ impl Verification<'_> {
             if matches!(action, Action::Follow(_)) {
                 compare_patiently(async || self.topic(&inventory, &name).await).await?;
             } else if inventory.has_promoted_topic(&name) {
+                compare_patiently(async || self.promoted(&inventory, &name).await).await?;
                 self.result.notes.push(format!("topic {name} is promoted"));
             }
         }
@@ -208,6 +210,49 @@ impl Verification<'_> {
         Ok(())
     }
 
+    /// Looks for records that only the source has, below the ends that the audit has compared.
+    async fn promoted(&mut self, inventory: &Inventory, name: &str) -> Result<(), End> {
+        let both = inventory.sources.get(name).zip(inventory.promoted.get(name));
+        let Some((theirs, promoted)) = both.filter(|_| !inventory.is_going_back(name)) else {
+            return Ok(());
+        };
+        let ours = self.admin.describe_topic_metadata(name).await?;
+        let mut logs = Logs::new(self.admin, self.source, &self.progress.read_bytes);
+        let mut notes = Vec::new();
+        for (index, mut place) in Place::all(theirs, ours.id).enumerate() {
+            let copied_end = promoted.copied.in_source(theirs, index);
+            match Box::pin(find_divergence(&mut logs, &mut place, copied_end)).await {
+                Ok(None) => {}
+                Ok(Some(offset)) => {
+                    let remedy = if promoted.left_from(theirs, index) == copied_end {
+                        format!("run `thalweg migrate rescue {name}`")
+                    } else {
+                        "a rescue has passed them, so save them with `thalweg consume`".to_owned()
+                    };
+                    return Err(End::Different(format!(
+                        "{place}: from offset {offset} on, the source has other records than those \
+                         that were copied; {remedy}"
+                    )));
+                }
+                Err(failure) if failure.kind().is_retriable() => return Err(End::Failed(failure)),
+                Err(failure) => {
+                    notes.push(uncompared(&place, failure));
+                    continue;
+                }
+            }
+            let end = copied_end.min(logs.end(Side::Source, &place).await?);
+            let stable = self.source.offset(name, place.at.partition, Boundary::LastStable).await;
+            if stable.is_ok_and(|stable| stable < end) {
+                notes.push(format!(
+                    "{place}: a transaction that the failover has aborted is still open in the \
+                     source; repeat this once it has ended"
+                ));
+            }
+        }
+        self.result.notes.extend(notes);
+        Ok(())
+    }
+
     /// Compares one partition after the other, until none is left.
     async fn read(&self, next: &AtomicU64) -> Result<Verified, End> {
         let mut logs = Logs::new(self.admin, self.source, &self.progress.read_bytes);
@@ -241,10 +286,52 @@ impl Verification<'_> {
             } else {
                 self.group(group, &offsets).await?;
             }
+            if group.kind == GroupKind::Share {
+                self.queue_settings(group).await?;
+            }
         }
         if running > 0 {
             let groups = values::count(running, "group");
             self.result.notes.push(format!("not compared: {groups} with members in the source"));
+        }
+        Ok(())
+    }
+
+    /// Only notes a setting that no copier would change: the queue has moved, or the value is
+    /// invalid here.
+    async fn queue_settings(&mut self, queue: &Group) -> Result<(), End> {
+        let name = &queue.name;
+        let read = self.source.group_settings(std::slice::from_ref(queue)).await;
+        let theirs = match read.and_then(|mut all| all.pop().transpose()) {
+            Err(error) if error.is_retriable() => return Err(End::Failed(of_source(&error))),
+            // The audit has reported other errors.
+            theirs => theirs.ok().flatten().unwrap_or_default(),
+        };
+        let described = match self.admin.describe_group(name).await {
+            Err(error) if error.code() == Some(ErrorCode::UnknownGroup) => return Ok(()),
+            described => described?,
+        };
+        let has_moved = !described.members.is_empty()
+            || described.offsets.iter().flat_map(|it| &it.partitions).any(|ours| {
+                ours.committed != Offset::NONE && ours.leader_epoch != LeaderEpoch::COPIED
+            });
+        let ours = self.admin.group_settings(name).await?;
+        for Setting { name: key, value, .. } in theirs {
+            let Some(here) = ours.iter().find(|it| it.key == key) else { continue };
+            let stored = GroupSettings::check(&key, Some(&value)).ok().flatten();
+            if here.value == value || stored.as_ref() == Some(&here.value) {
+                continue;
+            }
+            let text = format!(
+                "queue {name}: {key} is {value:?} in the source, and {:?} in the target",
+                here.value
+            );
+            if stored.is_some() && !has_moved {
+                return Err(End::Different(format!(
+                    "{text}; the copier copies it or says why not"
+                )));
+            }
+            self.result.notes.push(text);
         }
         Ok(())
     }

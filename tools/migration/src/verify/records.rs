@@ -12,6 +12,9 @@ use thalweg_protocol::batch::{Batch, BatchHeader};
 use super::logs::{Cursor, Logs, Place};
 use crate::plan::{Side, digests};
 
+/// The offsets in the first step of the backward search for a divergence.
+const SEARCH_OFFSETS_MIN: i64 = 64;
+
 /// The records of one side that are not compared yet.
 struct Pending {
     cursor: Cursor,
@@ -84,4 +87,51 @@ pub(super) async fn compare_records(
             _ => return Ok(Err(format!("the mirror lacks the record at offset {offset}"))),
         }
     }
+}
+
+/// The offset below `copied_end` from which the source has other records than a promoted topic,
+/// because it has lost its end and was written again. Searches backwards until a record is equal.
+pub(crate) async fn find_divergence(
+    logs: &mut Logs<'_>,
+    place: &mut Place,
+    copied_end: Offset,
+) -> Result<Option<Offset>, Failure> {
+    if copied_end == Offset::ZERO {
+        return Ok(None);
+    }
+    let common_start = logs.common_start(place).await?;
+    let common_end = copied_end.min(logs.end(Side::Source, place).await?);
+    let mut end = common_end;
+    let mut divergence = None;
+    let mut has_match = false;
+    while end > common_start && !has_match {
+        let start =
+            end.plus(-common_end.since(end).max(SEARCH_OFFSETS_MIN).min(end.since(common_start)));
+        let pending =
+            |side| Pending { cursor: Cursor::new(side, start, end), records: VecDeque::new() };
+        let mut theirs = pending(Side::Source);
+        let mut ours = pending(Side::Mirror);
+        while let Some((offset, digest)) = theirs.peek(logs, place).await?
+            && let Some((our_offset, our_digest)) = ours.peek(logs, place).await?
+        {
+            if offset == our_offset && digest != our_digest {
+                divergence = Some(offset);
+                break;
+            }
+            has_match |= offset == our_offset;
+            let earlier = if offset < our_offset { &mut theirs } else { &mut ours };
+            earlier.records.pop_front();
+        }
+        end = start;
+    }
+    Ok(divergence)
+}
+
+/// The warning after a lasting failure of [`find_divergence`].
+pub(crate) fn uncompared(place: &Place, failure: Failure) -> String {
+    format!(
+        "{place}: the copied records were not compared, so the source may have other records at \
+         their offsets: {}",
+        failure.into_text()
+    )
 }

@@ -156,3 +156,17 @@ fn hidden_topics_are_not_taken_for_absent() {
     target.run("acl add operator all --topic orders --deny").good();
     target.run_as("operator", check).failed(1, &["may not see 1 topic"]);
 }
+
+#[test]
+#[ignore = "slow: runs two secured brokers"]
+fn queue_with_forbidden_settings_is_a_difference() {
+    let (source, target) = start();
+    source.run("queue create mail --topic orders --ordered --no-dead-letters").good();
+    source.add("copier", "--read * --group *");
+    let password = std::fs::read_to_string(source.path("copier.password")).unwrap();
+    log_in(&source, &target, "copier", password.trim());
+    let finding = "the settings of queue mail are not copied";
+    target.run(&format!("migrate --once --skip acls,quotas {FROM}")).failed(1, &["group mail"]);
+    target.run(&format!("migrate verify --skip acls,quotas {FROM}")).failed(1, &[finding]);
+    target.run("migrate promote --all --force --yes").failed(0, &[finding]);
+}

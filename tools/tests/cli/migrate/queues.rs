@@ -1,8 +1,9 @@
 //! A standby has the unfinished jobs of a queue, so a failover repeats only recent jobs.
 
 use thalweg_client::Verdict;
+use thalweg_harness::until_blocking;
 
-use super::{Pair, run};
+use super::{Pair, run, with_orders};
 use crate::cli::groups::worker::{ORDERED, Worker};
 
 #[test]
@@ -29,4 +30,37 @@ fn failover_repeats_no_job_behind_a_delayed_job() {
     run(&pair.target, "queue retry mail 0/0").good();
     worker.decide(&worker.take(&["a1"])[0], Verdict::Accept);
     worker.take(&["a2"]);
+}
+
+#[test]
+fn delayed_job_hides_no_work_in_both_clusters() {
+    let pair = Pair::start();
+    run(&pair.source, "topic create jobs -p 1").good();
+    let worker = Worker::create(&pair.source, "mail", "jobs", &[]);
+    worker.publish("jobs", &["a1"]);
+    worker.postpone(&worker.take(&["a1"])[0]);
+    worker.publish("jobs", &["b1"]);
+    pair.migrate("--once").good();
+    let rehearsal = Worker::of(&pair.target, "mail");
+    rehearsal.decide(&rehearsal.take(&["b1"])[0], Verdict::Accept);
+    worker.publish("jobs", &["c1"]);
+    pair.migrate("verify").good();
+
+    for receipt in worker.take(&["b1", "c1"]) {
+        worker.decide(&receipt, Verdict::Accept);
+    }
+    pair.migrate("--once").failed(1, &["group mail"]);
+    pair.migrate("verify").failed(1, &["has run in both clusters"]);
+}
+
+#[test]
+#[ignore = "slow: waits for rounds"]
+fn pause_of_an_idle_queue_is_compared_and_copied() {
+    let pair = with_orders();
+    run(&pair.source, "queue create mail --topic orders --no-dead-letters").good();
+    pair.migrate("--once").good();
+    run(&pair.source, "queue pause mail").good();
+    pair.migrate("verify").failed(1, &["queue mail: share.paused"]);
+    let _copier = pair.follow("");
+    until_blocking("the pause is copied", || pair.migrate("verify").code == 0);
 }

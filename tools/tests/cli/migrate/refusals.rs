@@ -99,6 +99,32 @@ fn other_history_is_found_without_topic_ids() {
 }
 
 #[test]
+fn rescue_begins_where_the_histories_differ() {
+    let pair = with_deleted_topic("--from-oldest-versions");
+    run(&pair.source, "topic create orders -p 1").good();
+    produce(&pair.source, "orders", "a\n").good();
+    run(&pair.target, "migrate promote orders --force --yes").good();
+    pair.migrate("verify --topic orders").failed(1, &["from offset 0 on", "migrate rescue orders"]);
+    pair.migrate("rescue orders --yes").failed(0, &["the logs differ from offset 0"]);
+    produce(&pair.source, "orders", "b\nc\n").good();
+    pair.migrate("rescue orders --yes").good();
+    until_blocking("each record is rescued once", || {
+        run(&pair.target, "consume orders").good().stdout == "1\n2\na\nb\nc\n"
+    });
+    pair.migrate("verify --topic orders").good();
+}
+
+#[test]
+fn deletion_within_an_uncopied_batch_is_counted() {
+    let pair = super::with_orders();
+    pair.migrate("--once").good();
+    produce(&pair.source, "orders", "3\n4\n5\n").good();
+    run(&pair.source, "topic delete-records orders --before 5 --yes").good();
+    let ran = pair.migrate("--once").good();
+    assert!(ran.stdout.contains("deleted 2 offsets"), "{ran:?}");
+}
+
+#[test]
 fn records_that_are_deleted_before_their_copy_are_counted() {
     let pair = Pair::start();
     run(&pair.source, "topic create orders -p 1").good();
