@@ -92,9 +92,12 @@ impl DeleteArgs {
     pub(super) async fn run(self, console: &mut Console) -> Result<(), Failure> {
         let name = &self.name;
         let registry = Registry::of_cluster(self.connect.client()?.admin());
+        let real = schemas::real_name(&registry, name).await?;
+        if real != *name {
+            console.note(&format!("warning: {} is an alias for {}", name.subject, real.subject));
+        }
         if !self.yes {
-            // Report a misspelt name or an alias before asking for confirmation.
-            schemas::check_deletion(&registry, &name.subject).await?;
+            // Report a misspelt name before asking for confirmation.
             schemas::show(&registry, name).await?;
             let what = if name.version.is_some() { "version" } else { "all versions of" };
             let effect = if self.permanent {
@@ -104,9 +107,9 @@ impl DeleteArgs {
             };
             agree(
                 console,
-                &format!("This deletes {what} {name}{effect}"),
+                &format!("This deletes {what} {real}{effect}"),
                 "subject",
-                &name.subject,
+                &real.subject,
             )?;
         }
         let deleted = schemas::delete(&registry, name, self.permanent).await?;
@@ -115,6 +118,6 @@ impl DeleteArgs {
         }
         let versions = count(deleted.versions.len(), "version");
         let how = if self.permanent { "permanently deleted" } else { "soft-deleted" };
-        Ok(console.heading(&format!("{how} {versions} of subject {}", name.subject))?)
+        Ok(console.heading(&format!("{how} {versions} of subject {}", deleted.subject))?)
     }
 }

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 use thalweg_schemas::{Registry, RegistryError, VersionName, escaped, split_context};
 
-use crate::{Failure, FailureKind, Warned};
+use crate::{Failure, Warned};
 
 /// The scope whose settings apply to all contexts. Without settings of its own, it shows those of
 /// the registry.
@@ -247,15 +247,10 @@ async fn aliased(registry: &Registry, subject: &str) -> Result<Option<String>, F
     Ok(real.filter(|real| real != subject))
 }
 
-/// Fails for an alias, through which the registry would delete the versions of another subject.
-pub async fn check_deletion(registry: &Registry, subject: &str) -> Result<(), Failure> {
-    let Some(real) = aliased(registry, subject).await? else { return Ok(()) };
-    let path = setting_path("config", Some(subject));
-    let text = format!(
-        "nothing was deleted: {subject} is an alias for {real}; name {real} to delete its \
-         versions, or remove the alias with DELETE /registry{path}"
-    );
-    Err(Failure::new(FailureKind::Conflict, text))
+/// The name with the subject that a deletion affects, which differs for an alias.
+pub async fn real_name(registry: &Registry, name: &VersionName) -> Result<VersionName, Failure> {
+    let real = aliased(registry, &name.subject).await?;
+    Ok(VersionName { subject: real.unwrap_or_else(|| name.subject.clone()), version: name.version })
 }
 
 async fn set_config(
@@ -309,14 +304,14 @@ pub fn delete<'a>(
     permanent: bool,
 ) -> BoxFuture<'a, Result<Deleted, Failure>> {
     Box::pin(async move {
-        check_deletion(registry, &name.subject).await?;
+        let subject = real_name(registry, name).await?.subject;
         let versions = if permanent {
             RegistryError::optional(delete_once(registry, name, false).await)?;
             delete_once(registry, name, true).await?
         } else {
             delete_once(registry, name, false).await?
         };
-        Ok(Deleted { subject: name.subject.clone(), versions, permanent })
+        Ok(Deleted { subject, versions, permanent })
     })
 }
 

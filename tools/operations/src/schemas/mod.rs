@@ -16,8 +16,8 @@ mod topic;
 
 pub use add::{Added, FormatName, NewSchema, Verdict, add, check, reference};
 pub use change::{
-    Deleted, JsonPolicy, Level, Mode, SettingChanges, Settings, Switch, check_deletion, delete,
-    set, settings,
+    Deleted, JsonPolicy, Level, Mode, SettingChanges, Settings, Switch, delete, real_name, set,
+    settings,
 };
 pub use clap::ValueEnum;
 pub use import::{Import, ImportReport};
