@@ -4,6 +4,7 @@ use std::fs::File;
 use std::path::Path;
 
 use rustix::fs::{Advice, fadvise, fstatfs};
+use thalweg_broker::config::ByteSize;
 use thalweg_test::internal::one_broker::{Fixture, create, numbered, publish, read, values};
 
 use crate::one_broker::metrics::Shown;
@@ -49,14 +50,15 @@ async fn disk_reads_are_counted() {
     // pages can arrive before the broker has its answer, so that an attempt counts nothing.
     let mut first = 0.0;
     for _ in 0..ATTEMPTS {
-        // After a restart, nothing is mapped or prefetched.
+        // After a restart, nothing is mapped or prefetched. The start and the scrub read the logs
+        // themselves, so neither may follow the eviction.
         assert!(fixture.stop());
+        fixture.restart_with(|config| config.storage.scrub_bytes_per_second = ByteSize::mib(0));
         if !evict(&fixture.data()) {
             return eprintln!(
                 "the temporary folder is in memory: reading from disk was NOT tested"
             );
         }
-        fixture.restart_with(|_| {});
         assert_eq!(values(&read(&fixture.client(), "old", 300).await), sent);
         first = Shown::now(&fixture).await.get(cold);
         if first > COLD_BYTES_MIN {
