@@ -75,8 +75,9 @@ impl Continued {
         let defaults = source.defaults_in_force();
         let topics = source.image().tiered_topics().filter(|topic| !image.was_deleted(topic.id));
         let partitions = topics.flat_map(|topic| {
-            let retention =
-                TierSettings::of(&TopicConfig::resolve(&defaults, &topic.configs)).retention;
+            let mut configs = topic.configs.as_ref().clone();
+            configs.extend(source.longer_retention(topic, image));
+            let retention = TierSettings::of(&TopicConfig::resolve(&defaults, &configs)).retention;
             topic.partition_ids().filter_map(move |at| {
                 let head = source.image().tiering().head(at)?;
                 Some(Self { topic: topic.name.clone(), at, head, retention })

@@ -6,8 +6,8 @@
 //!
 //! 1. If the newest catalog is unknown, its heads replace all heads, and its tiered topics get its
 //!    settings or are created. They keep the retention that was in force, whatever this cluster's
-//!    defaults are. If that may cost the cluster records of its own, the order must accept the
-//!    loss.
+//!    defaults are, but an existing topic keeps a longer retention. If that may cost the cluster
+//!    records of its own, the order must accept the loss.
 //! 2. The leader epochs of tiered partitions rise above the catalog's, and their replicas are
 //!    compared as after a recovery.
 //! 3. The cluster forgets its own catalogs, so it only reads the store. To take the store over, it
@@ -297,18 +297,19 @@ fn adopt(
     attachment: &mut Attachment,
 ) -> Result<(), Refusal> {
     let retention = catalog.retention_under(&rules.topic_defaults);
-    let catalog = catalog.image();
-    for stored in catalog.tiered_topics() {
+    for stored in catalog.image().tiered_topics() {
         if plan.image().was_deleted(stored.id) {
             attachment.skipped.push(stored.name.clone());
             continue;
         }
+        let longer = catalog.longer_retention(stored, plan.image());
         if plan.image().topic(stored.id).is_none() {
             plan.add(vec![empty_topic(plan.image(), stored)?])?;
             attachment.created.push(stored.name.clone());
         }
-        adopt_topic(plan, stored, &retention, rules)?;
+        adopt_topic(plan, stored, &retention, longer, rules)?;
     }
+    let catalog = catalog.image();
     let image = plan.image();
     let is_news = |id: &TopicId| image.topic(*id).is_none() && !image.was_deleted(*id);
     let topics = catalog.deleted.iter().copied().filter(is_news).collect();
@@ -336,11 +337,12 @@ fn empty_topic(image: &Image, stored: &Topic) -> Result<Record, Refusal> {
 }
 
 /// Gives a topic the partitions and the settings that it has in the catalog, and the `retention`
-/// where it sets nothing.
+/// where it sets nothing. The `longer` limits of retention override both.
 fn adopt_topic(
     plan: &mut Plan,
     stored: &Topic,
     retention: &Configs,
+    longer: Configs,
     rules: &Rules,
 ) -> Result<(), Refusal> {
     let find = |plan: &Plan| {
@@ -364,6 +366,7 @@ fn adopt_topic(
     let mut settings = TopicSettings::of(stored, &rules.topic_defaults);
     let mut own = retention.clone();
     own.extend(Configs::clone(&settings.sources.own));
+    own.extend(longer);
     settings.sources.own = TopicOverrides::stored(own);
     let configs = settings.to_stored(topic.replicas_min(), plan.image().metadata_version());
     plan.add(replicas::reconfigure(&topic, configs, rules))

@@ -121,6 +121,29 @@ impl Catalog {
         settings
     }
 
+    /// The limits of retention that are higher in `image` than for the catalog's topic `stored`.
+    /// An attachment keeps them, because an operator may have raised them to protect records.
+    pub fn longer_retention(&self, stored: &Topic, image: &Image) -> Configs {
+        let Some(topic) = image.topic(stored.id) else { return Configs::new() };
+        let defaults = retention_defaults(image).defaults(BrokerId::NONE).topics;
+        let own = TopicConfig::resolve(&defaults, &topic.configs);
+        let former = TopicConfig::resolve(&self.defaults_in_force(), &stored.configs);
+        // A negative value means no limit.
+        let bound = |limit: i64| u64::try_from(limit).unwrap_or(u64::MAX);
+        let mut longer = Configs::new();
+        for (name, limit, former_limit) in [
+            ("retention.bytes", own.retention_bytes, former.retention_bytes),
+            ("retention.ms", own.retention_ms, former.retention_ms),
+        ] {
+            // A default from before the topic was tiered says nothing about the store.
+            let applies = topic.is_tiered() || topic.configs.contains_key(name);
+            if applies && bound(limit) > bound(former_limit) {
+                longer.insert(name.to_owned(), limit.to_string());
+            }
+        }
+        longer
+    }
+
     /// The leader epoch of a partition; `None` if the catalog lacks the partition.
     pub fn leader_epoch(&self, at: TopicPartition) -> Option<LeaderEpoch> {
         self.image.partition(at).map(|partition| partition.leader_epoch)

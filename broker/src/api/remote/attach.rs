@@ -31,7 +31,7 @@ use crate::api::{Call, Checked, Failure, Guard, Permit, Services, Started, Verdi
 use crate::base::run_blocking;
 use crate::cluster::request::AttachStore;
 use crate::cluster::{
-    AttachOrder, Attachment, Catalog, CatalogName, KnownCatalog, Refusal, ReplacedRange,
+    AttachOrder, Attachment, Catalog, CatalogName, Image, KnownCatalog, Refusal, ReplacedRange,
     WITNESSES_SINCE,
 };
 use crate::tiering::{
@@ -171,9 +171,7 @@ impl Attach<'_> {
             let restore =
                 restore_schemas(self.services, store, catalog, self.validate_only, self.timeout);
             restoration = in_time(self.timeout, restore).await?;
-            restoration
-                .warnings
-                .extend((!catalog.tells_retention()).then(|| RETENTION_WARNING.to_owned()));
+            restoration.warnings.extend(retention_warnings(catalog, &image));
             restoration
                 .warnings
                 .extend((!plan.replaced.is_empty()).then(|| READERS_WARNING.to_owned()));
@@ -399,6 +397,28 @@ fn unread_in_words(hidden: &[HiddenRange]) -> Option<String> {
              `thalweg remote verify --records` passes"
         )
     })
+}
+
+/// Describes where the retention after the attachment may exceed that of the catalog's cluster.
+fn retention_warnings(catalog: &Catalog, image: &Image) -> Vec<String> {
+    let mut named = Vec::new();
+    for topic in catalog.image().tiered_topics() {
+        for (name, value) in catalog.longer_retention(topic, image) {
+            named.push(format!("{} has {name}={value}", topic.name));
+        }
+    }
+    if let more @ 1.. = named.len().saturating_sub(NAMED_MAX) {
+        named.truncate(NAMED_MAX);
+        named.push(format!("and {more} more"));
+    }
+    let longer = (!named.is_empty()).then(|| {
+        format!(
+            "this cluster keeps a longer retention than the catalog's: {}; `thalweg topic alter` shortens it",
+            named.join(", ")
+        )
+    });
+    let unknown = (!catalog.tells_retention()).then(|| RETENTION_WARNING.to_owned());
+    unknown.into_iter().chain(longer).collect()
 }
 
 fn kept_in_words(kept: &KeptRecords) -> Option<String> {

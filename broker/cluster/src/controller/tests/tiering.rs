@@ -224,6 +224,30 @@ fn attached_topics_keep_the_retention_in_force() {
 }
 
 #[test]
+fn attach_keeps_the_longer_retention() {
+    let limited = |name: &str, value: &str| {
+        let mut cluster = tiered();
+        let topic = cluster.image.topic_named("t").unwrap();
+        let mut configs = topic.configs.as_ref().clone();
+        configs.insert(name.to_owned(), value.to_owned());
+        let records = replicas::reconfigure(topic, configs, &cluster.rules);
+        cluster.apply_records(&records);
+        cluster
+    };
+    for name in ["retention.ms", "retention.bytes"] {
+        for (own, stored, expected) in
+            [("-1", "6", "-1"), ("7", "6", "7"), ("5", "6", "6"), ("5", "-1", "-1")]
+        {
+            let (catalog, _) = limited(name, stored).take_catalog(1);
+            let mut cluster = limited(name, own);
+            take_over(&mut cluster, Some(&catalog));
+            let configs = &cluster.image.topic_named("t").unwrap().configs;
+            assert_eq!(configs.get(name).unwrap(), expected, "{name}: {own} and {stored}");
+        }
+    }
+}
+
+#[test]
 fn other_default_for_retention_outdates_the_catalog() {
     let mut cluster = tiered();
     let catalog = cluster.begin_catalog(1);
