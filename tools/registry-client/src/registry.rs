@@ -165,10 +165,14 @@ impl Registry {
             return Ok((String::new(), self.get(&path_of(schema)).await?));
         }
         if let Some((topic, part)) = owner {
-            let path = format!("{}?subject={}", path_of(schema), escaped(&part.subject(topic)));
+            let asked = part.subject(topic);
+            let path = format!("{}?subject={}", path_of(schema), escaped(&asked));
             // A leader of release 0.3 names no subject, and looks only in the default context.
             match self.get(&path).await {
                 Ok(DocumentOfSubject { subject: Some(subject), document }) => {
+                    if split_context(&subject).1 == asked {
+                        self.check_namesakes(schema, &subject, &document).await?;
+                    }
                     return Ok((split_context(&subject).0.to_owned(), document));
                 }
                 Err(error) if !matches!(error.status(), Some(403 | 404)) => return Err(error),
@@ -179,6 +183,40 @@ impl Registry {
         let document =
             self.get(&format!("{}?subject={}", path_of(schema), escaped(&context))).await?;
         Ok((context, document))
+    }
+
+    /// Fails if a subject of the same name in another context has another schema under this id,
+    /// because a record does not tell its context.
+    async fn check_namesakes(
+        &self,
+        schema: SchemaKey,
+        subject: &str,
+        document: &Document,
+    ) -> Result<(), RegistryError> {
+        let name = split_context(subject).1;
+        let path = format!("/subjects?deleted=true&subjectPrefix=:*:{}", escaped(name));
+        let mut namesakes: Vec<String> = self.get(&path).await?;
+        namesakes.retain(|other| other != subject && split_context(other).1 == name);
+        for namesake in namesakes {
+            let path = format!("{}?subject={}", path_of(schema), escaped(&namesake));
+            let found: DocumentOfSubject = match self.get(&path).await {
+                Err(error) if matches!(error.status(), Some(403 | 404)) => continue,
+                found => found?,
+            };
+            if found.subject.as_ref() != Some(&namesake) {
+                continue;
+            }
+            let ours = self.source(subject, document.clone()).await?;
+            let theirs = self.source(&namesake, found.document).await?;
+            if !texts(&ours).eq(texts(&theirs)) {
+                return Err(RegistryError::Unusable(format!(
+                    "the id is ambiguous: {subject} and {namesake} have different schemas under \
+                     it; use a registry URL that ends with /contexts/.NAME, or permanently delete \
+                     the version that no record uses"
+                )));
+            }
+        }
+        Ok(())
     }
 
     /// The context of a schema that a record of `topic` names, as the prefix of its subjects, and
@@ -278,6 +316,10 @@ impl fmt::Display for Registry {
             Backend::Remote(remote) => &remote.url,
         })
     }
+}
+
+fn texts(source: &Source) -> impl Iterator<Item = &String> {
+    source.imports.iter().map(|import| &import.text).chain([&source.text])
 }
 
 fn path_of(schema: SchemaKey) -> String {

@@ -36,6 +36,12 @@ pub(crate) struct ImportArgs {
 impl ImportArgs {
     pub(super) async fn run(self, console: &mut Console) -> Result<(), Failure> {
         let Self { from: url, from_login_file: login_file, from_ca_file: ca_file, connect } = self;
+        // Below such a URL, some routes list one context, and others list all contexts.
+        if url.contains("/contexts/.") || url.contains("/contexts/:") {
+            return Err(Failure::usage(
+                "an import copies all contexts; give --from the URL without /contexts/.NAME",
+            ));
+        }
         let source = Registry::remote(&RegistryOptions { url, login_file, ca_file })
             .map_err(|error| Failure::usage(error.to_string()))?;
         let target = Registry::of_cluster(connect.client()?.admin());

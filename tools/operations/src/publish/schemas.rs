@@ -6,8 +6,8 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use thalweg_client::Client;
 use thalweg_schemas::{
-    Decoded, Decoder, KEY_SCHEMA_HEADER, SchemaId, VALUE_SCHEMA_HEADER, may_be_coincidence,
-    schema_id,
+    DecodeError, Decoded, Decoder, KEY_SCHEMA_HEADER, SchemaId, VALUE_SCHEMA_HEADER,
+    may_be_coincidence, schema_id,
 };
 
 use super::draft::{Draft, Meaning};
@@ -65,11 +65,7 @@ impl CopyCheck {
         }
         let change = self.change(draft).await?;
         self.has_warned = true;
-        Some(format!(
-            "{}; unless its readers use another registry, import the schemas first, or encode the \
-             records anew; later records are not checked",
-            printable(&change)
-        ))
+        Some(format!("{}; later records are not checked", printable(&change)))
     }
 
     fn change<'a>(&'a self, draft: &'a Draft<'a>) -> BoxFuture<'a, Option<String>> {
@@ -88,15 +84,25 @@ impl CopyCheck {
 }
 
 fn change_of_part(part: &str, before: Option<&Meaning>, after: Option<&Decoded>) -> Option<String> {
+    const ADVICE: &str = "unless its readers use another registry, import the schemas first, or \
+                          encode the records anew";
     let before = before?;
     let Some(after) = after else {
-        return Some(format!("the {part} has no fitting schema in the target topic"));
+        return Some(format!("the {part} has no fitting schema in the target topic; {ADVICE}"));
     };
     if let Err(error) = &after.json {
-        return Some(format!("the {part} cannot be decoded in the target topic: {error}"));
+        return Some(match error {
+            DecodeError::Unavailable { .. } | DecodeError::Missing { concerns_setup: true, .. } => {
+                format!("the meaning of the {part} in the target topic is unknown: {error}")
+            }
+            _ => format!("the {part} cannot be decoded in the target topic: {error}; {ADVICE}"),
+        });
     }
     (Meaning::of(after).as_ref() != Some(before)).then(|| {
-        format!("schema {} gives the {part} another meaning in the target topic", after.schema)
+        format!(
+            "schema {} gives the {part} another meaning in the target topic; {ADVICE}",
+            after.schema
+        )
     })
 }
 

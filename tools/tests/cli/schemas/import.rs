@@ -272,3 +272,10 @@ fn id_that_the_source_has_deleted_is_not_assigned() {
         assert_eq!(added["id"], 3);
     }
 }
+
+#[test]
+fn url_of_a_context_is_refused() {
+    let site = Site::start();
+    let url = format!("http://{}/registry/contexts/.eu", site.broker.http);
+    site.run(&format!("schema import --from {url}")).failed(2, &["all contexts"]);
+}

@@ -131,10 +131,8 @@ fn references_stay_in_the_context_of_their_schema() {
     site.run_with("produce orders --value-schema :.eu:orders-value --message Order", value).good();
 
     // The subjects of both contexts have this id, so only a guid tells readers the context.
-    let bytes = site.json("consume orders")["value_base64"]
-        .as_str()
-        .map(|it| STANDARD.decode(it).unwrap())
-        .unwrap();
+    let raw = site.run("consume orders --format json --encoding base64 --schema-registry off");
+    let bytes = STANDARD.decode(raw.good().json()["value"].as_str().unwrap()).unwrap();
     let shown = site.json("schema show :.eu:orders-value");
     site.run_with("produce orders --format json", &with_guid(&shown, &bytes)).good();
     assert_eq!(site.json("consume orders --from 1")["value"], value);
@@ -166,6 +164,21 @@ fn subjects_of_a_topic_tell_the_context_of_an_id() {
     assert_eq!([shown("orders"), shown("bills")], ["3", value]);
     let link = http.get("/schemas?id=3&topic=bills");
     assert!(link.header("location").unwrap().contains("bills-value"));
+}
+
+#[test]
+fn id_with_two_meanings_is_not_decoded() {
+    let site = Site::start();
+    site.run("topic create bills -p 1").good();
+    site.add(":.us:bills-value", r#""long""#).good();
+    site.run_with("produce bills --value-schema :.us:bills-value", "7").good();
+    site.add(":.copy:bills-value", r#""long""#).good();
+    assert_eq!(site.values("bills"), "7\n");
+    site.add(":.dev:bills-value", &order(&[])).good();
+    let ran = site.run("consume bills --format json");
+    assert!(ran.stdout.contains("the id is ambiguous"), "{ran:?}");
+    site.run("schema delete :.dev:bills-value --permanent -y").failed(0, &["unrelated schemas"]);
+    assert_eq!(site.values("bills"), "7\n");
 }
 
 #[test]
