@@ -21,6 +21,7 @@ use thalweg_client::{
     Admin, Client, Compression, Offset, Record, Transaction, TransactionalProducer,
 };
 use thalweg_operations::migration::{Change, MigrationState, STATE_TOPIC};
+use thalweg_operations::queues::RESCUED_HEADER;
 use thalweg_operations::{Failure, FailureKind, values};
 use thalweg_protocol::batch::control::{ControlRecord, Marker};
 use thalweg_protocol::batch::{Batch, BatchHeader};
@@ -32,7 +33,7 @@ use crate::mirrors::partition;
 use crate::plan::Side;
 use crate::promotions::PromotedTopic;
 use crate::source::{Boundary, Source, Topic};
-use crate::verify::{Cursor, Logs, Place, find_divergence, uncompared};
+use crate::verify::{Cursor, Logs, Place, find_divergence, require_copies, uncompared};
 
 /// A transaction takes batches until they have this size.
 const TRANSACTION_BYTES: usize = 4 << 20;
@@ -303,6 +304,10 @@ impl Rescue<'_> {
             "{place}: the logs differ from offset {offset} on, so the rescue begins there; \
              records that were committed in both histories arrive twice"
         ));
+        if offset <= self.logs.start(Side::Mirror, place).await? {
+            let checked = Box::pin(require_copies(&self.logs, place, offset)).await;
+            rescued.warnings.extend(checked.err().map(|failure| uncompared(place, failure)));
+        }
         Ok(offset)
     }
 
@@ -560,6 +565,9 @@ async fn send(
                 Some(value) => record.header(name, value),
                 None => record.header_null(name),
             };
+        }
+        if headers.iter().any(|(name, _)| *name == "__dlq.errors.group") {
+            record = record.header(RESCUED_HEADER, b"true".as_slice());
         }
         transaction.send(record).await?;
     }

@@ -14,7 +14,7 @@ use thalweg_operations::migration::{
 };
 use thalweg_operations::{Failure, FailureKind};
 
-use super::queues::{Reaches, export_ours, unreadable_settings};
+use super::queues::{Reaches, export_ours, uncopied_settings};
 use super::result::{Audit, Clusters};
 use crate::inventory::{Action, of_source, source_groups};
 use crate::plan::GroupCommit;
@@ -164,7 +164,7 @@ pub(super) async fn compare(clusters: &Clusters<'_>, audit: &mut Audit) -> Resul
     for ours in unlisted.into_values() {
         audit.findings.extend(outdated(ours, &GroupOffsets::default(), &actions));
     }
-    audit.findings.extend(unreadable_settings(source, &queues).await?);
+    audit.findings.extend(uncopied_settings(clusters, &queues).await?);
     Ok(())
 }
 

@@ -6,14 +6,16 @@
 
 use bytes::Bytes;
 use thalweg_base::QueueSummary;
+use thalweg_base::config::GroupSettings;
 use thalweg_client::{Admin, DescribedGroup, Offset, QueueEntries};
 use thalweg_operations::Failure;
 use thalweg_operations::migration::{Finding, Subject};
 use thalweg_protocol::codec::Reader;
 use thalweg_protocol::native::Wire;
 
+use super::result::Clusters;
 use crate::inventory::of_source;
-use crate::source::{Group, GroupOffset, GroupOffsets, Source, SourceErrorKind};
+use crate::source::{Group, GroupOffset, GroupOffsets, Setting, SourceErrorKind};
 
 /// The beginning of exported entries, as in `broker/queues/src/export.rs`.
 const EXPORT_VERSION: u16 = 1;
@@ -70,15 +72,24 @@ pub(super) async fn export_ours(
     }
 }
 
-/// The findings about the queues whose settings cannot be read in the source.
-pub(super) async fn unreadable_settings(
-    source: &Source,
+/// The findings about the queues whose settings cannot be read in the source, or still differ
+/// after the last copy of a promotion.
+pub(super) async fn uncopied_settings(
+    clusters: &Clusters<'_>,
     queues: &[Group],
 ) -> Result<Vec<Finding>, Failure> {
+    let Clusters { admin, source, scope, .. } = clusters;
     let results = source.group_settings(queues).await.map_err(|error| of_source(&error))?;
     let mut findings = Vec::new();
     for (Group { name, .. }, result) in queues.iter().zip(results) {
-        let Err(error) = result else { continue };
+        let error = match result {
+            Ok(_) if scope.promoting.is_empty() => continue,
+            Ok(theirs) => {
+                findings.extend(differing_settings(admin, name, theirs).await?);
+                continue;
+            }
+            Err(error) => error,
+        };
         if error.is_retriable() {
             return Err(of_source(&error));
         }
@@ -88,6 +99,28 @@ pub(super) async fn unreadable_settings(
         );
         let is_difference = error.kind == SourceErrorKind::Denied;
         findings.push(Finding { is_difference, ..Finding::remark(Subject::Group, name, message) });
+    }
+    Ok(findings)
+}
+
+async fn differing_settings(
+    admin: &Admin,
+    queue: &str,
+    theirs: Vec<Setting>,
+) -> Result<Vec<Finding>, Failure> {
+    let ours = admin.group_settings(queue).await?;
+    let mut findings = Vec::new();
+    for Setting { name: key, value, .. } in theirs {
+        let Some(here) = ours.iter().find(|it| it.key == key) else { continue };
+        // The copier warns of a value that is invalid here.
+        let Ok(Some(stored)) = GroupSettings::check(&key, Some(&value)) else { continue };
+        if here.value != value && here.value != stored {
+            let message = format!(
+                "queue {queue}: {key} is {value:?} in the source, but stays {:?} here",
+                here.value
+            );
+            findings.push(Finding::remark(Subject::Group, queue, message));
+        }
     }
     Ok(findings)
 }

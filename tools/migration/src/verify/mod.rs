@@ -8,4 +8,4 @@ mod records;
 pub use all::{Verified, VerifyProgress, verify};
 pub(crate) use keys::compare_keys;
 pub(crate) use logs::{Cursor, Logs, Place};
-pub(crate) use records::{find_divergence, uncompared};
+pub(crate) use records::{find_divergence, require_copies, uncompared};

@@ -124,7 +124,25 @@ pub(crate) async fn find_divergence(
         }
         end = start;
     }
+    if !has_match && divergence.is_none() {
+        require_copies(logs, place, common_start.min(common_end)).await?;
+    }
     Ok(divergence)
+}
+
+/// Fails if the source has records below `deleted_end`, where the target has no copies to compare.
+pub(crate) async fn require_copies(
+    logs: &Logs<'_>,
+    place: &Place,
+    deleted_end: Offset,
+) -> Result<(), Failure> {
+    if logs.start(Side::Source, place).await? >= deleted_end {
+        return Ok(());
+    }
+    Err(Failure::failed(format!(
+        "the target has deleted those below offset {deleted_end}; if the source was restored or \
+         has lost records, save its records with `thalweg consume`"
+    )))
 }
 
 /// The warning after a lasting failure of [`find_divergence`].

@@ -34,6 +34,9 @@ const NOT_COPIED: [&str; 3] = [
     "(the record is damaged)",
 ];
 
+/// Marks a letter that a rescue has brought from another cluster. Its job may have run here, too.
+pub const RESCUED_HEADER: &str = "__dlq.errors.rescued";
+
 const REASON_CHARS_MAX: usize = 1_024;
 
 /// The most offsets of a partition that a listing reads.

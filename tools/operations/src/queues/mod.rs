@@ -22,7 +22,9 @@ pub use group::{list, require};
 pub use job_changes::{ChangedJob, ChangedJobs, JobChoice, SkipRequest, retry, skip};
 pub use jobs::{Acknowledged, FailedReceipt, JsonJob, QueueCache, acknowledge};
 pub use keys::JobKey;
-pub use letters::{LetterListing, ListedLetter, letter_topic_warnings, list_letters};
+pub use letters::{
+    LetterListing, ListedLetter, RESCUED_HEADER, letter_topic_warnings, list_letters,
+};
 pub use listing::{JobFilter, JobListing, JobStateName, ListedJob, list_jobs};
 pub use options::QueueOptions;
 pub use pause::{QueuePause, set_paused};

@@ -1,6 +1,6 @@
 //! Pauses and resumes the deliveries of a queue, and waits until every leader has the setting.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use futures_util::StreamExt as _;
@@ -14,6 +14,7 @@ use tokio::time::{Instant, sleep};
 use super::partitions::{Source, Sources, ask_leaders, failure_of};
 use crate::failure::Failure;
 use crate::failure_kind::FailureKind;
+use crate::migration::mirror_source;
 use crate::results::Warned;
 
 /// The time in which all leaders must confirm the setting.
@@ -56,9 +57,24 @@ pub fn set_paused<'a>(
                 "note: the setting applies to all topics, but only the leaders of the visible topics were asked; {note}"
             )
         });
+        let mirror = Box::pin(mirror_warning(admin, &sources)).await;
         let result = QueuePause { group: group.to_owned(), paused };
-        Ok(Warned { result, warnings: warnings.into_iter().collect() })
+        Ok(Warned { result, warnings: warnings.into_iter().chain(mirror).collect() })
     })
+}
+
+async fn mirror_warning(admin: &Admin, sources: &Sources) -> Option<String> {
+    let topics: BTreeSet<_> = sources.all.iter().map(|source| source.topic.clone()).collect();
+    for topic in topics {
+        let described = admin.describe_topic_metadata(&topic).await.ok()?;
+        if mirror_source(&described).is_some() {
+            return Some(format!(
+                "warning: topic {topic} is a mirror, so a copier or a promotion may undo this; \
+                 run the command in the source, too"
+            ));
+        }
+    }
+    None
 }
 
 async fn unconfirmed(admin: &Admin, sources: &Sources, paused: bool) -> BTreeMap<Source, Failure> {

@@ -84,6 +84,8 @@ pub struct Redrive {
     /// The log starts of the jobs' partitions, below which a job may be lost. Only fetched for
     /// repeated letters.
     log_starts: BTreeMap<Source, Offset>,
+    /// No log start is fetched after a failure, because each could take a whole timeout.
+    has_lookup_failed: bool,
     /// The letters of earlier redrives whose jobs may have been stranded or lost, by the jobs'
     /// topic.
     possibly_lost: BTreeMap<String, Vec<(Offset, Place)>>,
@@ -138,6 +140,8 @@ impl Redrive {
         let found = admin.list_offset(&source.topic, source.index(), OffsetQuery::Earliest);
         if let Ok(start) = found.await {
             self.log_starts.insert(source.clone(), start.offset);
+        } else {
+            self.has_lookup_failed = true;
         }
     }
 
@@ -155,6 +159,7 @@ impl Redrive {
             pending: BTreeMap::new(),
             stranded: BTreeMap::new(),
             log_starts: BTreeMap::new(),
+            has_lookup_failed: false,
             possibly_lost: BTreeMap::new(),
             unfinished: BTreeMap::new(),
             full: BTreeSet::new(),
@@ -166,6 +171,10 @@ impl Redrive {
         for (source, mut entries) in letters.entries {
             plan::prepare(&mut entries, &letters.read_starts);
             redrive.report.jobs += entries.len() as u64;
+            // After `prepare`, so that no other letter covers these letters.
+            for entry in entries.extract_if(.., |entry| entry.is_rescued && !is_forced) {
+                redrive.strand(&source, Cause::Rescued, &entry);
+            }
             // A topic that is not listed may only be hidden. Its leader then names the missing
             // right.
             if redrive.sources.all.contains(&source) || redrive.sources.hidden_topics > 0 {
@@ -197,6 +206,7 @@ impl Redrive {
                 match outcomes {
                     Ok(outcomes) => {
                         if outcomes.contains(&JobOutcome::Repeated)
+                            && !self.has_lookup_failed
                             && !self.log_starts.contains_key(&source)
                         {
                             Box::pin(self.find_log_start(admin, &source)).await;

@@ -12,7 +12,7 @@ use thalweg_client::{ConsumedRecord, JobChange, LetterRef, Offset, TimestampMs, 
 use thalweg_protocol::native::job_checksum;
 
 use super::report::Cause;
-use crate::queues::letters::{Letter, place_of};
+use crate::queues::letters::{Letter, RESCUED_HEADER, place_of};
 use crate::read::Place;
 
 /// A letter without its key and its value.
@@ -25,6 +25,7 @@ pub(super) struct Entry {
     /// Of the copy, if the letter has one.
     checksum: Option<NonZeroU64>,
     reference: LetterRef,
+    pub(super) is_rescued: bool,
 }
 
 impl Entry {
@@ -36,6 +37,7 @@ impl Entry {
             time,
             attempts: letter.attempts,
             checksum: None,
+            is_rescued: record.headers.last(RESCUED_HEADER).is_some(),
             reference: LetterRef::new(
                 topic,
                 record.partition,
@@ -122,7 +124,15 @@ mod tests {
         let time = TimestampMs::new(time);
         let reference = LetterRef::new(topic, partition, Offset::new(letter.offset), time, 1);
         let checksum = NonZeroU64::new(checksum);
-        Entry { letter, job: Offset::new(job), time, attempts: 1, checksum, reference }
+        Entry {
+            letter,
+            job: Offset::new(job),
+            time,
+            attempts: 1,
+            checksum,
+            reference,
+            is_rescued: false,
+        }
     }
 
     /// `expected` has each letter that is sent, with the first offset that it covers.

@@ -13,6 +13,9 @@ use crate::values::{self, count, shell_word};
 
 const FORGOTTEN: &str = "the queue has forgotten its earlier redrives, for example by a reset, so a job could run twice";
 
+const RESCUED: &str = "the job of a rescued letter has died in another cluster, and may have \
+    succeeded here, so it could run twice";
+
 const NEWER: &str =
     "is newer than the letter, so it is another job, unless its timestamp was in the future";
 
@@ -72,6 +75,7 @@ pub(super) enum Cause {
     Newer,
     TopicGone,
     Forgotten,
+    Rescued,
 }
 
 /// The properties that the letters of one [`StrandedLetters`] share.
@@ -85,9 +89,10 @@ pub(super) struct Stranding {
 impl StrandedLetters {
     pub(super) fn new(stranding: Stranding, letter_topic: &str, letters: Vec<String>) -> Self {
         let Stranding { topic, cause, has_copy } = stranding;
-        let is_forgotten = cause == Cause::Forgotten;
+        let is_forgotten = matches!(cause, Cause::Forgotten | Cause::Rescued);
         let (cause, why) = match cause {
             Cause::Forgotten => ("forgotten", FORGOTTEN.to_owned()),
+            Cause::Rescued => ("forgotten", RESCUED.to_owned()),
             Cause::Gone => ("gone", format!("the original is no longer in topic {topic}")),
             Cause::Differs => {
                 ("differs", format!("the record in topic {topic} differs from the letter"))
