@@ -4,7 +4,7 @@ use std::fs::File;
 use std::path::Path;
 
 use rustix::fs::{Advice, fadvise, fstatfs};
-use thalweg_broker::config::ByteSize;
+use thalweg_broker::base::ByteSize;
 use thalweg_test::internal::one_broker::{Fixture, create, numbered, publish, read, values};
 
 use crate::one_broker::metrics::Shown;
