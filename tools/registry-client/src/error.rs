@@ -18,7 +18,7 @@ pub enum RegistryError {
     /// The response is not the expected JSON.
     #[error("{0}")]
     Unexpected(String),
-    /// The schema exceeds a limit, or its id is ambiguous.
+    /// The schema exceeds a limit.
     #[error("{0}")]
     Unusable(String),
 }

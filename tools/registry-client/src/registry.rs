@@ -170,8 +170,11 @@ impl Registry {
             // A leader of release 0.3 names no subject, and looks only in the default context.
             match self.get(&path).await {
                 Ok(DocumentOfSubject { subject: Some(subject), document }) => {
-                    if split_context(&subject).1 == asked {
-                        self.check_namesakes(schema, &subject, &document).await?;
+                    if split_context(&subject).1 == asked
+                        && let Err(error) =
+                            self.warn_of_namesakes(schema, &subject, &document).await
+                    {
+                        tracing::warn!(subject, %error, "cannot check whether the id is ambiguous");
                     }
                     return Ok((split_context(&subject).0.to_owned(), document));
                 }
@@ -185,9 +188,9 @@ impl Registry {
         Ok((context, document))
     }
 
-    /// Fails if a subject of the same name in another context has another schema under this id,
+    /// Warns if a subject of the same name in another context has another schema under this id,
     /// because a record does not tell its context.
-    async fn check_namesakes(
+    async fn warn_of_namesakes(
         &self,
         schema: SchemaKey,
         subject: &str,
@@ -209,11 +212,12 @@ impl Registry {
             let ours = self.source(subject, document.clone()).await?;
             let theirs = self.source(&namesake, found.document).await?;
             if !texts(&ours).eq(texts(&theirs)) {
-                return Err(RegistryError::Unusable(format!(
-                    "the id is ambiguous: {subject} and {namesake} have different schemas under \
-                     it; use a registry URL that ends with /contexts/.NAME, or permanently delete \
-                     the version that no record uses"
-                )));
+                tracing::warn!(
+                    "the id is ambiguous: records are decoded with {subject}, but {namesake} has \
+                     another schema under the same id; a registry URL that ends with \
+                     /contexts/.NAME chooses the context"
+                );
+                break;
             }
         }
         Ok(())

@@ -38,9 +38,10 @@ impl ImportArgs {
         let Self { from: url, from_login_file: login_file, from_ca_file: ca_file, connect } = self;
         // Below such a URL, some routes list one context, and others list all contexts.
         if url.contains("/contexts/.") || url.contains("/contexts/:") {
-            return Err(Failure::usage(
-                "an import copies all contexts; give --from the URL without /contexts/.NAME",
-            ));
+            console.note(
+                "warning: this URL does not keep other contexts out, and their subjects may be \
+                 reported as missing; the URL without /contexts/.NAME copies all contexts",
+            );
         }
         let source = Registry::remote(&RegistryOptions { url, login_file, ca_file })
             .map_err(|error| Failure::usage(error.to_string()))?;

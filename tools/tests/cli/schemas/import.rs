@@ -274,8 +274,8 @@ fn id_that_the_source_has_deleted_is_not_assigned() {
 }
 
 #[test]
-fn url_of_a_context_is_refused() {
+fn url_of_a_context_causes_a_warning() {
     let site = Site::start();
     let url = format!("http://{}/registry/contexts/.eu", site.broker.http);
-    site.run(&format!("schema import --from {url}")).failed(2, &["all contexts"]);
+    site.run(&format!("schema import --from {url}")).failed(0, &["all contexts"]);
 }

@@ -131,8 +131,10 @@ fn references_stay_in_the_context_of_their_schema() {
     site.run_with("produce orders --value-schema :.eu:orders-value --message Order", value).good();
 
     // The subjects of both contexts have this id, so only a guid tells readers the context.
-    let raw = site.run("consume orders --format json --encoding base64 --schema-registry off");
-    let bytes = STANDARD.decode(raw.good().json()["value"].as_str().unwrap()).unwrap();
+    let bytes = site.json("consume orders")["value_base64"]
+        .as_str()
+        .map(|it| STANDARD.decode(it).unwrap())
+        .unwrap();
     let shown = site.json("schema show :.eu:orders-value");
     site.run_with("produce orders --format json", &with_guid(&shown, &bytes)).good();
     assert_eq!(site.json("consume orders --from 1")["value"], value);
@@ -167,7 +169,7 @@ fn subjects_of_a_topic_tell_the_context_of_an_id() {
 }
 
 #[test]
-fn id_with_two_meanings_is_not_decoded() {
+fn id_with_two_meanings_causes_a_warning() {
     let site = Site::start();
     site.run("topic create bills -p 1").good();
     site.add(":.us:bills-value", r#""long""#).good();
@@ -176,7 +178,7 @@ fn id_with_two_meanings_is_not_decoded() {
     assert_eq!(site.values("bills"), "7\n");
     site.add(":.dev:bills-value", &order(&[])).good();
     let ran = site.run("consume bills --format json");
-    assert!(ran.stdout.contains("the id is ambiguous"), "{ran:?}");
+    assert!(ran.stderr.contains("the id is ambiguous"), "{ran:?}");
     site.run("schema delete :.dev:bills-value --permanent -y").failed(0, &["unrelated schemas"]);
     assert_eq!(site.values("bills"), "7\n");
 }
