@@ -234,5 +234,7 @@ fn each_caller_decodes_with_its_own_rights() {
     assert!(ran.stderr.contains("may not read topic _schemas"), "{ran:?}");
     secured.run("user grant ada --read _schemas --monitor").good();
     let ran = secured.run_as("ada", &format!("{backup} --output json")).good();
-    assert_eq!((&ran.json()["topics"], &*ran.stderr), (&json!(2), ""));
+    assert_eq!(ran.json()["topics"], 2);
+    assert!(ran.stderr.starts_with("note: the backup now has format 2"), "{ran:?}");
+    assert_eq!(ran.stderr.lines().count(), 1, "{ran:?}");
 }
