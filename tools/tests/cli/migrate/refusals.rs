@@ -4,7 +4,7 @@
 use serde_json::json;
 use thalweg_harness::until_blocking;
 
-use super::{Pair, json, produce, records, run};
+use super::{Pair, json, produce, records, run, with_orders};
 
 #[test]
 fn bad_options_name_the_next_step() {
