@@ -126,7 +126,7 @@ fn rescue_begins_where_the_histories_differ() {
 
 #[test]
 fn deletion_within_an_uncopied_batch_is_counted() {
-    let pair = super::with_orders();
+    let pair = with_orders();
     pair.migrate("--once").good();
     produce(&pair.source, "orders", "3\n4\n5\n").good();
     run(&pair.source, "topic delete-records orders --before 5 --yes").good();
