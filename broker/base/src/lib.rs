@@ -21,6 +21,7 @@ mod parallel;
 mod pauses;
 mod problems;
 mod process;
+mod queue_format;
 mod queue_progress;
 mod read_pool;
 mod readiness;
@@ -41,6 +42,7 @@ pub use parallel::parallel_for_each;
 pub use pauses::Pauses;
 pub use problems::{Problem, ProblemKind};
 pub use process::{own_cpu, process_cpu};
+pub use queue_format::{ExportHeader, Preamble, SUMMARY_MARK, ScanState};
 pub use queue_progress::{
     QUEUE_LOOK_AHEAD, QueueFigures, QueueProgress, QueueSummary, SavedProgress,
 };

@@ -69,7 +69,7 @@ pub use partitions::Partitions;
 pub use pending_offsets::{LastMarker, PendingOffset};
 pub use queue::{
     Basis, ENTRIES_BYTES_MAX, ExportedSaves, Opened, QueueCall, QueueReply, QueueStart, QueueStep,
-    SUMMARY_MARK, Save, ScannedEpoch, StepOutcome,
+    Save, ScannedEpoch, StepOutcome,
 };
 pub use record::{Name, Record, RecordError};
 pub use request::{

@@ -8,19 +8,15 @@
 use std::collections::HashSet;
 
 use bytes::Bytes;
-use thalweg_base::Monotonic;
+use thalweg_base::{ExportHeader, Monotonic};
 use thalweg_groups::{Basis, ENTRIES_BYTES_MAX, Save};
 use thalweg_protocol::codec::{DecodeError, Reader, Writer};
-use thalweg_protocol::native::Wire;
 use thalweg_protocol::{LeaderEpoch, Offset};
 
 use crate::backlog::Backlog;
 use crate::entries::{ATTEMPTS_MAX, Entry, State};
 use crate::history::History;
 use crate::stored::{ENTRIES_MAX, Format, Preamble, Stored, begin_entries, put_entry};
-
-const VERSION: u16 = 1;
-const HEADER_BYTES: usize = 2 + 8 + 8;
 
 /// Joins a snapshot and its deltas. The result is empty if the queue's start offset alone describes
 /// its state.
@@ -35,9 +31,7 @@ pub fn export_saves(saves: &[Save]) -> Result<Bytes, DecodeError> {
         return Ok(Bytes::new());
     }
     let mut writer = Writer::new();
-    writer.u16(VERSION);
-    newest.progress.end.encode(&mut writer);
-    writer.u64(newest.progress.waiting);
+    ExportHeader { end: newest.progress.end, waiting: newest.progress.waiting }.write(&mut writer);
     writer.put(&encode(stored.entries.iter(), stored.preamble, &stored.history));
     Ok(writer.into_bytes())
 }
@@ -46,14 +40,12 @@ pub fn export_saves(saves: &[Save]) -> Result<Bytes, DecodeError> {
 /// below `end_max`.
 pub fn import_save(exported: &Bytes, end_max: Offset) -> Result<Save, DecodeError> {
     let mut reader = Reader::new(exported.clone());
-    let version = reader.u16("export.version")?;
-    require(version == VERSION, "export.version", version.into())?;
-    let end = Offset::decode(&mut reader, "export.end")?.min(end_max);
+    let ExportHeader { end, waiting } = ExportHeader::read(&mut reader)?;
+    let end = end.min(end_max);
     require(end >= Offset::ZERO, "export.end", end.get())?;
-    let waiting = reader.u64("export.waiting")?;
     require(reader.remaining() <= ENTRIES_BYTES_MAX, "export.bytes", 0)?;
     let mut stored = Stored::default();
-    stored.replay(Offset::ZERO, &exported.slice(HEADER_BYTES..), Monotonic::ZERO)?;
+    stored.replay(Offset::ZERO, &exported.slice(ExportHeader::BYTES..), Monotonic::ZERO)?;
     let mut heads = HashSet::new();
     for (offset, entry) in &stored.entries {
         let is_valid = *offset >= Offset::ZERO

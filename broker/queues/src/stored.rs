@@ -6,12 +6,11 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use thalweg_base::config::GroupSettings;
-use thalweg_base::{Monotonic, QueueSummary};
-use thalweg_groups::SUMMARY_MARK;
+use thalweg_base::{Monotonic, SUMMARY_MARK};
+pub(crate) use thalweg_base::{Preamble, ScanState};
 use thalweg_protocol::codec::{DecodeError, Reader, Writer};
 use thalweg_protocol::native::Wire;
-use thalweg_protocol::{Isolation, Offset, TimestampMs, encode_struct};
+use thalweg_protocol::{Offset, TimestampMs};
 
 use crate::entries::{Death, Entry, Holder, Lock, State};
 use crate::history::{Events, History};
@@ -36,31 +35,6 @@ const IS_REDRIVEN: u8 = 0x40;
 const IS_HASTENED: u8 = 0x20;
 const HAS_MEMBER: u8 = 0x10;
 
-/// The settings with which the records were scanned, and the part of the scan that other settings
-/// cannot undo.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct ScanState {
-    /// No record from this offset on was ever acquired, or changed by an operator.
-    pub(crate) touched_end: Offset,
-    pub(crate) is_ordered: bool,
-    pub(crate) isolation: Isolation,
-}
-
-encode_struct! { Wire: ScanState { touched_end: Offset, is_ordered: bool, isolation: Isolation } }
-
-impl ScanState {
-    pub(crate) const fn of(touched_end: Offset, settings: &GroupSettings) -> Self {
-        Self { touched_end, is_ordered: settings.orders_by_key, isolation: settings.isolation() }
-    }
-}
-
-/// The part of a save before its entries, from metadata version 6 on.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Preamble {
-    pub(crate) summary: QueueSummary,
-    pub(crate) scan: ScanState,
-}
-
 /// The rules for writing entries.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Format {
@@ -79,11 +53,9 @@ pub(crate) struct Stored {
 
 /// The first bytes of the entries of a save.
 pub(crate) fn begin_entries(preamble: Option<Preamble>, events: &Events) -> Vec<u8> {
-    let Some(Preamble { summary, scan }) = preamble else { return Vec::new() };
+    let Some(preamble) = preamble else { return Vec::new() };
     let mut writer = Writer::new();
-    writer.put(&SUMMARY_MARK);
-    summary.encode(&mut writer);
-    scan.encode(&mut writer);
+    preamble.write(&mut writer);
     events.encode(&mut writer);
     writer.into_bytes().into()
 }
@@ -145,10 +117,7 @@ impl Stored {
         let mut reader = Reader::new(entries.clone());
         self.preamble = None;
         if entries.starts_with(&SUMMARY_MARK) {
-            reader.array::<8>("summary.mark")?;
-            let summary = QueueSummary::decode(&mut reader, "summary")?;
-            self.preamble =
-                Some(Preamble { summary, scan: ScanState::decode(&mut reader, "scan")? });
+            self.preamble = Some(Preamble::read(&mut reader)?);
             self.history.replay(Events::decode(&mut reader, "history")?);
         }
         while reader.remaining() > 0 {
@@ -196,9 +165,10 @@ fn take_entry(reader: &mut Reader, expires: Monotonic) -> Result<Option<Entry>, 
 
 #[cfg(test)]
 mod tests {
+    use thalweg_base::QueueSummary;
     use thalweg_groups::ENTRIES_BYTES_MAX;
     use thalweg_protocol::native::{QueueLimit, RedrivenLetter};
-    use thalweg_protocol::{PartitionIndex, TopicId};
+    use thalweg_protocol::{Isolation, PartitionIndex, TopicId};
 
     use super::*;
 

@@ -20,7 +20,7 @@ pub(crate) use rules::{
 };
 pub use save::{
     Basis, ENTRIES_BYTES_MAX, ExportedSaves, Opened, QueueCall, QueueReply, QueueStart, QueueStep,
-    SUMMARY_MARK, Save, ScannedEpoch, StepOutcome,
+    Save, ScannedEpoch, StepOutcome,
 };
 pub(crate) use spread::Spread;
 pub(crate) use topic_names::{

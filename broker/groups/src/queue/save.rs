@@ -6,7 +6,7 @@
 //! below it. `thalweg-queues` encodes the entries.
 
 use bytes::Bytes;
-use thalweg_base::{QueueProgress, QueueSummary};
+use thalweg_base::{QueueProgress, QueueSummary, SUMMARY_MARK};
 use thalweg_protocol::codec::Reader;
 use thalweg_protocol::native::Wire;
 use thalweg_protocol::{
@@ -15,9 +15,6 @@ use thalweg_protocol::{
 
 /// The most bytes of the entries of one save, so that it fits into a batch of 1 MiB.
 pub const ENTRIES_BYTES_MAX: usize = 1_030_000;
-
-/// Entries that begin with these bytes, which are no offset, continue with a [`QueueSummary`].
-pub const SUMMARY_MARK: [u8; 8] = [0xff; 8];
 
 /// The stored state on which a save builds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
