@@ -118,7 +118,8 @@ impl JobChange {
     }
 
     /// Makes the job of a dead letter ready again, as the next job of its key, with further
-    /// attempts.
+    /// attempts. With `Offset::NONE`, changes nothing: the outcome is `Repeated` if the queue
+    /// remembers a redrive of the letter, and otherwise `Forgotten`.
     pub const fn redrive(offset: Offset, letter: LetterRef) -> Self {
         let mut change = Self::new(offset, JobAction::Redrive);
         change.0.letter = Some(letter.0);

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 use thalweg_client::{Admin, MirrorEnds};
 use thalweg_operations::Failure;
 use thalweg_operations::clock::wall_clock;
-use thalweg_operations::migration::Finding;
+use thalweg_operations::migration::{Finding, MigrationState};
 use tokio::sync::{Notify, watch};
 
 use crate::inventory::of_source;
@@ -25,6 +25,8 @@ pub(crate) struct Context {
     pub(crate) promoting: Option<Vec<String>>,
     pub(crate) notes: Notes,
     pub(crate) mirrors: Mutex<Mirrors>,
+    /// The cache from which all queues read whether their pauses are copied.
+    pub(crate) pauses: tokio::sync::Mutex<MigrationState>,
     /// Asks for the source's leaders to be read again.
     pub(crate) leaders_wanted: Notify,
     /// The reason for which the whole copier has to end.

@@ -214,6 +214,10 @@ impl QueuePartition {
         {
             return Poll::Ready(Ok(JobOutcome::Repeated));
         }
+        // Without a job, the request only asks whether the letter was redriven.
+        if offset == Offset::NONE {
+            return Poll::Ready(Ok(JobOutcome::Forgotten));
+        }
         if self.history.is_revived(offset, letter.attempts) {
             self.history.note_redrive(letter);
             return Poll::Ready(Ok(JobOutcome::Repeated));

@@ -181,6 +181,15 @@ fn late_acceptance_of_a_forgotten_death_fails() {
 }
 
 #[test]
+fn redrive_without_a_job_only_asks_about_its_letter() {
+    let (mut script, _) = with_many_letters();
+    let question = ChangedJob { offset: Offset::NONE, ..letter_at(&script, 0, 1) };
+    assert_eq!(script.command(question), JobOutcome::Forgotten);
+    assert_eq!(redrive(&mut script, 0, 1), JobOutcome::Changed);
+    assert_eq!(script.command(question), JobOutcome::Repeated);
+}
+
+#[test]
 fn forgotten_redrive_is_repeated_only_by_force() {
     let (mut script, _) = with_many_letters();
     let change_at = |script: &Script, index: usize| {

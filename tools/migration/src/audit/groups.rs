@@ -14,7 +14,7 @@ use thalweg_operations::migration::{
 };
 use thalweg_operations::{Failure, FailureKind};
 
-use super::queues::{Reaches, export_ours, uncopied_settings};
+use super::queues::{Reaches, compare_settings, export_ours};
 use super::result::{Audit, Clusters};
 use crate::inventory::{Action, of_source, source_groups};
 use crate::plan::GroupCommit;
@@ -164,8 +164,7 @@ pub(super) async fn compare(clusters: &Clusters<'_>, audit: &mut Audit) -> Resul
     for ours in unlisted.into_values() {
         audit.findings.extend(outdated(ours, &GroupOffsets::default(), &actions));
     }
-    audit.findings.extend(uncopied_settings(clusters, &queues).await?);
-    Ok(())
+    compare_settings(clusters, &queues, &ours, &state, audit).await
 }
 
 /// The finding about copied offsets in a mirror that the source no longer lists. They are kept,
@@ -256,6 +255,13 @@ fn judge(
             None
         }
         Action::Follow(_) => None,
+        // A redrive lowers the start offset of a queue.
+        Action::Promoted if is_behind && has_moved && entries.is_some() && reaches.is_none() => {
+            Some(format!(
+                "queue {name} has unfinished jobs that are finished in the source; unless they \
+                 were redriven here, they run twice: {offsets}"
+            ))
+        }
         Action::Promoted => is_behind.then(|| {
             format!("group {name} is not copied in a promoted topic, and is further in the source: {offsets}")
         }).or(doubt),

@@ -5,21 +5,16 @@
 //! do, because a leader also changes them without workers.
 
 use bytes::Bytes;
-use thalweg_base::QueueSummary;
-use thalweg_base::config::GroupSettings;
-use thalweg_client::{Admin, DescribedGroup, Offset, QueueEntries};
+use thalweg_base::config::{GroupSettings, QUEUE_PAUSED};
+use thalweg_base::{ExportHeader, Preamble};
+use thalweg_client::{Admin, DescribedGroup, GroupSetting, LeaderEpoch, Offset, QueueEntries};
 use thalweg_operations::Failure;
-use thalweg_operations::migration::{Finding, Subject};
+use thalweg_operations::migration::{CopiedPause, Finding, MigrationState, Subject};
 use thalweg_protocol::codec::Reader;
-use thalweg_protocol::native::Wire;
 
-use super::result::Clusters;
+use super::result::{Audit, Clusters};
 use crate::inventory::of_source;
-use crate::source::{Group, GroupOffset, GroupOffsets, Setting, SourceErrorKind};
-
-/// The beginning of exported entries, as in `broker/queues/src/export.rs`.
-const EXPORT_VERSION: u16 = 1;
-const SUMMARY_MARK: [u8; 8] = [0xff; 8];
+use crate::source::{Group, GroupOffset, GroupOffsets, Setting, SourceError, SourceErrorKind};
 
 /// The reach of a queue in one partition, in both clusters.
 #[derive(Clone, Copy)]
@@ -49,13 +44,8 @@ fn reach(start: Offset, entries: &Bytes) -> Option<Offset> {
         return Some(start);
     }
     let mut reader = Reader::new(entries.clone());
-    let version = reader.u16("export.version").ok()?;
-    reader.array::<16>("export.counts").ok()?;
-    if version != EXPORT_VERSION || reader.array::<8>("summary.mark").ok()? != SUMMARY_MARK {
-        return None;
-    }
-    QueueSummary::decode(&mut reader, "summary").ok()?;
-    Some(start.max(Offset::decode(&mut reader, "touched_end").ok()?))
+    ExportHeader::read(&mut reader).ok()?;
+    Some(start.max(Preamble::read(&mut reader).ok()?.scan.touched_end))
 }
 
 /// The entries in the target. Empty unless both clusters can export the group as a queue.
@@ -72,55 +62,91 @@ pub(super) async fn export_ours(
     }
 }
 
-/// The findings about the queues whose settings cannot be read in the source, or still differ
-/// after the last copy of a promotion.
-pub(super) async fn uncopied_settings(
+/// Compares the settings of the source's `queues`. `described` has the target's groups.
+pub(super) async fn compare_settings(
     clusters: &Clusters<'_>,
     queues: &[Group],
-) -> Result<Vec<Finding>, Failure> {
+    described: &[DescribedGroup],
+    state: &MigrationState,
+    audit: &mut Audit,
+) -> Result<(), Failure> {
     let Clusters { admin, source, scope, .. } = clusters;
     let results = source.group_settings(queues).await.map_err(|error| of_source(&error))?;
-    let mut findings = Vec::new();
     for (Group { name, .. }, result) in queues.iter().zip(results) {
-        let error = match result {
-            Ok(_) if scope.promoting.is_empty() => continue,
-            Ok(theirs) => {
-                findings.extend(differing_settings(admin, name, theirs).await?);
+        let theirs = match result {
+            Ok(theirs) => theirs,
+            Err(error) if error.is_retriable() => return Err(of_source(&error)),
+            Err(error) => {
+                audit.findings.push(unreadable(name, &error));
                 continue;
             }
-            Err(error) => error,
         };
-        if error.is_retriable() {
-            return Err(of_source(&error));
+        let Some(group) = described.iter().find(|group| group.group == *name) else { continue };
+        let ours = match admin.group_settings(name).await.map_err(Failure::from) {
+            // A plan or a copier goes on without this right.
+            Err(failure) if !failure.kind().is_retriable() && scope.promoting.is_empty() => {
+                audit.pending_setting = Some(failure.into_text());
+                continue;
+            }
+            ours => ours?,
+        };
+        let comparison = SettingsComparison {
+            queue: name,
+            ours,
+            is_final: !scope.promoting.is_empty() || has_moved(group),
+            is_pause_copied: state.get::<CopiedPause>(source.cluster_id(), name).is_some(),
+        };
+        for setting in &theirs {
+            comparison.judge(setting, audit);
         }
-        let message = format!(
-            "the settings of queue {name} are not copied, so it may run here without its key \
-             order, pause and dead letters: {error}"
-        );
-        let is_difference = error.kind == SourceErrorKind::Denied;
-        findings.push(Finding { is_difference, ..Finding::remark(Subject::Group, name, message) });
     }
-    Ok(findings)
+    Ok(())
 }
 
-async fn differing_settings(
-    admin: &Admin,
-    queue: &str,
-    theirs: Vec<Setting>,
-) -> Result<Vec<Finding>, Failure> {
-    let ours = admin.group_settings(queue).await?;
-    let mut findings = Vec::new();
-    for Setting { name: key, value, .. } in theirs {
-        let Some(here) = ours.iter().find(|it| it.key == key) else { continue };
-        // The copier warns of a value that is invalid here.
-        let Ok(Some(stored)) = GroupSettings::check(&key, Some(&value)) else { continue };
-        if here.value != value && here.value != stored {
-            let message = format!(
-                "queue {queue}: {key} is {value:?} in the source, but stays {:?} here",
-                here.value
-            );
-            findings.push(Finding::remark(Subject::Group, queue, message));
+fn unreadable(queue: &str, error: &SourceError) -> Finding {
+    let message = format!(
+        "the settings of queue {queue} are not copied, so it may run here without its key order, \
+         pause and dead letters: {error}"
+    );
+    let is_difference = error.kind == SourceErrorKind::Denied;
+    Finding { is_difference, ..Finding::remark(Subject::Group, queue, message) }
+}
+
+fn has_moved(group: &DescribedGroup) -> bool {
+    let mut offsets = group.offsets.iter().flat_map(|topic| &topic.partitions);
+    !group.members.is_empty()
+        || offsets
+            .any(|ours| ours.committed != Offset::NONE && ours.leader_epoch != LeaderEpoch::COPIED)
+}
+
+/// The target's side of a queue's settings.
+struct SettingsComparison<'a> {
+    queue: &'a str,
+    ours: Vec<GroupSetting>,
+    /// Whether no further copy of the settings is expected.
+    is_final: bool,
+    is_pause_copied: bool,
+}
+
+impl SettingsComparison<'_> {
+    fn judge(&self, theirs: &Setting, audit: &mut Audit) {
+        let Setting { name: key, value, .. } = theirs;
+        let Some(ours) = self.ours.iter().find(|ours| ours.key == *key) else { return };
+        let here = &ours.value;
+        let stored = GroupSettings::check(key, Some(value.as_str())).ok().flatten();
+        if here == value || stored.as_ref() == Some(here) {
+            return;
+        }
+        let queue = self.queue;
+        let there = format!("queue {queue}: {key} is {value:?} in the source");
+        let is_own_pause = key == QUEUE_PAUSED && here == "true" && !self.is_pause_copied;
+        if self.is_final || is_own_pause || stored.is_none() {
+            let message = format!("{there}, but stays {here:?} here");
+            audit.findings.push(Finding::remark(Subject::Group, queue, message));
+        } else if audit.pending_setting.is_none() {
+            audit.pending_setting = Some(format!(
+                "{there}, and {here:?} in the target; the copier copies it or says why not"
+            ));
         }
     }
-    Ok(findings)
 }

@@ -19,6 +19,8 @@ pub(crate) struct Audit {
     pub(crate) records_left: BTreeMap<String, i64>,
     /// The ACLs that both clusters have.
     pub(crate) equal_acls: usize,
+    /// A sentence about a queue's setting that is not copied yet, or cannot be read in the target.
+    pub(crate) pending_setting: Option<String>,
     /// The facts that later audits need.
     pub(super) changes: Vec<Change>,
     /// The equal offsets of groups. Only a command stores them: a continuous copier's commits could

@@ -5,6 +5,7 @@
 //! got nothing new meanwhile. `fail_over` does neither, so it works without the source.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use futures_util::future::LocalBoxFuture;
 use schemars::JsonSchema;
@@ -12,10 +13,12 @@ use serde::Serialize;
 use thalweg_client::Admin;
 use thalweg_operations::Failure;
 use thalweg_operations::migration::{
-    Change, Finding, MigrationState, MirrorStatus, Skipped, Subject,
+    Change, Finding, MigrationState, MirrorStatus, Skipped, Subject, mirror_source,
 };
+use thalweg_operations::queues::find_letter_topic;
 use thalweg_operations::schemas::fault_warnings;
 use thalweg_protocol::native::SCHEMAS_TOPIC;
+use tokio::time::timeout;
 
 use super::waiting::{PromoteOptions, Ready, await_readiness, late_mirror};
 use crate::audit::{has_grown, run_audit};
@@ -25,6 +28,9 @@ use crate::notes::Notes;
 use crate::promotions::PromotedTopic;
 use crate::rounds::forget_reports;
 use crate::source::{Boundary, Source};
+
+/// A coordinator that is down must not hold up the result of a promotion for long.
+const QUEUE_SEARCH_MAX: Duration = Duration::from_secs(15);
 
 const SEAL_WARNING: &str = "partitions that had idempotent producers now end with a control \
     record; the Reader of kafka-go returns it as a message, as it does the markers of transactions";
@@ -185,7 +191,27 @@ async fn make_writable(admin: &Admin, mirrors: &[MirrorStatus]) -> Result<Promot
             break;
         }
     }
+    _ = timeout(QUEUE_SEARCH_MAX, Box::pin(warn_of_letter_mirrors(admin, &mut promoted))).await;
     Ok(promoted)
+}
+
+/// Names the visible queues of the promoted topics that cannot write their dead letters yet.
+async fn warn_of_letter_mirrors(admin: &Admin, promoted: &mut Promoted) {
+    let Ok((_, queues)) = admin.list_groups_and_queues(&[]).await else { return };
+    for queue in queues {
+        if let Ok(Some(topic)) = find_letter_topic(admin, &queue).await
+            && !promoted.promoted.contains(&topic)
+            && let Ok(described) = admin.describe_topic_metadata(&topic).await
+            && mirror_source(&described).is_some()
+            && let Ok(group) = admin.describe_group(&queue).await
+            && group.offsets.iter().any(|read| promoted.promoted.contains(&read.name))
+        {
+            promoted.warnings.push(format!(
+                "topic {topic} is still a read-only mirror, so the dead jobs of queue {queue} stay \
+                 unfinished; promote it, too"
+            ));
+        }
+    }
 }
 
 async fn store_ends(admin: &Admin, mirrors: &[MirrorStatus]) -> Result<(), Failure> {

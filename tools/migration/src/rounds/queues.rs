@@ -3,8 +3,10 @@
 //! The *entries* are the state of single records above the queue's start offset. Their digest is
 //! stored as commit metadata, so that the next round can tell whether they have changed.
 
+use thalweg_base::config::QUEUE_PAUSED;
 use thalweg_client::{AdminError, ErrorCode};
 use thalweg_operations::Failure;
+use thalweg_operations::migration::CopiedPause;
 use thalweg_protocol::native::job_checksum;
 
 use crate::context::Context;
@@ -36,7 +38,7 @@ pub(super) async fn copies_entries(
     Ok(context.admin.describe_cluster().await?.metadata_version >= ENTRIES_SINCE)
 }
 
-/// Tries all changes at once, and then one by one, with a warning for each refused setting.
+/// Copies all settings, but keeps a pause that an operator has set in the target.
 pub(super) async fn copy_settings(context: &Context, queue: &Group) -> Result<(), Failure> {
     let Context { admin, source, notes, .. } = context;
     let name = &queue.name;
@@ -65,6 +67,49 @@ pub(super) async fn copy_settings(context: &Context, queue: &Group) -> Result<()
             _ => {}
         }
     }
+    let pause = changes.iter().find(|(key, _)| key == QUEUE_PAUSED);
+    let is_paused_there = pause.map(|(_, value)| value.as_deref() == Some("true"));
+    match is_paused_there {
+        Some(true) => store_pause(context, name, true).await?,
+        Some(false) => {
+            if is_pause_copied(context, name).await? {
+                alter(context, name, changes).await?;
+                return store_pause(context, name, false).await;
+            }
+            changes.retain(|(key, _)| key != QUEUE_PAUSED);
+        }
+        None => {}
+    }
+    alter(context, name, changes).await
+}
+
+async fn is_pause_copied(context: &Context, queue: &str) -> Result<bool, Failure> {
+    let mut state = context.pauses.lock().await;
+    state.refresh(&context.admin).await?;
+    Ok(state.get::<CopiedPause>(context.source.cluster_id(), queue).is_some())
+}
+
+/// Only warns of a refusal, so that a copier without the right to store still pauses the queue.
+async fn store_pause(context: &Context, queue: &str, is_copied: bool) -> Result<(), Failure> {
+    let change = CopiedPause::change(context.source.cluster_id(), queue, is_copied);
+    let mut state = context.pauses.lock().await;
+    state.refresh(&context.admin).await?;
+    match state.store(&context.admin, vec![change]).await {
+        Err(failure) if !failure.kind().is_retriable() => {
+            context.notes.warn(&failure.into_text());
+            Ok(())
+        }
+        stored => stored,
+    }
+}
+
+/// Tries all changes at once, and then one by one, with a warning for each refused setting.
+async fn alter(
+    context: &Context,
+    name: &str,
+    changes: Vec<(String, Option<String>)>,
+) -> Result<(), Failure> {
+    let Context { admin, notes, .. } = context;
     if changes.is_empty() || admin.alter_group_settings(name, changes.clone()).await.is_ok() {
         return Ok(());
     }

@@ -2,9 +2,9 @@
 //! cluster (`theirs`) with their copies in the target (`ours`), and names the first difference.
 //!
 //! It begins with the *audit*, which lists everything in the source that is neither copied nor
-//! excluded, and ends there if a finding is a difference. It waits up to two minutes for the
-//! successor of a lost broker. In compacted topics, it reads both logs once more for each 750,000
-//! keys, or up to twice as often.
+//! excluded, and with the promoted topics. It ends there if a finding is a difference. It waits up
+//! to two minutes for the successor of a lost broker. In compacted topics, it reads both logs once
+//! more for each 750,000 keys, or up to twice as often.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -12,9 +12,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use futures_util::future::{LocalBoxFuture, try_join_all};
 use schemars::JsonSchema;
 use serde::Serialize;
-use thalweg_base::config::GroupSettings;
 use thalweg_client::{Admin, ErrorCode, LeaderEpoch, Offset, TopicId};
-use thalweg_operations::migration::Finding;
+use thalweg_operations::migration::{Finding, Subject};
 use thalweg_operations::{Failure, values};
 
 use super::keys::compare_keys;
@@ -27,7 +26,7 @@ use crate::options::Scope;
 use crate::patience::{Patience, patiently};
 use crate::plan::Side;
 use crate::settings::{Settings, setting, tombstone_retention};
-use crate::source::{Boundary, Group, GroupKind, GroupOffset, Setting, Source};
+use crate::source::{Boundary, Group, GroupOffset, Source};
 
 /// The partitions that are compared at a time.
 const READERS: usize = 3;
@@ -146,19 +145,20 @@ impl Verification<'_> {
         let audit =
             patiently(async || run_audit(admin, source, &inventory, scope).await.complete())
                 .await?;
-        let (differences, remarks): (Vec<_>, Vec<_>) =
-            audit.findings.iter().partition(|finding| finding.is_difference);
-        self.result.notes.extend(remarks.iter().map(|finding| finding.message.clone()));
+        let remarks = audit.findings.iter().filter(|finding| !finding.is_difference);
+        self.result.notes.extend(remarks.map(|finding| finding.message.clone()));
         self.result.acls = audit.equal_acls;
-        self.result.findings.clone_from(&audit.findings);
-        if let Some(first) = differences.first() {
+        self.result.findings = audit.findings;
+        let searched = self.find_divergences(&inventory).await;
+        self.result.findings.sort_by_key(|finding| !finding.is_difference);
+        if let Some(first) = self.result.findings.iter().find(|finding| finding.is_difference) {
             return Err(End::Different(first.message.clone()));
         }
+        searched?;
         for (name, action) in inventory.actions(scope) {
             if matches!(action, Action::Follow(_)) {
                 compare_patiently(async || self.topic(&inventory, &name).await).await?;
             } else if inventory.has_promoted_topic(&name) {
-                compare_patiently(async || self.promoted(&inventory, &name).await).await?;
                 self.result.notes.push(format!("topic {name} is promoted"));
             }
         }
@@ -169,6 +169,24 @@ impl Verification<'_> {
         }
         if !scope.skips_groups() {
             compare_patiently(async || self.groups().await).await?;
+        }
+        audit.pending_setting.map_or(Ok(()), |text| Err(End::Different(text)))
+    }
+
+    /// Adds a finding for each promoted topic whose copied records the source has replaced.
+    async fn find_divergences(&mut self, inventory: &Inventory) -> Result<(), End> {
+        let scope = self.scope;
+        for (name, _) in inventory.actions(scope) {
+            if !inventory.has_promoted_topic(&name) {
+                continue;
+            }
+            let compared = compare_patiently(async || self.promoted(inventory, &name).await).await;
+            match compared {
+                Err(End::Different(text)) => {
+                    self.result.findings.push(Finding::difference(Subject::Records, &name, text));
+                }
+                other => other?,
+            }
         }
         Ok(())
     }
@@ -286,52 +304,10 @@ impl Verification<'_> {
             } else {
                 self.group(group, &offsets).await?;
             }
-            if group.kind == GroupKind::Share {
-                self.queue_settings(group).await?;
-            }
         }
         if running > 0 {
             let groups = values::count(running, "group");
             self.result.notes.push(format!("not compared: {groups} with members in the source"));
-        }
-        Ok(())
-    }
-
-    /// Only notes a setting that no copier would change: the queue has moved, or the value is
-    /// invalid here.
-    async fn queue_settings(&mut self, queue: &Group) -> Result<(), End> {
-        let name = &queue.name;
-        let read = self.source.group_settings(std::slice::from_ref(queue)).await;
-        let theirs = match read.and_then(|mut all| all.pop().transpose()) {
-            Err(error) if error.is_retriable() => return Err(End::Failed(of_source(&error))),
-            // The audit has reported other errors.
-            theirs => theirs.ok().flatten().unwrap_or_default(),
-        };
-        let described = match self.admin.describe_group(name).await {
-            Err(error) if error.code() == Some(ErrorCode::UnknownGroup) => return Ok(()),
-            described => described?,
-        };
-        let has_moved = !described.members.is_empty()
-            || described.offsets.iter().flat_map(|it| &it.partitions).any(|ours| {
-                ours.committed != Offset::NONE && ours.leader_epoch != LeaderEpoch::COPIED
-            });
-        let ours = self.admin.group_settings(name).await?;
-        for Setting { name: key, value, .. } in theirs {
-            let Some(here) = ours.iter().find(|it| it.key == key) else { continue };
-            let stored = GroupSettings::check(&key, Some(&value)).ok().flatten();
-            if here.value == value || stored.as_ref() == Some(&here.value) {
-                continue;
-            }
-            let text = format!(
-                "queue {name}: {key} is {value:?} in the source, and {:?} in the target",
-                here.value
-            );
-            if stored.is_some() && !has_moved {
-                return Err(End::Different(format!(
-                    "{text}; the copier copies it or says why not"
-                )));
-            }
-            self.result.notes.push(text);
         }
         Ok(())
     }

@@ -1,11 +1,13 @@
 //! The state of mirrors and migrations, as copiers store it in the target.
 
+mod copied_pause;
 mod findings;
 mod report;
 mod skipped;
 mod state;
 mod status;
 
+pub use copied_pause::CopiedPause;
 pub use findings::{Finding, Findings, Subject};
 pub use report::{CopyState, PROGRESS_GROUP, Report, Reported, reports};
 pub use skipped::Skipped;

@@ -85,10 +85,7 @@ pub(super) fn place_of(record: &ConsumedRecord) -> Place {
 }
 
 /// `None` if the queue drops its dead jobs.
-pub(super) async fn find_letter_topic(
-    admin: &Admin,
-    group: &str,
-) -> Result<Option<String>, Failure> {
+pub async fn find_letter_topic(admin: &Admin, group: &str) -> Result<Option<String>, Failure> {
     let settings = QueueSettings::of(admin.group_settings(group).await?);
     Ok(settings.dead_letter_topic().map(|topic| topic.trim().to_owned()))
 }

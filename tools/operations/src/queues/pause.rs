@@ -9,13 +9,16 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use thalweg_base::config::QUEUE_PAUSED;
 use thalweg_client::{Admin, ErrorCode, JobQuery};
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 
 use super::partitions::{Source, Sources, ask_leaders, failure_of};
 use crate::failure::Failure;
 use crate::failure_kind::FailureKind;
-use crate::migration::mirror_source;
+use crate::migration::{CopiedPause, mirror_source};
 use crate::results::Warned;
+
+/// An open transaction in the state of migrations must not hold up a pause for long.
+const STATE_WAIT_MAX: Duration = Duration::from_secs(20);
 
 /// The time in which all leaders must confirm the setting.
 const CONFIRMATION_MAX: Duration = Duration::from_secs(15);
@@ -46,6 +49,8 @@ pub fn set_paused<'a>(
             }),
             _ => error.into(),
         })?;
+        // Before the confirmation, which then notices a copier that has resumed the queue.
+        let mirror = Box::pin(protect_from_copiers(admin, &sources, paused)).await;
         if let Some(failure) = failure_of(unconfirmed(admin, &sources, paused).await) {
             let done = if paused { "paused" } else { "resumed" };
             return Err(failure.map_text(|text| {
@@ -57,21 +62,31 @@ pub fn set_paused<'a>(
                 "note: the setting applies to all topics, but only the leaders of the visible topics were asked; {note}"
             )
         });
-        let mirror = Box::pin(mirror_warning(admin, &sources)).await;
         let result = QueuePause { group: group.to_owned(), paused };
         Ok(Warned { result, warnings: warnings.into_iter().chain(mirror).collect() })
     })
 }
 
-async fn mirror_warning(admin: &Admin, sources: &Sources) -> Option<String> {
+/// Makes a pause on a standby outlast the source's pause. Returns a sentence for the operator.
+async fn protect_from_copiers(admin: &Admin, sources: &Sources, paused: bool) -> Option<String> {
+    let topic = first_mirror(admin, sources).await?;
+    let forgotten = timeout(STATE_WAIT_MAX, CopiedPause::forget(admin, &sources.group)).await;
+    Some(if paused && matches!(forgotten, Ok(Ok(()))) {
+        format!("note: topic {topic} is a mirror; this pause lasts until the queue is resumed here")
+    } else {
+        format!(
+            "warning: topic {topic} is a mirror, so a copier or a promotion may undo this; run \
+             the command in the source, too"
+        )
+    })
+}
+
+async fn first_mirror(admin: &Admin, sources: &Sources) -> Option<String> {
     let topics: BTreeSet<_> = sources.all.iter().map(|source| source.topic.clone()).collect();
     for topic in topics {
         let described = admin.describe_topic_metadata(&topic).await.ok()?;
         if mirror_source(&described).is_some() {
-            return Some(format!(
-                "warning: topic {topic} is a mirror, so a copier or a promotion may undo this; \
-                 run the command in the source, too"
-            ));
+            return Some(topic);
         }
     }
     None

@@ -3,8 +3,8 @@
 use thalweg_client::Verdict;
 use thalweg_harness::until_blocking;
 
-use super::{Pair, produce, run, with_orders};
-use crate::cli::groups::worker::{ORDERED, Worker};
+use super::{Pair, json, produce, run, with_orders};
+use crate::cli::groups::worker::{DEAD_LETTERS, ORDERED, Worker, settings};
 
 #[test]
 fn failover_repeats_no_job_behind_a_delayed_job() {
@@ -48,6 +48,66 @@ fn rescued_letter_is_redriven_only_by_force() {
         ran.stdout.contains("rescued letter")
     });
     run(&pair.target, "queue redrive mail --all --force --dry-run").good();
+}
+
+/// Both clusters have the queue `mail` with the job `a1`. Returns the source's worker, too.
+fn with_copied_job() -> (Pair, Worker) {
+    let pair = Pair::start();
+    run(&pair.source, "topic create jobs -p 1").good();
+    run(&pair.source, "topic create dead -p 1").good();
+    let worker = Worker::create(&pair.source, "mail", "jobs", &[DEAD_LETTERS]);
+    worker.publish("jobs", &["a1"]);
+    pair.migrate("--once").good();
+    (pair, worker)
+}
+
+#[test]
+fn forced_redrive_settles_a_rescued_letter() {
+    let (pair, theirs) = with_copied_job();
+    run(&pair.target, "migrate promote --all --force --yes").good();
+    let ours = Worker::of(&pair.target, "mail");
+    ours.decide(&ours.take(&["a1"])[0], Verdict::Accept);
+    theirs.reject(&theirs.take(&["a1"])[0], "bad");
+    until_blocking("the letter is written", || pair.source.records("dead") > 0);
+    pair.migrate("rescue dead --yes").good();
+    let redrive =
+        |words: &str| run(&pair.target, &format!("queue redrive mail --all --output json {words}"));
+    until_blocking("the letter is refused", || redrive("").stdout.contains("rescued letter"));
+    assert_eq!(redrive("--force").good().json()["redriven"], 1);
+    assert_eq!(redrive("").good().json()["repeated"], 1);
+    until_blocking("the lower start offset is explained", || {
+        pair.migrate("verify --output json").stdout.contains("unless they were redriven here")
+    });
+}
+
+#[test]
+fn failover_names_kept_settings_and_read_only_letters() {
+    let (pair, _theirs) = with_copied_job();
+    let ours = Worker::of(&pair.target, "mail");
+    ours.decide(&ours.take(&["a1"])[0], Verdict::Accept);
+    run(&pair.source, "queue pause mail").good();
+    pair.migrate("--once").good();
+    let warnings = [r#"but stays "false" here"#, "topic dead is still a read-only mirror"];
+    run(&pair.target, "migrate promote jobs --force --yes").failed(0, &warnings);
+}
+
+#[test]
+fn copier_ends_only_the_pause_that_it_has_copied() {
+    let (pair, _theirs) = with_copied_job();
+    let is_paused_after = |command: &str| {
+        run(&pair.source, &format!("queue {command} mail")).good();
+        pair.migrate("--once").good();
+        let described = json(&pair.target, "group describe mail");
+        settings(&described).iter().any(|setting| setting == "share.paused=true")
+    };
+    assert!(is_paused_after("pause"));
+    assert!(!is_paused_after("resume"));
+    assert!(is_paused_after("pause"));
+    run(&pair.target, "queue pause mail").failed(0, &["until the queue is resumed here"]);
+    assert!(is_paused_after("resume"));
+    let verified = pair.migrate("verify").good();
+    assert!(verified.stdout.contains("share.paused"), "{verified:?}");
+    run(&pair.target, "queue resume mail").failed(0, &["may undo this"]);
 }
 
 #[test]

@@ -125,6 +125,19 @@ fn rescue_begins_where_the_histories_differ() {
 }
 
 #[test]
+fn verify_names_every_diverged_topic() {
+    let pair = with_deleted_topic("--from-oldest-versions");
+    run(&pair.source, "topic delete users --yes").good();
+    for (topic, lines) in [("orders", "a\n"), ("users", "a\nb\nc\n")] {
+        run(&pair.source, &format!("topic create {topic} -p 1")).good();
+        produce(&pair.source, topic, lines).good();
+    }
+    run(&pair.target, "migrate promote --all --force --yes").good();
+    let ran = pair.migrate("verify").failed(1, &["the clusters differ"]);
+    assert_eq!(ran.stdout.matches("from offset 0 on").count(), 2, "{ran:?}");
+}
+
+#[test]
 fn deletion_within_an_uncopied_batch_is_counted() {
     let pair = with_orders();
     pair.migrate("--once").good();

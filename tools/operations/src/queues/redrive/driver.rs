@@ -171,10 +171,6 @@ impl Redrive {
         for (source, mut entries) in letters.entries {
             plan::prepare(&mut entries, &letters.read_starts);
             redrive.report.jobs += entries.len() as u64;
-            // After `prepare`, so that no other letter covers these letters.
-            for entry in entries.extract_if(.., |entry| entry.is_rescued && !is_forced) {
-                redrive.strand(&source, Cause::Rescued, &entry);
-            }
             // A topic that is not listed may only be hidden. Its leader then names the missing
             // right.
             if redrive.sources.all.contains(&source) || redrive.sources.hidden_topics > 0 {
@@ -330,6 +326,7 @@ impl Redrive {
     }
 
     fn strand(&mut self, source: &Source, cause: Cause, entry: &Entry) {
+        let cause = if entry.is_rescued && !self.is_forced { Cause::Rescued } else { cause };
         let stranding =
             Stranding { topic: source.topic.clone(), cause, has_copy: entry.has_copy() };
         self.stranded.entry(stranding).or_default().push((entry.job, entry.letter));

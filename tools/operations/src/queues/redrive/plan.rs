@@ -81,7 +81,9 @@ impl Entry {
     }
 
     pub(super) const fn change(&self, is_forced: bool) -> JobChange {
-        let change = JobChange::redrive(self.job, self.reference);
+        // The job of a rescued letter may have succeeded here, so only ask for an earlier redrive.
+        let job = if self.is_rescued && !is_forced { Offset::NONE } else { self.job };
+        let change = JobChange::redrive(job, self.reference);
         if is_forced { change.force() } else { change }
     }
 }
