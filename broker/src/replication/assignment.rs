@@ -176,6 +176,12 @@ impl Assignment {
         }
         for topic in &plan.alter {
             self.require_syncs(topic);
+            if !topic.is_tiered() && self.done.topic(topic.id).is_some_and(|it| it.is_tiered()) {
+                tracing::warn!(
+                    topic = %topic.name,
+                    "tiering was switched off: the records that are only in the store are deleted"
+                );
+            }
         }
         self.change_roles(&plan);
         for (at, head) in image.tiering().heads_since(self.done.tiering()) {

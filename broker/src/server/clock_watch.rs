@@ -43,7 +43,7 @@ const CONTROLLER_TIME_KEPT: Duration = Duration::from_secs(15);
 /// The pause after a failed write of the state.
 const STORE_AGAIN: Duration = Duration::from_mins(1);
 
-/// The shortest downtime that a single broker logs.
+/// The shortest downtime that a single broker logs in hours.
 const LONG_STOP_MINUTES: i64 = 60;
 
 /// The part of the readiness.
@@ -215,6 +215,13 @@ fn log_long_stop(stopped: TimestampMs, started: TimestampMs) {
              retention",
             minutes / 60
         );
+    } else if minutes > 0 {
+        // The stored time may be ten minutes older than the stop.
+        tracing::info!(
+            "the clock has advanced by up to {} min since this broker last ran; that time counts \
+             for retention",
+            minutes + 1
+        );
     }
 }
 
@@ -238,9 +245,11 @@ mod tests {
     fn only_a_long_stop_is_logged() {
         let log = Log::of_thread();
         let stopped = TimestampMs::new(1_800_000_000_000);
-        log_long_stop(stopped, stopped.plus(3_599_999));
+        log_long_stop(stopped, stopped.plus(59_999));
         log_long_stop(stopped, stopped.plus(-7_200_000));
         assert_eq!(log.text(), "");
+        log_long_stop(stopped, stopped.plus(3_599_999));
+        assert!(log.has_line(&["INFO", "advanced by up to 60 min"]), "{}", log.text());
         log_long_stop(stopped, stopped.plus(7_200_000));
         assert!(log.has_line(&["INFO", "advanced by 2 h"]), "{}", log.text());
     }

@@ -138,6 +138,7 @@ impl CreateArgs {
         };
         folder.commit(&manifest)?;
         note_newer_format(former, &manifest, console);
+        note_dropped_records(former, &manifest, console);
 
         let mut summary = Summary::of(&manifest, access.as_ref());
         summary.copied_bytes = Some(progress.bytes());
@@ -272,6 +273,35 @@ fn note_newer_format(former: Option<&Manifest>, manifest: &Manifest, console: &C
     if let Some(before) = former.map(Manifest::format).filter(|before| *before < format) {
         console.note(&format!(
             "note: the backup now has format {format} instead of {before}, so an earlier release may refuse to restore it"
+        ));
+    }
+}
+
+/// Names the records that have left the backup because the log start has risen. Retention is the
+/// usual cause, so this is no warning.
+fn note_dropped_records(former: Option<&Manifest>, manifest: &Manifest, console: &Console) {
+    let Some(former) = former else { return };
+    let before: BTreeMap<_, _> =
+        former.partitions().map(|entry| (entry.at, entry.partition)).collect();
+    let mut dropped = Vec::new();
+    for PartitionRef { topic, at, partition } in manifest.partitions() {
+        let Some(copied) = before.get(&at) else { continue };
+        let first = copied.log_start;
+        let end = partition.remote_start.unwrap_or(partition.log_start).min(copied.log_end);
+        if first < end {
+            dropped.push(format!(
+                "{}:{} (offsets {first} to {})",
+                topic.name,
+                at.partition,
+                end - 1
+            ));
+        }
+    }
+    if !dropped.is_empty() {
+        console.note(&format!(
+            "note: the backup has dropped records that the cluster no longer has, in {}: {}",
+            count(dropped.len(), "partition"),
+            first_names(&dropped)
         ));
     }
 }

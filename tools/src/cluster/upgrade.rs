@@ -2,6 +2,7 @@
 
 use clap::Args;
 use serde::Serialize;
+use thalweg_broker::cluster::TIERING_SINCE;
 use thalweg_client::{Admin, ClusterUpgrade};
 use thalweg_operations::failure::Failure;
 
@@ -43,6 +44,9 @@ impl UpgradeArgs {
         if former == version {
             warn_of_old_controller(&admin, version, console).await;
         }
+        if former == TIERING_SINCE && former < version {
+            warn_of_store(&admin, console).await;
+        }
         let raises = former < version && !self.dry_run;
         if raises {
             if !self.yes {
@@ -68,6 +72,17 @@ impl UpgradeArgs {
         } else {
             format!("the metadata version is {version} already, the highest that the brokers support")
         })?)
+    }
+}
+
+/// Release 0.3.0 cannot read the catalogs that a later metadata version writes.
+async fn warn_of_store(admin: &Admin, console: &Console) {
+    let Ok(status) = admin.remote_status().await else { return };
+    if status.catalog.is_some() || !status.partitions.is_empty() || status.hidden_topics > 0 {
+        console.note(
+            "warning: release 0.3.0 cannot attach the store once the version is raised; the only \
+             way back for tiered topics is an earlier backup that was not made --without-remote",
+        );
     }
 }
 

@@ -143,6 +143,11 @@ impl<'a, S: Sink> Run<'a, S> {
             let draft =
                 self.shape.draft(line).map_err(|problem| self.failed(position, &problem))?;
             let Some(draft) = draft else { continue };
+            if self.counts.sent == 0
+                && let Some(warning) = self.rules.override_warning(self.shape, line)
+            {
+                self.progress.note(&format!("warning: {warning}"));
+            }
             if let Some(warning) = &draft.ignored_edit {
                 if self.counts.ignored_edits == 0 {
                     let position = self.input.describe(position);

@@ -8,6 +8,7 @@
 //! Batches that a segment's checksum list lacks are compared with those of the other replicas. The
 //! segment is *unconfirmed* until that succeeds, and is tried again between two passes.
 
+use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
@@ -133,7 +134,19 @@ impl Passes {
         mut place: Option<ScrubPosition>,
         unconfirmed: &mut Unconfirmed,
     ) -> Result<(), Stop> {
-        let ask = |from| (self.ask)(partition.at(), from);
+        let has_logged = Cell::new(false);
+        let ask = |from: Offset| {
+            let others = (self.ask)(partition.at(), from);
+            if others.records.is_empty() && !others.is_incomplete && !has_logged.replace(true) {
+                // This is usual after an upgrade or a crash, so it is no warning.
+                tracing::info!(
+                    %partition, %from,
+                    "misplaced batches cannot be ruled out: neither the checksum list nor another \
+                     replica has these batches, so only their own checksums are checked"
+                );
+            }
+            others
+        };
         let rate = self.options.bytes_per_second;
         let piece_bytes = (rate / 4).clamp(1, PIECE_BYTES_MAX);
         // Records that are appended meanwhile must not keep the scrub from the other logs.

@@ -48,6 +48,8 @@ struct Findings {
     /// The leader epoch and the offset of the leader's damage that this follower has last searched
     /// in vain.
     not_found: Option<(LeaderEpoch, Offset)>,
+    /// A reader has had a position that this log lacks.
+    had_reader_ahead: bool,
 }
 
 impl RepairState {
@@ -106,6 +108,11 @@ impl RepairState {
     /// had the same arguments.
     pub(crate) fn note_not_found(&self, epoch: LeaderEpoch, from: Offset) -> bool {
         self.findings.locked().not_found.replace((epoch, from)) == Some((epoch, from))
+    }
+
+    /// Returns false if such a reader was noted before.
+    pub(crate) fn note_reader_ahead(&self) -> bool {
+        !std::mem::replace(&mut self.findings.locked().had_reader_ahead, true)
     }
 
     pub(crate) fn is_late(&self) -> bool {

@@ -1,6 +1,7 @@
 //! Consumers that read from a follower.
 
 use futures_util::FutureExt;
+use thalweg_harness::Log;
 use thalweg_protocol::{BrokerId, ErrorCode, Isolation, LeaderEpoch, Offset};
 
 use super::node::Node;
@@ -88,6 +89,24 @@ fn only_the_leader_rejects_a_position() {
         assert_eq!((read(&leader, &request), read(&follower, &request)), (Err(code), NOT_LEADER));
     }
     assert_eq!(read(&follower, &request(1)), Ok(true));
+}
+
+#[test]
+fn leader_logs_the_first_consumer_that_is_ahead() {
+    for ahead in [request(3), ReadRequest { last_epoch: LeaderEpoch::new(2), ..request(1) }] {
+        let (leader, follower) = committed(2);
+        leader.partition.delete_below(Some(Offset::new(1))).unwrap();
+        let log = Log::of_thread();
+        let lines = || log.text().matches("a consumer is ahead of this log").count();
+        assert_eq!(read(&leader, &request(0)), Err(ErrorCode::OffsetOutOfRange));
+        assert_eq!(read(&leader, &request(2)), Ok(false));
+        assert_eq!(read(&follower, &ahead), NOT_LEADER);
+        assert_eq!(lines(), 0);
+        for _ in 0..2 {
+            read(&leader, &ahead).unwrap_err();
+            assert_eq!(lines(), 1);
+        }
+    }
 }
 
 #[test]

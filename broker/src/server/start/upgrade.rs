@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::parts::Parts;
-use crate::cluster::{ControllerRequest, METADATA_VERSION, UpgradeTimer};
+use crate::cluster::{ControllerRequest, METADATA_VERSION, TIERING_SINCE, UpgradeTimer};
 
 /// The interval in which the delay is checked although the metadata has not changed.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -23,10 +23,19 @@ impl Parts {
         self.spawn("upgrade", async move {
             let mut timer = UpgradeTimer::new(delay.duration());
             let mut newest = metadata.subscribe();
+            let mut has_warned = false;
             loop {
                 let image = Arc::clone(&newest.borrow_and_update());
                 if image.metadata_version() >= METADATA_VERSION {
                     return;
+                }
+                let uses_store = image.tiering().heads().next().is_some();
+                if uses_store && !has_warned && image.metadata_version() == TIERING_SINCE {
+                    has_warned = true;
+                    tracing::warn!(
+                        "release 0.3.0 cannot attach the store once `upgrade_delay_ms` has raised \
+                         the metadata version; keep a full backup from before the upgrade"
+                    );
                 }
                 let due = timer.due(&image, clock.now());
                 if let Some(version) = due.filter(|_| service.is_controller()) {

@@ -11,7 +11,8 @@ use thalweg_protocol::codec::varint;
 
 use super::body::Body;
 use super::draft::Draft;
-use super::shape::Shape;
+use super::json;
+use super::shape::{Format, Shape};
 use crate::{Failure, FailureKind, values};
 
 /// The most lines in a body, which bounds the list of failed lines.
@@ -54,6 +55,8 @@ pub struct TopicRules {
     pub(super) is_replicated: bool,
     batch_bytes_max: usize,
     needs_keys: bool,
+    /// Whether the topic is compacted, and not known to be empty.
+    pub(super) may_have_keys: bool,
     /// `None` if records are not deleted by age.
     retention: Option<Duration>,
 }
@@ -61,12 +64,16 @@ pub struct TopicRules {
 impl TopicRules {
     /// The size of a record that will be compressed is left to the broker.
     pub fn new(topic: &DescribedTopic, is_compressed: bool) -> Self {
+        let needs_keys = setting(topic, "cleanup.policy").contains("compact");
+        let is_empty =
+            topic.partitions.iter().all(|log| log.error.is_none() && log.log_end <= log.log_start);
         Self {
             id: topic.id,
             partitions: topic.partitions.len(),
             is_replicated: topic.partitions.iter().any(|it| it.replicas.len() > 1),
             batch_bytes_max: if is_compressed { usize::MAX } else { batch_bytes_max(topic) },
-            needs_keys: setting(topic, "cleanup.policy").contains("compact"),
+            needs_keys,
+            may_have_keys: needs_keys && !is_empty,
             retention: setting(topic, "retention.ms")
                 .parse()
                 .ok()
@@ -85,6 +92,20 @@ impl TopicRules {
             shape.topic,
             values::age(retention)
         ))
+    }
+
+    /// A warning if the input begins with a copied record, and the topic may have newer records of
+    /// the same keys.
+    pub fn override_warning(&self, shape: &Shape, first_line: &[u8]) -> Option<String> {
+        let overrides =
+            self.may_have_keys && shape.format == Format::Json && json::is_printed(first_line);
+        overrides.then(|| {
+            format!(
+                "topic {} is compacted, so these copies override any newer values and tombstones \
+                 of their keys; restore records to an empty topic",
+                shape.topic
+            )
+        })
     }
 
     /// Fails if the topic or the partition does not exist.

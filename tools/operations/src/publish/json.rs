@@ -233,6 +233,11 @@ fn spelling(
     }
 }
 
+/// Whether `consume` has printed the line.
+pub(super) fn is_printed(line: &[u8]) -> bool {
+    serde_json::from_slice::<Printed<'_>>(line).is_ok_and(|printed| printed.offset.is_some())
+}
+
 /// The partition of a line that holds a record.
 pub(super) fn partition(line: &[u8]) -> Result<i32, String> {
     #[derive(Deserialize)]

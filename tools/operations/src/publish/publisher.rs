@@ -75,6 +75,12 @@ impl Publisher {
         let copy_check = CopyCheck::new(client, &shape.topic);
         let mut publication = deliver(&producer, shape, body, body.parts(shape)?, copy_check).await;
         publication.warnings.extend(rules.delay_warning(shape));
+        if rules.may_have_keys
+            && let Ok(mut parts) = body.parts(shape)
+            && let Ok(Some((_, first))) = parts.read()
+        {
+            publication.warnings.extend(rules.override_warning(shape, &first));
+        }
         publication.warnings.extend(of_schemas);
         if publication.failed.is_empty() {
             self.keep(purpose, producer);

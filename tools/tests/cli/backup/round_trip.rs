@@ -227,3 +227,27 @@ fn damaged_records_of_the_cluster_are_skipped_on_request() {
         copy.run(&["topic", "describe", "events"]).good().stderr.contains("damaged records")
     });
 }
+
+#[test]
+fn update_names_the_records_that_it_drops() {
+    let site = Site::backed_up();
+    site.run("topic delete-records events --before 1").good();
+    let note = site.run("backup create backup").good().stderr;
+    assert!(note.contains("no longer has, in 1 partition: events:0 (offsets 0 to 0)"), "{note}");
+    let again = site.run("backup create backup").good().stderr;
+    assert!(!again.contains("dropped"), "{again}");
+}
+
+#[test]
+fn scrub_names_the_batches_that_have_no_witness() {
+    let mut site = Site::backed_up();
+    assert_eq!(site.broker.stop(), 0);
+    assert!(!site.broker.log().contains("misplaced batches"), "{}", site.broker.log());
+    for file in files(&site.path("data")) {
+        if file.extension().is_some_and(|it| it == "checksums") {
+            std::fs::remove_file(file).unwrap();
+        }
+    }
+    let broker = Broker::start_set(&site.path("data"), &["storage.scrub_interval_ms=1s"], &[]);
+    broker.log_until("misplaced batches cannot be ruled out");
+}

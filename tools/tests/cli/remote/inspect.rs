@@ -58,6 +58,24 @@ fn commands_http_and_console_show_the_tiers() {
     run(&broker, "topic alter history --config remote.log.delete.on.disable=true").good();
     let off = run(&broker, "topic alter history --config remote.storage.enable=false").good();
     assert!(off.stderr.contains("stops being tiered"), "{off:?}");
+    broker.log_until("tiering was switched off");
+}
+
+#[test]
+fn upgrade_warns_that_the_store_has_no_way_back() {
+    const WARNING: &str = "release 0.3.0 cannot attach the store";
+    let site = Site::new();
+    let url = format!("tiering.url=file://{}", site.path("store").display());
+    let broker =
+        site.broker_with("data", &[&url, "initial_metadata_version=5", "upgrade_delay_ms=1d"]);
+    let warns = |line: &str| run(&broker, line).good().stderr.contains(WARNING);
+    assert!(!warns("cluster upgrade --dry-run"));
+    run(&broker, CREATE).good();
+    store(&broker, "one");
+    broker.log_until(WARNING);
+    until_blocking("the dry run warns", || warns("cluster upgrade --dry-run"));
+    run(&broker, "cluster upgrade").good();
+    assert!(!warns("cluster upgrade"));
 }
 
 #[test]

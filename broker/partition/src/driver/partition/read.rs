@@ -202,7 +202,26 @@ impl Partition {
             return Ok(fetched);
         }
         self.check_serves(request.from, request.leader_epoch)?;
-        self.read_records(request, read)
+        self.read_records(request, read).inspect_err(|error| self.log_reader_ahead(request, error))
+    }
+
+    /// Logs the first reader whose position this log lacks. For a single broker, readers are the
+    /// only witnesses of a start from an older copy of the data folder.
+    #[cold]
+    fn log_reader_ahead(&self, request: &ReadRequest, error: &PartitionError) {
+        let is_ahead = match error {
+            PartitionError::Truncated { .. } => true,
+            PartitionError::OutOfRange { .. } => request.offset > self.reader.log_end(),
+            _ => false,
+        };
+        if is_ahead && request.from != ReadFrom::AnyReplica && self.repair_state.note_reader_ahead()
+        {
+            tracing::warn!(
+                partition = %self, offset = %request.offset,
+                "a consumer is ahead of this log: unless its position is wrong, records were lost, \
+                 as after a start from an older copy of the data folder"
+            );
+        }
     }
 
     fn read_records(

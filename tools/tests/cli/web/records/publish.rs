@@ -231,6 +231,25 @@ fn lines_of_keys_or_of_one_document_get_a_warning() {
 }
 
 #[test]
+fn copies_into_a_used_compacted_topic_warn() {
+    const WARNING: &str = "override any newer values";
+    const COPY: &str = r#"{"offset":0,"key":"k","value":"old"}"#;
+    let api = Api::start(1);
+    let warns = |topic: &str, line: &str| {
+        let ran = api.broker.run_with(&["produce", topic, "--format", "json"], line.as_bytes());
+        ran.good().stderr.contains(WARNING)
+    };
+    api.run("topic create table -p 1 -c cleanup.policy=compact");
+    assert_eq!([warns("table", COPY), warns("table", COPY)], [false, true]);
+    assert!(!warns("table", r#"{"key":"k","value":"new"}"#));
+    assert_eq!([warns("events", COPY), warns("events", COPY)], [false, false]);
+
+    api.run("topic alter events -c cleanup.policy=compact --yes");
+    let answer = api.publish("format=json", LINES, COPY).good().json();
+    assert!(answer["warnings"].to_string().contains(WARNING), "{answer}");
+}
+
+#[test]
 fn copies_keep_their_partitions_on_request() {
     let api = Api::start(3);
     let line = |partition: i32| {
