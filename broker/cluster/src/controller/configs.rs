@@ -13,7 +13,7 @@ use super::topic_settings::{
     DURABILITY, FLUSH_MESSAGES, TopicSettings, is_replicated_without_origin,
 };
 use super::{NewTopic, Refusal, Rules, TopicChange};
-use crate::metadata::image::{Configs, Image, MIN_INSYNC_REPLICAS, Topic, is_switched_on};
+use crate::metadata::image::{Configs, Image, MIN_INSYNC_REPLICAS, Topic};
 use crate::metadata::record::{
     OPERATIONS_SINCE, QUEUES_SINCE, Record, TIERING_SINCE, TopicConfigChanged,
 };
@@ -138,16 +138,7 @@ pub(super) fn altered(
     {
         values.insert(0, (DURABILITY, None));
     }
-    let omits_tiering = asked.replaces_configs
-        && !values.iter().any(|(name, value)| *name == REMOTE_STORAGE_ENABLE && value.is_some());
-    let stored = facts.change(settings, values, rules)?;
-    let stays_tiered = is_switched_on(&stored, REMOTE_STORAGE_ENABLE);
-    if tiering == TieringBefore::On && omits_tiering && !stays_tiered {
-        let reason = "this request replaces all settings and omits remote.storage.enable: set it \
-                      to true, or to false to delete the records that are only in the store";
-        return Err(facts.refuse(TopicConfigError::Together(reason.to_owned())));
-    }
-    Ok(stored)
+    facts.change(settings, values, rules)
 }
 
 /// The record that changes the stored settings of `topic` to `after`; `None` if they are the same.

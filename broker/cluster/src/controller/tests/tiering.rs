@@ -10,7 +10,7 @@ use thalweg_storage::Head;
 use thalweg_storage::object::{ObjectName, ObjectRef};
 
 use super::{Cluster, at, id, new_topic, registration, report, restored};
-use crate::controller::{NewTopic, SettingChange, TopicChange, recover, removal, replicas};
+use crate::controller::{NewTopic, recover, removal, replicas};
 use crate::log::stored::encode_snapshot;
 use crate::metadata::entry_id::EntryId;
 use crate::metadata::record::Record;
@@ -363,30 +363,6 @@ fn chosen_catalog_replaces_a_damaged_catalog() {
     cluster.submit(&ControllerRequest::AttachStore { order, validate_only: false }).unwrap();
     assert_eq!(cluster.head().remote_end.get(), 10);
     assert!(cluster.image.tiering().next_catalog(Some(name)).unwrap() > name.number);
-}
-
-#[test]
-fn omitted_setting_does_not_switch_tiering_off() {
-    let mut cluster = tiered();
-    let mut replace = |enable: Option<&str>| {
-        let set = |name: &str, value: &str| {
-            (name.to_owned(), SettingChange::Set { value: value.to_owned() })
-        };
-        let mut configs = vec![set("remote.log.delete.on.disable", "true")];
-        configs.extend(enable.map(|value| set("remote.storage.enable", value)));
-        let name = "t".to_owned();
-        let change =
-            TopicChange { name, configs, replaces_configs: true, ..TopicChange::default() };
-        let result = super::topics::alter(&mut cluster, change);
-        result
-            .map(|()| cluster.image.topic_named("t").unwrap().is_tiered())
-            .map_err(|it| it.to_string())
-    };
-    assert_eq!(replace(Some("true")), Ok(true));
-    let refusal = replace(None).unwrap_err();
-    assert!(refusal.contains("omits remote.storage.enable"), "{refusal}");
-    assert_eq!(replace(Some("false")), Ok(false));
-    assert_eq!(replace(None), Ok(false));
 }
 
 #[test]
