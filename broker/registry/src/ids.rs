@@ -20,6 +20,10 @@ const SKIP_MIN: i32 = 10_000;
 /// a part of an integer.
 const SKIPS: i32 = 1_000_000;
 
+/// Other contexts do not continue behind a higher id, so that one import can neither use up their
+/// ids nor take them to 2^24.
+const FOLLOWED_ID_MAX: i32 = 1 << 23;
+
 /// The remainder, modulo [`SKIPS`], of the id to which a leader skips after a loss.
 ///
 /// A later loss can take any of the earlier skips with it. So the target depends only on facts from
@@ -60,6 +64,12 @@ pub(crate) struct Highest {
 impl Highest {
     pub(crate) fn of(&self, context: &str) -> i32 {
         self.of_contexts.get(context).map_or(self.floor, |id| self.floor.max(*id))
+    }
+
+    /// The id behind which `context` continues, so that it repeats no id of another context.
+    pub(crate) fn followed_by(&self, context: &str) -> i32 {
+        let followed = self.of_contexts.values().copied().filter(|id| *id <= FOLLOWED_ID_MAX);
+        followed.fold(self.of(context), i32::max)
     }
 
     pub(crate) fn contexts(&self) -> impl ExactSizeIterator<Item = &str> {

@@ -185,6 +185,17 @@ impl<'a> Request<'a> {
         self.facts.next_mark(self.registry)
     }
 
+    /// Warns if `version` has a [rival](Registry::rival).
+    pub(crate) fn warn_of_rival(&self, version: &Version, name: Option<&str>, remark: &str) {
+        if let Some(rival) = self.registry.rival(version, name) {
+            self.caller.warn(&format!(
+                "the id is ambiguous: {} and {} have the id {}, but different texts or \
+                 references; {remark}",
+                version.key, rival.key, version.id
+            ));
+        }
+    }
+
     /// These versions of the subject, the oldest first.
     pub(crate) fn versions(
         &self,

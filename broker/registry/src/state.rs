@@ -385,6 +385,17 @@ impl Registry {
         names.filter(|namesake| self.versions_of(namesake).next().is_some())
     }
 
+    /// A version in another context that has the id of `version`, and may decode records
+    /// differently. With a `name`, only the subjects of that name count.
+    pub(crate) fn rival(&self, version: &Version, name: Option<&str>) -> Option<&Version> {
+        let others = self.ids.highest().contexts().filter(|context| *context != version.context());
+        let mut holders = others.filter_map(|context| match name {
+            Some(name) => self.with_id_in(&Subject::within(context, name), version.id).next_back(),
+            None => self.with_id(context, version.id).next(),
+        });
+        holders.find(|holder| !holder.reads_like(version))
+    }
+
     pub(crate) fn with_guid(&self, guid: Uuid) -> impl Iterator<Item = &Version> {
         self.indexed(&self.by_guid, guid)
     }

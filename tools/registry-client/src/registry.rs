@@ -1,7 +1,7 @@
 //! Calls the REST API of a registry: the cluster's own through a client, or another registry over
 //! HTTP.
 //!
-//! A *subject* is a named list of schema versions. A *context* is a group of subjects that counts
+//! A *subject* is a named list of schema versions. A *context* is a group of subjects that has
 //! its own ids, so an id alone may be ambiguous. A context is passed as the prefix of its subjects,
 //! `:.NAME:`, which is empty for the default context.
 
@@ -165,17 +165,10 @@ impl Registry {
             return Ok((String::new(), self.get(&path_of(schema)).await?));
         }
         if let Some((topic, part)) = owner {
-            let asked = part.subject(topic);
-            let path = format!("{}?subject={}", path_of(schema), escaped(&asked));
+            let path = format!("{}?subject={}", path_of(schema), escaped(&part.subject(topic)));
             // A leader of release 0.3 names no subject, and looks only in the default context.
             match self.get(&path).await {
                 Ok(DocumentOfSubject { subject: Some(subject), document }) => {
-                    if split_context(&subject).1 == asked
-                        && let Err(error) =
-                            self.warn_of_namesakes(schema, &subject, &document).await
-                    {
-                        tracing::warn!(subject, %error, "cannot check whether the id is ambiguous");
-                    }
                     return Ok((split_context(&subject).0.to_owned(), document));
                 }
                 Err(error) if !matches!(error.status(), Some(403 | 404)) => return Err(error),
@@ -186,41 +179,6 @@ impl Registry {
         let document =
             self.get(&format!("{}?subject={}", path_of(schema), escaped(&context))).await?;
         Ok((context, document))
-    }
-
-    /// Warns if a subject of the same name in another context has another schema under this id,
-    /// because a record does not tell its context.
-    async fn warn_of_namesakes(
-        &self,
-        schema: SchemaKey,
-        subject: &str,
-        document: &Document,
-    ) -> Result<(), RegistryError> {
-        let name = split_context(subject).1;
-        let path = format!("/subjects?deleted=true&subjectPrefix=:*:{}", escaped(name));
-        let mut namesakes: Vec<String> = self.get(&path).await?;
-        namesakes.retain(|other| other != subject && split_context(other).1 == name);
-        for namesake in namesakes {
-            let path = format!("{}?subject={}", path_of(schema), escaped(&namesake));
-            let found: DocumentOfSubject = match self.get(&path).await {
-                Err(error) if matches!(error.status(), Some(403 | 404)) => continue,
-                found => found?,
-            };
-            if found.subject.as_ref() != Some(&namesake) {
-                continue;
-            }
-            let ours = self.source(subject, document.clone()).await?;
-            let theirs = self.source(&namesake, found.document).await?;
-            if !texts(&ours).eq(texts(&theirs)) {
-                tracing::warn!(
-                    "the id is ambiguous: records are decoded with {subject}, but {namesake} has \
-                     another schema under the same id; a registry URL that ends with \
-                     /contexts/.NAME chooses the context"
-                );
-                break;
-            }
-        }
-        Ok(())
     }
 
     /// The context of a schema that a record of `topic` names, as the prefix of its subjects, and
@@ -320,10 +278,6 @@ impl fmt::Display for Registry {
             Backend::Remote(remote) => &remote.url,
         })
     }
-}
-
-fn texts(source: &Source) -> impl Iterator<Item = &String> {
-    source.imports.iter().map(|import| &import.text).chain([&source.text])
 }
 
 fn path_of(schema: SchemaKey) -> String {

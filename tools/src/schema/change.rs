@@ -96,12 +96,6 @@ impl DeleteArgs {
         if real != *name {
             console.note(&format!("warning: {} is an alias for {}", name.subject, real.subject));
         }
-        if self.permanent && real.subject.starts_with(":.") {
-            console.note(
-                "warning: remaining records may be decoded with unrelated schemas that have the \
-                 same ids in another context; a deletion without --permanent avoids that",
-            );
-        }
         if !self.yes {
             // Report a misspelt name before asking for confirmation.
             schemas::show(&registry, name).await?;

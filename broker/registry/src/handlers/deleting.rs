@@ -80,6 +80,8 @@ fn records(
             )));
         }
         if is_permanent {
+            let remark = "once the former is deleted, its records may get an unrelated schema";
+            request.warn_of_rival(version, None, remark);
             records.extend(request.registry.tombstones(&Key::Version(version.key.clone())));
         } else {
             records.push(Record::of_version(&Version { is_deleted: true, ..(*version).clone() }));

@@ -1,6 +1,6 @@
 //! The calls that read one schema: by its id, its guid, its version, its metadata or its text.
 //!
-//! A *context* is a group of subjects that counts its own ids. A subject without a context also
+//! A *context* is a group of subjects in which ids are unique. A subject without a context also
 //! stands for its *namesakes*, the subjects with the same name in other contexts. They belong to
 //! the same topic, and so need the same rights.
 //!
@@ -90,6 +90,11 @@ pub(crate) fn by_id(request: &Request<'_>, id: i32, part: IdPart) -> Result<Resp
             ))
         })?;
         found = first_readable(request, &name, all().filter(|it| it.reads_like(meant)))?;
+    }
+    if request.subject.context() == DEFAULT_CONTEXT {
+        let owner = own.first().map(|version| version.key.subject.name());
+        let remark = "a reader gets the former, unless its URL ends with /contexts/.NAME";
+        request.warn_of_rival(found, owner, remark);
     }
     let mut shown = Shown::of(request, found)?.without_id();
     if part == IdPart::Text {

@@ -5,15 +5,15 @@
 //! has -1 while the latest version has another schema. The metadata then gets the number as
 //! `confluent:version`, and so the schema gets a new id.
 //!
-//! Each *context*, a group of subjects, counts its own ids. A new version avoids the ids that a
-//! subject of the same name has for other schemas in another context, so copied records keep their
-//! meaning.
+//! A record does not tell its *context*, a group of subjects. So a new id lies behind the ids of
+//! all contexts, including deleted ids. Imports and release 0.3.0 can still give an id different
+//! schemas in two contexts. A new version does not share such an id if a subject of the same name
+//! has the other schema.
 //!
 //! In the mode `IMPORT`, a new version needs an `id`, and may have a `version` and a `guid`. Any
 //! text is stored as it is, even with missing references; no setting applies. A schema beyond the
 //! limits is then only served as text. An id, version or guid that has another schema is refused.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use thalweg_protocol::access::Operation;
@@ -109,30 +109,23 @@ fn add(request: &Request<'_>, mut submitted: Submitted<'_>) -> Result<Decision, 
     }
     require_compatible(request, &submitted)?;
     submitted.guid = None;
-    let keeps_meaning = |same: &Version| hidden_by(request, same.id).all(|it| it.reads_like(same));
+    let keeps_meaning =
+        |same: &Version| request.registry.rival(same, Some(subject.name())).is_none();
     match submitted.find_in_context(keeps_meaning)? {
         Some(same) => store_new(request, same.id, Arc::clone(&same.schema)),
         None => store_new(request, new_id(request)?, new_schema(request, &submitted)?),
     }
 }
 
-/// The versions in other contexts that readers of the subject get for this id, until the subject
-/// has the id itself.
-fn hidden_by<'a>(request: &'a Request<'a>, id: i32) -> impl Iterator<Item = &'a Version> {
-    let namesakes = request.registry.namesakes(&request.subject);
-    namesakes.flat_map(move |namesake| request.registry.with_id_in(&namesake, id))
-}
-
-/// The next id that [hides](hidden_by) no version.
+/// The next id that no context has.
 fn new_id(request: &Request<'_>) -> Result<i32, Error> {
-    let subject = &request.subject;
-    let highest = request.next_mark().highest.of(subject.context());
-    let namesakes = request.registry.namesakes(subject);
-    let taken: BTreeSet<_> = namesakes
-        .flat_map(|namesake| request.registry.versions_of(&namesake))
-        .map(|it| it.id)
-        .collect();
-    (highest..i32::MAX).map(|before| before + 1).find(|id| !taken.contains(id)).ok_or_else(|| {
+    let Request { registry, subject, .. } = request;
+    let highest = request.next_mark().highest;
+    let last = highest.followed_by(subject.context());
+    let ahead: Vec<_> = highest.contexts().filter(|context| highest.of(context) > last).collect();
+    let is_free =
+        |id: &i32| ahead.iter().all(|context| registry.with_id(context, *id).next().is_none());
+    (last..i32::MAX).map(|before| before + 1).find(is_free).ok_or_else(|| {
         Code::NotPermitted.because(format!("the context of {subject} has no ids left; use another"))
     })
 }
@@ -232,6 +225,7 @@ fn store(request: &Request<'_>, version: &Version, verb: &str) -> Result<Decisio
         }
         records.push(Key::Mark.record(&mark));
     }
+    request.warn_of_rival(version, None, "give each reader the URL of its context");
     Ok(Decision {
         records,
         summary: format!("{verb} {key} with id {id}"),

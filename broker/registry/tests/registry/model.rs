@@ -52,8 +52,8 @@ type Slot = (String, i64);
 struct Judge {
     /// The values of the versions that exist.
     versions: BTreeMap<Slot, Value>,
-    /// The schema of each id that was ever committed, by whether it is in the default context.
-    ids: BTreeMap<(bool, i64), Value>,
+    /// The schema of each id that was ever committed, in any context.
+    ids: BTreeMap<i64, Value>,
     ever: BTreeSet<(Slot, i64)>,
 }
 
@@ -97,7 +97,7 @@ impl Judge {
         let id = value["id"].as_i64().unwrap();
         totals.contracts += u64::from(value["metadata"].is_object());
         let content = json!([value["schema"], value["metadata"]]);
-        let first = self.ids.entry((!slot.0.starts_with(':'), id)).or_insert(content.clone());
+        let first = self.ids.entry(id).or_insert(content.clone());
         if *first != content {
             return Err(format!("the id {id} of {slot:?} names another schema"));
         }

@@ -255,7 +255,7 @@ fn parameters_select_and_shape_responses() {
         ("/subjects/s/versions/latest?deleted=true", "/version", json!(1)),
         ("/schemas?ruleType=CEL", "/0/subject", json!(":.eu:order")),
         ("/schemas?aliases=true&subjectPrefix=nick", "/0/aliases", json!(["nickname"])),
-        ("/schemas/ids/1?fetchMaxId=true", "/maxId", json!(2)),
+        ("/schemas/ids/3?fetchMaxId=true", "/maxId", json!(4)),
         (qualified, "/references/0/subject", json!(":.eu:order")),
     ] {
         assert_eq!(site.get(path).pointer(pointer), Some(&expected), "{path}");

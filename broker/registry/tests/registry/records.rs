@@ -95,14 +95,17 @@ fn records_match_the_golden_file() {
         "metadata": { "properties": { "owner": "shop" } },
         "ruleSet": { "domainRules": [{ "name": "check" }] },
     });
-    site.register(":.eu:unit", json!({ "schemaType": "JSON", "schema": "{}" }));
+    site.import(":.eu:unit", 1, json!({ "schemaType": "JSON", "schema": "{}" }));
     site.register(":.eu:orders-value", body);
     site.ok("PUT /config/u", json!({ "normalize": true, "alias": "unit" }));
     site.delete("/subjects/unit");
     site.delete("/subjects/unit?permanent=true");
     site.ok("PUT /mode/:.eu:", json!({ "mode": "READONLY" }));
 
-    assert_eq!(lines(&site), GOLDEN.lines().collect::<Vec<_>>());
+    // Release 0.3.0 needed no import for the id 1 in a second context.
+    let mut written = lines(&site);
+    written.retain(|line| !line.starts_with(r#"{"keytype":"MODE","subject":":.eu:unit""#));
+    assert_eq!(written, GOLDEN.lines().collect::<Vec<_>>());
 
     let mut loaded = Site::new();
     for line in GOLDEN.lines() {
@@ -112,7 +115,7 @@ fn records_match_the_golden_file() {
     for path in ["/schemas?deleted=true", "/config", "/config/u", "/mode/:.eu:"] {
         assert_eq!(loaded.get(path), site.get(path));
     }
-    assert_eq!(loaded.register("next", avro(&[])), (1, 2));
+    assert_eq!(loaded.register("next", avro(&[])), (1, 3));
 }
 
 #[test]
@@ -219,7 +222,7 @@ fn ids_are_skipped_once_if_records_may_be_lost() {
     for (number, cause) in causes.into_iter().enumerate() {
         let mut site = Site::new();
         site.register("s", avro(&["a"]));
-        site.register(":.eu:s", avro(&["a"]));
+        site.import(":.eu:s", 1, avro(&["a"]));
         site.reload();
         site.adjust = cause;
         if number == 3 {
@@ -229,8 +232,8 @@ fn ids_are_skipped_once_if_records_may_be_lost() {
         assert!((10_002..1_010_002).contains(&id), "{number}: {id}");
         site.reload();
         assert_eq!(site.register("u", avro(&["c"])).1, id + 1, "{number}");
-        assert_eq!(site.register(":.eu:t", avro(&["b"])).1, id, "{number}");
-        assert_eq!(site.register(":.lost:t", avro(&["b"])).1, id, "{number}");
+        assert_eq!(site.register(":.eu:t", avro(&["b"])).1, id + 2, "{number}");
+        assert_eq!(site.register(":.lost:t", avro(&["b"])).1, id + 3, "{number}");
     }
 }
 

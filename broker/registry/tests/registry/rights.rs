@@ -80,7 +80,7 @@ fn right_on_a_topic_cannot_use_up_the_contexts() {
     let line = "POST /subjects/:.100:orders-value/versions";
     site.refused(line, avro(&[]), 40301, "has 100, so more need Write on _schemas");
     let own = std::mem::replace(&mut site.rights, Rights(Some(vec![(Write, "_schemas")])));
-    site.ok(line, avro(&[]));
+    let id = site.ok(line, avro(&[]))["id"].as_i64().unwrap();
     site.rights = own;
-    assert_eq!(site.register(":.100:orders-value", avro(&["a?"])), (2, 2));
+    assert_eq!(site.register(":.100:orders-value", avro(&["a?"])), (2, id + 1));
 }

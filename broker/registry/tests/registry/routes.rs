@@ -212,7 +212,7 @@ fn other_spelling_finds_its_id_as_long_as_a_version_has_it() {
 fn contexts_have_their_own_ids_and_levels() {
     let mut site = Site::new();
     site.register("s", avro(&["a"]));
-    assert_eq!(site.register(":.eu:s", avro(&["b"])), (1, 1));
+    site.import(":.eu:s", 1, avro(&["b"]));
     let invoice = site.ok("POST /contexts/.eu/subjects/t/versions", referring("s", 1));
     assert_eq!((&invoice["subject"], &invoice["id"]), (&json!(":.eu:t"), &json!(2)));
     assert_eq!(site.get("/contexts"), json!([".", ".eu"]));

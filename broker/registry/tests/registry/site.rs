@@ -92,7 +92,11 @@ impl Site {
 
     /// The warnings that a `POST` would log. Changes nothing.
     pub fn warnings(&self, path: &str, body: &Value) -> String {
-        let call = Call::parse("POST", path).unwrap();
+        self.warnings_of("POST", path, body)
+    }
+
+    pub fn warnings_of(&self, method: &str, path: &str, body: &Value) -> String {
+        let call = Call::parse(method, path).unwrap();
         let caller = Warned::default();
         handle(&self.registry, &call, body.to_string().as_bytes(), &self.log.facts(), &caller);
         caller.0.into_inner().join("\n")
@@ -146,6 +150,16 @@ impl Site {
     pub fn register(&mut self, subject: &str, body: Value) -> (i64, i64) {
         let response = self.ok(&format!("POST /subjects/{subject}/versions"), body);
         (response["version"].as_i64().unwrap(), response["id"].as_i64().unwrap())
+    }
+
+    /// Adds a version with this id, which another context may have too.
+    #[track_caller]
+    pub fn import(&mut self, subject: &str, id: i32, body: Value) -> Value {
+        self.ok(&format!("PUT /mode/{subject}?force=true"), json!({ "mode": "IMPORT" }));
+        let body = with(body, json!({ "id": id }));
+        let version = self.ok(&format!("POST /subjects/{subject}/versions"), body);
+        self.delete(&format!("/mode/{subject}"));
+        version
     }
 
     /// Checks the error, and that the call has written nothing.

@@ -75,7 +75,7 @@ impl SchemaRegistry {
 
     pub(crate) fn warn(&self, user: &str, warning: &str) {
         if let Some(suppressed) = self.log_limiter.permit(self.clock.now()) {
-            tracing::warn!(user, warning, suppressed, "the registry accepts a schema with a risk");
+            tracing::warn!(user, warning, suppressed, "the registry accepts a call with a risk");
         }
     }
 

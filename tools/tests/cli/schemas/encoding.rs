@@ -124,7 +124,7 @@ fn copy_neither_drops_an_edit_nor_changes_a_time() {
 fn copy_warns_if_its_id_names_another_schema() {
     let site = Site::with_orders();
     site.run("topic create weights -p 1").good();
-    site.add(":.eu:weights-value", r#""long""#).good();
+    site.import(":.eu:weights-value", 1, r#""long""#);
     site.run_with("produce weights --value-schema :.eu:weights-value", "7").good();
     let printed = site.run("consume weights --format json").good().stdout;
     for (topic, warns) in [("orders", true), ("weights", false)] {

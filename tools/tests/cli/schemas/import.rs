@@ -58,7 +58,7 @@ fn import_keeps_ids_deletions_and_levels() {
     source.run("schema delete z-customer --yes").good();
     assert_eq!(import(&source, &target).good().json()["imported"], 1);
     assert_eq!(content(&target), content(&source));
-    assert_eq!(target.add("own --output json", r#""int""#).good().json()["id"], 6);
+    assert_eq!(target.add("own --output json", r#""int""#).good().json()["id"], 7);
     target.run("schema set --compatibility forward").good();
     assert_eq!(target.json("schema set :.test:orders-value")["compatibility"], "FORWARD");
 }
@@ -267,9 +267,11 @@ fn id_that_the_source_has_deleted_is_not_assigned() {
         source.run(&format!("schema delete {subject} --permanent --yes")).good();
     }
     assert_eq!(import(&source, &target).good().json()["warnings"], json!([]));
-    for subject in ["fresh", ":.eu:fresh"] {
+    let counted = target.http().get("/registry/schemas/ids/1?fetchMaxId=true").good().json();
+    assert_eq!(counted["maxId"], 3);
+    for (subject, id) in [("fresh", 5), (":.eu:fresh", 6)] {
         let added = target.add(&format!("{subject} --output json"), r#""long""#).good().json();
-        assert_eq!(added["id"], 3);
+        assert_eq!(added["id"], id);
     }
 }
 

@@ -84,6 +84,15 @@ impl Site {
         self.run_with(&format!("schema add {arguments} - --format avro"), schema)
     }
 
+    /// Adds a subject with this id, which another context may have too.
+    fn import(&self, subject: &str, id: u32, schema: &str) {
+        self.run(&format!("schema set {subject} --mode import")).good();
+        let path = format!("/registry/subjects/{subject}/versions");
+        let body = json!({"id": id, "schema": schema}).to_string();
+        self.http().post(&path, "application/json", body).good();
+        self.run(&format!("schema set {subject} --mode default")).good();
+    }
+
     /// The decoded values of a topic.
     fn values(&self, topic: &str) -> String {
         self.run(&format!("consume {topic} --schema-registry cluster")).good().stdout

@@ -130,7 +130,7 @@ fn references_stay_in_the_context_of_their_schema() {
     let value = r#"{"id":7,"customer":{"nom":"Zoë"}}"#;
     site.run_with("produce orders --value-schema :.eu:orders-value --message Order", value).good();
 
-    // The subjects of both contexts have this id, so only a guid tells readers the context.
+    // A guid also tells readers the context.
     let bytes = site.json("consume orders")["value_base64"]
         .as_str()
         .map(|it| STANDARD.decode(it).unwrap())
@@ -152,8 +152,8 @@ fn subjects_of_a_topic_tell_the_context_of_an_id() {
         json!({"type": "record", "name": "Bill", "fields": [{"name": "of", "type": "Order"}]});
     site.add(":.eu:bills-value --reference Order=order", &bill.to_string()).good();
     // The default context has other schemas with the same ids.
-    site.add("second", r#""int""#).good();
-    site.add("third", r#""long""#).good();
+    site.import("second", 4, r#""int""#);
+    site.import("third", 5, r#""long""#);
     let value = r#"{"of":{"id":7,"note":null}}"#;
     site.run_with("produce bills --value-schema :.eu:bills-value", value).good();
     site.run_with("produce orders --value-schema third", "3").good();
@@ -164,12 +164,12 @@ fn subjects_of_a_topic_tell_the_context_of_an_id() {
     let http = site.http();
     let shown = |topic| http.get(&format!("/v1/topics/{topic}/records")).json()["value"].take();
     assert_eq!([shown("orders"), shown("bills")], ["3", value]);
-    let link = http.get("/schemas?id=3&topic=bills");
+    let link = http.get("/schemas?id=5&topic=bills");
     assert!(link.header("location").unwrap().contains("bills-value"));
 }
 
 #[test]
-fn id_with_two_meanings_causes_a_warning() {
+fn namesake_in_another_context_changes_no_record() {
     let site = Site::start();
     site.run("topic create bills -p 1").good();
     site.add(":.us:bills-value", r#""long""#).good();
@@ -177,9 +177,6 @@ fn id_with_two_meanings_causes_a_warning() {
     site.add(":.copy:bills-value", r#""long""#).good();
     assert_eq!(site.values("bills"), "7\n");
     site.add(":.dev:bills-value", &order(&[])).good();
-    let ran = site.run("consume bills --format json");
-    assert!(ran.stderr.contains("the id is ambiguous"), "{ran:?}");
-    site.run("schema delete :.dev:bills-value --permanent -y").failed(0, &["unrelated schemas"]);
     assert_eq!(site.values("bills"), "7\n");
 }
 

@@ -131,10 +131,6 @@ impl Deletion {
                 div #losses { (ui::notice(Tone::Warn, &html! {
                     "This permanently deletes " (extent) ". Its records can no longer be decoded, "
                     "unless another version has the same id. It cannot be undone."
-                    @if name.starts_with(":.") {
-                        " Remaining records may be decoded with unrelated schemas that have the "
-                        "same ids in another context."
-                    }
                 })) }
                 input type="hidden" name="permanent" value="true";
                 (command.flag("--permanent").markup(viewer))
