@@ -32,8 +32,6 @@ pub(crate) enum Hiding {
     Missing,
     /// The store lacks their objects, and the next leader may delete them on its disk.
     Dropped,
-    /// The next leader may delete them on its disk, and their objects were not read in time.
-    Unread,
     /// The store has their objects, but the continued head does not list them.
     Abandoned,
 }
@@ -46,7 +44,6 @@ impl Hiding {
             Self::Expired => "expired",
             Self::Missing => "missing",
             Self::Dropped => "dropped",
-            Self::Unread => "unread",
             Self::Abandoned => "abandoned",
         }
     }

@@ -21,6 +21,7 @@
 //! know the newest catalog changes nothing in the store. Each planner that keeps a state has a
 //! `check_invariants`, which its tests and the simulator call after every step.
 
+mod block_checks;
 mod catalogs;
 mod driver;
 mod hidden;
@@ -37,6 +38,7 @@ mod take_overs;
 mod tests;
 mod uploads;
 
+pub(crate) use block_checks::BlockCheck;
 pub use catalogs::{CatalogStep, CatalogWriter, newest_catalog, store_catalog};
 pub(crate) use catalogs::{names_in, read_catalog};
 pub(crate) use driver::{

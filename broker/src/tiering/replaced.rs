@@ -20,8 +20,9 @@ use thalweg_protocol::{Offset, PartitionIndex, TopicName, TopicPartition};
 use thalweg_storage::object::Seams;
 use thalweg_storage::{Head, LogReader};
 use thalweg_tiering::{Cause, Chain, Objects, RemoteError, StoreError, is_loss_mark, object_sizes};
-use tokio::time::{Instant, timeout_at};
+use tokio::time::Instant;
 
+use super::block_checks::BlockCheck;
 use super::hidden::{Continued, HiddenRange, Hiding};
 use crate::base::run_blocking;
 use crate::cluster::{Image, ReplacedRange};
@@ -39,6 +40,8 @@ pub(crate) struct OwnCopy<'a> {
     is_sole: bool,
     /// Whether the next leader has the same committed records as `replica`.
     is_in_sync: bool,
+    /// The check of the blocks whose records the next leader may delete on its disk.
+    pub(crate) blocks: BlockCheck,
 }
 
 impl<'a> OwnCopy<'a> {
@@ -55,18 +58,30 @@ impl<'a> OwnCopy<'a> {
         let head = image.tiering().head(continued.at);
         let objects = objects.uncached_view();
         let chain = continued.chain()?;
-        Some(Self { continued, chain, objects, head, replica, is_sole, is_in_sync })
+        let check = |offsets| BlockCheck::new(continued.at, chain.seams, offsets);
+        let blocks = check(chain.log_start..chain.log_start);
+        let mut copy =
+            Self { continued, chain, objects, head, replica, is_sole, is_in_sync, blocks };
+        if !copy.keeps_records() {
+            copy.blocks = check(copy.on_disks());
+        }
+        Some(copy)
     }
 
-    /// The offsets that the store lacks, and that the next leader may delete on its disk. Reads
-    /// blocks until the `deadline`, and returns the remaining offsets as unread.
-    pub(crate) async fn dropped(&self, deadline: Instant) -> Result<Vec<HiddenRange>, StoreError> {
+    fn keeps_records(&self) -> bool {
+        let head = &self.continued.head;
+        self.is_in_sync && self.replica.as_ref().is_some_and(|it| it.keeps_records_under(head))
+    }
+
+    pub(crate) async fn read_blocks(&mut self, deadline: Instant) -> Result<(), StoreError> {
+        self.blocks.read_until(&self.objects, &self.chain, deadline).await
+    }
+
+    /// The offsets that the store lacks, and that the next leader may delete on its disk. Includes
+    /// the damaged blocks that were read so far.
+    pub(crate) async fn dropped(&self) -> Result<Vec<HiddenRange>, StoreError> {
         let held = match &self.replica {
-            Some(replica)
-                if self.is_in_sync && replica.keeps_records_under(&self.continued.head) =>
-            {
-                return Ok(Vec::new());
-            }
+            _ if self.keeps_records() => return Ok(Vec::new()),
             Some(replica) if self.is_sole => self.overlap(replica.reader()),
             _ => self.chain.log_start..self.chain.last.name.end,
         };
@@ -78,26 +93,11 @@ impl<'a> OwnCopy<'a> {
             Err(RemoteError::Store(error)) if error.cause != Cause::NoCatalog => return Err(error),
             Err(_) => vec![held.clone()],
         };
-        let mut unread = self.on_disks();
-        while !unread.is_empty() && Instant::now() < deadline {
-            // From a slow store, one object may take longer than the whole request.
-            let Ok(read) = timeout_at(deadline, self.read_object(&unread)).await else { break };
-            unread.start = match read {
-                Ok(end) => end,
-                Err(RemoteError::Damaged { offsets, .. } | RemoteError::Lost { offsets, .. }) => {
-                    let end = offsets.end.max(unread.start.next());
-                    lacking.push(offsets);
-                    end
-                }
-                // The store is empty, so all offsets are lacking already.
-                Err(RemoteError::Store(error)) if error.cause == Cause::NoCatalog => unread.end,
-                Err(RemoteError::Store(error)) => return Err(error),
-            };
-        }
+        lacking.extend_from_slice(&self.blocks.damaged);
         let within =
             lacking.into_iter().map(|hole| hole.start.max(held.start)..hole.end.min(held.end));
         let dropped = within.filter_map(|offsets| self.continued.hides(offsets, Hiding::Dropped));
-        Ok(dropped.chain(self.continued.hides(unread, Hiding::Unread)).collect())
+        Ok(dropped.collect())
     }
 
     /// The offsets of the chain that a disk may have, without those that local retention has
@@ -107,17 +107,6 @@ impl<'a> OwnCopy<'a> {
         let Some(replica) = &self.replica else { return self.chain.log_start..remote_end };
         let own = self.overlap(replica.reader());
         if self.is_in_sync { own } else { own.start..remote_end }
-    }
-
-    /// Reads the blocks with these offsets in their first object, and returns that object's end.
-    async fn read_object(&self, offsets: &Range<Offset>) -> Result<Offset, RemoteError> {
-        let trailer = self.objects.find(&self.chain, offsets.start).await?;
-        for entry in trailer.blocks_from(offsets.start) {
-            if entry.offsets.start < offsets.end {
-                self.objects.block(&trailer, entry).await?;
-            }
-        }
-        Ok(trailer.object.name.end)
     }
 
     async fn lacking(&self, chain: &Chain) -> Result<Vec<Range<Offset>>, RemoteError> {
@@ -153,12 +142,16 @@ impl<'a> OwnCopy<'a> {
         let estimate = planned.as_ref().map(|offsets| offsets.start);
         let is_abandoned = own_last.is_some_and(|last| !self.chain.seams.admit(&last.name));
         // The offset from which records may differ although this broker cannot compare them.
-        let unproven = match self.shared_end().await? {
+        let mut unproven = match self.shared_end().await? {
             Some(_) if self.is_sole => None,
             Some(shared_end) => estimate.or(self.fork()).map(|start| start.max(shared_end)),
             None => estimate.or(self.fork().filter(|_| is_abandoned || !self.is_sole)),
         };
         let differing = self.first_difference().await?;
+        // Groups are moved back to the start, so a wide estimate would repeat valid records.
+        if unproven.is_some() {
+            unproven = unproven.max(self.equal_end(differing).await?);
+        }
         let start = differing.into_iter().chain(unproven).min();
         let end = planned.map_or(self.chain.last.name.end, |offsets| offsets.end);
         Ok(start.map(|start| start..end).filter(|offsets| !offsets.is_empty()))
@@ -208,16 +201,35 @@ impl<'a> OwnCopy<'a> {
         Ok(run_blocking(move || has_records_from(&reader, first)).await.then_some(first))
     }
 
+    /// The offset below which a comparison proves that the next leader has the store's records.
+    async fn equal_end(&self, differing: Option<Offset>) -> Result<Option<Offset>, StoreError> {
+        let Some(replica) = self.replica.as_ref().filter(|_| self.is_in_sync) else {
+            return Ok(None);
+        };
+        let overlap = self.overlap(replica.reader());
+        let end = differing.unwrap_or(overlap.end);
+        let is_equal =
+            overlap.start < end && self.contradicts_at(replica, end.plus(-1)).await? == Some(false);
+        Ok(is_equal.then_some(end))
+    }
+
     /// Batches that cannot be compared differ, unless the replica keeps its records anyway.
     async fn differs_at(&self, replica: &Partition, offset: Offset) -> Result<bool, StoreError> {
+        let compared = self.contradicts_at(replica, offset).await?;
+        Ok(compared.unwrap_or_else(|| !replica.keeps_records_under(&self.continued.head)))
+    }
+
+    /// `None` if the batches cannot be compared.
+    async fn contradicts_at(
+        &self,
+        replica: &Partition,
+        offset: Offset,
+    ) -> Result<Option<bool>, StoreError> {
         let reader = replica.reader().clone();
         let own = run_blocking(move || reader.batch_at(offset).ok().flatten()).await;
         let block = readable(self.objects.block_with(&self.chain, offset).await)?;
         let stored = block.as_ref().and_then(|block| block.headers_from(offset).next());
-        Ok(match own.zip(stored) {
-            Some((own, stored)) => contradicts(&own, &stored),
-            None => !replica.keeps_records_under(&self.continued.head),
-        })
+        Ok(own.zip(stored).map(|(own, stored)| contradicts(&own, &stored)))
     }
 
     /// The offsets that both the disk and the chain have.

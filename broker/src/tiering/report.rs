@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use thalweg_protocol::{TimestampMs, TopicPartition};
 
+use super::block_checks::SavedChecks;
 use super::sweep::Sweep;
 use super::uploads::Backlog;
 use crate::cluster::{CatalogName, StoreProblem};
@@ -54,6 +55,7 @@ pub(crate) struct TieringReport {
     pub(crate) sweep: Option<(TimestampMs, Sweep)>,
     pub(crate) backlogs: BTreeMap<TopicPartition, Backlog>,
     pub(crate) remote_bytes: BTreeMap<TopicPartition, u64>,
+    pub(crate) block_checks: SavedChecks,
 }
 
 impl TieringReport {

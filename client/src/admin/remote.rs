@@ -371,6 +371,10 @@ impl Admin {
 
     /// Attaches the store after a recovery or a restore, or to a new cluster. Tiered topics then
     /// continue from the newest catalog. Their partitions get leaders after this returns.
+    ///
+    /// The broker first reads the objects whose records it may delete on its disk. While that
+    /// advances, the call continues beyond the API timeout. The offsets of groups stay: move them
+    /// back to the start of each range in [`RemoteAttachment::replaced`].
     pub async fn attach_remote(&self, how: AttachRemote) -> Result<RemoteAttachment, AdminError> {
         self.attach(how, None, false).await
     }
@@ -412,8 +416,19 @@ impl Admin {
             validate_only,
             catalog,
         };
-        let judge = |answer, _| Ok(attachment(answer));
-        self.router.ask_cluster("attach the store", Target::Controller, &request, judge).await
+        loop {
+            let judge = |answer, _| Ok(attachment(answer));
+            match self
+                .router
+                .ask_cluster("attach the store", Target::Controller, &request, judge)
+                .await
+            {
+                // The broker has read further objects, and has changed nothing yet.
+                Err(AdminError::Refused { message, .. })
+                    if message.contains("repeat the attach to continue") => {}
+                result => return result,
+            }
+        }
     }
 
     fn tiers(

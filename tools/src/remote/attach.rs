@@ -1,12 +1,19 @@
 //! `thalweg remote attach`: shows what attaching the store changes, asks, and attaches it.
 
+use std::time::Duration;
+
 use clap::Args;
+use thalweg_client::Admin;
 use thalweg_operations::failure::Failure;
 use thalweg_operations::remote::{self, AttachOptions, Attachment};
 
 use crate::confirm::ask;
 use crate::connect::Connect;
 use crate::console::Console;
+use crate::stderr::note;
+
+const STILL_WORKING: &str =
+    "still working: the attach first reads all objects whose records it may delete on the disks";
 
 /// Options of `thalweg remote attach`.
 #[derive(Debug, Args)]
@@ -44,25 +51,43 @@ impl AttachArgs {
         let admin = connect.client()?.admin();
         let catalog = catalog.as_deref();
         let options = AttachOptions { catalog, take_over, ignore_catalog, discard_local, dry_run };
+        let mut shown = Vec::new();
         if !dry_run && !yes {
-            let plan = remote::attach(&admin, AttachOptions { dry_run: true, ..options }).await?;
+            let planning = AttachOptions { dry_run: true, ..options };
+            let plan = attach(&admin, planning, connect.timeout).await?;
             if !plan.changed {
                 return show(&Attachment { dry_run, ..plan }, console);
             }
             console.note(&format!("After this change:\n  {}", plan.effects().join("\n  ")));
-            warn(&plan, console);
+            warn(&plan, &shown, console);
+            shown = plan.warnings;
             ask(console, "Attach the store?")?;
         }
-        let attachment = remote::attach(&admin, options).await?;
-        if dry_run || yes {
-            warn(&attachment, console);
-        }
+        let attachment = attach(&admin, options, connect.timeout).await?;
+        warn(&attachment, &shown, console);
         show(&attachment, console)
     }
 }
 
-fn warn(attachment: &Attachment, console: &Console) {
-    for warning in &attachment.warnings {
+/// Explains the wait if it exceeds the `timeout` of one request.
+async fn attach(
+    admin: &Admin,
+    options: AttachOptions<'_>,
+    timeout: Duration,
+) -> Result<Attachment, Failure> {
+    let mut attaching = Box::pin(remote::attach(admin, options));
+    // A broker that does not respond fails the request before this note is due.
+    if let Ok(result) =
+        tokio::time::timeout(timeout.saturating_add(Duration::from_secs(1)), &mut attaching).await
+    {
+        return result;
+    }
+    note(STILL_WORKING);
+    attaching.await
+}
+
+fn warn(attachment: &Attachment, shown: &[String], console: &Console) {
+    for warning in attachment.warnings.iter().filter(|warning| !shown.contains(warning)) {
         console.note(&format!("warning: {warning}"));
     }
 }

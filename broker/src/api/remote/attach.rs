@@ -5,7 +5,8 @@
 //!    objects replace those of this cluster.
 //! 2. The losses are collected: *replaced* records, at whose offsets the catalog has other records,
 //!    and *hidden* records, which cannot be read afterwards. Losing this cluster's own records
-//!    needs `discard_local`.
+//!    needs `discard_local`. So does deleting them before their blocks in the store were read,
+//!    which may take several requests.
 //! 3. For an adopted catalog, the schemas are restored. If it is too old to list the *pending
 //!    markers*, those of transactions within which the objects end, the objects are searched.
 //! 4. The controller carries the order out, unless the request is `validate_only`.
@@ -16,6 +17,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::{StreamExt, stream};
+use thalweg_foundation::MutexExt;
 use thalweg_protocol::native::{
     AttachRemoteRequest, AttachRemoteResponse, HiddenRecords, ReplacedRecords,
 };
@@ -23,6 +25,10 @@ use thalweg_storage::object::PendingMarker;
 use thalweg_tiering::{Cause, Chain, Objects, Part, Store, StoreError};
 use tokio::time::{Instant, timeout_at};
 
+use super::attach_messages::{
+    READERS_WARNING, SLOW_SEARCH, TAKES_WRITES, hidden_in_words, kept_in_words, retention_warnings,
+    unread_refusal, unread_warning,
+};
 use super::schemas::{Restoration, restore_schemas};
 use super::store::{catalog_name, described, in_time, objects, store_failed};
 use crate::api::audit::{AuditedChanges, Effect, Intent};
@@ -31,32 +37,19 @@ use crate::api::{Call, Checked, Failure, Guard, Permit, Services, Started, Verdi
 use crate::base::run_blocking;
 use crate::cluster::request::AttachStore;
 use crate::cluster::{
-    AttachOrder, Attachment, Catalog, CatalogName, Image, KnownCatalog, Refusal, ReplacedRange,
+    AttachOrder, Attachment, Catalog, CatalogName, KnownCatalog, Refusal, ReplacedRange,
     WITNESSES_SINCE,
 };
 use crate::tiering::{
-    Continued, HiddenRange, Hiding, KeptRecords, OwnCopy, abandoned_ranges, newest_catalog,
+    BlockCheck, Continued, HiddenRange, Hiding, KeptRecords, OwnCopy, abandoned_ranges,
+    newest_catalog,
 };
 
 /// The partitions whose objects are listed at a time.
 const PARTITIONS_AT_ONCE: usize = 16;
 
-/// The most ranges that a refusal names.
-const NAMED_MAX: usize = 10;
-
 /// The most ranges of missing objects that the response names for one partition.
 const RANGES_MAX: usize = 100;
-
-const RETENTION_WARNING: &str = "the catalog does not tell the default retention of its cluster, so topics without their own \
-    retention.ms keep all records; set it with `thalweg topic alter`";
-
-const SLOW_SEARCH: &str = "the search for unfinished transactions in its last objects takes too long; allow a longer --timeout";
-
-const TAKES_WRITES: &str = "this cluster has no records that the catalog replaces, but it accepts writes at the catalog's \
-    offsets. Stop its producers, and confirm that with --discard-local";
-
-const READERS_WARNING: &str = "consumers that have read replaced records skip the new records at those offsets. Stop \
-    them, and move their offsets back to the first replaced offset";
 
 impl Call for AttachRemoteRequest {
     type Response = AttachRemoteResponse;
@@ -164,7 +157,7 @@ impl Attach<'_> {
         };
         let continued = Continued::all(&adopted.clone().unwrap_or_else(own), &image);
         let losses = Box::pin(self.check_losses(&order, &continued, &mut plan));
-        let mut hidden = in_time(self.timeout, losses).await?;
+        let (mut hidden, unread_offsets) = in_time(self.timeout, losses).await?;
         let mut restoration = Restoration::default();
         if let Some(catalog) = &adopted {
             let store = &**self.objects.store();
@@ -187,8 +180,7 @@ impl Attach<'_> {
             }
         }
         let Restoration { versions, mut warnings } = restoration;
-        warnings.extend(unread_in_words(&hidden));
-        hidden.retain(|range| range.cause != Hiding::Unread);
+        warnings.extend(unread_warning(unread_offsets));
         if let Some(newest) = decode(order.newest.as_ref()).filter(|_| order.take_over) {
             hidden.extend(abandoned_ranges(&newest, &continued));
         }
@@ -210,22 +202,29 @@ impl Attach<'_> {
     }
 
     /// Corrects the replaced ranges of the plan, and returns the other records that this cluster
-    /// loses. Refuses all losses together, unless the order accepts them.
+    /// loses, and the number of unread offsets. Refuses all losses together, unless the order
+    /// accepts them.
     async fn check_losses(
         &self,
         order: &AttachOrder,
         continued: &[Continued],
         plan: &mut Attachment,
-    ) -> Result<Vec<HiddenRange>, Failure> {
+    ) -> Result<(Vec<HiddenRange>, i64), Failure> {
+        let image = self.services.metadata.image();
+        let mut copies = Vec::new();
+        for partition in continued {
+            copies.push(OwnCopy::of(partition, &image, &self.services.table, self.objects));
+        }
+        let unread_offsets = self.read_blocks(order, &mut copies).await?;
         let needs_consent = !plan.replaced.is_empty();
         let mut planned: BTreeMap<_, _> = std::mem::take(&mut plan.replaced)
             .into_iter()
             .map(|range| ((range.topic.clone(), range.partition), range))
             .collect();
         let mut checks = Vec::new();
-        for partition in continued {
+        for (partition, copy) in continued.iter().zip(&copies) {
             let estimate = planned.remove(&(partition.topic.clone(), partition.at.partition));
-            checks.push(self.find_losses(partition, estimate, plan.is_adopted));
+            checks.push(self.find_losses(partition, copy.as_ref(), estimate, plan.is_adopted));
         }
         let mut checks = stream::iter(checks).buffered(PARTITIONS_AT_ONCE);
         let mut hidden = Vec::new();
@@ -242,14 +241,44 @@ impl Attach<'_> {
             losses.push(TAKES_WRITES.to_owned());
         }
         if order.discard_local || losses.is_empty() {
-            return Ok(hidden);
+            return Ok((hidden, unread_offsets));
         }
         Err(Refusal::Attach { reason: losses.join(". Also, ") }.into())
+    }
+
+    /// Continues the search for damaged blocks, and returns the number of offsets that are left.
+    /// Refuses to leave any, unless the order accepts losses.
+    async fn read_blocks(
+        &self,
+        order: &AttachOrder,
+        copies: &mut [Option<OwnCopy<'_>>],
+    ) -> Result<i64, Failure> {
+        let report = &self.services.tiering;
+        let mut unread_before = 0;
+        let mut reads = Vec::new();
+        for copy in copies.iter_mut().flatten() {
+            report.locked().block_checks.resume(&mut copy.blocks, self.began);
+            unread_before += copy.blocks.unread_offsets();
+            reads.push(copy.read_blocks(self.began + self.timeout / 3));
+        }
+        let results: Vec<_> =
+            stream::iter(reads).buffer_unordered(PARTITIONS_AT_ONCE).collect().await;
+        let checks: Vec<_> = copies.iter().flatten().map(|copy| copy.blocks.clone()).collect();
+        report.locked().block_checks.save(&checks, Instant::now());
+        if let Some(error) = results.into_iter().find_map(Result::err) {
+            return Err(store_failed(&error));
+        }
+        let unread: i64 = checks.iter().map(BlockCheck::unread_offsets).sum();
+        if unread > 0 && !order.discard_local {
+            return Err(unread_refusal(unread, unread < unread_before).into());
+        }
+        Ok(unread)
     }
 
     async fn find_losses(
         &self,
         continued: &Continued,
+        copy: Option<&OwnCopy<'_>>,
         mut replaced: Option<ReplacedRange>,
         is_adopted: bool,
     ) -> Result<(Option<ReplacedRange>, Vec<HiddenRange>), StoreError> {
@@ -260,10 +289,10 @@ impl Attach<'_> {
             let now = self.services.clock.wall();
             hidden.extend(continued.own_records(&image, table, self.objects, now).await);
         }
-        let Some(copy) = OwnCopy::of(continued, &image, table, self.objects) else {
+        let Some(copy) = copy else {
             return Ok((replaced, hidden));
         };
-        hidden.extend(copy.dropped(self.began + self.timeout / 3).await?);
+        hidden.extend(copy.dropped().await?);
         if is_adopted {
             let estimate = replaced.map(|range| range.start..range.end);
             replaced = copy.replaced(estimate).await?.map(|offsets| ReplacedRange {
@@ -370,94 +399,6 @@ fn check_no_marker_is_dropped(order: &AttachOrder) -> Result<Option<String>, Ref
     Ok(may_exist.then(|| format!("the objects may end within transactions; {remedy}")))
 }
 
-/// The losses among the hidden ranges, each with its remedy.
-fn hidden_in_words(hidden: &[HiddenRange]) -> Vec<String> {
-    let deleted = name_ranges(hidden, Hiding::Deleted).map(|named| {
-        format!(
-            "its catalog has deleted records that this cluster still has, although their retention has not passed: {named}. To \
-             read them, restore the backup --without-tiering into another cluster. Accept their loss with --discard-local"
-        )
-    });
-    let dropped = name_ranges(hidden, Hiding::Dropped).map(|named| {
-        format!(
-            "it lacks records whose last copy the attach may delete on this cluster's disks: {named}. Put their objects back. \
-             Or save the records, copy the data folders, and accept the loss with --discard-local"
-        )
-    });
-    deleted.into_iter().chain(dropped).collect()
-}
-
-/// Only a warning: the broker limits the time of a request, so no timeout suffices for large logs.
-fn unread_in_words(hidden: &[HiddenRange]) -> Option<String> {
-    let partitions = hidden.iter().filter(|range| range.cause == Hiding::Unread).count();
-    (partitions > 0).then(|| {
-        format!(
-            "the objects of {partitions} of the partitions were not all read in time, so the attach may delete the last good \
-             copy of a damaged block on this cluster's disks; keep the backup or an earlier copy of the data folders until \
-             `thalweg remote verify --records` passes"
-        )
-    })
-}
-
-/// Describes where the retention after the attachment may exceed that of the catalog's cluster.
-fn retention_warnings(catalog: &Catalog, image: &Image) -> Vec<String> {
-    let mut named = Vec::new();
-    for topic in catalog.image().tiered_topics() {
-        for (name, value) in catalog.longer_retention(topic, image) {
-            named.push(format!("{} has {name}={value}", topic.name));
-        }
-    }
-    if let more @ 1.. = named.len().saturating_sub(NAMED_MAX) {
-        named.truncate(NAMED_MAX);
-        named.push(format!("and {more} more"));
-    }
-    let longer = (!named.is_empty()).then(|| {
-        format!(
-            "this cluster keeps a longer retention than the catalog's: {}; `thalweg topic alter` shortens it",
-            named.join(", ")
-        )
-    });
-    let unknown = (!catalog.tells_retention()).then(|| RETENTION_WARNING.to_owned());
-    unknown.into_iter().chain(longer).collect()
-}
-
-fn kept_in_words(kept: &KeptRecords) -> Option<String> {
-    let starts = kept.starts.iter().take(NAMED_MAX);
-    let mut named: Vec<_> = starts
-        .map(|(topic, partition, start)| format!("in {topic}:{partition} from offset {start}"))
-        .collect();
-    if let more @ 1.. = kept.starts.len() - named.len() {
-        named.push(format!("in {more} more"));
-    }
-    if kept.unchecked > 0 {
-        named.push(format!("perhaps in {} of the partitions on other brokers", kept.unchecked));
-    }
-    (!named.is_empty()).then(|| {
-        format!(
-            "this cluster keeps its own records beyond the catalog's end, even with --discard-local, and a take-over uploads \
-             them: {}. If a drill has written them, attach a new cluster instead",
-            named.join(", ")
-        )
-    })
-}
-
-fn name_ranges(hidden: &[HiddenRange], cause: Hiding) -> Option<String> {
-    let ranges: Vec<_> = hidden.iter().filter(|range| range.cause == cause).collect();
-    let name = |HiddenRange { topic, partition, offsets, .. }: &&HiddenRange| {
-        format!(
-            "{topic}:{} from offset {} to {}",
-            partition.partition,
-            offsets.start,
-            offsets.end.plus(-1)
-        )
-    };
-    let mut named: Vec<_> = ranges.iter().take(NAMED_MAX).map(name).collect();
-    if let more @ 1.. = ranges.len() - named.len() {
-        named.push(format!("and {more} more, which --discard-local --dry-run lists"));
-    }
-    (!named.is_empty()).then(|| named.join(", "))
-}
-
 fn join_ranges(hidden: &mut Vec<HiddenRange>) {
     hidden.sort_by_key(|range| (range.topic.clone(), range.partition, range.offsets.start));
     // The newest catalog and the names of the objects may show the same range.
@@ -498,24 +439,5 @@ fn response(attachment: Attachment, mut hidden: Vec<HiddenRange>) -> AttachRemot
         restored_schemas: 0,
         hold_ms: 0,
         warnings: Vec::new(),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use thalweg_protocol::{Offset, PartitionIndex, TopicId, TopicPartition};
-
-    use super::*;
-
-    #[test]
-    fn unread_objects_cause_a_warning_and_no_refusal() {
-        let hidden = [HiddenRange {
-            topic: "history".parse().unwrap(),
-            partition: TopicPartition::new(TopicId::NONE, PartitionIndex::new(0)),
-            offsets: Offset::ZERO..Offset::new(1),
-            cause: Hiding::Unread,
-        }];
-        assert!(hidden_in_words(&hidden).is_empty());
-        assert!(unread_in_words(&hidden).unwrap().contains("remote verify --records"));
     }
 }

@@ -9,9 +9,12 @@ use std::time::Duration;
 
 use schemars::JsonSchema;
 use serde::Serialize;
-use thalweg_client::{Admin, AttachRemote, ErrorCode};
+use thalweg_client::{Admin, AttachRemote, ErrorCode, RemoteAttachment};
 use thalweg_protocol::native::SCHEMAS_TOPIC;
 
+use super::rewind::{
+    MovedOffset, Rewind, interrupted, moves_in_words, replaced_starts, unmoved_warning,
+};
 use super::status::StoreCatalog;
 use super::tiers::offsets_of;
 use crate::clock::wall_clock;
@@ -19,9 +22,6 @@ use crate::{Failure, values};
 
 const SCHEMAS_WARNING: &str = "neither the store nor this cluster has schemas. If the records of these topics \
     have schemas, restore or import them, or they cannot be decoded";
-
-const GROUPS_WARNING: &str = "not all groups could be checked for offsets after replaced records; look at them with \
-    `thalweg group describe`";
 
 #[derive(Clone, Copy, Debug)]
 #[expect(clippy::struct_excessive_bools, reason = "independent switches of a command")]
@@ -58,6 +58,8 @@ pub struct Attachment {
     /// With `--discard-local`: this cluster may lose its own records from `start` and below `end`,
     /// and its later records.
     pub replaced: Vec<ReplacedRecords>,
+    /// The offsets of groups and queues that go back to the first replaced record.
+    pub moved_offsets: Vec<MovedOffset>,
     /// Other offsets from `start` and below `end` that readers will not get.
     pub hidden: Vec<HiddenRecords>,
     /// The number of versions of schemas that return from the store.
@@ -112,16 +114,11 @@ pub struct ReplacedRecords {
 }
 
 pub async fn attach(admin: &Admin, options: AttachOptions<'_>) -> Result<Attachment, Failure> {
-    let AttachOptions { catalog, take_over, ignore_catalog, discard_local, dry_run } = options;
-    let how = AttachRemote::new()
-        .take_over(take_over)
-        .ignore_catalog(ignore_catalog)
-        .discard_local(discard_local);
-    let effect = match (catalog, dry_run) {
-        (None, true) => admin.validate_attach(how).await?,
-        (None, false) => admin.attach_remote(how).await?,
-        (Some(name), true) => admin.validate_attach_at(how, name).await?,
-        (Some(name), false) => admin.attach_remote_at(how, name).await?,
+    let AttachOptions { take_over, discard_local, dry_run, .. } = options;
+    let (effect, moved_offsets) = if discard_local {
+        Box::pin(attach_with_rewind(admin, options)).await?
+    } else {
+        (request(admin, options).await?, Vec::new())
     };
     let lacks_schemas = !effect.created_topics.is_empty() && effect.restored_schemas == 0 && {
         let described = admin.describe_topic_metadata(SCHEMAS_TOPIC).await;
@@ -133,7 +130,6 @@ pub async fn attach(admin: &Admin, options: AttachOptions<'_>) -> Result<Attachm
         start: range.offsets.start.get(),
         end: range.offsets.end.get(),
     });
-    let replaced: Vec<_> = replaced.collect();
     let hidden = effect.hidden.into_iter().map(|range| HiddenRecords {
         topic: range.topic,
         partition: range.partition.get(),
@@ -143,9 +139,6 @@ pub async fn attach(admin: &Admin, options: AttachOptions<'_>) -> Result<Attachm
     });
     let mut warnings = effect.warnings;
     warnings.extend(lacks_schemas.then(|| SCHEMAS_WARNING.to_owned()));
-    if !replaced.is_empty() {
-        warnings.extend(Box::pin(group_warnings(admin, &replaced)).await);
-    }
     Ok(Attachment {
         dry_run,
         changed: effect.is_changed,
@@ -157,7 +150,8 @@ pub async fn attach(admin: &Admin, options: AttachOptions<'_>) -> Result<Attachm
         partitions: effect.partitions,
         created_topics: effect.created_topics,
         skipped_topics: effect.skipped_topics,
-        replaced,
+        replaced: replaced.collect(),
+        moved_offsets,
         hidden: hidden.collect(),
         restored_schemas: effect.restored_schemas,
         hold_ms: u64::try_from(effect.hold.as_millis()).unwrap_or(u64::MAX),
@@ -165,39 +159,48 @@ pub async fn attach(admin: &Admin, options: AttachOptions<'_>) -> Result<Attachm
     })
 }
 
-/// Names the groups that have committed replaced records. Their offsets stay, because a range may
-/// be an estimate as wide as the whole log. Queues go back by themselves.
-async fn group_warnings(admin: &Admin, replaced: &[ReplacedRecords]) -> Vec<String> {
-    let Ok((listing, queues)) = admin.list_groups_and_queues(&[]).await else {
-        return vec![GROUPS_WARNING.to_owned()];
+async fn request(admin: &Admin, options: AttachOptions<'_>) -> Result<RemoteAttachment, Failure> {
+    let AttachOptions { catalog, take_over, ignore_catalog, discard_local, dry_run } = options;
+    let how = AttachRemote::new()
+        .take_over(take_over)
+        .ignore_catalog(ignore_catalog)
+        .discard_local(discard_local);
+    let effect = match (catalog, dry_run) {
+        (None, true) => admin.validate_attach(how).await?,
+        (None, false) => admin.attach_remote(how).await?,
+        (Some(name), true) => admin.validate_attach_at(how, name).await?,
+        (Some(name), false) => admin.attach_remote_at(how, name).await?,
     };
-    let mut is_complete = listing.missing.is_empty();
-    let mut warnings = Vec::new();
-    for listed in listing.groups {
-        if queues.contains(&listed.group) {
-            continue;
-        }
-        let Ok(offsets) = admin.group_offsets(&listed.group).await else {
-            is_complete = false;
-            continue;
-        };
-        let group = values::printable(&values::shell_word(&listed.group));
-        for committed in offsets {
-            let passed = replaced.iter().find(|range| {
-                range.topic == committed.topic.as_str()
-                    && range.partition == committed.partition.get()
-                    && range.start < committed.offset.get()
-            });
-            let Some(ReplacedRecords { topic, partition, start, .. }) = passed else { continue };
-            let skipped = offsets_of(topic, *partition, *start..committed.offset.get());
-            warnings.push(format!(
-                "group {group} may skip the new records at {skipped}. Stop its members, and after the attach run \
-                 `thalweg group reset {group} --topic {topic}:{partition} --to-offset {start} --execute`"
-            ));
-        }
+    Ok(effect)
+}
+
+/// Moves the groups back first, so that an interruption can repeat records, but never skips any.
+async fn attach_with_rewind(
+    admin: &Admin,
+    options: AttachOptions<'_>,
+) -> Result<(RemoteAttachment, Vec<MovedOffset>), Failure> {
+    let mut plan = request(admin, AttachOptions { dry_run: true, ..options }).await?;
+    let planned_starts = replaced_starts(&plan);
+    let rewind = Rewind::plan(admin, &planned_starts).await?;
+    if options.dry_run {
+        plan.warnings.extend(rewind.check_idle().err().map(Failure::into_text));
+        return Ok((plan, rewind.moves));
     }
-    warnings.extend((!is_complete).then(|| GROUPS_WARNING.to_owned()));
-    warnings
+    rewind.check_idle().map_err(|failure| {
+        failure.map_text(|text| format!("{text}, and repeat the attach: nothing was changed"))
+    })?;
+    let mut moved = Vec::new();
+    rewind.execute(admin, &mut moved).await.map_err(|failure| interrupted(failure, &moved))?;
+    let mut effect =
+        request(admin, options).await.map_err(|failure| interrupted(failure, &moved))?;
+    // The owner of the store may have written another catalog since the plan.
+    let mut starts = replaced_starts(&effect);
+    starts.retain(|at, start| planned_starts.get(at).is_none_or(|planned| *start < *planned));
+    let late = async { Rewind::plan(admin, &starts).await?.execute(admin, &mut moved).await };
+    if let Err(failure) = late.await {
+        effect.warnings.push(unmoved_warning(failure, &starts));
+    }
+    Ok((effect, moved))
 }
 
 impl Attachment {
@@ -230,6 +233,10 @@ impl Attachment {
                 "This cluster may lose its own records at {offsets}, and its later records there."
             )
         }));
+        if !self.moved_offsets.is_empty() {
+            let named = moves_in_words(&self.moved_offsets);
+            effects.push(format!("Groups go back to the first replaced offset: {named}."));
+        }
         effects.extend(self.hidden.iter().map(HiddenRecords::in_words));
         if self.restored_schemas > 0 {
             let versions = values::count(self.restored_schemas, "version");

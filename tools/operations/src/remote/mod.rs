@@ -2,6 +2,7 @@
 
 mod attach;
 mod catalogs;
+mod rewind;
 mod status;
 mod tiers;
 mod verify;

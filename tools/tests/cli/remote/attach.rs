@@ -1,6 +1,9 @@
 //! `remote attach`, with two clusters that share a store.
 
+use std::process::Stdio;
+
 use serde_json::json;
+use thalweg_harness::process::Process;
 use thalweg_harness::{Broker, copy_folder, thalweg, until_blocking};
 
 use super::{CREATE, Site, await_status, check_fields, children, json, produce, run, store};
@@ -69,7 +72,7 @@ fn refusal_names_all_losses_of_a_recovered_drill() {
 }
 
 #[test]
-fn attach_names_the_records_and_offsets_left_by_a_drill() {
+fn attach_names_kept_records_and_moves_groups_back() {
     let site = Site::new();
     let original = site.broker("original");
     run(&original, CREATE).good();
@@ -79,18 +82,57 @@ fn attach_names_the_records_and_offsets_left_by_a_drill() {
     produce(&drill, "only in the drill");
     run(&drill, "group reset careful --topic history --to-offset 1 --execute").good();
     run(&drill, "group reset ahead --topic history --to-offset 2 --execute").good();
+    run(&drill, "queue create jobs --topic history --from latest").good();
     let quiet = run(&drill, "remote attach --take-over --dry-run").good().stderr;
     assert!(quiet.contains("uploads them: in history:0 from offset 1."), "{quiet}");
     assert!(!quiet.contains("group reset"), "{quiet}");
 
     store(&original, "two");
-    let reset = "group reset ahead --topic history:0 --to-offset 1 --execute";
+    let moved = "offset: ahead in history:0 from 2 to 1, jobs in history:0 from 2 to 1.";
     for option in ["--dry-run", "--yes"] {
-        let busy = run(&drill, &format!("remote attach --discard-local {option}")).good().stderr;
-        assert!(busy.contains(reset), "{busy}");
-        assert!(!busy.contains("careful") && !busy.contains("uploads them"), "{busy}");
+        let busy = run(&drill, &format!("remote attach --discard-local {option}")).good();
+        assert!(busy.stdout.contains(moved), "{busy:?}");
+        assert!(!busy.stderr.contains("uploads them"), "{busy:?}");
     }
-    run(&drill, reset).good();
+    assert_eq!(run(&drill, "consume history --group ahead --timeout 1min").good().stdout, "two\n");
+}
+
+#[test]
+fn active_group_stops_the_attach_before_any_change() {
+    let site = Site::new();
+    let original = site.broker("original");
+    run(&original, CREATE).good();
+    store(&original, "one");
+    let drill = site.broker("drill");
+    run(&drill, "remote attach --yes").good();
+    produce(&drill, "drill");
+    store(&original, "two");
+    run(&drill, "group reset ahead --topic history --to-offset 2 --execute").good();
+    let mut follow = drill.command(&["consume", "history", "--group", "busy", "--follow"]);
+    let _member = Process::spawn(follow.stdout(Stdio::null()).stderr(Stdio::null())).unwrap();
+    let dry_run = "remote attach --discard-local --dry-run";
+    let remedy = "busy. Stop their members";
+    until_blocking("the member reads", || run(&drill, dry_run).stderr.contains(remedy));
+
+    run(&drill, "remote attach --discard-local --yes").failed(1, &[remedy, "nothing was changed"]);
+    assert_eq!(run(&drill, "consume history").good().stdout, "one\ndrill\n");
+    assert_eq!(json(&drill, dry_run)["moved_offsets"][0]["group"], "ahead");
+}
+
+#[test]
+fn replaced_range_begins_where_the_histories_part() {
+    let site = Site::new();
+    let original = site.broker("original");
+    run(&original, CREATE).good();
+    store(&original, "one");
+    let older = json(&original, "remote catalogs")["catalogs"][0]["name"].take();
+    store(&original, "two");
+    let take_over =
+        format!("remote attach --take-over --yes --catalog {}", older.as_str().unwrap());
+    let second = site.broker("second");
+    run(&second, &take_over).good();
+    store(&second, "other");
+    await_refusal(&original, &["acknowledged, in history:0 from offset 1"]);
 }
 
 #[test]

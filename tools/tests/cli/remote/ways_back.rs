@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
+use std::time::Duration;
 
 use bytes::Bytes;
 use rustix::process::Signal;
@@ -29,7 +30,10 @@ struct Site {
 impl Site {
     /// Also returns the first cluster, which has the empty topic `events`.
     fn start() -> (Self, Broker) {
-        let bucket = Bucket::of_script().unwrap_or_else(Bucket::mocked);
+        Self::start_in(Bucket::of_script().unwrap_or_else(Bucket::mocked))
+    }
+
+    fn start_in(bucket: Bucket) -> (Self, Broker) {
         let prefix = format!("cluster-{}", fastrand::u64(..));
         let site = Self { bucket, prefix, folder: tempfile::tempdir().unwrap() };
         let original = site.broker("original", &[]);
@@ -216,6 +220,26 @@ fn copy_of_a_disk_continues_from_the_store() {
     run(&recovered, TAKE_OVER).good();
     store(&recovered, 4..5);
     assert_eq!(values(&recovered), "01234");
+}
+
+#[test]
+#[ignore = "slow: runs real processes"]
+fn attach_finds_damage_beyond_the_time_of_one_request() {
+    let (site, mut original) = Site::start_in(Bucket::mocked());
+    store(&original, 0..32);
+    site.back_up(&original);
+    store(&original, 32..33);
+    original.kill();
+    let key = site.objects().remove(30);
+    let mut bytes = site.content()[&key].to_vec();
+    bytes[30] ^= 1;
+    site.set_object(&key, Some(bytes.into()));
+    site.restore("restored", &[]);
+    let restored = site.broker("restored", &[]);
+    // Each object takes at least two requests to the store.
+    site.bucket.mock().set_delay(Duration::from_millis(200));
+    run(&restored, &format!("{TAKE_OVER} --timeout 12s"))
+        .failed(1, &["still working", "last copy", "events:0 from offset 30 to 30"]);
 }
 
 #[test]

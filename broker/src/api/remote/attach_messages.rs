@@ -1,0 +1,137 @@
+//! Puts the losses and risks of an attachment of the store into words.
+
+use crate::cluster::{Catalog, Image, Refusal};
+use crate::tiering::{HiddenRange, Hiding, KeptRecords};
+
+/// The most items that a message names.
+const NAMED_MAX: usize = 10;
+
+const RETENTION_WARNING: &str = "the catalog does not tell the default retention of its cluster, so topics without their own \
+    retention.ms keep all records; set it with `thalweg topic alter`";
+
+pub(super) const SLOW_SEARCH: &str = "the search for unfinished transactions in its last objects takes too long; allow a longer --timeout";
+
+pub(super) const TAKES_WRITES: &str = "this cluster has no records that the catalog replaces, but it accepts writes at the catalog's \
+    offsets. Stop its producers, and confirm that with --discard-local";
+
+pub(super) const READERS_WARNING: &str = "consumers that have read replaced records skip the new records at those offsets, unless \
+    they are moved back. `thalweg remote attach` does that only for the committed offsets of groups and queues";
+
+/// The losses among the hidden ranges, each with its remedy.
+pub(super) fn hidden_in_words(hidden: &[HiddenRange]) -> Vec<String> {
+    let deleted = name_ranges(hidden, Hiding::Deleted).map(|named| {
+        format!(
+            "its catalog has deleted records that this cluster still has, although their retention has not passed: {named}. To \
+             read them, restore the backup --without-tiering into another cluster. Accept their loss with --discard-local"
+        )
+    });
+    let dropped = name_ranges(hidden, Hiding::Dropped).map(|named| {
+        format!(
+            "it lacks records whose last copy the attach may delete on this cluster's disks: {named}. Put their objects back. \
+             Or save the records, copy the data folders, and accept the loss with --discard-local"
+        )
+    });
+    deleted.into_iter().chain(dropped).collect()
+}
+
+/// Clients repeat the request by themselves if the reason says "repeat the attach to continue".
+pub(super) fn unread_refusal(offsets: i64, has_advanced: bool) -> Refusal {
+    let remedy =
+        if has_advanced { "repeat the attach to continue" } else { "allow a longer --timeout" };
+    let reason = format!(
+        "its objects were not all read in time ({offsets} of the offsets are left), and the attach may delete the last good \
+         copy of a damaged block; {remedy}. Or copy the data folders, and accept that with --discard-local"
+    );
+    Refusal::Attach { reason }
+}
+
+/// Replaces the refusal if the order accepts losses.
+pub(super) fn unread_warning(offsets: i64) -> Option<String> {
+    (offsets > 0).then(|| {
+        format!(
+            "the objects were not all read in time ({offsets} of the offsets are left), so --discard-local may delete the last \
+             good copy of a damaged block on this cluster's disks; keep the backup or an earlier copy of the data folders until \
+             `thalweg remote verify --records` passes"
+        )
+    })
+}
+
+/// Describes where the retention after the attachment may exceed that of the catalog's cluster.
+pub(super) fn retention_warnings(catalog: &Catalog, image: &Image) -> Vec<String> {
+    let mut named = Vec::new();
+    for topic in catalog.image().tiered_topics() {
+        for (name, value) in catalog.longer_retention(topic, image) {
+            named.push(format!("{} has {name}={value}", topic.name));
+        }
+    }
+    let longer = shorten(named.into_iter(), "").map(|named| {
+        format!(
+            "this cluster keeps a longer retention than the catalog's: {named}; `thalweg topic alter` shortens it"
+        )
+    });
+    let unknown = (!catalog.tells_retention()).then(|| RETENTION_WARNING.to_owned());
+    unknown.into_iter().chain(longer).collect()
+}
+
+pub(super) fn kept_in_words(kept: &KeptRecords) -> Option<String> {
+    let starts = kept
+        .starts
+        .iter()
+        .map(|(topic, partition, start)| format!("in {topic}:{partition} from offset {start}"));
+    let mut named = Vec::from_iter(shorten(starts, ""));
+    if kept.unchecked > 0 {
+        named.push(format!("perhaps in {} of the partitions on other brokers", kept.unchecked));
+    }
+    (!named.is_empty()).then(|| {
+        format!(
+            "this cluster keeps its own records beyond the catalog's end, even with --discard-local, and a take-over uploads \
+             them: {}. If a drill has written them, attach a new cluster instead",
+            named.join(", ")
+        )
+    })
+}
+
+fn name_ranges(hidden: &[HiddenRange], cause: Hiding) -> Option<String> {
+    let ranges = hidden.iter().filter(|range| range.cause == cause);
+    let name = |HiddenRange { topic, partition, offsets, .. }: &HiddenRange| {
+        format!(
+            "{topic}:{} from offset {} to {}",
+            partition.partition,
+            offsets.start,
+            offsets.end.plus(-1)
+        )
+    };
+    shorten(ranges.map(name), ", which --discard-local --dry-run lists")
+}
+
+/// Joins the first items, and counts the others. The `hint` follows their number.
+fn shorten(mut items: impl Iterator<Item = String>, hint: &str) -> Option<String> {
+    let mut named: Vec<_> = items.by_ref().take(NAMED_MAX).collect();
+    if let more @ 1.. = items.count() {
+        named.push(format!("and {more} more{hint}"));
+    }
+    (!named.is_empty()).then(|| named.join(", "))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn unread_blocks_ask_for_a_repeat_only_after_progress() {
+        let repeat = "repeat the attach to continue";
+        assert!(unread_refusal(7, true).to_string().contains(repeat));
+        let stalled = unread_refusal(7, false).to_string();
+        assert!(stalled.contains("--timeout") && !stalled.contains(repeat), "{stalled}");
+        assert!(unread_warning(7).unwrap().contains("remote verify --records"));
+        assert_eq!(unread_warning(0), None);
+    }
+
+    #[test]
+    fn long_lists_are_shortened() {
+        let numbers = |count: u8| shorten((0..count).map(|it| it.to_string()), "");
+        assert_eq!(numbers(0), None);
+        assert!(numbers(10).unwrap().ends_with("8, 9"));
+        assert!(numbers(12).unwrap().ends_with("9, and 2 more"));
+    }
+}

@@ -1,0 +1,145 @@
+//! Reads the blocks in the store whose records an attachment may delete on the disks.
+//!
+//! Large logs take longer than one request, so the progress is saved for the next request. It is
+//! only in memory: after a restart, the blocks are read again.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::time::Duration;
+
+use thalweg_protocol::{Offset, TopicPartition};
+use thalweg_storage::object::Seams;
+use thalweg_tiering::{Cause, Chain, Objects, RemoteError, StoreError};
+use tokio::time::{Instant, timeout_at};
+
+/// After this pause the checks begin again, because the store may have changed.
+const PAUSE_MAX: Duration = Duration::from_mins(10);
+
+/// The check of one partition's blocks.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct BlockCheck {
+    at: TopicPartition,
+    /// Identifies the history. Unlike the last object, the seams stay while the owner uploads.
+    seams: Seams,
+    start: Offset,
+    unread: Range<Offset>,
+    pub(super) damaged: Vec<Range<Offset>>,
+}
+
+impl BlockCheck {
+    pub(super) fn new(at: TopicPartition, seams: Seams, offsets: Range<Offset>) -> Self {
+        Self { at, seams, start: offsets.start, unread: offsets, damaged: Vec::new() }
+    }
+
+    pub(crate) fn unread_offsets(&self) -> i64 {
+        (self.unread.end.get() - self.unread.start.get()).max(0)
+    }
+
+    pub(super) async fn read_until(
+        &mut self,
+        objects: &Objects,
+        chain: &Chain,
+        deadline: Instant,
+    ) -> Result<(), StoreError> {
+        while !self.unread.is_empty() && Instant::now() < deadline {
+            // From a slow store, one object may take longer than the whole request.
+            let Ok(read) = timeout_at(deadline, self.read_object(objects, chain)).await else {
+                break;
+            };
+            match read {
+                Ok(()) => {}
+                Err(RemoteError::Damaged { offsets, .. } | RemoteError::Lost { offsets, .. }) => {
+                    self.unread.start = offsets.end.max(self.unread.start.next());
+                    self.damaged.push(offsets);
+                }
+                // The store is empty.
+                Err(RemoteError::Store(error)) if error.cause == Cause::NoCatalog => {
+                    self.damaged.push(self.unread.clone());
+                    self.unread.start = self.unread.end;
+                }
+                Err(RemoteError::Store(error)) => return Err(error),
+            }
+        }
+        Ok(())
+    }
+
+    /// Reads the unread blocks of one object. Keeps its progress if it is cancelled.
+    async fn read_object(&mut self, objects: &Objects, chain: &Chain) -> Result<(), RemoteError> {
+        let trailer = objects.find(chain, self.unread.start).await?;
+        for entry in trailer.blocks_from(self.unread.start) {
+            if entry.offsets.start < self.unread.end {
+                objects.block(&trailer, entry).await?;
+                self.unread.start = entry.offsets.end;
+            }
+        }
+        self.unread.start = trailer.object.name.end.min(self.unread.end);
+        Ok(())
+    }
+}
+
+/// The checks of the last request that could not finish them.
+#[derive(Debug, Default)]
+pub(crate) struct SavedChecks {
+    checks: BTreeMap<TopicPartition, BlockCheck>,
+    expiry: Option<Instant>,
+}
+
+impl SavedChecks {
+    /// Gives a new check the progress of an earlier check of the same blocks.
+    pub(crate) fn resume(&self, check: &mut BlockCheck, now: Instant) {
+        if let Some(saved) = self.checks.get(&check.at)
+            && self.expiry.is_some_and(|expiry| now < expiry)
+            && saved.seams == check.seams
+            && saved.start <= check.start
+        {
+            check.unread.start = saved.unread.start.max(check.start);
+            check.damaged.clone_from(&saved.damaged);
+        }
+    }
+
+    /// Finished checks leave the earlier progress in place, so that an attach after its dry run
+    /// repeats only the last step. But damage is forgotten, because the operator may repair it.
+    pub(crate) fn save(&mut self, checks: &[BlockCheck], now: Instant) {
+        if checks.iter().any(|check| !check.unread.is_empty()) {
+            self.checks = checks.iter().map(|check| (check.at, check.clone())).collect();
+            self.expiry = Some(now + PAUSE_MAX);
+        } else {
+            self.checks.retain(|_, check| check.damaged.is_empty());
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use thalweg_protocol::{PartitionIndex, TopicId};
+
+    use super::*;
+
+    fn check_from(start: i64) -> BlockCheck {
+        let at = TopicPartition::new(TopicId::NONE, PartitionIndex::new(0));
+        BlockCheck::new(at, Seams::NONE, Offset::new(start)..Offset::new(10))
+    }
+
+    fn resumed(saved: &SavedChecks, start: i64, now: Instant) -> BlockCheck {
+        let mut check = check_from(start);
+        saved.resume(&mut check, now);
+        check
+    }
+
+    #[test]
+    fn unfinished_check_resumes_with_its_damage() {
+        let now = Instant::now();
+        let mut check = check_from(2);
+        check.unread.start = Offset::new(6);
+        check.damaged.push(Offset::new(3)..Offset::new(4));
+        let mut saved = SavedChecks::default();
+        saved.save(std::slice::from_ref(&check), now);
+        assert_eq!(resumed(&saved, 2, now), check);
+        assert_eq!(resumed(&saved, 1, now), check_from(1));
+        assert_eq!(resumed(&saved, 2, now + PAUSE_MAX), check_from(2));
+
+        check.unread.start = check.unread.end;
+        saved.save(&[check], now);
+        assert_eq!(resumed(&saved, 2, now), check_from(2));
+    }
+}
