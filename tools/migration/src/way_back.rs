@@ -14,29 +14,36 @@
 //!
 //! MirrorMaker appends the committed records in their order, and may repeat some. So each record is
 //! looked up in the source, behind its predecessor. A group continues behind the first copy of the
-//! last record that it has read.
+//! last record that it has read. A *foreign* record is in the source, and nowhere in the log here.
 
-use std::collections::{BTreeMap, HashMap, VecDeque};
-use std::hash::{DefaultHasher, Hash, Hasher};
+mod logs;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::sync::atomic::AtomicU64;
 
 use futures_util::future::LocalBoxFuture;
 use schemars::JsonSchema;
 use serde::Serialize;
-use thalweg_client::{
-    Admin, Client, Consumer, ErrorCode, Isolation, Offset, OffsetQuery, PartitionIndex, StartAt,
-};
+use thalweg_client::{Admin, ErrorCode, Offset, OffsetQuery, PartitionIndex};
+use thalweg_operations::groups::is_queue;
 use thalweg_operations::migration::STATE_TOPIC;
 use thalweg_operations::topics::count_hidden;
 use thalweg_operations::{Failure, FailureKind, values};
+use thalweg_protocol::native::SCHEMAS_TOPIC;
 use thalweg_protocol::{TopicId, TopicPartition};
 
+use self::logs::{BothLogs, Matches};
 use crate::inventory::{Action, Inventory, Role, of_source};
 use crate::mirrors::partition;
-use crate::plan::Side;
+use crate::options::NamePattern;
 use crate::promote::Wanted;
-use crate::source::{Boundary, Source};
-use crate::verify::{Cursor, Logs, Place};
+use crate::settings::setting;
+use crate::source::{Boundary, Source, SourceError};
+use crate::verify::Place;
+
+/// The settings by which the source may remove records that are kept here.
+const CLEANUP_SETTINGS: [&str; 3] = ["cleanup.policy", "retention.ms", "retention.bytes"];
 
 /// A partition that may have been written here.
 #[derive(Clone, Debug, Serialize, JsonSchema)]
@@ -69,6 +76,39 @@ impl Returning {
         })
     }
 
+    /// Warnings about the offsets that only one of both logs still covers.
+    fn deletion_warnings(&self, ours: &Range<Offset>, theirs: &Range<Offset>) -> Vec<String> {
+        let place = self.place();
+        let start = Offset::new(self.start);
+        let mut warnings = Vec::new();
+        if ours.start > start {
+            warnings.push(format!(
+                "{place} has deleted its records below offset {}, so the source may lack them",
+                ours.start
+            ));
+        }
+        if theirs.end < self.source_start {
+            warnings.push(format!(
+                "{place}: the source has lost its records from offset {} on; delete the topic \
+                 there before MirrorMaker gets its starts, so that all records go back",
+                theirs.end
+            ));
+        }
+        let our_start = ours.start.min(start);
+        let their_start = theirs.start.min(start);
+        if their_start < our_start {
+            warnings.push(format!(
+                "{place}: the source still has records below offset {our_start}, which are deleted here"
+            ));
+        } else if our_start < their_start {
+            warnings.push(format!(
+                "{place}: the source has deleted its records below offset {their_start}, and \
+                 MirrorMaker does not bring them back"
+            ));
+        }
+        warnings
+    }
+
     fn place(&self) -> String {
         format!("partition {} of topic {}", self.partition, self.topic)
     }
@@ -85,20 +125,42 @@ pub struct Returned {
     /// The first record that the source lacks, and all later records; after a compaction, the
     /// keys that differ.
     pub missing: i64,
+    /// The keys of a compacted topic whose last values differ, although no record is missing.
+    pub differing_keys: Vec<String>,
     pub warnings: Vec<String>,
 }
 
 impl Returned {
     /// The reason why the source is not ready for the applications.
     pub fn lack(&self) -> Option<String> {
-        (self.missing > 0).then(|| {
+        let place = self.partition.place();
+        if self.missing > 0 {
             let missing = values::count(self.missing, "record");
-            format!(
-                "{} lacks {missing} in the source; let MirrorMaker run, and read its log",
-                self.partition.place()
-            )
-        })
+            return Some(format!(
+                "{place} lacks {missing} in the source; let MirrorMaker run with this topic, and \
+                 read its log"
+            ));
+        }
+        if self.differing_keys.is_empty() {
+            return None;
+        }
+        let keys = values::names(self.differing_keys.iter().map(|key| format!("{key:?}")));
+        Some(format!(
+            "{place} has keys that are deleted in one cluster only, or whose values differ: {keys}; \
+             a tombstone has expired before it was copied, or a producer has written to the \
+             source\n  hint: while MirrorMaker runs, write their values or tombstones to this \
+             partition here; `thalweg migrate back check --output json` lists all keys"
+        ))
     }
+}
+
+/// The comparison of a partition, for one group.
+struct Compared {
+    returned: Returned,
+    /// The offset at which the group continues in the source.
+    position: Offset,
+    /// The foreign records, unless all may be copies of records that were removed here since.
+    foreign: Vec<Offset>,
 }
 
 /// The offset at which a group continues in the source.
@@ -142,7 +204,7 @@ impl<'a> WayBack<'a> {
                 let is_of_mirror_maker = name.starts_with("mm2-") && name.ends_with(".internal");
                 let is_mirror = matches!(self.inventory.action(name), Action::Follow(_));
                 let is_internal = topic.internal || name == STATE_TOPIC || is_of_mirror_maker;
-                if is_internal || is_mirror || !self.wanted.has(name) {
+                if is_internal || is_mirror || !goes_back(&self.wanted, name) {
                     continue;
                 }
                 let promoted = self.inventory.promoted.get(name);
@@ -167,33 +229,110 @@ impl<'a> WayBack<'a> {
         })
     }
 
+    /// Warnings about topics that are deleted here, or set up differently in the source.
+    pub fn topic_warnings<'b>(
+        &'b self,
+        partitions: &'b [Returning],
+    ) -> LocalBoxFuture<'b, Result<Vec<String>, Failure>> {
+        Box::pin(async move {
+            let Inventory { sources, targets, promoted, .. } = &self.inventory;
+            let returning: BTreeSet<_> = partitions.iter().map(|it| it.topic.as_str()).collect();
+            let mut warnings = Vec::new();
+            for (name, theirs) in sources.iter().filter(|(name, _)| goes_back(&self.wanted, name)) {
+                if let Some(entry) = promoted.get(name)
+                    && entry.copied.belong_to(theirs)
+                    && targets.get(name).is_none_or(|(id, _)| !entry.is_about(*id))
+                {
+                    warnings.push(format!(
+                        "topic {name} was deleted here after its promotion, but the source keeps \
+                         its old records; to drop them, delete it there before MirrorMaker starts"
+                    ));
+                }
+                if returning.contains(name.as_str()) {
+                    self.compare_setup(name, theirs.partitions.len(), &mut warnings).await?;
+                }
+            }
+            Ok(warnings)
+        })
+    }
+
+    async fn compare_setup(
+        &self,
+        name: &str,
+        source_partitions: usize,
+        warnings: &mut Vec<String>,
+    ) -> Result<(), Failure> {
+        let ours = self.admin.describe_topic_metadata(name).await?;
+        if source_partitions > ours.partitions.len() {
+            warnings.push(format!(
+                "topic {name} has more partitions in the source; these are not compared, and \
+                 groups get no positions in them"
+            ));
+        }
+        let names = [name.to_owned()];
+        let described = self.source.topic_settings(&names).await;
+        let theirs = described.and_then(|mut results| results.remove(0)).unwrap_or_else(|error| {
+            warnings.push(error.to_string());
+            Vec::new()
+        });
+        for there in theirs.iter().filter(|entry| CLEANUP_SETTINGS.contains(&entry.name.as_str())) {
+            let parts: BTreeSet<_> = there.value.split(',').collect();
+            if let Some(here) = setting(&ours, &there.name)
+                && here.split(',').collect::<BTreeSet<_>>() != parts
+            {
+                warnings.push(format!(
+                    "topic {name}: {} is {here} here and {} in the source, so the clusters keep \
+                     different records",
+                    there.name, there.value
+                ));
+            }
+        }
+        Ok(())
+    }
+
     /// Fails if the source has records that the groups here have not got, and would skip there.
     /// Returns warnings.
     pub fn check_start<'b>(
         &'b self,
         partitions: &'b [Returning],
+        is_forced: bool,
     ) -> LocalBoxFuture<'b, Result<Vec<String>, Failure>> {
         Box::pin(async move {
-            let mut warnings = Vec::new();
+            let mut warnings = self.topic_warnings(partitions).await?;
             for returning in partitions {
-                let place = returning.place();
-                if self.source_end(returning).await? > returning.source_start {
-                    let text = format!(
-                        "the source has records that are not here, in {place}\n  hint: if MirrorMaker has run, it needs no new \
-                         starts; otherwise run `thalweg migrate rescue {}`, or let the groups skip those records with --force",
-                        returning.topic
-                    );
-                    return Err(Failure::new(FailureKind::Conflict, text));
+                let logs = self.open(returning).await?;
+                if logs.theirs.end > returning.source_start && !is_forced {
+                    let topic = &returning.topic;
+                    let remedy =
+                        if self.inventory.has_promoted_topic(topic) && topic != SCHEMAS_TOPIC {
+                            format!("run `thalweg migrate rescue {topic}`")
+                        } else {
+                            format!("leave the topic out with --exclude {topic}")
+                        };
+                    return Err(conflict(format!(
+                        "the source has records that are not here, in {}\n  hint: if MirrorMaker \
+                         has run, it needs no new starts; otherwise {remedy}, or let the groups \
+                         skip those records with --force",
+                        returning.place()
+                    )));
                 }
-                let is_promoted = self.inventory.has_promoted_topic(&returning.topic);
-                if is_promoted && returning.source_start.get() > returning.start {
-                    warnings.push(format!(
-                        "{place} has rescued records, which the source gets a second time"
-                    ));
-                }
+                warnings.extend(self.offset_warnings(returning, &logs));
             }
             Ok(warnings)
         })
+    }
+
+    /// The warnings that follow from the starts and ends of both logs.
+    fn offset_warnings(&self, returning: &Returning, logs: &BothLogs<'_>) -> Vec<String> {
+        let place = returning.place();
+        let mut warnings = returning.deletion_warnings(&logs.ours, &logs.theirs);
+        if self.inventory.has_promoted_topic(&returning.topic) && logs.source_start > logs.start {
+            warnings.push(format!(
+                "{place} has rescued records, which the source gets a second time; groups that are \
+                 behind the promotion read them twice"
+            ));
+        }
+        warnings
     }
 
     /// Stores that these topics go back, so that nobody takes MirrorMaker's records for those of a
@@ -212,133 +351,122 @@ impl<'a> WayBack<'a> {
         })
     }
 
-    async fn source_end(&self, returning: &Returning) -> Result<Offset, Failure> {
-        let theirs = self.inventory.sources.get(&returning.topic);
-        if theirs.is_none_or(|topic| returning.index() >= partition(topic.partitions.len())) {
-            return Ok(Offset::ZERO);
+    /// `None` if the source lacks the partition.
+    fn in_source(&self, topic: &str, index: PartitionIndex) -> Option<Place> {
+        let theirs = self.inventory.sources.get(topic)?;
+        let leader = *theirs.partitions.get(usize::try_from(index.get()).ok()?)?;
+        let at = TopicPartition::new(TopicId::NONE, index);
+        Some(Place { name: theirs.name.clone(), at, source_id: theirs.id, leader })
+    }
+
+    async fn source_bounds(
+        &self,
+        topic: &str,
+        index: PartitionIndex,
+    ) -> Result<Range<Offset>, Failure> {
+        if self.in_source(topic, index).is_none() {
+            return Ok(Offset::ZERO..Offset::ZERO);
         }
-        let end = self.source.offset(&returning.topic, returning.index(), Boundary::End).await;
-        end.map_err(|error| of_source(&error))
+        let start = self.source.offset(topic, index, Boundary::Start).await;
+        let start = start.map_err(|error| of_source(&error))?;
+        let end = self.source.offset(topic, index, Boundary::End).await;
+        Ok(start..end.map_err(|error| of_source(&error))?)
+    }
+
+    async fn open<'b>(&'b self, returning: &'b Returning) -> Result<BothLogs<'b>, Failure> {
+        let topic = returning.topic.as_str();
+        let index = returning.index();
+        // The source first, so that a running MirrorMaker adds no copies beyond our end.
+        let theirs = self.source_bounds(topic, index).await?;
+        let log_start = self.admin.list_offset(topic, index, OffsetQuery::Earliest).await?.offset;
+        let end = self.admin.list_offset(topic, index, OffsetQuery::Latest).await?.offset;
+        Ok(BothLogs {
+            admin: self.admin,
+            source: self.source,
+            read_bytes: &self.read_bytes,
+            topic,
+            partition: index,
+            place: self.in_source(topic, index),
+            ours: log_start..end,
+            theirs,
+            start: Offset::new(returning.start),
+            source_start: returning.source_start,
+        })
     }
 
     /// Looks up each record that was written here in the source.
     pub fn compare(&self, returning: Returning) -> LocalBoxFuture<'_, Result<Returned, Failure>> {
-        Box::pin(async move { Ok(self.compare_for(returning, Offset::ZERO).await?.0) })
+        Box::pin(async move { Ok(self.compare_for(&returning, Offset::ZERO).await?.returned) })
     }
 
-    /// Also returns the source's offset for a group that has read all records below `committed`.
+    /// Compares for a group that has read all records below `committed`.
     async fn compare_for(
         &self,
-        returning: Returning,
+        returning: &Returning,
         committed: Offset,
-    ) -> Result<(Returned, Offset), Failure> {
+    ) -> Result<Compared, Failure> {
         let place = returning.place();
-        let mut warnings: Vec<_> = returning.name_warning().into_iter().collect();
-        let mut ours = self.read_ours(&returning, &mut warnings).await?;
-        let source_records =
-            self.source_end(&returning).await?.since(returning.source_start).max(0);
-        let mut theirs = SourceRecords::new(self, &returning, source_records);
-        let mut position =
-            if committed.get() < returning.start { committed } else { returning.source_start };
-        let mut records = 0;
-        let mut missing = 0;
-        let mut read = 0;
-        while let Some(record) = ours.next().await {
-            let record = record?;
-            records += 1;
-            read += i64::from(record.offset < committed);
-            match theirs.find(Digest::of(record.key.as_deref(), record.value.as_deref())).await? {
-                Some(found) if record.offset < committed => position = found.next(),
-                Some(_) => {}
-                None => missing += 1,
-            }
+        let logs = self.open(returning).await?;
+        if self.admin.last_stable_offset(logs.topic, logs.partition).await? < logs.ours.end {
+            return Err(conflict(format!(
+                "{place} has an open transaction; stop its producer, and wait for its end"
+            )));
         }
-        if missing > 0 && theirs.has_gaps() {
-            missing = self.differing_keys(&returning, source_records).await?;
+        let described = self.admin.describe_topic_metadata(logs.topic).await?;
+        let policy = setting(&described, "cleanup.policy").unwrap_or_default();
+        let is_compacted = policy.contains("compact");
+        let found = Box::pin(logs.find_copies(committed)).await?;
+        let first = if committed < logs.start { committed } else { logs.source_start };
+        let mut position = found.position.unwrap_or(first);
+        let mut returned = Returned {
+            partition: returning.clone(),
+            records: found.records,
+            source_records: logs.theirs.end.since(logs.source_start).max(0),
+            missing: found.missing,
+            differing_keys: Vec::new(),
+            warnings: self.offset_warnings(returning, &logs),
+        };
+        returned.warnings.extend(returning.name_warning());
+        if found.has_gaps && found.missing > 0 {
             // A match may be a later record with the same content. Each record that the group has
-            // read takes at least one offset in the source, so this bound skips no unread record.
-            position = position.min(returning.source_start.plus(read));
-            warnings.push(format!(
+            // read takes at least one offset in the source, so this bound skips no unread copy.
+            position = position.min(logs.source_start.plus(found.read));
+            returned.missing = Box::pin(logs.missing_values(is_compacted)).await?;
+            returned.warnings.push(format!(
                 "the source has removed records of {place}, so only the last values of the keys are compared, and groups may repeat records"
             ));
-        } else if let more @ 1.. = source_records - (records - missing) {
-            let more = values::count(more, "offset");
-            warnings.push(format!("the source has {more} in {place} that are no copies, or repeated copies; groups may repeat records"));
         }
-        Ok((
-            Returned { partition: returning, records, source_records, missing, warnings },
-            position,
-        ))
-    }
-
-    /// The number of keys whose last value since the promotion is not the source's, and of records
-    /// without a key.
-    async fn differing_keys(
-        &self,
-        returning: &Returning,
-        source_records: i64,
-    ) -> Result<i64, Failure> {
-        let mut ours = self.read_ours(returning, &mut Vec::new()).await?;
-        // For each key, the digest of its last record here, and whether the source ends with the
-        // same record.
-        let mut keys = HashMap::new();
-        let mut without_key = 0;
-        while let Some(record) = ours.next().await {
-            let record = record?;
-            let digest = Digest::of(record.key.as_deref(), record.value.as_deref());
-            without_key += usize::from(record.key.is_none());
-            keys.insert(digest.key, (digest, false));
+        if returned.missing > 0 {
+            return Ok(Compared { returned, position, foreign: Vec::new() });
         }
-        let mut theirs = SourceRecords::new(self, returning, source_records);
-        while let Some((_, digest)) = theirs.next().await? {
-            keys.entry(digest.key).and_modify(|(ours, is_same)| *is_same = *ours == digest);
+        if is_compacted {
+            returned.differing_keys =
+                Box::pin(logs.differing_keys(policy.contains("delete"))).await?;
         }
-        let differing = keys.values().filter(|(_, is_same)| !is_same).count();
-        Ok(i64::try_from(differing + without_key).unwrap_or(i64::MAX))
-    }
-
-    /// A reader of the committed records since the promotion.
-    async fn read_ours(
-        &self,
-        returning: &Returning,
-        warnings: &mut Vec<String>,
-    ) -> Result<Consumer, Failure> {
-        let admin = self.admin;
-        let topic = returning.topic.as_str();
-        let index = returning.index();
-        let end = admin.list_offset(topic, index, OffsetQuery::Latest).await?.offset;
-        if admin.last_stable_offset(topic, index).await? < end {
-            let text = format!(
-                "{} has an open transaction; stop its producer, and wait for its end",
-                returning.place()
-            );
-            return Err(Failure::new(FailureKind::Conflict, text));
+        let mut foreign = Box::pin(logs.foreign(&found.surplus)).await?;
+        let removed_max = if is_compacted {
+            logs.ours.end.since(logs.start) - found.records
+        } else {
+            logs.ours.start.since(logs.start)
+        };
+        let may_be_copies = i64::try_from(foreign.len()).is_ok_and(|count| count <= removed_max);
+        warn_of_surplus(&mut returned, &found, &foreign, may_be_copies);
+        if may_be_copies {
+            foreign.clear();
         }
-        let log_start = admin.list_offset(topic, index, OffsetQuery::Earliest).await?.offset;
-        if log_start.get() > returning.start {
-            warnings.push(format!(
-                "{} has deleted its records below offset {log_start}, so the source may lack them",
-                returning.place()
-            ));
-        }
-        let start = StartAt::Offset(log_start.max(Offset::new(returning.start)));
-        let consumer = Client::from(admin).consumer().assign([(topic, index, start)]);
-        Ok(consumer
-            .isolation(Isolation::ReadCommitted)
-            .stop_before(StartAt::Offset(end))
-            .build()
-            .await?)
+        Ok(Compared { returned, position, foreign })
     }
 
     /// The positions of a group, and warnings. Fails while the group runs, or the source lacks its
-    /// records.
+    /// records; unless forced, also if the group would skip records.
     pub fn positions<'b>(
         &'b self,
         group: &'b str,
+        is_forced: bool,
     ) -> LocalBoxFuture<'b, Result<PositionsWithWarnings, Failure>> {
         Box::pin(async move {
-            let conflict = |text| Failure::new(FailureKind::Conflict, text);
-            if !self.admin.describe_group(group).await?.members.is_empty() {
+            let described = self.admin.describe_group(group).await?;
+            if !described.members.is_empty() {
                 return Err(conflict(format!("group {group} has members here; stop them first")));
             }
             let partitions = self.partitions().await?.into_iter();
@@ -347,23 +475,162 @@ impl<'a> WayBack<'a> {
                 .collect();
             let mut positions = Vec::new();
             let mut warnings = Vec::new();
+            if Box::pin(is_queue(self.admin, group)).await? {
+                warnings.push(format!(
+                    "{group} is a queue: these positions are its first unfinished jobs, so later \
+                     jobs that have finished run again"
+                ));
+            }
+            let theirs = Box::pin(self.source_offsets(group)).await.unwrap_or_else(|error| {
+                warnings.push(error.to_string());
+                BTreeMap::new()
+            });
             let offsets = self.admin.group_offsets(group).await?;
             for committed in offsets.iter().filter(|offset| self.wanted.has(offset.topic.as_str()))
             {
                 let topic = committed.topic.to_string();
                 let partition = committed.partition.get();
+                let key = (topic.clone(), partition);
                 let mut offset = committed.offset;
-                if let Some(returning) = partitions.remove(&(topic.clone(), partition)) {
-                    let (returned, position) = self.compare_for(returning, offset).await?;
-                    returned.lack().map_or(Ok(()), |lack| Err(conflict(lack)))?;
-                    warnings.extend(returned.warnings);
-                    offset = position;
+                if let Some(returning) = partitions.remove(&key) {
+                    let compared = Box::pin(self.compare_for(&returning, offset)).await?;
+                    compared.returned.lack().map_or(Ok(()), |lack| Err(conflict(lack)))?;
+                    if !is_forced {
+                        refuse_skipping(group, &compared)?;
+                    }
+                    offset = compared.position;
+                    warnings.extend(compared.returned.warnings);
                 }
-                positions.push(Position { topic, partition, offset: offset.get() });
+                let log_start = self.source_bounds(&topic, committed.partition).await?.start;
+                let position = Position { topic, partition, offset: offset.get() };
+                warnings.extend(position_warnings(&position, log_start, theirs.get(&key).copied()));
+                positions.push(position);
+            }
+            for (key, returning) in &partitions {
+                if let Some(offset) = theirs.get(key) {
+                    warnings.push(format!(
+                        "{}: the group has no offset here, so it keeps its old offset {offset} in \
+                         the source",
+                        returning.place()
+                    ));
+                }
             }
             Ok((positions, warnings))
         })
     }
+
+    /// The offsets that a group has in the source, by topic and partition.
+    async fn source_offsets(
+        &self,
+        group: &str,
+    ) -> Result<BTreeMap<(String, i32), Offset>, SourceError> {
+        let mut groups = self.source.groups().await?;
+        groups.retain(|listed| listed.name == group);
+        let mut offsets = BTreeMap::new();
+        for result in self.source.group_offsets(&groups).await {
+            for theirs in result?.offsets {
+                offsets.insert((theirs.topic, theirs.partition.get()), theirs.offset);
+            }
+        }
+        Ok(offsets)
+    }
+}
+
+fn conflict(text: String) -> Failure {
+    Failure::new(FailureKind::Conflict, text)
+}
+
+/// Only an exclusion leaves out the schemas, because the records of any topic may need them.
+fn goes_back(wanted: &Wanted, topic: &str) -> bool {
+    wanted.has(topic)
+        || (topic == SCHEMAS_TOPIC && !NamePattern::any_matches(&wanted.excluded, topic))
+}
+
+/// Such as "2 records (offsets 3 to 7)". `None` without offsets.
+fn describe_records(offsets: &[Offset]) -> Option<String> {
+    let records = values::count(offsets.len(), "record");
+    match offsets {
+        [] => None,
+        [only] => Some(format!("{records} (offset {only})")),
+        [first, .., last] => Some(format!("{records} (offsets {first} to {last})")),
+    }
+}
+
+/// Accounts for the source's offsets that hold no first copy.
+fn warn_of_surplus(
+    returned: &mut Returned,
+    found: &Matches,
+    foreign: &[Offset],
+    may_be_copies: bool,
+) {
+    let place = returned.partition.place();
+    if let Some(records) = describe_records(foreign) {
+        let doubt = if may_be_copies {
+            "if they are copies of records that were removed here, groups may repeat records; otherwise "
+        } else {
+            ""
+        };
+        returned.warnings.push(format!(
+            "{place}: only the source has {records}; {doubt}a producer has written there, and \
+             groups with a later position skip them"
+        ));
+    }
+    // After a missing record, first copies count as surplus, too.
+    if found.missing > 0 {
+        return;
+    }
+    let surplus = found.surplus.iter().map(|(offset, _)| *offset);
+    let repeated: Vec<_> =
+        surplus.filter(|offset| foreign.binary_search(offset).is_err()).collect();
+    if let Some(records) = describe_records(&repeated) {
+        returned.warnings.push(format!(
+            "{place}: the source repeats keys and values in {records}, so groups may repeat \
+             records; if a producer has written them there, groups with a later position skip them"
+        ));
+    }
+    let compared = found.records + i64::try_from(found.surplus.len()).unwrap_or(0);
+    if let rest @ 1.. = returned.source_records - compared {
+        let rest = values::count(rest, "offset");
+        returned.warnings.push(format!(
+            "{place}: the comparison leaves out {rest} of the source (markers, aborted or removed \
+             records, or too many repetitions); groups may repeat records, or skip those of a \
+             producer that has written there"
+        ));
+    }
+}
+
+fn refuse_skipping(group: &str, compared: &Compared) -> Result<(), Failure> {
+    let skipped: Vec<_> =
+        compared.foreign.iter().copied().filter(|offset| *offset < compared.position).collect();
+    let Some(records) = describe_records(&skipped) else { return Ok(()) };
+    Err(conflict(format!(
+        "group {group} would skip {records} that only the source has, in {}\n  hint: --force \
+         prints the positions anyway; then publish those records again in the source, or lower the \
+         position to the first of them, which repeats records",
+        compared.returned.partition.place()
+    )))
+}
+
+/// `log_start` and `committed` are those of the source.
+fn position_warnings(
+    position: &Position,
+    log_start: Offset,
+    committed: Option<Offset>,
+) -> Vec<String> {
+    let Position { topic, partition, offset } = position;
+    let subject = format!("partition {partition} of topic {topic}: the position is {offset}");
+    let mut warnings = Vec::new();
+    if log_start.get() > *offset {
+        warnings.push(format!(
+            "{subject}, but the source begins at offset {log_start}; the group misses any unread records between"
+        ));
+    }
+    if let Some(committed) = committed.filter(|committed| committed.get() > *offset) {
+        warnings.push(format!(
+            "{subject}, but the group has reached offset {committed} in the source; a reset repeats records"
+        ));
+    }
+    warnings
 }
 
 /// Fails unless the user sees all that decides which records go back.
@@ -386,7 +653,7 @@ async fn check_rights(
     // Without its settings, a mirror looks like a topic that began here.
     for (name, (_, role)) in &inventory.targets {
         if *role == Role::Own
-            && wanted.has(name)
+            && goes_back(wanted, name)
             && admin.describe_topic_metadata(name).await?.configs.is_empty()
         {
             return Err(refusal(&format!("the settings of topic {name}")));
@@ -395,83 +662,17 @@ async fn check_rights(
     Ok(())
 }
 
-/// The hashes of a record. They leave out the timestamp, which the source may replace.
-#[derive(Clone, Copy, PartialEq, Eq)]
-struct Digest {
-    key: u64,
-    record: u64,
-}
+#[cfg(test)]
+mod tests {
+    use super::*;
 
-impl Digest {
-    fn of(key: Option<&[u8]>, value: Option<&[u8]>) -> Self {
-        let mut hasher = DefaultHasher::new();
-        key.hash(&mut hasher);
-        let key = hasher.finish();
-        value.hash(&mut hasher);
-        Self { key, record: hasher.finish() }
-    }
-}
-
-/// The source's records since the promotion, which are read once.
-struct SourceRecords<'a> {
-    logs: Logs<'a>,
-    /// `None` if the source lacks the partition.
-    place: Option<Place>,
-    cursor: Cursor,
-    start: Offset,
-    /// The offsets and digests of the current batch.
-    unread: VecDeque<(Offset, Digest)>,
-    /// The number of records and markers that were read.
-    count: i64,
-}
-
-impl<'a> SourceRecords<'a> {
-    fn new(way_back: &'a WayBack<'_>, returning: &Returning, offsets: i64) -> Self {
-        let place = way_back.inventory.sources.get(&returning.topic).and_then(|topic| {
-            let leader = *topic.partitions.get(usize::try_from(returning.partition).ok()?)?;
-            let at = TopicPartition::new(TopicId::NONE, returning.index());
-            Some(Place { name: topic.name.clone(), at, source_id: topic.id, leader })
-        });
-        let start = returning.source_start;
-        Self {
-            logs: Logs::new(way_back.admin, way_back.source, &way_back.read_bytes),
-            place,
-            cursor: Cursor::new(Side::Source, start, start.plus(offsets)),
-            start,
-            unread: VecDeque::new(),
-            count: 0,
-        }
-    }
-
-    /// The offset of the next record with this digest.
-    async fn find(&mut self, wanted: Digest) -> Result<Option<Offset>, Failure> {
-        while let Some((offset, digest)) = self.next().await? {
-            if digest == wanted {
-                return Ok(Some(offset));
-            }
-        }
-        Ok(None)
-    }
-
-    async fn next(&mut self) -> Result<Option<(Offset, Digest)>, Failure> {
-        while self.unread.is_empty()
-            && let Some(place) = &mut self.place
-            && let Some(batch) = self.logs.next(place, &mut self.cursor).await?
-        {
-            for record in &batch.records().map_err(Failure::from_error)? {
-                let record = record.map_err(Failure::from_error)?;
-                if record.offset >= self.cursor.start {
-                    self.count += 1;
-                    self.unread.push_back((record.offset, Digest::of(record.key, record.value)));
-                }
-            }
-        }
-        Ok(self.unread.pop_front())
-    }
-
-    /// Whether the source has removed records. Valid only after a read to the end, as when `find`
-    /// has found nothing.
-    fn has_gaps(&self) -> bool {
-        self.count < self.cursor.end.since(self.start)
+    #[test]
+    fn source_that_ends_before_the_promotion_is_named() {
+        let source_start = Offset::new(5);
+        let returning = Returning { topic: "a".to_owned(), partition: 0, start: 5, source_start };
+        let log = |end| Offset::ZERO..Offset::new(end);
+        assert!(returning.deletion_warnings(&log(9), &log(5)).is_empty());
+        let warnings = returning.deletion_warnings(&log(9), &log(3));
+        assert!(warnings[0].contains("has lost its records from offset 3 on"), "{warnings:?}");
     }
 }

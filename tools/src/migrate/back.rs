@@ -18,6 +18,8 @@ use crate::table::Table;
 /// The name of this cluster in `config/way-back.properties`.
 const ALIAS: &str = "thalweg";
 
+const NO_TOPIC: &str = "no selected topic is promoted or written here, so nothing goes back";
+
 #[derive(Serialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub(crate) struct TopicList<'a> {
@@ -58,6 +60,9 @@ enum BackCommand {
     Group {
         /// The group, whose members must be stopped
         name: String,
+        /// Go on although the group skips records that only the source has
+        #[arg(long)]
+        force: bool,
         #[command(flatten)]
         clusters: Clusters,
     },
@@ -96,7 +101,9 @@ impl BackArgs {
             BackCommand::Topics(_) => print_topics(&way_back.partitions().await?, console),
             BackCommand::Starts { force, .. } => print_starts(&mut way_back, *force, console).await,
             BackCommand::Check(_) => check(&way_back, console).await,
-            BackCommand::Group { name, .. } => print_group(&way_back, name, console).await,
+            BackCommand::Group { name, force, .. } => {
+                print_group(&way_back, name, *force, console).await
+            }
         }
     }
 }
@@ -105,9 +112,7 @@ fn print_topics(partitions: &[Returning], console: &mut Console) -> Result<(), F
     let mut topics: Vec<_> = partitions.iter().map(|it| it.topic.as_str()).collect();
     topics.dedup();
     if topics.is_empty() {
-        return Err(Failure::failed(
-            "no topic is promoted or written here, so nothing has to go back",
-        ));
+        return Err(Failure::failed(NO_TOPIC));
     }
     let first_partitions = partitions.iter().filter(|it| it.partition == 0);
     for warning in first_partitions.filter_map(Returning::name_warning) {
@@ -125,10 +130,8 @@ async fn print_starts(
     console: &mut Console,
 ) -> Result<(), Failure> {
     let partitions = way_back.partitions().await?;
-    if !is_forced {
-        for warning in way_back.check_start(&partitions).await? {
-            console.note(&format!("warning: {warning}"));
-        }
+    for warning in way_back.check_start(&partitions, is_forced).await? {
+        console.note(&format!("warning: {warning}"));
     }
     way_back.begin(&partitions).await?;
     if console.is_json() {
@@ -146,8 +149,15 @@ async fn print_starts(
 }
 
 async fn check(way_back: &WayBack<'_>, console: &mut Console) -> Result<(), Failure> {
+    let partitions = way_back.partitions().await?;
+    if partitions.is_empty() {
+        console.note(&format!("warning: {NO_TOPIC}"));
+    }
+    for warning in way_back.topic_warnings(&partitions).await? {
+        console.note(&format!("warning: {warning}"));
+    }
     let mut compared = Vec::new();
-    for partition in way_back.partitions().await? {
+    for partition in partitions {
         compared.push(way_back.compare(partition).await?);
     }
     if console.is_json() {
@@ -177,9 +187,10 @@ async fn check(way_back: &WayBack<'_>, console: &mut Console) -> Result<(), Fail
 async fn print_group(
     way_back: &WayBack<'_>,
     name: &str,
+    is_forced: bool,
     console: &mut Console,
 ) -> Result<(), Failure> {
-    let (positions, warnings) = way_back.positions(name).await?;
+    let (positions, warnings) = way_back.positions(name, is_forced).await?;
     for warning in warnings {
         console.note(&format!("warning: {warning}"));
     }
