@@ -233,7 +233,7 @@ impl ProduceArgs {
         let input = Input::read(&self.files, &shape, rules)?;
         let builder = self.producer(&client, &described);
         let topic = self.topic.as_str();
-        let copy_check = CopyCheck::new(&client, topic);
+        let copy_check = CopyCheck::new(&client, &shape, rules);
         let Some(id) = &self.transaction else {
             let mut producer = builder.build().await?;
             let progress = self.progress(Some(producer.clone()), console);

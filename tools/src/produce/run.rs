@@ -155,7 +155,7 @@ impl<'a, S: Sink> Run<'a, S> {
                 }
                 self.counts.ignored_edits += 1;
             }
-            if let Some(warning) = self.copy_check.warning(&draft).await {
+            for warning in self.copy_check.warnings(&draft).await {
                 let position = self.input.describe(position);
                 self.progress.note(&format!("warning: {position}: {warning}"));
             }

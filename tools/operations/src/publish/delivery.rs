@@ -33,7 +33,7 @@ pub(super) async fn deliver(
     let mut waiting: VecDeque<(u32, Receipt)> = VecDeque::new();
     let mut unsent = Vec::new();
     let mut warnings = Vec::new();
-    let mut copy_warning = None;
+    let mut copy_warnings = Vec::new();
     while let Ok(Some((line, part))) = parts.read() {
         if pace.is_due(part.len()) {
             tokio::task::yield_now().await;
@@ -54,8 +54,8 @@ pub(super) async fn deliver(
         {
             warnings.push(format!("{}: {warning}; later cases are not named", body.name(line)));
         }
-        if let Some(warning) = copy_check.warning(&draft).await {
-            copy_warning = Some(format!("{}: {warning}", body.name(line)));
+        for warning in copy_check.warnings(&draft).await {
+            copy_warnings.push(format!("{}: {warning}", body.name(line)));
         }
         bytes += part.len() as u64;
         match producer.send(shape.record(&draft, kept)).await {
@@ -83,7 +83,7 @@ pub(super) async fn deliver(
         sent_bytes: after.bytes - before.bytes,
         retries: after.retries - before.retries,
     };
-    warnings.extend(copy_warning);
+    warnings.extend(copy_warnings);
     warnings.extend(parts.take_warnings());
     Publication { totals, offsets, failed: tally.failed, warnings }
 }

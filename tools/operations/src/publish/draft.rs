@@ -22,6 +22,13 @@ pub struct Draft<'a> {
     pub meanings: Meanings,
 }
 
+impl Draft<'_> {
+    /// The value of the last header with this name.
+    pub(super) fn header(&self, name: &str) -> Option<&[u8]> {
+        self.headers.iter().rfind(|header| header.0 == name)?.1.as_deref()
+    }
+}
+
 /// The meanings of a key and a value, each if a schema has decoded it.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Meanings {

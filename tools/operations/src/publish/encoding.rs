@@ -161,6 +161,10 @@ impl Encoders {
         warnings
     }
 
+    pub(super) fn key_version(&self) -> Option<(VersionName, SchemaId)> {
+        self.key.as_ref().map(|key| (key.name.clone(), key.id))
+    }
+
     pub(super) const fn encodes_keys(&self) -> bool {
         self.key.is_some()
     }

@@ -216,6 +216,11 @@ pub(super) fn record<'a>(
     Ok((draft, spellings))
 }
 
+/// The former schemas of the parts of a line that are encoded anew.
+pub fn spellings_of_line(line: &[u8], encoders: &Encoders) -> Result<Spellings, String> {
+    record(line, encoders).map(|(_, spellings)| spellings)
+}
+
 fn spelling(
     part: &str,
     schema: Option<&RawValue>,

@@ -72,7 +72,7 @@ impl Publisher {
         let purpose = Purpose::new(rules, rules.check_all(shape, body).await?);
         let of_schemas = shape.encoders.context_warnings(client, &shape.topic).await;
         let producer = self.take(client, purpose).await?;
-        let copy_check = CopyCheck::new(client, &shape.topic);
+        let copy_check = CopyCheck::new(client, shape, rules);
         let mut publication = deliver(&producer, shape, body, body.parts(shape)?, copy_check).await;
         publication.warnings.extend(rules.delay_warning(shape));
         if rules.may_have_keys

@@ -106,7 +106,7 @@ async fn copy(
         read::record(client, source, place.partition, place.offset, Isolation::ReadCommitted)
     };
     let decoder = Decoder::of_cluster(client.admin());
-    let mut copy_check = CopyCheck::new(client, target);
+    let mut copy_check = CopyCheck::new(client, &shape, rules);
     let mut warnings = Vec::new();
     let mut ranked = BTreeSet::new();
     // Each record is read twice, so that only one record at a time is in memory.
@@ -116,7 +116,7 @@ async fn copy(
             let mut draft = kind.draft(&record)?;
             rules.check(&shape, &draft)?;
             draft.meanings = Meanings::of(&Encoding::Text.decode(&decoder, &record).await);
-            if let Some(warning) = copy_check.warning(&draft).await {
+            for warning in copy_check.warnings(&draft).await {
                 warnings.push(format!("{place}: {warning}"));
             }
             Ok::<_, Failure>(kind.rank(&record))

@@ -10,7 +10,10 @@ use thalweg_schemas::{
     may_be_coincidence, schema_id,
 };
 
+use super::check::TopicRules;
 use super::draft::{Draft, Meaning};
+use super::keys::KeyCheck;
+use super::shape::Shape;
 use crate::read::{ReadRequest, newest};
 use crate::values::printable;
 
@@ -21,21 +24,43 @@ const WAIT_MAX: Duration = Duration::from_secs(5);
 
 /// The warning if the newest records of the topic have a schema that the draft lacks. `None` also
 /// if they cannot be read: a user may have only the right to write.
+///
+/// A schema in a header counts, unless the bytes do not fit it.
 pub async fn missing_schema(
     client: &Client,
+    decoder: &Decoder,
     topic: &ReadRequest,
     draft: &Draft<'_>,
 ) -> Option<String> {
+    if let Some(warning) = stale_header(&decoder.for_topic(&topic.topic), draft).await {
+        return Some(warning);
+    }
+    let new_key = draft.key.as_deref().filter(|_| draft.header(KEY_SCHEMA_HEADER).is_none());
+    let new_value = draft.value.as_deref().filter(|_| draft.header(VALUE_SCHEMA_HEADER).is_none());
     let read = tokio::time::timeout(WAIT_MAX, newest(client, topic, SAMPLE_COUNT));
     let records = read.await.ok()?.ok()?.records;
     let values = records.iter().rev().filter_map(|it| it.value.as_deref());
     let keys = records.iter().rev().filter_map(|it| it.key.as_deref());
-    let of_value = lacking(draft.value.as_deref(), values).map(|id| ("value", id));
-    let (part, id) = of_value.or_else(|| Some(("key", lacking(draft.key.as_deref(), keys)?)))?;
+    let of_value = lacking(new_value, values).map(|id| ("value", id));
+    let (part, id) = of_value.or_else(|| Some(("key", lacking(new_key, keys)?)))?;
     Some(format!(
         "the {part}s of topic {} have a schema (id {id}), but this {part} has none, so consumers may fail on it",
         topic.topic
     ))
+}
+
+/// The warning if a key or value does not fit the schema in its header, as after an edit.
+fn stale_header<'a>(decoder: &'a Decoder, draft: &'a Draft<'a>) -> BoxFuture<'a, Option<String>> {
+    let key_header = draft.header(KEY_SCHEMA_HEADER);
+    let value_header = draft.header(VALUE_SCHEMA_HEADER);
+    let key = key_header.and(draft.key.as_deref());
+    let value = value_header.and(draft.value.as_deref());
+    Box::pin(async move {
+        let record = decoder.key_and_value(key, value, [key_header, value_header]).await;
+        let error =
+            record.error().filter(|error| matches!(error, DecodeError::BadPayload { .. }))?;
+        Some(format!("the record does not fit the schema in its header: {error}"))
+    })
 }
 
 /// The id of the first schema among the `stored` keys or values, if `new` is present and has no
@@ -46,20 +71,33 @@ fn lacking<'a>(new: Option<&[u8]>, stored: impl Iterator<Item = &'a [u8]>) -> Op
 }
 
 /// Decodes copied bytes as the readers of their new topic will. Another cluster or context may have
-/// another schema under the same id.
+/// another schema under the same id. Also notices a key that may miss its earlier records.
 #[derive(Debug)]
 pub struct CopyCheck {
     decoder: Decoder,
     has_warned: bool,
+    /// Runs once, at the first draft that it concerns.
+    keys: Option<KeyCheck>,
 }
 
 impl CopyCheck {
-    pub fn new(client: &Client, topic: &str) -> Self {
-        Self { decoder: Decoder::of_cluster(client.admin()).for_topic(topic), has_warned: false }
+    pub fn new(client: &Client, shape: &Shape, rules: TopicRules) -> Self {
+        let decoder = Decoder::of_cluster(client.admin()).for_topic(&shape.topic);
+        Self { decoder, has_warned: false, keys: KeyCheck::new(client, shape, rules) }
+    }
+
+    /// Gives each kind of warning only once.
+    pub async fn warnings(&mut self, draft: &Draft<'_>) -> Vec<String> {
+        let mut warnings = Vec::new();
+        warnings.extend(self.meaning_warning(draft).await);
+        if let Some(keys) = self.keys.take_if(|keys| keys.concerns(draft)) {
+            warnings.extend(keys.warning().await);
+        }
+        warnings
     }
 
     /// Warns only of the first draft whose meaning changes.
-    pub async fn warning(&mut self, draft: &Draft<'_>) -> Option<String> {
+    async fn meaning_warning(&mut self, draft: &Draft<'_>) -> Option<String> {
         if self.has_warned || (draft.meanings.key.is_none() && draft.meanings.value.is_none()) {
             return None;
         }
@@ -69,9 +107,7 @@ impl CopyCheck {
     }
 
     fn change<'a>(&'a self, draft: &'a Draft<'a>) -> BoxFuture<'a, Option<String>> {
-        let headers = [KEY_SCHEMA_HEADER, VALUE_SCHEMA_HEADER]
-            .map(|name| draft.headers.iter().rfind(|header| header.0 == name))
-            .map(|header| header.and_then(|header| header.1.as_deref()));
+        let headers = [KEY_SCHEMA_HEADER, VALUE_SCHEMA_HEADER].map(|name| draft.header(name));
         let key = draft.key.as_deref();
         let value = draft.value.as_deref();
         let before = &draft.meanings;

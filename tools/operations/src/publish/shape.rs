@@ -137,6 +137,7 @@ impl Shape {
     /// Reads the heading of CSV, whose rows are then lines for [`Self::draft`].
     pub fn table<R: BufRead>(&self, input: R) -> io::Result<Table<R>> {
         let mut table = Table::open(input, &self.csv)?;
+        table.has_schema = self.encoders.encodes_values();
         if self.csv.decimal_mark.is_none() {
             table.doubt_decimal_points(|heading| {
                 let is_key =

@@ -44,6 +44,8 @@ pub struct Table<R> {
     /// Whether the heading had no separator to go by.
     may_have_other_separator: bool,
     has_rows: bool,
+    /// With a schema, a row of empty cells may be meant as a record of nulls.
+    pub(super) has_schema: bool,
     /// The columns of numbers in which a point may group digits.
     doubtful_columns: Vec<usize>,
     /// The line of the first cell with two readings, and the explanation.
@@ -80,6 +82,7 @@ impl<R: BufRead> Table<R> {
             names,
             heading_line,
             has_rows: false,
+            has_schema: false,
             doubtful_columns: Vec::new(),
             first_ambiguity: None,
             comma_line: None,
@@ -122,8 +125,16 @@ impl<R: BufRead> Table<R> {
 
     /// The next row; `None` at the end.
     pub fn read(&mut self) -> io::Result<Option<JsonRow>> {
-        while let Some(row) = self.rows.read()? {
+        while let Some(row) = self.rows.read_any()? {
             let line = row.line;
+            // Programs write the empty cell of a single column as `""`, to keep its row.
+            let is_kept = self.names.len() == 1 && self.rows.is_quoted();
+            if row.is_blank() && !is_kept {
+                if self.has_schema {
+                    self.warn_once(line, "has only empty cells; such rows are skipped");
+                }
+                continue;
+            }
             if self.is_heading(&row) {
                 self.warn_once(line, "repeats the heading; such lines are skipped");
                 continue;

@@ -18,6 +18,12 @@ pub struct Column {
 }
 
 impl Column {
+    /// Like [`Self::cell`], but `None` for null, which CSV could not tell from the string "null".
+    pub(super) fn csv_cell(&self, document: &[u8]) -> Option<String> {
+        self.cell(document)
+            .filter(|cell| cell != "null" || fields_at(document, &self.path).concat() != b"null")
+    }
+
     /// The field of a JSON document: the content of a string, or else its JSON. Several fields
     /// become a JSON list.
     pub fn cell(&self, document: &[u8]) -> Option<String> {

@@ -59,7 +59,7 @@ impl CsvRows {
                 .collect();
             cells.extend([text(value), headers.join("\n").into()]);
         }
-        let fields = self.columns.0.iter().map(|column| column.cell(value?));
+        let fields = self.columns.0.iter().map(|column| column.csv_cell(value?));
         cells.extend(fields.map(|field| field.unwrap_or_default().into()));
         Self::write_cells(out, &cells)
     }

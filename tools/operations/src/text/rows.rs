@@ -45,12 +45,17 @@ pub fn cell_separator(text: &str) -> Result<u8, String> {
     }
 }
 
-/// A row with at least one cell that is not empty.
 #[derive(Debug)]
 pub(crate) struct Row {
     /// The line in which the row begins, from 1.
     pub(crate) line: u64,
     pub(crate) cells: Vec<String>,
+}
+
+impl Row {
+    pub(crate) fn is_blank(&self) -> bool {
+        self.cells.iter().all(|cell| cell.trim().is_empty())
+    }
 }
 
 /// The error for malformed CSV.
@@ -142,22 +147,33 @@ impl<R: BufRead> Rows<R> {
     /// Skips empty rows. `None` at the end.
     pub(crate) fn read(&mut self) -> io::Result<Option<Row>> {
         loop {
-            self.written.clear();
-            if !self.skip(b" \r\n")? {
-                return Ok(None);
-            }
-            // Concatenated files may have a byte-order mark at the start of each.
-            if self.input.fill_buf()?.starts_with(BYTE_ORDER_MARK) {
-                self.input.consume(BYTE_ORDER_MARK.len());
-            }
-            let mut row = Row { line: self.ends.current_line(), cells: Vec::new() };
-            while self.read_cell(&mut row)? {
-                self.skip(b" ")?;
-            }
-            if row.cells.iter().any(|cell| !cell.trim().is_empty()) {
-                return Ok(Some(row));
+            let row = self.read_any()?;
+            if !row.as_ref().is_some_and(Row::is_blank) {
+                return Ok(row);
             }
         }
+    }
+
+    /// Whether the current row begins with a quotation mark.
+    pub(crate) fn is_quoted(&self) -> bool {
+        self.written.starts_with(b"\"")
+    }
+
+    /// Skips only empty lines. `None` at the end.
+    pub(crate) fn read_any(&mut self) -> io::Result<Option<Row>> {
+        self.written.clear();
+        if !self.skip(b" \r\n")? {
+            return Ok(None);
+        }
+        // Concatenated files may have a byte-order mark at the start of each.
+        if self.input.fill_buf()?.starts_with(BYTE_ORDER_MARK) {
+            self.input.consume(BYTE_ORDER_MARK.len());
+        }
+        let mut row = Row { line: self.ends.current_line(), cells: Vec::new() };
+        while self.read_cell(&mut row)? {
+            self.skip(b" ")?;
+        }
+        Ok(Some(row))
     }
 
     /// Skips any number of these bytes. Returns whether other bytes follow.

@@ -129,3 +129,54 @@ fn writer_can_neither_set_a_level_nor_delete() {
     }
     assert_eq!(secured.run("schema show orders-value").good().stdout, before);
 }
+
+#[test]
+fn edited_copy_keeps_its_types_and_units() {
+    let site = Site::start();
+    let http = site.http();
+    site.write("events.proto", "syntax = 'proto3'; message Paid {} message Refund {}");
+    site.run("schema add events events.proto").good();
+    for unit in ["millis", "micros"] {
+        let time = json!({"type": "long", "logicalType": format!("timestamp-{unit}")});
+        site.add("times", &order(&[json!({"name": "at", "type": time})])).good();
+    }
+    let timed = r#"{"id":1,"at":5}"#;
+    for part in ["key", "value"] {
+        site.run(&format!("topic create {part} -p 1")).good();
+        let produce = format!("produce {part} --format {part} --{part}-schema");
+        site.run_with(&format!("{produce} events --message Refund"), "{}").good();
+        site.run_with(&format!("{produce} times@1"), timed).good();
+        let path = format!("/topics/{part}/publish");
+        let field = format!("{part}_schema");
+        let edit = |offset: u8, text: &str, subject: &str| {
+            let form = http.get(&format!("{path}?copy=0/{offset}")).good().text();
+            let origins = html::input(&form, "origins");
+            http.form(
+                &path,
+                &[(part, text), (field.as_str(), subject), ("origins", origins.as_str())],
+            )
+        };
+        assert_eq!(edit(0, "{}", "events").status, 303);
+        assert_eq!(site.json(&format!("consume {part} --from 2"))[&field]["type"], "Refund");
+        edit(1, timed, "times").failed(
+            400,
+            &["a timestamp-millis would be read as", "SUBJECT@VERSION", "--format json"],
+        );
+        assert_eq!(edit(1, timed, "times@1").status, 303);
+    }
+}
+
+#[test]
+fn schema_in_a_header_counts_if_the_bytes_fit_it() {
+    let site = Site::with_orders();
+    let produce = "produce orders --key-schema orders-value --value-schema orders-value";
+    site.run_with(&format!(r#"{produce} --key {{"id":1}}"#), r#"{"id":1}"#).good();
+    let headers = "__key_schema_id=AAAAAAE=\n__value_schema_id=AAAAAAE=";
+    let publish = |key: &str, value: &str| {
+        let fields = [("key", key), ("value", value), ("headers", headers), ("encoding", "base64")];
+        site.http().form("/topics/orders/publish", &fields)
+    };
+    assert_eq!(publish("Dg==", "Dg==").status, 303);
+    publish("e30=", "Dg==").failed(409, &["does not fit the schema in its header"]);
+    publish("Dg==", "e30=").failed(409, &["does not fit the schema in its header"]);
+}

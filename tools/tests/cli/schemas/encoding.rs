@@ -3,7 +3,7 @@
 
 use serde_json::{Value, json};
 
-use super::{Site, order, required_total};
+use super::{Site, optional_note, order, required_total};
 
 fn event(name: &str) -> Value {
     json!({"type": "record", "name": name, "fields": [{"name": "id", "type": ["string", "bytes"]}]})
@@ -145,4 +145,45 @@ fn key_from_a_field_keeps_its_quotation_marks() {
     site.add("orders-key", r#""string""#).good();
     site.run_with("produce orders --key-schema orders-key -k id", r#"{"id":"\"q\""}"#).good();
     assert_eq!(site.json("consume orders")["key"], r#""\"q\"""#);
+}
+
+#[test]
+fn tombstone_that_may_miss_its_key_is_named() {
+    const WARNING: &str = "neither replaces nor deletes the same key of table-key@1";
+    let site = Site::start();
+    let http = site.http();
+    site.run("topic create table -p 1 -c cleanup.policy=compact").good();
+    site.add("table-key", &order(&[])).good();
+    let key = r#"{"id":1}"#;
+    let warns = |options: &str| {
+        let ran = site.run_with(&format!("produce table --format key {options}"), key);
+        ran.good().stderr.contains(WARNING)
+    };
+    site.run_with(&format!("produce table --key-schema table-key --key {key}"), "x").good();
+    assert!(!warns("--key-schema table-key"));
+    assert!(warns(""));
+
+    site.add("table-key", &order(&[optional_note()])).good();
+    assert!(warns("--key-schema table-key"));
+    let path = "/v1/topics/table/records?format=key&key_schema=table-key";
+    assert!(http.post(path, "text/plain", key).good().text().contains(WARNING));
+    let fields =
+        [("key", key), ("key_schema", "table-key"), ("tombstone", "on"), ("key_confirmed", "on")];
+    http.form("/topics/table/publish", &fields[..3]).failed(409, &[WARNING, "key_confirmed"]);
+    assert_eq!(http.form("/topics/table/publish", &fields).status, 303);
+}
+
+#[test]
+fn null_is_an_empty_cell_in_both_directions() {
+    let site = Site::start();
+    site.run("topic create notes -p 1").good();
+    let schema = json!({"type": "record", "name": "Note", "fields": [optional_note()]});
+    site.add("notes-value", &schema.to_string()).good();
+    let produce = "produce notes --format csv --value-schema notes-value";
+    let warned = site.run_with(produce, "note\nnull\n,\n\"\"\n").good().stderr;
+    assert!(warned.contains("line 3 has only empty cells"), "{warned}");
+    assert_eq!(site.values("notes"), "{\"note\":\"null\"}\n{\"note\":null}\n");
+    let table = site.http().get("/v1/topics/notes/records?download=csv&columns=note").good().text();
+    let cells: Vec<_> = table.lines().filter_map(|row| row.rsplit(',').next()).collect();
+    assert_eq!(cells, [r#""note""#, r#""null""#, r#""""#]);
 }

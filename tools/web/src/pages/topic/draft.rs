@@ -8,14 +8,19 @@ use std::borrow::Cow;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde::Deserialize;
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
 use thalweg_client::ConsumedRecord;
-use thalweg_operations::publish::{Draft, SchemaOptions};
-use thalweg_operations::read::Encoding;
+use thalweg_operations::publish::{Draft, Encoders, SchemaOptions, Spellings, spellings_of_line};
+use thalweg_operations::read::{Encoding, JsonRecord};
+use thalweg_schemas::DecodedRecord;
 
 use crate::error::HttpError;
 use crate::pages::command_line::CommandLine;
 use crate::pages::form;
+
+/// The fields of a printed record that have the schema and the stored bytes of a part.
+const KEY_ORIGIN: [&str; 2] = ["key_schema", "key_base64"];
+const VALUE_ORIGIN: [&str; 2] = ["value_schema", "value_base64"];
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
@@ -38,6 +43,10 @@ pub(super) struct Fields {
     pub(super) message: String,
     /// The user's answer to the warning that the topic's records have a schema.
     pub(super) without_schema: bool,
+    /// The user's answer to the warning that the topic may have the key with another schema.
+    pub(super) key_confirmed: bool,
+    /// The result of [`origins`] for the record that is copied; empty if its types may change.
+    pub(super) origins: String,
     /// The key and the partition of the record that is copied. The partition is empty if the form
     /// holds no copy.
     pub(super) original_key: String,
@@ -72,10 +81,23 @@ fn without_whitespace(base64: &str) -> String {
     base64.split_whitespace().collect()
 }
 
+/// The fields of a printed record with which a new encoding keeps its types, branches and units, as
+/// a JSON object. Empty for a record without a schema.
+fn origins(record: &ConsumedRecord, decoded: &DecodedRecord) -> String {
+    let printed = json!(JsonRecord::new(record, decoded, Encoding::Text));
+    let mut kept = Map::new();
+    for names in [KEY_ORIGIN, VALUE_ORIGIN] {
+        if printed.get(names[0]).is_some() {
+            kept.extend(names.map(|name| (name.to_owned(), printed[name].clone())));
+        }
+    }
+    if kept.is_empty() { String::new() } else { Value::Object(kept).to_string() }
+}
+
 impl Fields {
     /// Names the record's partition, because its producer may assign keys in another way than this
     /// form would.
-    pub(super) fn of(record: &ConsumedRecord) -> Self {
+    pub(super) fn of(record: &ConsumedRecord, decoded: &DecodedRecord) -> Self {
         let key = record.key.as_deref();
         let value = record.value.as_deref();
         let key_encoding = encoding_for(key, "");
@@ -87,6 +109,7 @@ impl Fields {
         });
         let key = encode(key.unwrap_or_default(), key_encoding);
         Self {
+            origins: origins(record, decoded),
             original_key: key.clone(),
             original_partition: record.partition.to_string(),
             key,
@@ -152,6 +175,39 @@ impl Fields {
         })
     }
 
+    /// The record with its schemas applied. A copy is checked like a line that `consume` prints.
+    pub(super) fn encoded(&self, encoders: &Encoders) -> Result<Draft<'_>, HttpError> {
+        let mut draft = self.draft()?;
+        if self.printed_parts().is_empty() {
+            encoders.apply(&mut draft, &Spellings::default()).map_err(HttpError::invalid)?;
+            return Ok(draft);
+        }
+        let hint = "name the schema of the copied record as SUBJECT@VERSION; to change a type or \
+                    unit, turn off \"Keep the types and units\"";
+        spellings_of_line(self.json().to_string().as_bytes(), encoders)
+            .and_then(|spellings| encoders.apply(&mut draft, &spellings))
+            .map_err(|cause| HttpError::invalid(format!("{cause}\n  hint: {hint}")))?;
+        Ok(draft)
+    }
+
+    /// The text and the origin of each copied part that is encoded anew, as fields of a line.
+    fn printed_parts(&self) -> Vec<(&'static str, Value)> {
+        let Ok(origins) = serde_json::from_str::<Value>(&self.origins) else { return Vec::new() };
+        let draft = self.draft().unwrap_or_default();
+        let mut fields = Vec::new();
+        for (part, names, subject, content) in [
+            ("key", KEY_ORIGIN, &self.key_schema, &draft.key),
+            ("value", VALUE_ORIGIN, &self.value_schema, &draft.value),
+        ] {
+            let Some(content) = content else { continue };
+            if !subject.trim().is_empty() && origins[names[0]].is_object() {
+                fields.push((part, json!(String::from_utf8_lossy(content))));
+                fields.extend(names.map(|name| (name, origins[name].clone())));
+            }
+        }
+        fields
+    }
+
     pub(super) fn command<'a>(&self, topic: &'a str) -> CommandLine<'a> {
         let command = CommandLine::new("produce", topic)
             .option("--partition", self.partition.trim())
@@ -160,6 +216,7 @@ impl Fields {
             .option("--message", self.message.trim());
         let is_plain = [self.key_encoding(), self.encoding, self.headers_encoding()]
             == [Encoding::Text; 3]
+            && self.printed_parts().is_empty()
             && self.header_pairs().all(|(name, value)| value.is_some() && name == name.trim());
         let is_line =
             |value: &String| !value.trim().is_empty() && !value.contains(char::is_control);
@@ -193,6 +250,9 @@ impl Fields {
                     .map(|(name, value)| json!([name, value.map(without_whitespace)]))
                     .collect();
             }
+        }
+        for (name, field) in self.printed_parts() {
+            record[name] = field;
         }
         record
     }

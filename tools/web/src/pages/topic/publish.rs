@@ -5,7 +5,7 @@ use axum::response::{Html, IntoResponse, Redirect, Response};
 use maud::{Markup, html};
 use serde::Deserialize;
 use thalweg_client::{Delivered, Isolation};
-use thalweg_operations::publish::{EncoderCache, Publisher, Spellings, missing_schema};
+use thalweg_operations::publish::{EncoderCache, Publisher, Shape, missed_key, missing_schema};
 use thalweg_operations::read::{self, Encoding, Place};
 use thalweg_operations::schemas::subjects_of_topic;
 
@@ -18,8 +18,9 @@ use crate::pages::ui::{self, Icon, Page, Section, Tone, links};
 use crate::pages::viewer::Viewer;
 use crate::route::Route;
 
-/// The name of the refusal that the user can override.
+/// The names of the refusals that the user can override.
 const NEEDS_SCHEMA: &str = "needs_schema";
+const MAY_MISS_KEY: &str = "may_miss_key";
 
 pub(super) fn routes() -> Vec<Route> {
     vec![
@@ -48,7 +49,7 @@ async fn edit(
     };
     let isolation = Isolation::ReadUncommitted;
     let record = read::record(&viewer.client, &topic, partition, offset, isolation).await?;
-    let fields = Fields::of(&record);
+    let fields = Fields::of(&record, &Encoding::Text.decode(&viewer.decoder, &record).await);
     let notice = html! {
         @if !fields.is_copy_of(&record) {
             (ui::notice(Tone::Warn, &html! {
@@ -86,6 +87,12 @@ async fn publish(
                         "Publish it without a schema"
                     }
                 }
+                @if error.error == MAY_MISS_KEY || fields.key_confirmed {
+                    label.check {
+                        input #publish-key-confirmed type="checkbox" name="key_confirmed" checked[fields.key_confirmed];
+                        "The key is new, or stored with the same schema"
+                    }
+                }
             };
             let subjects = subjects_of_topic(&viewer.registry(), &topic).await;
             form::with_status(page(&viewer, &topic, &fields, &subjects, &notice), Some(&error))
@@ -100,19 +107,26 @@ async fn send(
     fields: &Fields,
 ) -> Result<Delivered, HttpError> {
     let partition = form::partition(&fields.partition)?;
-    let mut draft = fields.draft()?;
     let encoders = caller.cached::<EncoderCache>().get(caller.client(), &fields.schemas()?).await?;
     // The page of the record has no place for a warning.
     if let Some(warning) = encoders.context_warnings(caller.client(), topic).await.first() {
         return Err(HttpError::invalid(format!("nothing was published: {warning}")));
     }
-    encoders.apply(&mut draft, &Spellings::default()).map_err(HttpError::invalid)?;
+    let draft = fields.encoded(&encoders)?;
+    let request = viewer.web.read_request(topic);
     if !fields.without_schema
         && let Some(warning) =
-            missing_schema(caller.client(), &viewer.web.read_request(topic), &draft).await
+            missing_schema(caller.client(), &viewer.decoder, &request, &draft).await
     {
         let message = format!("nothing was published: {warning}");
         return Err(HttpError::new(StatusCode::CONFLICT, NEEDS_SCHEMA, message));
+    }
+    let shape = Shape { encoders, ..Shape::new(topic) };
+    if !fields.key_confirmed
+        && let Some(warning) = missed_key(caller.client(), &shape, &draft).await?
+    {
+        let message = format!("nothing was published: {warning}");
+        return Err(HttpError::new(StatusCode::CONFLICT, MAY_MISS_KEY, message));
     }
     let publisher = caller.cached::<Publisher>();
     Ok(publisher.publish_one(caller.client(), topic, partition, &draft).await?)
@@ -134,6 +148,7 @@ fn encoding_field(label: &str, name: &str, encoding: Encoding) -> Markup {
 fn schema_fields(fields: &Fields, subjects: &[String]) -> Markup {
     let is_used =
         !(subjects.is_empty() && fields.key_schema.is_empty() && fields.value_schema.is_empty());
+    let default_type = if fields.origins.is_empty() { "the first" } else { "as copied" };
     html! {
         details #publish-schemas .panel open[is_used] {
             summary { "Encode JSON with a schema" }
@@ -148,7 +163,13 @@ fn schema_fields(fields: &Fields, subjects: &[String]) -> Markup {
                 }
                 label.field {
                     span { "Message type" }
-                    input name="message" value=(fields.message) placeholder="the first" autocomplete="off";
+                    input name="message" value=(fields.message) placeholder=(default_type) autocomplete="off";
+                }
+            }
+            @if !fields.origins.is_empty() {
+                label.check {
+                    input #publish-origins type="checkbox" name="origins" value=(fields.origins) checked;
+                    "Keep the types and units of the copied record"
                 }
             }
             datalist #subjects { @for subject in subjects { option value=(subject) {} } }
