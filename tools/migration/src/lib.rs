@@ -33,6 +33,7 @@ mod rounds;
 mod rules;
 mod settings;
 pub mod source;
+mod survey;
 mod verify;
 mod way_back;
 
@@ -43,6 +44,6 @@ pub use options::{Choice, CopyOptions, NamePattern, Scope};
 pub use preview::{Preview, TopicPreview, preview};
 pub use promote::{PromoteOptions, Promoted, Wanted, choose_mirrors, fail_over, promote};
 pub use promotions::forget_promotions;
-pub use rescue::{Rescued, RescuedRange, rescue};
+pub use rescue::{RescueOptions, Rescued, RescuedRange, rescue};
 pub use verify::{Verified, VerifyProgress, verify};
 pub use way_back::{Position, Returned, Returning, WayBack};

@@ -8,6 +8,9 @@
 //! Their copied records are appended again, in the rescue's first transaction for a partition. The
 //! source has ended all of them by then, because its last stable offset has passed the promotion.
 //! They can be of any size, so their batches are read again while they are sent.
+//!
+//! A first pass only counts, and feeds a [`Survey`]. The second pass ends at the same offsets. For
+//! `_schemas` it stores only the progress, after the registry has imported the late versions.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -18,14 +21,16 @@ use futures_util::future::LocalBoxFuture;
 use schemars::JsonSchema;
 use serde::Serialize;
 use thalweg_client::{
-    Admin, Client, Compression, Offset, Record, Transaction, TransactionalProducer,
+    Admin, Client, Compression, DescribedTopic, Offset, Record, Transaction, TransactionalProducer,
 };
 use thalweg_operations::migration::{Change, MigrationState, STATE_TOPIC};
 use thalweg_operations::queues::RESCUED_HEADER;
+use thalweg_operations::schemas::{SchemaRescue, is_registry_topic};
 use thalweg_operations::{Failure, FailureKind, values};
 use thalweg_protocol::batch::control::{ControlRecord, Marker};
 use thalweg_protocol::batch::{Batch, BatchHeader};
-use thalweg_protocol::{ProducerId, Sequence};
+use thalweg_protocol::native::SCHEMAS_TOPIC;
+use thalweg_protocol::{ProducerId, Sequence, TopicId};
 
 use crate::audit::refresh_findings;
 use crate::inventory::{Inventory, of_source};
@@ -33,7 +38,10 @@ use crate::mirrors::partition;
 use crate::plan::Side;
 use crate::promotions::PromotedTopic;
 use crate::source::{Boundary, Source, Topic};
-use crate::verify::{Cursor, Logs, Place, find_divergence, require_copies, uncompared};
+use crate::survey::Survey;
+use crate::verify::{
+    Cursor, Logs, Place, find_divergence, read_schemas, require_copies, uncompared,
+};
 
 /// A transaction takes batches until they have this size.
 const TRANSACTION_BYTES: usize = 4 << 20;
@@ -45,6 +53,16 @@ const TIMEOUT_MAX: Duration = Duration::from_hours(1);
 const RECORD_BYTES_MAX: usize = 64 << 20;
 /// The offsets in the first step of the backward search for the beginnings of transactions.
 const SEARCH_OFFSETS_MIN: i64 = 1_024;
+
+const FOREIGN_REGISTRY: &str = "belongs to another registry, whose versions a rescue would overwrite\n  \
+    hint: import the late schemas with that registry, and add --exclude _schemas to `verify`";
+
+#[derive(Clone, Copy, Debug)]
+pub struct RescueOptions {
+    pub is_dry_run: bool,
+    /// Whether to go on despite the hazards that the first pass finds.
+    pub is_forced: bool,
+}
 
 #[derive(Debug, Default, Serialize, JsonSchema)]
 pub struct Rescued {
@@ -70,7 +88,11 @@ struct Rescue<'a> {
     topic: &'a Topic,
     promoted: PromotedTopic,
     logs: Logs<'a>,
-    /// `None` in a dry run.
+    /// Only in the first pass, and not for `_schemas`.
+    survey: Option<Survey>,
+    /// The offset at which the first pass has ended, by partition.
+    ends: BTreeMap<usize, Offset>,
+    /// `None` in the first pass.
     producer: Option<TransactionalProducer>,
     options: ProducerOptions,
     /// The offset from which the source has replaced copied records, in the current partition.
@@ -140,13 +162,15 @@ struct Transactions {
     spanning: BTreeSet<ProducerId>,
 }
 
+/// Passes the plan to `confirm` before it appends anything, except in a dry run.
 pub fn rescue<'a>(
     admin: &'a Admin,
     source: &'a Source,
     name: &'a str,
-    is_dry_run: bool,
+    options: RescueOptions,
+    confirm: &'a mut dyn FnMut(&Rescued) -> Result<(), Failure>,
 ) -> LocalBoxFuture<'a, Result<Rescued, Failure>> {
-    Box::pin(rescue_topic(admin, source, name, is_dry_run))
+    Box::pin(rescue_topic(admin, source, name, options, confirm))
 }
 
 /// Fences an earlier rescue, so read the progress only afterwards.
@@ -168,7 +192,8 @@ async fn rescue_topic(
     admin: &Admin,
     source: &Source,
     name: &str,
-    is_dry_run: bool,
+    RescueOptions { is_dry_run, is_forced }: RescueOptions,
+    confirm: &mut dyn FnMut(&Rescued) -> Result<(), Failure>,
 ) -> Result<Rescued, Failure> {
     let options = ProducerOptions::new(Compression::None, 0);
     let mut producer = None;
@@ -197,22 +222,95 @@ async fn rescue_topic(
             "has more partitions in the source; add them with `thalweg topic alter`",
         ));
     }
+    if name == SCHEMAS_TOPIC && !is_registry_topic(&ours) {
+        return Err(conflict(FOREIGN_REGISTRY));
+    }
     let read_bytes = AtomicU64::new(0);
-    let logs = Logs::new(admin, source, &read_bytes);
-    let mut rescue =
-        Rescue { admin, source, topic, promoted, logs, producer, options, divergence: None };
-    let mut rescued = Rescued { topic: name.to_owned(), ..Rescued::default() };
-    for (index, place) in Place::all(topic, ours.id).enumerate() {
-        rescue.partition(index, place, &mut rescued).await?;
+    let mut rescue = Rescue {
+        admin,
+        source,
+        topic,
+        promoted,
+        logs: Logs::new(admin, source, &read_bytes),
+        survey: None,
+        ends: BTreeMap::new(),
+        producer: None,
+        options,
+        divergence: None,
+    };
+    let id = ours.id;
+    let (mut planned, schemas) =
+        Box::pin(rescue.plan(&inventory, ours, is_dry_run || is_forced)).await?;
+    if is_dry_run {
+        return Ok(planned);
     }
-    if !is_dry_run {
-        let refreshed = refresh_findings(admin, source).await;
-        rescued.warnings.extend(refreshed.err().map(Failure::into_text));
+    confirm(&planned)?;
+    if let Some(schemas) = &schemas {
+        Box::pin(schemas.write(admin)).await?;
     }
-    Ok(rescued)
+    rescue.producer = producer;
+    let mut rescued = Box::pin(rescue.pass(id)).await?;
+    rescued.warnings.retain(|warning| !planned.warnings.contains(warning));
+    planned.warnings.append(&mut rescued.warnings);
+    let refreshed = refresh_findings(admin, source).await;
+    planned.warnings.extend(refreshed.err().map(Failure::into_text));
+    Ok(Rescued { warnings: planned.warnings, ..rescued })
 }
 
 impl Rescue<'_> {
+    /// Runs the first pass. Accepted hazards become warnings.
+    async fn plan(
+        &mut self,
+        inventory: &Inventory,
+        ours: DescribedTopic,
+        accepts_hazards: bool,
+    ) -> Result<(Rescued, Option<SchemaRescue>), Failure> {
+        let id = ours.id;
+        if ours.name != SCHEMAS_TOPIC {
+            let survey =
+                Box::pin(Survey::begin(&mut self.logs, self.source, inventory, ours)).await;
+            self.survey = Some(survey);
+        }
+        let mut planned = Box::pin(self.pass(id)).await?;
+        let mut hazards = Vec::new();
+        let mut schemas = None;
+        if let Some(mut survey) = self.survey.take() {
+            survey.finish(inventory, self.topic.partitions.len());
+            hazards.append(&mut survey.hazards);
+            planned.warnings.append(&mut survey.warnings);
+        } else if let Some(range) = planned.partitions.first() {
+            let [there, here] = Box::pin(read_schemas(&mut self.logs, inventory)).await?;
+            let mut import = SchemaRescue::plan(&there, here, Offset::new(range.start));
+            hazards.append(&mut import.conflicts);
+            planned.warnings.append(&mut import.additions);
+            let limit =
+                "only new versions are taken; repeat the source's late deletions and settings here";
+            planned.warnings.push(limit.to_owned());
+            schemas = Some(import);
+        }
+        let is_refused = !accepts_hazards && !hazards.is_empty();
+        hazards.append(&mut planned.warnings);
+        if is_refused {
+            let text = format!(
+                "topic {} is not rescued:\n  {}\n  hint: --force accepts this; to choose the \
+                 records yourself, copy them with `thalweg consume` and `produce`",
+                planned.topic,
+                hazards.join("\n  ")
+            );
+            return Err(Failure::new(FailureKind::Conflict, text));
+        }
+        Ok((Rescued { warnings: hazards, ..planned }, schemas))
+    }
+
+    async fn pass(&mut self, ours: TopicId) -> Result<Rescued, Failure> {
+        let topic = self.topic;
+        let mut rescued = Rescued { topic: topic.name.clone(), ..Rescued::default() };
+        for (index, place) in Place::all(topic, ours).enumerate() {
+            Box::pin(self.partition(index, place, &mut rescued)).await?;
+        }
+        Ok(rescued)
+    }
+
     /// Rescues one partition, up to the source's last stable offset.
     async fn partition(
         &mut self,
@@ -224,12 +322,13 @@ impl Rescue<'_> {
         let asked = [(place.name.clone(), place.at.partition)];
         let stable = self.source.offsets(&asked, Boundary::LastStable).await.remove(0);
         let end = stable.map_err(|error| of_source(&error))?;
+        let end = end.min(*self.ends.entry(index).or_insert(end));
         let high_watermark = self.logs.end(Side::Source, &place).await?;
         let log_end =
             self.source.leaders_ends(&asked).await.remove(0).map_err(|error| of_source(&error))?;
         if end < log_end {
             rescued.warnings.push(format!(
-                "{place}: the source's records from offset {end} on are not committed yet; repeat the rescue later"
+                "{place}: the source's records from offset {end} on are new, or not committed yet; repeat the rescue later"
             ));
         }
         if end <= start {
@@ -260,6 +359,11 @@ impl Rescue<'_> {
             let offsets = position.max(deleted_end)..next;
             records += self.append(index, &mut place, &mut beginnings, &batches, offsets).await?;
             position = next;
+        }
+        if let Some(survey) = &mut self.survey {
+            let late = start.max(deleted_end)..end;
+            let copied_end = self.promoted.copied.get(index);
+            Box::pin(survey.end_partition(&mut self.logs, &mut place, late, copied_end)).await?;
         }
         if beginnings.cursor.start > first {
             deleted_end = deleted_end.max(beginnings.cursor.start);
@@ -438,6 +542,9 @@ impl Rescue<'_> {
         while let Some(batch) = self.logs.next(place, cursor).await? {
             let next = batch.header.next_offset();
             bytes += batch.bytes().len();
+            if let Some(survey) = &mut self.survey {
+                survey.count_stored(&batch);
+            }
             batches.push(batch);
             if bytes >= TRANSACTION_BYTES {
                 return Ok((batches, next.min(cursor.end)));
@@ -465,10 +572,16 @@ impl Rescue<'_> {
         while let Some(batch) = self.logs.next(place, &mut beginnings.cursor).await? {
             if beginnings.contains(&batch.header) {
                 let kept = offsets.start.max(beginnings.cursor.start)..offsets.end;
+                if let Some(survey) = &mut self.survey {
+                    survey.feed(place, &batch, &kept)?;
+                }
                 count += send(transaction.as_mut(), &self.topic.name, index, &batch, &kept).await?;
             }
         }
         for batch in batches {
+            if let Some(survey) = &mut self.survey {
+                survey.feed(place, batch, &offsets)?;
+            }
             count += send(transaction.as_mut(), &self.topic.name, index, batch, &offsets).await?;
         }
         let Some(mut transaction) = transaction else { return Ok(count) };
@@ -533,8 +646,8 @@ fn is_committed(header: &BatchHeader, markers: &Markers) -> bool {
     !(header.attributes.is_control() || header.attributes.is_transactional() && is_aborted)
 }
 
-/// Sends the batch's records in `offsets`, and returns their number. Without a transaction, only
-/// counts them.
+/// Sends the batch's records in `offsets`, and returns their number. Without a transaction, and in
+/// `_schemas`, only counts them.
 async fn send(
     mut transaction: Option<&mut Transaction<'_>>,
     topic: &str,
@@ -550,7 +663,9 @@ async fn send(
             continue;
         }
         count += 1;
-        let Some(transaction) = &mut transaction else { continue };
+        let Some(transaction) = transaction.as_mut().filter(|_| topic != SCHEMAS_TOPIC) else {
+            continue;
+        };
         let headers: Vec<_> =
             theirs.headers.into_iter().map(|header| (header.key_text(), header.value)).collect();
         let mut record = Record::to(topic).partition(partition(index)).timestamp(theirs.timestamp);

@@ -2,7 +2,7 @@
 
 use clap::Args;
 use clap_complete::ArgValueCandidates;
-use thalweg_migration::rescue;
+use thalweg_migration::{RescueOptions, Rescued, rescue};
 use thalweg_operations::failure::Failure;
 use thalweg_operations::values;
 
@@ -26,6 +26,9 @@ pub(super) struct RescueArgs {
     /// Count the records, and change nothing
     #[arg(long)]
     dry_run: bool,
+    /// Go on although records would be processed twice, misread or deleted, or replace newer values
+    #[arg(long)]
+    force: bool,
     /// Do not ask for confirmation
     #[arg(short, long)]
     yes: bool,
@@ -39,14 +42,22 @@ impl RescueArgs {
     pub(super) async fn run(self, console: &mut Console) -> Result<(), Failure> {
         let source = self.source.connect(self.connect.timeout, "").await?;
         let admin = self.connect.client()?.admin();
-        if !self.yes && !self.dry_run {
+        let options = RescueOptions { is_dry_run: self.dry_run, is_forced: self.force };
+        let mut shown = 0;
+        let mut confirm = |planned: &Rescued| {
+            warn(console, planned, 0);
+            shown = planned.warnings.len();
+            if self.yes {
+                return Ok(());
+            }
             let question = format!(
-                "The rescued records follow the newer records of {}, and so count as the last of their keys. Append them?",
-                self.topic
+                "The rescued records follow the newer records of {}. Rescue {}?",
+                planned.topic,
+                total(planned)
             );
-            ask(console, &question)?;
-        }
-        let rescued = rescue(&admin, &source, &self.topic, self.dry_run).await?;
+            ask(console, &question)
+        };
+        let rescued = rescue(&admin, &source, &self.topic, options, &mut confirm).await?;
         if console.is_json() {
             return console.json(&rescued);
         }
@@ -59,15 +70,23 @@ impl RescueArgs {
         if !rescued.partitions.is_empty() {
             console.table(&table)?;
         }
-        let records =
-            values::count(rescued.partitions.iter().map(|it| it.records).sum::<u64>(), "record");
+        let records = total(&rescued);
         console.line(&format!(
             "{} {records}",
             if self.dry_run { "would rescue" } else { "rescued" }
         ))?;
-        for warning in &rescued.warnings {
-            console.note(&format!("warning: {warning}"));
-        }
+        warn(console, &rescued, shown);
         Ok(())
+    }
+}
+
+fn total(rescued: &Rescued) -> String {
+    values::count(rescued.partitions.iter().map(|it| it.records).sum::<u64>(), "record")
+}
+
+/// Prints the warnings after those that are `shown` already.
+fn warn(console: &Console, rescued: &Rescued, shown: usize) {
+    for warning in rescued.warnings.iter().skip(shown) {
+        console.note(&format!("warning: {warning}"));
     }
 }

@@ -13,5 +13,6 @@ mod topics;
 
 pub(crate) use all::{refresh_findings, run_audit};
 pub(crate) use groups::{before_commit, target_groups};
+pub(crate) use queues::reach;
 pub(crate) use result::Audit;
 pub(crate) use topics::has_grown;

@@ -39,7 +39,7 @@ impl Reaches {
     }
 }
 
-fn reach(start: Offset, entries: &Bytes) -> Option<Offset> {
+pub(crate) fn reach(start: Offset, entries: &Bytes) -> Option<Offset> {
     if entries.is_empty() {
         return Some(start);
     }

@@ -19,6 +19,7 @@ use thalweg_operations::{Failure, values};
 use super::keys::compare_keys;
 use super::logs::{Logs, Place};
 use super::records::{compare_records, find_divergence, uncompared};
+use super::schemas::clashing_ids;
 use crate::audit::run_audit;
 use crate::inventory::{Action, Inventory, Role, of_source, source_groups};
 use crate::mirrors::missing_beginning;
@@ -149,6 +150,8 @@ impl Verification<'_> {
         self.result.notes.extend(remarks.map(|finding| finding.message.clone()));
         self.result.acls = audit.equal_acls;
         self.result.findings = audit.findings;
+        let mut logs = Logs::new(admin, source, &self.progress.read_bytes);
+        self.result.notes.extend(Box::pin(clashing_ids(&mut logs, &inventory)).await);
         let searched = self.find_divergences(&inventory).await;
         self.result.findings.sort_by_key(|finding| !finding.is_difference);
         if let Some(first) = self.result.findings.iter().find(|finding| finding.is_difference) {

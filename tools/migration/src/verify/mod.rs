@@ -4,8 +4,10 @@ mod all;
 mod keys;
 mod logs;
 mod records;
+mod schemas;
 
 pub use all::{Verified, VerifyProgress, verify};
 pub(crate) use keys::compare_keys;
 pub(crate) use logs::{Cursor, Logs, Place};
 pub(crate) use records::{find_divergence, require_copies, uncompared};
+pub(crate) use schemas::read_schemas;

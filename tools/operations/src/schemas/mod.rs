@@ -8,6 +8,7 @@ mod comparison;
 mod failure;
 mod import;
 mod listing;
+mod log;
 mod modes;
 mod snapshot;
 mod subjects;
@@ -21,6 +22,7 @@ pub use change::{
 };
 pub use clap::ValueEnum;
 pub use import::{Import, ImportReport};
+pub use log::{SchemaLog, SchemaMismatch, SchemaRescue, schema_labels};
 pub use subjects::{
     ShownVersion, Summary, schema_key, show, subjects, subjects_of_topic, summaries, version_of,
 };

@@ -10,6 +10,7 @@ mod late_changes;
 mod neighbours;
 mod queues;
 mod refusals;
+mod rescue;
 mod restarts;
 mod way_back;
 

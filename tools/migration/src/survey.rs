@@ -1,0 +1,352 @@
+//! Finds the consequences of a rescue before it appends anything. Only reads, in both clusters.
+//!
+//! A *hazard* is a known way in which the rescue repeats work, replaces data, or lets records be
+//! misread or deleted; it needs `--force`. A *warning* names a doubt that the logs cannot settle.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+use std::hash::{DefaultHasher, Hash, Hasher};
+use std::mem;
+use std::ops::Range;
+
+use thalweg_client::{DescribedTopic, Offset, PartitionIndex};
+use thalweg_operations::Failure;
+use thalweg_operations::clock::wall_clock;
+use thalweg_operations::schemas::{SchemaMismatch, schema_labels};
+use thalweg_operations::values::{count, names};
+use thalweg_protocol::batch::Batch;
+use thalweg_protocol::native::SCHEMAS_TOPIC;
+
+use crate::audit::reach;
+use crate::inventory::{Action, Inventory, of_source, source_groups};
+use crate::patience::patiently;
+use crate::plan::Side;
+use crate::settings::setting;
+use crate::source::{GroupKind, Source};
+use crate::verify::{Cursor, Logs, Place, read_schemas};
+
+/// Producers repeat their records soon after a failover, so only this many records of a partition
+/// are searched for repetitions, in each cluster.
+const COMPARED_MAX: u32 = 100_000;
+const KEY_BYTES_SHOWN: usize = 60;
+const KEYS_SHOWN: usize = 5;
+
+/// A group or queue of the source in one partition.
+struct Readership {
+    name: String,
+    is_queue: bool,
+    partition: PartitionIndex,
+    /// The offset from which it has got no record.
+    end: Offset,
+}
+
+/// The late records of the current partition.
+#[derive(Default)]
+struct LateRecords {
+    /// In a compacted topic, the time of the last record by the hash of its key.
+    keys: HashMap<u64, i64>,
+    /// The hashes of key and value.
+    contents: HashSet<u64>,
+    bytes: usize,
+    /// The number of records in the log, including markers and aborted records.
+    stored: i64,
+}
+
+pub(crate) struct Survey {
+    ours: DescribedTopic,
+    readers: Vec<Readership>,
+    /// By whether it is a queue, and by name, the late records that a reader has got.
+    delivered: BTreeMap<(bool, String), u64>,
+    /// By label, or the reason for which the schemas are not compared.
+    mismatches: Result<BTreeMap<Vec<u8>, SchemaMismatch>, String>,
+    /// The labels among the mismatches that late records have.
+    labels: BTreeSet<Vec<u8>>,
+    late: LateRecords,
+    /// The time before which records have outlived the topic's retention.
+    expiry_ms: i64,
+    expired: u64,
+    keyed: u64,
+    labelled: u64,
+    transactional: u64,
+    pub(crate) hazards: Vec<String>,
+    pub(crate) warnings: Vec<String>,
+}
+
+impl Survey {
+    pub(crate) async fn begin(
+        logs: &mut Logs<'_>,
+        source: &Source,
+        inventory: &Inventory,
+        ours: DescribedTopic,
+    ) -> Self {
+        let mut hazards = Vec::new();
+        let readers = patiently(async || find_readers(source, &ours.name).await).await;
+        let readers = readers.unwrap_or_else(|failure| {
+            hazards.push(format!("not compared: the groups: {}", failure.into_text()));
+            Vec::new()
+        });
+        let schemas = Box::pin(read_schemas(logs, inventory)).await.map_err(Failure::into_text);
+        let mismatches = schemas.map(|[there, here]| there.mismatches(&here, &ours.name));
+        let expiry_ms = retention(&ours, "retention.ms").map_or(0, |ms| wall_clock().get() - ms);
+        Self {
+            ours,
+            readers,
+            delivered: BTreeMap::new(),
+            mismatches,
+            labels: BTreeSet::new(),
+            late: LateRecords::default(),
+            expiry_ms,
+            expired: 0,
+            keyed: 0,
+            labelled: 0,
+            transactional: 0,
+            hazards,
+            warnings: Vec::new(),
+        }
+    }
+
+    /// Takes each late batch, whether it is rescued or not.
+    pub(crate) fn count_stored(&mut self, batch: &Batch) {
+        self.late.stored += i64::from(batch.header.record_count);
+    }
+
+    /// Takes the batch's records in `offsets`, which the rescue would append.
+    pub(crate) fn feed(
+        &mut self,
+        place: &Place,
+        batch: &Batch,
+        offsets: &Range<Offset>,
+    ) -> Result<(), Failure> {
+        let is_compacted = has_policy(&self.ours, "compact");
+        self.late.bytes += batch.bytes().len();
+        let mut taken = Vec::new();
+        let records = batch.records().map_err(Failure::from_error)?;
+        for record in &records {
+            let record = record.map_err(Failure::from_error)?;
+            if !offsets.contains(&record.offset) {
+                continue;
+            }
+            taken.push(record.offset);
+            self.expired += u64::from((0..self.expiry_ms).contains(&record.timestamp.get()));
+            self.keyed += u64::from(record.key.is_some());
+            self.transactional += u64::from(batch.header.attributes.is_transactional());
+            if is_compacted {
+                self.late.keys.insert(hash(record.key, None), record.timestamp.get());
+            }
+            if self.late.contents.len() < COMPARED_MAX as usize {
+                self.late.contents.insert(hash(record.key, record.value));
+            }
+            for label in schema_labels(&record).into_iter().flatten() {
+                self.labelled += 1;
+                if self.mismatches.as_ref().is_ok_and(|all| all.contains_key(label)) {
+                    self.labels.insert(label.to_vec());
+                }
+            }
+        }
+        for reader in self.readers.iter().filter(|reader| reader.partition == place.at.partition) {
+            if let got @ 1.. = taken.partition_point(|offset| *offset < reader.end) {
+                let key = (reader.is_queue, reader.name.clone());
+                *self.delivered.entry(key).or_default() += got as u64;
+            }
+        }
+        Ok(())
+    }
+
+    /// Compares the late records at the source's `offsets` with the records that the promoted topic
+    /// has from `copied_end` on.
+    pub(crate) async fn end_partition(
+        &mut self,
+        logs: &mut Logs<'_>,
+        place: &mut Place,
+        offsets: Range<Offset>,
+        copied_end: Offset,
+    ) -> Result<(), Failure> {
+        let late = mem::take(&mut self.late);
+        if has_policy(&self.ours, "compact") && late.stored < offsets.end.since(offsets.start) {
+            self.warnings.push(format!(
+                "{place}: the source has compacted its late records; a key whose tombstone has \
+                 expired there keeps its value here"
+            ));
+        }
+        let limit = retention(&self.ours, "retention.bytes");
+        if limit.and_then(|it| usize::try_from(it).ok()).is_some_and(|limit| late.bytes > limit) {
+            self.hazards.push(format!(
+                "{place}: the records exceed retention.bytes, so unread records may be deleted; \
+                 raise that setting first"
+            ));
+        }
+        if late.contents.is_empty() {
+            return Ok(());
+        }
+        Box::pin(self.compare(logs, place, late, copied_end, offsets.start > copied_end)).await
+    }
+
+    async fn compare(
+        &mut self,
+        logs: &mut Logs<'_>,
+        place: &mut Place,
+        mut late: LateRecords,
+        start: Offset,
+        is_resumed: bool,
+    ) -> Result<(), Failure> {
+        let mut end = logs.end(Side::Mirror, place).await?;
+        let keys = late.keys.len();
+        if keys == 0 {
+            end = end.min(start.plus(i64::from(COMPARED_MAX)));
+        }
+        let mut cursor = Cursor::new(Side::Mirror, start, end);
+        let mut stored = 0;
+        let mut repeated = 0;
+        let mut shown = Vec::new();
+        while let Some(batch) = logs.next(place, &mut cursor).await? {
+            stored += i64::from(batch.header.record_count);
+            if batch.header.attributes.is_control() {
+                continue;
+            }
+            let may_be_rescued = is_resumed && batch.header.attributes.is_transactional();
+            let records = batch.records().map_err(Failure::from_error)?;
+            for ours in &records {
+                let ours = ours.map_err(Failure::from_error)?;
+                repeated += u64::from(late.contents.remove(&hash(ours.key, ours.value)));
+                let key_hash = hash(ours.key, None);
+                let time = late.keys.get(&key_hash);
+                if time.is_none_or(|time| may_be_rescued && ours.timestamp.get() <= *time) {
+                    continue;
+                }
+                late.keys.remove(&key_hash);
+                if let Some(key) = ours.key.filter(|_| shown.len() < KEYS_SHOWN) {
+                    let key = key.get(..KEY_BYTES_SHOWN).unwrap_or(key);
+                    shown.push(format!("\"{}\"", key.escape_ascii()));
+                }
+            }
+        }
+        if late.keys.len() < keys {
+            self.hazards.push(format!(
+                "{place}: the source's values or tombstones replace those written here for {}, such \
+                 as {}; save the present values, and publish them again afterwards",
+                count(keys - late.keys.len(), "key"),
+                shown.join(", ")
+            ));
+        }
+        if !late.keys.is_empty() && stored < end.since(start) {
+            self.warnings.push(format!(
+                "{place}: records since the promotion have been removed here; a rescued key whose \
+                 tombstone was among them comes back"
+            ));
+        }
+        if repeated > 0 {
+            self.warnings.push(format!(
+                "{place}: key and value of {} are here already; records that a producer has sent \
+                 to both clusters arrive twice",
+                count(repeated, "record")
+            ));
+        }
+        Ok(())
+    }
+
+    /// Adds the results about the whole topic, which has this many `partitions` in the source.
+    pub(crate) fn finish(&mut self, inventory: &Inventory, partitions: usize) {
+        self.judge_schemas(inventory);
+        for ((is_queue, name), records) in &self.delivered {
+            let kind = if *is_queue { "queue" } else { "group" };
+            self.hazards.push(format!(
+                "{kind} {name} has processed up to {} of this rescue in the source, and would \
+                 repeat that here",
+                count(*records, "record")
+            ));
+        }
+        if self.expired > 0 {
+            self.hazards.push(format!(
+                "retention.ms has passed for {}, which may be deleted unread; raise that setting \
+                 first",
+                count(self.expired, "record")
+            ));
+        }
+        if self.keyed > 0 && self.ours.partitions.len() > partitions {
+            self.hazards.push(format!(
+                "the topic has more partitions here, so the keys of {} may belong to other \
+                 partitions now, where neither their order nor their compaction applies",
+                count(self.keyed, "record")
+            ));
+        }
+        if self.transactional > 0 {
+            self.warnings.push(format!(
+                "the transactions of {} become visible in parts, and without their groups' offsets; \
+                 rescue their other topics, too, unless the application has repeated them here",
+                count(self.transactional, "record")
+            ));
+        }
+    }
+
+    fn judge_schemas(&mut self, inventory: &Inventory) {
+        if self.labelled == 0 {
+            return;
+        }
+        if !inventory.sources.contains_key(SCHEMAS_TOPIC) {
+            self.warnings.push(format!(
+                "records seem to have schema ids, but the source lists no {SCHEMAS_TOPIC}; if the \
+                 clusters use different registries, run `thalweg schema import` first"
+            ));
+        }
+        let all = match &self.mismatches {
+            Ok(all) => all,
+            Err(cause) => return self.hazards.push(format!("not compared: the schemas: {cause}")),
+        };
+        let [taken, missing] = [true, false].map(|is_taken| {
+            let used = self.labels.iter().filter_map(|label| all.get(label));
+            names(used.filter(|it| it.is_taken == is_taken).map(|it| it.name.clone()))
+        });
+        if !taken.is_empty() {
+            self.hazards.push(format!(
+                "records would be misread, because their ids have other schemas here: {taken}; \
+                 instead, register their schemas here, and publish their JSON with those"
+            ));
+        }
+        let remedy = match inventory.action(SCHEMAS_TOPIC) {
+            Action::Promoted => "migrate rescue _schemas",
+            Action::Create | Action::Follow(_) => "migrate --once --topic _schemas",
+            Action::Leave(_) => "schema import",
+        };
+        if !missing.is_empty() {
+            self.hazards.push(format!(
+                "records would be undecodable, because their schemas are missing here: {missing}; \
+                 run `thalweg {remedy}` first"
+            ));
+        }
+    }
+}
+
+async fn find_readers(source: &Source, topic: &str) -> Result<Vec<Readership>, Failure> {
+    let groups = source_groups(source).await.map_err(|error| of_source(&error))?;
+    let mut readers = Vec::new();
+    for (group, read) in groups.iter().zip(source.group_offsets(&groups).await) {
+        let read = read.map_err(|error| of_source(&error))?;
+        let is_queue = group.kind == GroupKind::Share;
+        let reader =
+            |partition, end| Readership { name: group.name.clone(), is_queue, partition, end };
+        for stored in read.offsets.iter().filter(|it| it.topic == topic) {
+            let end = stored.entries.as_ref().and_then(|entries| reach(stored.offset, entries));
+            readers.push(reader(stored.partition, end.unwrap_or(stored.offset)));
+        }
+        // An open transaction hides the offset, so the group may have read everything.
+        for (_, partition) in read.unstable.iter().filter(|(name, _)| name == topic) {
+            readers.push(reader(*partition, Offset::new(i64::MAX)));
+        }
+    }
+    Ok(readers)
+}
+
+fn has_policy(topic: &DescribedTopic, policy: &str) -> bool {
+    setting(topic, "cleanup.policy").is_some_and(|value| value.contains(policy))
+}
+
+/// `None` if this limit deletes nothing.
+fn retention(topic: &DescribedTopic, key: &str) -> Option<i64> {
+    let limit: i64 = setting(topic, key)?.parse().ok()?;
+    (limit >= 0 && has_policy(topic, "delete")).then_some(limit)
+}
+
+fn hash(key: Option<&[u8]>, value: Option<&[u8]>) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    (key, value).hash(&mut hasher);
+    hasher.finish()
+}

@@ -1,0 +1,52 @@
+//! Reads the schemas of both clusters from their topics `_schemas`, whichever registry writes them.
+
+use thalweg_client::TopicId;
+use thalweg_operations::schemas::SchemaLog;
+use thalweg_operations::{Failure, values};
+use thalweg_protocol::native::SCHEMAS_TOPIC;
+
+use super::logs::{Cursor, Logs, Place};
+use crate::inventory::{Action, Inventory};
+use crate::plan::Side;
+
+/// The schemas of the source and of the target. Both are empty unless the source lists the topic.
+pub(crate) async fn read_schemas(
+    logs: &mut Logs<'_>,
+    inventory: &Inventory,
+) -> Result<[SchemaLog; 2], Failure> {
+    let mut both = [SchemaLog::default(), SchemaLog::default()];
+    let ours = inventory.targets.get(SCHEMAS_TOPIC).map(|(id, _)| *id);
+    let theirs = inventory.sources.get(SCHEMAS_TOPIC);
+    let place = theirs.and_then(|topic| Place::all(topic, ours.unwrap_or(TopicId::NONE)).next());
+    let Some(mut place) = place else { return Ok(both) };
+    for (side, schemas) in [Side::Source, Side::Mirror].into_iter().zip(&mut both) {
+        if side == Side::Mirror && ours.is_none() {
+            break;
+        }
+        let start = logs.start(side, &place).await?;
+        let mut cursor = Cursor::new(side, start, logs.end(side, &place).await?);
+        while let Some(batch) = logs.next(&mut place, &mut cursor).await? {
+            let records = batch.records().map_err(Failure::from_error)?;
+            for record in &records {
+                schemas.replay(&record.map_err(Failure::from_error)?);
+            }
+        }
+    }
+    Ok(both)
+}
+
+/// The note about ids with two meanings, if each cluster has its own registry.
+pub(super) async fn clashing_ids(logs: &mut Logs<'_>, inventory: &Inventory) -> Option<String> {
+    if !matches!(inventory.action(SCHEMAS_TOPIC), Action::Leave(_)) {
+        return None;
+    }
+    let [theirs, ours] = match Box::pin(read_schemas(logs, inventory)).await {
+        Ok(both) => both,
+        Err(failure) => return Some(format!("not compared: the schemas: {}", failure.into_text())),
+    };
+    let taken = theirs.mismatches(&ours, "").into_values().filter(|it| it.is_taken);
+    let names = values::names(taken.map(|it| it.name));
+    (!names.is_empty()).then(|| {
+        format!("copied records with these ids are misread with other schemas here: {names}")
+    })
+}

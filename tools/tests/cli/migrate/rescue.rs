@@ -1,0 +1,119 @@
+//! A rescue that would repeat work, replace data or let records be misread needs `--force`.
+
+use thalweg_client::Verdict;
+use thalweg_harness::{Broker, until_blocking};
+
+use super::{Pair, json, produce, reset, run, with_orders};
+use crate::cli::groups::worker::Worker;
+
+const RESCUE: &str = "rescue orders --yes";
+
+fn fail_over(pair: &Pair) {
+    pair.migrate("--once").good();
+    run(&pair.target, "migrate promote --all --force --yes").good();
+}
+
+/// Registers a schema with this field, and publishes a record with it.
+fn publish(broker: &Broker, field: &str) {
+    let schema = format!(
+        r#"{{"type":"record","name":"R","fields":[{{"name":"{field}","type":"long","default":0}}]}}"#
+    );
+    let words = ["schema", "add", "orders-value", "-", "--format", "avro"];
+    broker.run_with(&words, schema.as_bytes()).good();
+    produce(broker, "orders --value-schema orders-value", &format!("{{\"{field}\":1}}\n")).good();
+}
+
+#[test]
+fn rescue_names_the_readers_that_would_repeat_work() {
+    let pair = Pair::start();
+    run(&pair.source, "topic create orders -p 1 -c retention.ms=-1").good();
+    fail_over(&pair);
+    let worker = Worker::create(&pair.source, "mail", "orders", &[]);
+    worker.publish("orders", &["a1", "b1"]);
+    worker.decide(&worker.take(&["a1", "b1"])[1], Verdict::Accept);
+    reset(&pair.source, "billing", "orders", 1);
+    reset(&pair.source, "idle", "orders", 0);
+    until_blocking("the queue is named", || {
+        let notes = pair.migrate("rescue orders --dry-run").good().stderr;
+        notes.contains("queue mail has processed up to 2 records")
+    });
+    let refused = pair.migrate(RESCUE).failed(1, &["billing has processed up to 1 ", "--force"]);
+    assert!(!refused.stderr.contains("idle"), "{refused:?}");
+    assert_eq!(pair.target.records("orders"), 0);
+    assert!(pair.migrate("rescue orders --yes --force").good().stdout.contains("rescued 2"));
+}
+
+#[test]
+fn rescue_refuses_an_id_with_another_schema() {
+    let pair = with_orders();
+    fail_over(&pair);
+    publish(&pair.source, "refund");
+    pair.migrate(RESCUE).failed(1, &["undecodable", "--once --topic _schemas"]);
+    publish(&pair.target, "charge");
+    pair.migrate(RESCUE).failed(1, &["misread", "id 1 (orders-value@1)"]);
+    let verified = pair.migrate("verify --exclude _schemas --output json");
+    assert!(verified.stdout.contains("misread with other schemas"), "{verified:?}");
+}
+
+#[test]
+#[ignore = "slow: runs thirty commands"]
+fn rescued_schemas_keep_their_ids_and_replace_no_version() {
+    let pair = with_orders();
+    let target = &pair.target;
+    publish(&pair.source, "first");
+    fail_over(&pair);
+    publish(&pair.source, "refund");
+    publish(target, "charge");
+    let latest = || json(target, "schema show orders-value")["id"].as_i64().unwrap();
+    let own = latest();
+    pair.migrate(RESCUE).failed(1, &["id 2 (orders-value@2)", "migrate rescue _schemas"]);
+    run(target, "schema set --mode import --force").good();
+    pair.migrate("rescue _schemas --yes").failed(1, &["after an interrupted rescue"]);
+    run(target, "schema set --mode readwrite").good();
+    let texts = ["becomes orders-value@3, soft-deleted", "deletions and settings"];
+    pair.migrate("rescue _schemas --yes").failed(0, &texts);
+    pair.migrate(RESCUE).good();
+    until_blocking("both records are decoded", || {
+        let read = run(target, "consume orders --format json").good().stdout;
+        read.contains("refund") && read.contains("charge")
+    });
+    assert_eq!(latest(), own);
+    pair.migrate("verify").good();
+    publish(target, "next");
+    run(target, "topic alter _schemas --config schema.registry=false").good();
+    pair.migrate("rescue _schemas --yes --force").failed(1, &["belongs to another registry"]);
+}
+
+#[test]
+fn rescue_names_the_keys_that_it_would_replace() {
+    let pair = Pair::start();
+    run(&pair.source, "topic create orders -p 1 -c cleanup.policy=compact,delete").good();
+    fail_over(&pair);
+    let keyed = "orders --key-separator :";
+    produce(&pair.source, keyed, "a:old\nb:same\nc:only\n").good();
+    produce(&pair.target, keyed, "d:gone\n").good();
+    run(&pair.target, "topic delete-records orders --before end --yes").good();
+    produce(&pair.target, keyed, "a:new\nb:same\n").good();
+    let texts = [r#"2 keys, such as "a", "b""#, "1 record are here already", "comes back"];
+    pair.migrate(RESCUE).failed(1, &texts);
+    pair.migrate("rescue orders --force").failed(2, &texts);
+    produce(&pair.source, keyed, "c:again\n").good();
+    until_blocking("the source's compaction is named", || {
+        run(&pair.source, "topic compact orders");
+        pair.migrate("rescue orders --dry-run").good().stderr.contains("the source has compacted")
+    });
+}
+
+#[test]
+fn rescue_names_retention_partitions_and_transactions() {
+    let pair = with_orders();
+    fail_over(&pair);
+    produce(&pair.source, "orders --key a --transaction shop", "\0\0\0\0\x07late\n").good();
+    run(&pair.target, "topic alter orders -c retention.ms=1 -c retention.bytes=1 --yes").good();
+    run(&pair.target, "topic alter orders --partitions 2 --yes").good();
+    until_blocking("the transaction is named", || {
+        pair.migrate("rescue orders --dry-run").good().stderr.contains("visible in parts")
+    });
+    let texts = ["retention.ms has", "retention.bytes", "more partitions", "lists no _schemas"];
+    pair.migrate(RESCUE).failed(1, &texts);
+}
