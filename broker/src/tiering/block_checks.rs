@@ -82,6 +82,8 @@ impl BlockCheck {
 pub(crate) struct SavedChecks {
     checks: BTreeMap<TopicPartition, BlockCheck>,
     expiry: Option<Instant>,
+    /// The unread offsets after the last request; `None` if it has finished.
+    left: Option<i64>,
 }
 
 impl SavedChecks {
@@ -99,13 +101,20 @@ impl SavedChecks {
 
     /// Finished checks leave the earlier progress in place, so that an attach after its dry run
     /// repeats only the last step. But damage is forgotten, because the operator may repair it.
-    pub(crate) fn save(&mut self, checks: &[BlockCheck], now: Instant) {
-        if checks.iter().any(|check| !check.unread.is_empty()) {
+    ///
+    /// Returns false if no fewer offsets are left than after the last request. Repeats might then
+    /// never end: the store grows faster than it is read, or two attachments displace each other.
+    pub(crate) fn save(&mut self, checks: &[BlockCheck], now: Instant) -> bool {
+        let left: i64 = checks.iter().map(BlockCheck::unread_offsets).sum();
+        let before = self.left.filter(|_| self.expiry.is_some_and(|expiry| now < expiry));
+        self.left = (left > 0).then_some(left);
+        if left > 0 {
             self.checks = checks.iter().map(|check| (check.at, check.clone())).collect();
             self.expiry = Some(now + PAUSE_MAX);
         } else {
             self.checks.retain(|_, check| check.damaged.is_empty());
         }
+        before.is_none_or(|before| left < before)
     }
 }
 
@@ -124,6 +133,15 @@ mod tests {
         let mut check = check_from(start);
         saved.resume(&mut check, now);
         check
+    }
+
+    #[test]
+    fn repeats_end_unless_fewer_offsets_are_left() {
+        let now = Instant::now();
+        let mut saved = SavedChecks::default();
+        for (start, nears_end) in [(2, true), (5, true), (5, false), (10, true), (2, true)] {
+            assert_eq!(saved.save(&[check_from(start)], now), nears_end, "from {start}");
+        }
     }
 
     #[test]

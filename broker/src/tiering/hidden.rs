@@ -73,7 +73,7 @@ impl Continued {
         let topics = source.image().tiered_topics().filter(|topic| !image.was_deleted(topic.id));
         let partitions = topics.flat_map(|topic| {
             let mut configs = topic.configs.as_ref().clone();
-            configs.extend(source.longer_retention(topic, image));
+            configs.extend(source.safer_settings(topic, image));
             let retention = TierSettings::of(&TopicConfig::resolve(&defaults, &configs)).retention;
             topic.partition_ids().filter_map(move |at| {
                 let head = source.image().tiering().head(at)?;

@@ -16,7 +16,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use thalweg_protocol::batch::BatchHeader;
-use thalweg_protocol::{Offset, PartitionIndex, TopicName, TopicPartition};
+use thalweg_protocol::{BrokerId, Offset, PartitionIndex, TopicName, TopicPartition};
 use thalweg_storage::object::Seams;
 use thalweg_storage::{Head, LogReader};
 use thalweg_tiering::{Cause, Chain, Objects, RemoteError, StoreError, is_loss_mark, object_sizes};
@@ -267,11 +267,18 @@ impl KeptRecords {
                 continue;
             }
             let at = TopicPartition::new(topic.id, entry.index);
+            let stored_end = catalog.tiering().head(at).map_or(Offset::ZERO, |it| it.remote_end);
+            // Without a leader, the logs still end where their brokers have reported.
+            let is_covered = |broker: BrokerId| {
+                entry.reported_end(broker).is_some_and(|(_, end)| end <= stored_end)
+            };
+            if entry.leader == BrokerId::NONE && entry.brokers().all(is_covered) {
+                continue;
+            }
             let Ok(replica) = table.get(at) else {
                 kept.unchecked += 1;
                 continue;
             };
-            let stored_end = catalog.tiering().head(at).map_or(Offset::ZERO, |it| it.remote_end);
             let start = stored_end.max(replica.reader().local_start());
             if has_records_from(replica.reader(), start) {
                 kept.starts.push((topic.name.clone(), entry.index, start));

@@ -274,6 +274,9 @@ pub struct StoredCatalog {
     pub problem: Option<String>,
 }
 
+/// Bounds an attach whatever the broker responds. A further call continues its work.
+const ATTACH_REPEATS_MAX: u32 = 10_000;
+
 impl Admin {
     /// Asks the leaders which records of a topic are on the disks and in the store. Leaves out the
     /// partitions whose leaders do not respond within two seconds.
@@ -416,6 +419,7 @@ impl Admin {
             validate_only,
             catalog,
         };
+        let mut repeats = 0;
         loop {
             let judge = |answer, _| Ok(attachment(answer));
             match self
@@ -425,7 +429,10 @@ impl Admin {
             {
                 // The broker has read further objects, and has changed nothing yet.
                 Err(AdminError::Refused { message, .. })
-                    if message.contains("repeat the attach to continue") => {}
+                    if repeats < ATTACH_REPEATS_MAX && asks_for_repeat(&message) =>
+                {
+                    repeats += 1;
+                }
                 result => return result,
             }
         }
@@ -504,6 +511,12 @@ fn verification(answer: VerifyRemoteResponse) -> RemoteVerification {
         problem: object.problem,
     });
     RemoteVerification { next, objects, bytes, damaged: damaged.collect() }
+}
+
+/// Checks the beginning too, because other refusals quote the caller's input.
+fn asks_for_repeat(refusal: &str) -> bool {
+    refusal.starts_with("the store cannot be attached: its objects were not all read in time")
+        && refusal.contains("repeat the attach to continue")
 }
 
 fn attachment(answer: AttachRemoteResponse) -> RemoteAttachment {

@@ -6,7 +6,7 @@
 //!
 //! 1. If the newest catalog is unknown, its heads replace all heads, and its tiered topics get its
 //!    settings or are created. They keep the retention that was in force, whatever this cluster's
-//!    defaults are, but an existing topic keeps a longer retention. If that may cost the cluster
+//!    defaults are, but an existing topic keeps its safer settings. If that may cost the cluster
 //!    records of its own, the order must accept the loss.
 //! 2. The leader epochs of tiered partitions rise above the catalog's, and their replicas are
 //!    compared as after a recovery.
@@ -18,7 +18,6 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use thalweg_base::config::TopicOverrides;
 use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::mirror::EPOCHS_SKIPPED;
 use thalweg_protocol::{
@@ -34,7 +33,7 @@ use super::topic_settings::TopicSettings;
 use super::{Refusal, Rules, heads, replicas};
 use crate::metadata::catalog::Catalog;
 use crate::metadata::field::fields;
-use crate::metadata::image::{Configs, Factor, Image, Topic};
+use crate::metadata::image::{Factor, Image, Topic};
 use crate::metadata::record::{
     HeadsChanged, PartitionsAdded, Record, StoreClaimChanged, TopicCreated, TopicsGone,
 };
@@ -296,18 +295,17 @@ fn adopt(
     rules: &Rules,
     attachment: &mut Attachment,
 ) -> Result<(), Refusal> {
-    let retention = catalog.retention_under(&rules.topic_defaults);
     for stored in catalog.image().tiered_topics() {
         if plan.image().was_deleted(stored.id) {
             attachment.skipped.push(stored.name.clone());
             continue;
         }
-        let longer = catalog.longer_retention(stored, plan.image());
+        let settings = TopicSettings::adopted(catalog, stored, plan.image(), &rules.topic_defaults);
         if plan.image().topic(stored.id).is_none() {
             plan.add(vec![empty_topic(plan.image(), stored)?])?;
             attachment.created.push(stored.name.clone());
         }
-        adopt_topic(plan, stored, &retention, longer, rules)?;
+        adopt_topic(plan, stored, &settings, rules)?;
     }
     let catalog = catalog.image();
     let image = plan.image();
@@ -336,13 +334,11 @@ fn empty_topic(image: &Image, stored: &Topic) -> Result<Record, Refusal> {
     Ok(TopicCreated { topic: stored.id, name, internal: false, configs, partitions, factor }.into())
 }
 
-/// Gives a topic the partitions and the settings that it has in the catalog, and the `retention`
-/// where it sets nothing. The `longer` limits of retention override both.
+/// Gives a topic the partitions that it has in the catalog, and the `settings`.
 fn adopt_topic(
     plan: &mut Plan,
     stored: &Topic,
-    retention: &Configs,
-    longer: Configs,
+    settings: &TopicSettings,
     rules: &Rules,
 ) -> Result<(), Refusal> {
     let find = |plan: &Plan| {
@@ -363,11 +359,6 @@ fn adopt_topic(
         plan.add(vec![PartitionsAdded { topic: stored.id, partitions }.into()])?;
     }
     let topic = find(plan)?;
-    let mut settings = TopicSettings::of(stored, &rules.topic_defaults);
-    let mut own = retention.clone();
-    own.extend(Configs::clone(&settings.sources.own));
-    own.extend(longer);
-    settings.sources.own = TopicOverrides::stored(own);
     let configs = settings.to_stored(topic.replicas_min(), plan.image().metadata_version());
     plan.add(replicas::reconfigure(&topic, configs, rules))
 }

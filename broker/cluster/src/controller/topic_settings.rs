@@ -19,7 +19,8 @@
 use thalweg_base::config::{AppliedDefaults, TopicConfig, TopicOverrides, TopicSources};
 
 use super::Rules;
-use crate::metadata::image::{Configs, MIN_INSYNC_REPLICAS, Topic};
+use crate::metadata::catalog::Catalog;
+use crate::metadata::image::{Configs, Image, MIN_INSYNC_REPLICAS, Topic};
 use crate::metadata::record::OPERATIONS_SINCE;
 
 pub(super) const DURABILITY: &str = "durability";
@@ -50,6 +51,22 @@ impl TopicSettings {
 
     pub fn of(topic: &Topic, topic_defaults: &TopicOverrides) -> Self {
         Self::new(topic_defaults, topic.internal).read(&topic.configs, topic.replication_factor())
+    }
+
+    /// The settings of the catalog's topic `stored` once the cluster with this `image` has adopted
+    /// the catalog. The former retention applies where the topic sets nothing.
+    pub fn adopted(
+        catalog: &Catalog,
+        stored: &Topic,
+        image: &Image,
+        topic_defaults: &TopicOverrides,
+    ) -> Self {
+        let mut settings = Self::of(stored, topic_defaults);
+        let mut own = catalog.retention_under(topic_defaults);
+        own.extend(Configs::clone(&settings.sources.own));
+        own.extend(catalog.safer_settings(stored, image));
+        settings.sources.own = TopicOverrides::stored(own);
+        settings
     }
 
     /// The origins of a topic's settings, for a description.

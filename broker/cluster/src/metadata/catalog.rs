@@ -121,16 +121,17 @@ impl Catalog {
         settings
     }
 
-    /// The limits of retention that are higher in `image` than for the catalog's topic `stored`.
-    /// An attachment keeps them, because an operator may have raised them to protect records.
-    pub fn longer_retention(&self, stored: &Topic, image: &Image) -> Configs {
+    /// The settings in `image` that protect records better than those of the catalog's topic
+    /// `stored`: higher limits of retention, and the lack of a consent to delete. An attachment
+    /// keeps them, because an operator may have chosen them since.
+    pub fn safer_settings(&self, stored: &Topic, image: &Image) -> Configs {
         let Some(topic) = image.topic(stored.id) else { return Configs::new() };
-        let defaults = retention_defaults(image).defaults(BrokerId::NONE).topics;
+        let defaults = topic_defaults(image);
         let own = TopicConfig::resolve(&defaults, &topic.configs);
         let former = TopicConfig::resolve(&self.defaults_in_force(), &stored.configs);
         // A negative value means no limit.
         let bound = |limit: i64| u64::try_from(limit).unwrap_or(u64::MAX);
-        let mut longer = Configs::new();
+        let mut safer = Configs::new();
         for (name, limit, former_limit) in [
             ("retention.bytes", own.retention_bytes, former.retention_bytes),
             ("retention.ms", own.retention_ms, former.retention_ms),
@@ -138,10 +139,15 @@ impl Catalog {
             // A default from before the topic was tiered says nothing about the store.
             let applies = topic.is_tiered() || topic.configs.contains_key(name);
             if applies && bound(limit) > bound(former_limit) {
-                longer.insert(name.to_owned(), limit.to_string());
+                safer.insert(name.to_owned(), limit.to_string());
             }
         }
-        longer
+        let consents =
+            TopicConfig::resolve(&defaults, &stored.configs).remote_log_delete_on_disable;
+        if consents && !own.remote_log_delete_on_disable {
+            safer.insert("remote.log.delete.on.disable".to_owned(), "false".to_owned());
+        }
+        safer
     }
 
     /// The leader epoch of a partition; `None` if the catalog lacks the partition.
@@ -173,12 +179,15 @@ fn retention_of(defaults: &TopicOverrides) -> Configs {
     TopicConfig::resolve(defaults, &Configs::new()).retention()
 }
 
+fn topic_defaults(image: &Image) -> TopicOverrides {
+    let of_controller = image.settings().defaults(image.controller());
+    image.settings().applied_defaults(&of_controller).topics()
+}
+
 /// The defaults for retention that are in force, from the cluster and from the brokers' files, as
 /// settings of the cluster.
 fn retention_defaults(image: &Image) -> ClusterSettings {
-    let of_controller = image.settings().defaults(image.controller());
-    let in_force = image.settings().applied_defaults(&of_controller).topics();
-    let topics = TopicOverrides::stored(retention_of(&in_force));
+    let topics = TopicOverrides::stored(retention_of(&topic_defaults(image)));
     let mut settings = ClusterSettings::default();
     for (name, value) in (Defaults { auto_create_topics: None, topics }).entries() {
         settings.apply(&SettingEdit { broker: BrokerId::NONE, name, value: Some(value) });

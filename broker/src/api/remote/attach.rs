@@ -26,7 +26,7 @@ use thalweg_tiering::{Cause, Chain, Objects, Part, Store, StoreError};
 use tokio::time::{Instant, timeout_at};
 
 use super::attach_messages::{
-    READERS_WARNING, SLOW_SEARCH, TAKES_WRITES, hidden_in_words, kept_in_words, retention_warnings,
+    READERS_WARNING, SLOW_SEARCH, TAKES_WRITES, hidden_in_words, kept_in_words, settings_warnings,
     unread_refusal, unread_warning,
 };
 use super::schemas::{Restoration, restore_schemas};
@@ -164,7 +164,8 @@ impl Attach<'_> {
             let restore =
                 restore_schemas(self.services, store, catalog, self.validate_only, self.timeout);
             restoration = in_time(self.timeout, restore).await?;
-            restoration.warnings.extend(retention_warnings(catalog, &image));
+            let defaults = self.services.defaults().topics();
+            restoration.warnings.extend(settings_warnings(catalog, &image, &defaults));
             restoration
                 .warnings
                 .extend((!plan.replaced.is_empty()).then(|| READERS_WARNING.to_owned()));
@@ -264,13 +265,13 @@ impl Attach<'_> {
         let results: Vec<_> =
             stream::iter(reads).buffer_unordered(PARTITIONS_AT_ONCE).collect().await;
         let checks: Vec<_> = copies.iter().flatten().map(|copy| copy.blocks.clone()).collect();
-        report.locked().block_checks.save(&checks, Instant::now());
+        let nears_end = report.locked().block_checks.save(&checks, Instant::now());
         if let Some(error) = results.into_iter().find_map(Result::err) {
             return Err(store_failed(&error));
         }
         let unread: i64 = checks.iter().map(BlockCheck::unread_offsets).sum();
         if unread > 0 && !order.discard_local {
-            return Err(unread_refusal(unread, unread < unread_before).into());
+            return Err(unread_refusal(unread, nears_end && unread < unread_before).into());
         }
         Ok(unread)
     }

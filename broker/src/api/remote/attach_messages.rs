@@ -1,6 +1,9 @@
 //! Puts the losses and risks of an attachment of the store into words.
 
-use crate::cluster::{Catalog, Image, Refusal};
+use std::collections::BTreeMap;
+
+use crate::cluster::{Catalog, Image, Refusal, TopicSettings};
+use crate::config::TopicOverrides;
 use crate::tiering::{HiddenRange, Hiding, KeptRecords};
 
 /// The most items that a message names.
@@ -34,7 +37,8 @@ pub(super) fn hidden_in_words(hidden: &[HiddenRange]) -> Vec<String> {
     deleted.into_iter().chain(dropped).collect()
 }
 
-/// Clients repeat the request by themselves if the reason says "repeat the attach to continue".
+/// Clients repeat the request by themselves. They recognize the words before the number, and
+/// "repeat the attach to continue", so neither may change.
 pub(super) fn unread_refusal(offsets: i64, has_advanced: bool) -> Refusal {
     let remedy =
         if has_advanced { "repeat the attach to continue" } else { "allow a longer --timeout" };
@@ -56,39 +60,70 @@ pub(super) fn unread_warning(offsets: i64) -> Option<String> {
     })
 }
 
-/// Describes where the retention after the attachment may exceed that of the catalog's cluster.
-pub(super) fn retention_warnings(catalog: &Catalog, image: &Image) -> Vec<String> {
-    let mut named = Vec::new();
-    for topic in catalog.image().tiered_topics() {
-        for (name, value) in catalog.longer_retention(topic, image) {
-            named.push(format!("{} has {name}={value}", topic.name));
+/// Names the settings of existing topics that the attachment changes, and those that it keeps
+/// against the catalog. Each changed setting has its own warning, so many topics hide no setting.
+pub(super) fn settings_warnings(
+    catalog: &Catalog,
+    image: &Image,
+    defaults: &TopicOverrides,
+) -> Vec<String> {
+    let mut safer = Vec::new();
+    let mut changes: BTreeMap<String, Vec<String>> = BTreeMap::new();
+    for stored in catalog.image().tiered_topics() {
+        let Some(topic) = image.topic(stored.id) else { continue };
+        for (name, value) in catalog.safer_settings(stored, image) {
+            safer.push(format!("{} has {name}={value}", topic.name));
+        }
+        let before = values_of(&TopicSettings::of(topic, defaults));
+        let after = values_of(&TopicSettings::adopted(catalog, stored, image, defaults));
+        for name in before.keys().chain(after.keys().filter(|name| !before.contains_key(*name))) {
+            let old = before.get(name).map_or("unset", String::as_str);
+            let new = after.get(name).map_or("unset", String::as_str);
+            if old != new {
+                let change = format!("{} from {old} to {new}", topic.name);
+                changes.entry(name.clone()).or_default().push(change);
+            }
         }
     }
-    let longer = shorten(named.into_iter(), "").map(|named| {
+    let mut warnings =
+        Vec::from_iter((!catalog.tells_retention()).then(|| RETENTION_WARNING.to_owned()));
+    warnings.extend(shorten(safer.into_iter(), "").map(|named| {
         format!(
-            "this cluster keeps a longer retention than the catalog's: {named}; `thalweg topic alter` shortens it"
+            "this cluster keeps settings that protect records better than the catalog's: {named}; `thalweg topic alter` \
+             changes them"
         )
-    });
-    let unknown = (!catalog.tells_retention()).then(|| RETENTION_WARNING.to_owned());
-    unknown.into_iter().chain(longer).collect()
+    }));
+    for (name, topics) in changes {
+        let named = shorten(topics.into_iter(), "");
+        warnings.extend(named.map(|named| format!("the catalog changes {name}: {named}")));
+    }
+    warnings
 }
 
-pub(super) fn kept_in_words(kept: &KeptRecords) -> Option<String> {
+fn values_of(settings: &TopicSettings) -> BTreeMap<String, String> {
+    let described = settings.sources.describe().into_iter();
+    described.map(|setting| (setting.key.to_owned(), setting.value)).collect()
+}
+
+pub(super) fn kept_in_words(kept: &KeptRecords) -> Vec<String> {
     let starts = kept
         .starts
         .iter()
         .map(|(topic, partition, start)| format!("in {topic}:{partition} from offset {start}"));
-    let mut named = Vec::from_iter(shorten(starts, ""));
-    if kept.unchecked > 0 {
-        named.push(format!("perhaps in {} of the partitions on other brokers", kept.unchecked));
-    }
-    (!named.is_empty()).then(|| {
+    let found = shorten(starts, "").map(|named| {
         format!(
             "this cluster keeps its own records beyond the catalog's end, even with --discard-local, and a take-over uploads \
-             them: {}. If a drill has written them, attach a new cluster instead",
-            named.join(", ")
+             them: {named}. If a drill has written them, attach a new cluster instead"
         )
-    })
+    });
+    let unchecked = (kept.unchecked > 0).then(|| {
+        format!(
+            "{} of the partitions on other brokers could not be checked for records beyond the catalog's end, which would \
+             stay. Only if a drill has written to this cluster, attach a new cluster instead",
+            kept.unchecked
+        )
+    });
+    found.into_iter().chain(unchecked).collect()
 }
 
 fn name_ranges(hidden: &[HiddenRange], cause: Hiding) -> Option<String> {
@@ -122,9 +157,17 @@ mod tests {
         let repeat = "repeat the attach to continue";
         assert!(unread_refusal(7, true).to_string().contains(repeat));
         let stalled = unread_refusal(7, false).to_string();
+        let start = "the store cannot be attached: its objects were not all read in time";
+        assert!(stalled.starts_with(start), "{stalled}");
         assert!(stalled.contains("--timeout") && !stalled.contains(repeat), "{stalled}");
         assert!(unread_warning(7).unwrap().contains("remote verify --records"));
         assert_eq!(unread_warning(0), None);
+    }
+
+    #[test]
+    fn unchecked_partitions_claim_no_records() {
+        let text = kept_in_words(&KeptRecords { starts: Vec::new(), unchecked: 2 }).concat();
+        assert!(text.starts_with("2 of the partitions") && !text.contains("keeps"), "{text}");
     }
 
     #[test]

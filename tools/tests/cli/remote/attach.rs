@@ -98,6 +98,26 @@ fn attach_names_kept_records_and_moves_groups_back() {
 }
 
 #[test]
+fn attach_names_settings_and_revives_no_consent() {
+    let site = Site::new();
+    let original = site.broker("original");
+    run(&original, &format!("{CREATE} --config remote.log.delete.on.disable=true")).good();
+    store(&original, "one");
+    let drill = site.broker("drill");
+    run(&drill, "remote attach --yes").good();
+    run(&drill, "topic alter history --reset remote.log.delete.on.disable").good();
+    run(&drill, "topic alter history --config remote.log.copy.disable=true").good();
+    for option in ["--dry-run", "--yes"] {
+        let text = run(&drill, &format!("remote attach --discard-local {option}")).good().stderr;
+        assert!(text.contains("copy.disable: history from true to false"), "{text}");
+        assert_eq!(text.matches("the catalog changes").count(), 1, "{text}");
+        assert!(text.contains("history has remote.log.delete.on.disable=false"), "{text}");
+    }
+    run(&drill, "topic alter history --config remote.storage.enable=false --yes")
+        .failed(1, &["confirm that with"]);
+}
+
+#[test]
 fn active_group_stops_the_attach_before_any_change() {
     let site = Site::new();
     let original = site.broker("original");

@@ -9,6 +9,7 @@ use bytes::Bytes;
 use rustix::process::Signal;
 use serde_json::{Value, json};
 use tempfile::TempDir;
+use thalweg_harness::process::Process;
 use thalweg_harness::{Broker, Ran, thalweg, until_blocking};
 
 use super::{await_status, await_warning, json, run};
@@ -236,10 +237,25 @@ fn attach_finds_damage_beyond_the_time_of_one_request() {
     site.set_object(&key, Some(bytes.into()));
     site.restore("restored", &[]);
     let restored = site.broker("restored", &[]);
-    // Each object takes at least two requests to the store.
-    site.bucket.mock().set_delay(Duration::from_millis(200));
-    run(&restored, &format!("{TAKE_OVER} --timeout 12s"))
-        .failed(1, &["still working", "last copy", "events:0 from offset 30 to 30"]);
+    // Each object takes at least two requests, so the search outlasts the timeout on any machine.
+    site.bucket.mock().set_delay(Duration::from_millis(750));
+    let log = site.path("attach.log");
+    let mut command =
+        restored.command(&["remote", "attach", "--take-over", "--yes", "--timeout", "45s"]);
+    let mut attach = Process::spawn(command.stderr(std::fs::File::create(&log).unwrap())).unwrap();
+    let await_text = |text: &str| {
+        until_blocking(text, || {
+            let written = std::fs::read_to_string(&log).unwrap();
+            written.contains(text).then_some(()).ok_or(written)
+        });
+    };
+    await_text("still working");
+    // The checks after the search must fit into one request.
+    site.bucket.mock().set_delay(Duration::ZERO);
+    await_text("last copy");
+    await_text("events:0 from offset 30 to 30");
+    until_blocking("the attach ends", || attach.try_wait().unwrap().is_some());
+    assert_eq!(attach.wait().unwrap().code(), Some(1));
 }
 
 #[test]
