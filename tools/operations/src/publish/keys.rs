@@ -48,11 +48,12 @@ impl KeyCheck {
         })
     }
 
-    /// False for a key that was copied together with its schema.
+    /// False for a key that was copied together with its schema. A plain key counts only in a
+    /// tombstone, so that publishing without schemas does not wait for the registry.
     pub(super) fn concerns(&self, draft: &Draft<'_>) -> bool {
         let Some(key) = &draft.key else { return false };
-        self.version.is_some()
-            || (schema_id(key).is_none() && draft.header(KEY_SCHEMA_HEADER).is_none())
+        let is_plain = schema_id(key).is_none() && draft.header(KEY_SCHEMA_HEADER).is_none();
+        self.version.is_some() || (is_plain && draft.value.is_none())
     }
 
     /// `None` also if the registry does not answer.
