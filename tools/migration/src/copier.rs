@@ -79,7 +79,7 @@ impl Copier {
             promoting,
             notes,
             mirrors: std::sync::Mutex::default(),
-            pauses: tokio::sync::Mutex::default(),
+            pauses: Mutex::default(),
             leaders_wanted: Notify::new(),
             fatal: watch::Sender::new(None),
             figures: Figures::default(),

@@ -210,7 +210,7 @@ impl StoredManifest {
 
 /// A partition, and its place in the manifest.
 pub(super) struct PartitionRef<'a> {
-    topic: &'a Topic,
+    pub(super) topic: &'a Topic,
     pub(super) at: TopicPartition,
     pub(super) partition: &'a Partition,
 }
