@@ -157,6 +157,15 @@ impl<'a> OwnCopy<'a> {
         Ok(start.map(|start| start..end).filter(|offsets| !offsets.is_empty()))
     }
 
+    /// Whether a comparison proves that the store has another record at `offset` than the leader.
+    pub(crate) async fn is_replaced_at(&self, offset: Offset) -> Result<bool, StoreError> {
+        let Some(replica) = self.replica.as_ref().filter(|_| self.is_in_sync) else {
+            return Ok(false);
+        };
+        let is_comparable = self.overlap(replica.reader()).contains(&offset);
+        Ok(is_comparable && self.contradicts_at(replica, offset).await? == Some(true))
+    }
+
     /// The end of this cluster's objects, if the catalog continues all of them.
     async fn shared_end(&self) -> Result<Option<Offset>, StoreError> {
         let Some(last) = self.head.and_then(|head| head.last) else {

@@ -22,7 +22,7 @@ use crate::patience::patiently;
 use crate::plan::Side;
 use crate::settings::setting;
 use crate::source::{GroupKind, Source};
-use crate::verify::{Cursor, Logs, Place, read_schemas};
+use crate::verify::{Cursor, KEYS_MAX, Logs, Place, read_schemas};
 
 /// Producers repeat their records soon after a failover, so only this many records of a partition
 /// are searched for repetitions, in each cluster.
@@ -86,7 +86,11 @@ impl Survey {
         });
         let schemas = Box::pin(read_schemas(logs, inventory)).await.map_err(Failure::into_text);
         let mismatches = schemas.map(|[there, here]| there.mismatches(&here, &ours.name));
-        let expiry_ms = retention(&ours, "retention.ms").map_or(0, |ms| wall_clock().get() - ms);
+        let keeps_times =
+            setting(&ours, "message.timestamp.type").is_none_or(|kind| kind != "LogAppendTime");
+        let expiry_ms = retention(&ours, "retention.ms")
+            .filter(|_| keeps_times)
+            .map_or(0, |ms| wall_clock().get() - ms);
         Self {
             ours,
             readers,
@@ -129,7 +133,7 @@ impl Survey {
             self.expired += u64::from((0..self.expiry_ms).contains(&record.timestamp.get()));
             self.keyed += u64::from(record.key.is_some());
             self.transactional += u64::from(batch.header.attributes.is_transactional());
-            if is_compacted {
+            if is_compacted && self.late.keys.len() < KEYS_MAX {
                 self.late.keys.insert(hash(record.key, None), record.timestamp.get());
             }
             if self.late.contents.len() < COMPARED_MAX as usize {
@@ -165,6 +169,11 @@ impl Survey {
             self.warnings.push(format!(
                 "{place}: the source has compacted its late records; a key whose tombstone has \
                  expired there keeps its value here"
+            ));
+        }
+        if late.keys.len() >= KEYS_MAX {
+            self.hazards.push(format!(
+                "{place}: not all keys were compared, so the source's values may replace newer values"
             ));
         }
         let limit = retention(&self.ours, "retention.bytes");

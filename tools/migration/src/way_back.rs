@@ -149,7 +149,9 @@ impl Returned {
             "{place} has keys that are deleted in one cluster only, or whose values differ: {keys}; \
              a tombstone has expired before it was copied, or a producer has written to the \
              source\n  hint: while MirrorMaker runs, write their values or tombstones to this \
-             partition here; `thalweg migrate back check --output json` lists all keys"
+             partition here; `thalweg migrate back check --output json` lists the keys; the \
+             search ends after {} of them",
+            values::grouped(logs::DIFFERING_MAX)
         ))
     }
 }

@@ -5,12 +5,14 @@ use clap_complete::ArgValueCandidates;
 use thalweg_migration::{RescueOptions, Rescued, rescue};
 use thalweg_operations::failure::Failure;
 use thalweg_operations::values;
+use thalweg_protocol::native::SCHEMAS_TOPIC;
 
 use super::options::SourceArgs;
 use crate::complete;
 use crate::confirm::ask;
 use crate::connect::Connect;
 use crate::console::Console;
+use crate::signals::EndSignals;
 use crate::table::Table;
 
 /// Options of `thalweg migrate rescue`.
@@ -47,15 +49,20 @@ impl RescueArgs {
         let mut confirm = |planned: &Rescued| {
             warn(console, planned, 0);
             shown = planned.warnings.len();
-            if self.yes {
-                return Ok(());
+            if !self.yes {
+                let question = format!(
+                    "The rescued records follow the newer records of {}. Rescue {}?",
+                    planned.topic,
+                    total(planned)
+                );
+                ask(console, &question)?;
             }
-            let question = format!(
-                "The rescued records follow the newer records of {}. Rescue {}?",
-                planned.topic,
-                total(planned)
-            );
-            ask(console, &question)
+            if self.topic == SCHEMAS_TOPIC {
+                // An interruption would leave the registry in the mode IMPORT. The handlers stay
+                // until the process ends, so this short rescue finishes despite a signal.
+                EndSignals::watch()?;
+            }
+            Ok(())
         };
         let rescued = rescue(&admin, &source, &self.topic, options, &mut confirm).await?;
         if console.is_json() {

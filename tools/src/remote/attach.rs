@@ -12,8 +12,8 @@ use crate::connect::Connect;
 use crate::console::Console;
 use crate::stderr::note;
 
-const STILL_WORKING: &str =
-    "still working: the attach first reads all objects whose records it may delete on the disks";
+const STILL_WORKING: &str = "still working: the attach first reads all objects whose records it may delete on the disks. \
+    To skip that, copy the data folders, and use --discard-local, which also accepts all other losses";
 
 /// Options of `thalweg remote attach`.
 #[derive(Debug, Args)]

@@ -26,8 +26,8 @@ use thalweg_tiering::{Cause, Chain, Objects, Part, Store, StoreError};
 use tokio::time::{Instant, timeout_at};
 
 use super::attach_messages::{
-    READERS_WARNING, SLOW_SEARCH, TAKES_WRITES, hidden_in_words, kept_in_words, settings_warnings,
-    unread_refusal, unread_warning,
+    READERS_WARNING, SLOW_SEARCH, TAKES_WRITES, hidden_in_words, kept_in_words, proof_in_words,
+    settings_warnings, unread_refusal, unread_warning,
 };
 use super::schemas::{Restoration, restore_schemas};
 use super::store::{catalog_name, described, in_time, objects, store_failed};
@@ -124,6 +124,13 @@ async fn read_bytes(store: &dyn Store, name: CatalogName) -> Result<(CatalogName
     }
 }
 
+struct PartitionLosses {
+    replaced: Option<ReplacedRange>,
+    /// False if the start of `replaced` is an estimate.
+    is_proven: bool,
+    hidden: Vec<HiddenRange>,
+}
+
 struct Attach<'a> {
     services: &'a Services,
     objects: &'a Objects,
@@ -157,7 +164,7 @@ impl Attach<'_> {
         };
         let continued = Continued::all(&adopted.clone().unwrap_or_else(own), &image);
         let losses = Box::pin(self.check_losses(&order, &continued, &mut plan));
-        let (mut hidden, unread_offsets) = in_time(self.timeout, losses).await?;
+        let (mut hidden, loss_warnings) = in_time(self.timeout, losses).await?;
         let mut restoration = Restoration::default();
         if let Some(catalog) = &adopted {
             let store = &**self.objects.store();
@@ -181,7 +188,7 @@ impl Attach<'_> {
             }
         }
         let Restoration { versions, mut warnings } = restoration;
-        warnings.extend(unread_warning(unread_offsets));
+        warnings.extend(loss_warnings);
         if let Some(newest) = decode(order.newest.as_ref()).filter(|_| order.take_over) {
             hidden.extend(abandoned_ranges(&newest, &continued));
         }
@@ -203,14 +210,13 @@ impl Attach<'_> {
     }
 
     /// Corrects the replaced ranges of the plan, and returns the other records that this cluster
-    /// loses, and the number of unread offsets. Refuses all losses together, unless the order
-    /// accepts them.
+    /// loses, and warnings. Refuses all losses together, unless the order accepts them.
     async fn check_losses(
         &self,
         order: &AttachOrder,
         continued: &[Continued],
         plan: &mut Attachment,
-    ) -> Result<(Vec<HiddenRange>, i64), Failure> {
+    ) -> Result<(Vec<HiddenRange>, Vec<String>), Failure> {
         let image = self.services.metadata.image();
         let mut copies = Vec::new();
         for partition in continued {
@@ -229,10 +235,12 @@ impl Attach<'_> {
         }
         let mut checks = stream::iter(checks).buffered(PARTITIONS_AT_ONCE);
         let mut hidden = Vec::new();
+        let mut warnings: Vec<_> = unread_warning(unread_offsets).into_iter().collect();
         while let Some(found) = checks.next().await {
-            let (replaced, others) = found.map_err(|error| store_failed(&error))?;
-            plan.replaced.extend(replaced);
-            hidden.extend(others);
+            let found = found.map_err(|error| store_failed(&error))?;
+            warnings.extend(found.replaced.iter().filter(|_| found.is_proven).map(proof_in_words));
+            plan.replaced.extend(found.replaced);
+            hidden.extend(found.hidden);
         }
         plan.replaced.extend(planned.into_values());
         join_ranges(&mut hidden);
@@ -242,7 +250,7 @@ impl Attach<'_> {
             losses.push(TAKES_WRITES.to_owned());
         }
         if order.discard_local || losses.is_empty() {
-            return Ok((hidden, unread_offsets));
+            return Ok((hidden, warnings));
         }
         Err(Refusal::Attach { reason: losses.join(". Also, ") }.into())
     }
@@ -282,7 +290,7 @@ impl Attach<'_> {
         copy: Option<&OwnCopy<'_>>,
         mut replaced: Option<ReplacedRange>,
         is_adopted: bool,
-    ) -> Result<(Option<ReplacedRange>, Vec<HiddenRange>), StoreError> {
+    ) -> Result<PartitionLosses, StoreError> {
         let image = self.services.metadata.image();
         let table = &self.services.table;
         let mut hidden = Vec::new();
@@ -291,7 +299,7 @@ impl Attach<'_> {
             hidden.extend(continued.own_records(&image, table, self.objects, now).await);
         }
         let Some(copy) = copy else {
-            return Ok((replaced, hidden));
+            return Ok(PartitionLosses { replaced, is_proven: false, hidden });
         };
         hidden.extend(copy.dropped().await?);
         if is_adopted {
@@ -303,7 +311,11 @@ impl Attach<'_> {
                 end: offsets.end,
             });
         }
-        Ok((replaced, hidden))
+        let is_proven = match &replaced {
+            Some(range) => copy.is_replaced_at(range.start).await?,
+            None => false,
+        };
+        Ok(PartitionLosses { replaced, is_proven, hidden })
     }
 
     async fn find_kept(&self, catalog: &Catalog, plan: &Attachment) -> KeptRecords {

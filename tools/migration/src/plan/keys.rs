@@ -28,8 +28,15 @@ pub struct KeySlice {
 }
 
 impl KeySlice {
-    const fn contains(self, key: u64) -> bool {
+    pub(crate) const fn contains(self, key: u64) -> bool {
         key & self.mask == self.bits
+    }
+
+    /// Keeps half of the keys, and returns the other half.
+    pub(crate) const fn split_off(&mut self) -> Self {
+        let next_bit = self.mask + 1;
+        self.mask |= next_bit;
+        Self { mask: self.mask, bits: self.bits | next_bit }
     }
 }
 
@@ -168,11 +175,7 @@ impl KeyComparison {
     }
 
     fn halve(&mut self) {
-        let KeySlice { mask, bits } = self.slice;
-        let next_bit = mask + 1;
-        let mask = 2 * mask + 1;
-        self.postponed.push(KeySlice { mask, bits: bits | next_bit });
-        self.slice = KeySlice { mask, bits };
+        self.postponed.push(self.slice.split_off());
         let slice = self.slice;
         self.ignored.retain(|key| slice.contains(*key));
         for map in self.logs.iter_mut().flat_map(Log::maps_mut) {

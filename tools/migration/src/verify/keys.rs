@@ -11,7 +11,7 @@ use super::logs::{Cursor, Logs, Place, unreadable};
 use crate::plan::{KeyComparison, KeyDifference, KeySlice, Side};
 
 /// The keys of both sides in one pass, which take about 50 MiB.
-const KEYS_MAX: usize = 1_500_000;
+pub(crate) const KEYS_MAX: usize = 1_500_000;
 const SHOWN_BYTES_MAX: usize = 100;
 
 /// Returns the number of keys with equal values below `end`, or the first difference.

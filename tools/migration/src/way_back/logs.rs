@@ -14,12 +14,15 @@ use thalweg_protocol::ProducerId;
 use thalweg_protocol::batch::BatchHeader;
 use thalweg_protocol::batch::control::{ControlRecord, Marker};
 
-use crate::plan::Side;
+use crate::plan::{KeySlice, Side};
 use crate::source::Source;
-use crate::verify::{Cursor, Logs, Place};
+use crate::verify::{Cursor, KEYS_MAX, Logs, Place};
 
 /// Limits the memory for the records in [`Matches::surplus`] to about 150 MiB.
 const SURPLUS_MAX: usize = 4_000_000;
+
+/// The search for differing keys of a partition ends with this many keys.
+pub(super) const DIFFERING_MAX: usize = 10_000;
 
 /// The hashes of a record. They leave out the timestamp, which the source may replace.
 #[derive(Clone, Copy)]
@@ -174,9 +177,31 @@ impl BothLogs<'_> {
     /// The keys whose last values differ. Reads both logs from their starts, because an expired
     /// tombstone leaves no trace except the value in the other log.
     pub(super) async fn differing_keys(&self, has_retention: bool) -> Result<Vec<String>, Failure> {
+        let mut names = BTreeSet::new();
+        let mut slices = vec![KeySlice::default()];
+        while !slices.is_empty() && names.len() < DIFFERING_MAX {
+            self.compare_next_slice(&mut slices, has_retention, &mut names).await?;
+        }
+        Ok(names.into_iter().collect())
+    }
+
+    /// Leaves the keys that do not fit into memory in `slices`.
+    async fn compare_next_slice(
+        &self,
+        slices: &mut Vec<KeySlice>,
+        has_retention: bool,
+        names: &mut BTreeSet<String>,
+    ) -> Result<(), Failure> {
+        let Some(mut slice) = slices.pop() else { return Ok(()) };
         let mut last: HashMap<u64, [Option<Digest>; 2]> = HashMap::new();
         self.visit_keys(|side, digest, _| {
-            last.entry(digest.key).or_default()[side as usize] = Some(digest);
+            if slice.contains(digest.key) {
+                last.entry(digest.key).or_default()[side as usize] = Some(digest);
+            }
+            if last.len() > KEYS_MAX {
+                slices.push(slice.split_off());
+                last.retain(|key, _| slice.contains(*key));
+            }
         })
         .await?;
         let value =
@@ -192,17 +217,16 @@ impl BothLogs<'_> {
                 (theirs, ours) => value(theirs) != value(ours),
             }
         });
-        let mut names = BTreeSet::new();
         if !last.is_empty() {
             self.visit_keys(|_, digest, key| {
-                if last.remove(&digest.key).is_some() {
+                if names.len() < DIFFERING_MAX && last.remove(&digest.key).is_some() {
                     let text = String::from_utf8(key.to_vec());
                     names.insert(text.unwrap_or_else(|_| key.escape_ascii().to_string()));
                 }
             })
             .await?;
         }
-        Ok(names.into_iter().collect())
+        Ok(())
     }
 
     async fn visit_keys(&self, mut visit: impl FnMut(Side, Digest, &[u8])) -> Result<(), Failure> {

@@ -12,9 +12,7 @@ use serde::Serialize;
 use thalweg_client::{Admin, AttachRemote, ErrorCode, RemoteAttachment};
 use thalweg_protocol::native::SCHEMAS_TOPIC;
 
-use super::rewind::{
-    MovedOffset, Rewind, interrupted, moves_in_words, replaced_starts, unmoved_warning,
-};
+use super::rewind::{MovedOffset, Rewind, interrupted, moves_in_words, replaced_starts};
 use super::status::StoreCatalog;
 use super::tiers::offsets_of;
 use crate::clock::wall_clock;
@@ -181,25 +179,20 @@ async fn attach_with_rewind(
 ) -> Result<(RemoteAttachment, Vec<MovedOffset>), Failure> {
     let mut plan = request(admin, AttachOptions { dry_run: true, ..options }).await?;
     let planned_starts = replaced_starts(&plan);
-    let rewind = Rewind::plan(admin, &planned_starts).await?;
+    let mut rewind = Rewind::plan(admin, &planned_starts, &mut plan.warnings).await;
     if options.dry_run {
-        plan.warnings.extend(rewind.check_idle().err().map(Failure::into_text));
+        plan.warnings.extend(rewind.warnings);
         return Ok((plan, rewind.moves));
     }
-    rewind.check_idle().map_err(|failure| {
-        failure.map_text(|text| format!("{text}, and repeat the attach: nothing was changed"))
-    })?;
-    let mut moved = Vec::new();
-    rewind.execute(admin, &mut moved).await.map_err(|failure| interrupted(failure, &moved))?;
+    let mut moved = rewind.execute(admin).await;
     let mut effect =
         request(admin, options).await.map_err(|failure| interrupted(failure, &moved))?;
     // The owner of the store may have written another catalog since the plan.
     let mut starts = replaced_starts(&effect);
     starts.retain(|at, start| planned_starts.get(at).is_none_or(|planned| *start < *planned));
-    let late = async { Rewind::plan(admin, &starts).await?.execute(admin, &mut moved).await };
-    if let Err(failure) = late.await {
-        effect.warnings.push(unmoved_warning(failure, &starts));
-    }
+    let mut late = Rewind::plan(admin, &starts, &mut effect.warnings).await;
+    moved.extend(late.execute(admin).await);
+    effect.warnings.extend(rewind.warnings.into_iter().chain(late.warnings));
     Ok((effect, moved))
 }
 

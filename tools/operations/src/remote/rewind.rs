@@ -1,7 +1,10 @@
 //! Moves groups and queues back to the first offset whose record an attachment of the store
 //! replaces. They would otherwise skip the new records at the offsets that they have passed.
+//!
+//! Only idle groups move, and only to proven offsets. Other groups get a warning, and never stop
+//! the attachment.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -9,11 +12,16 @@ use thalweg_client::{Admin, ErrorCode, GroupDetails, Offset, PartitionIndex, Rem
 use thalweg_protocol::LeaderEpoch;
 
 use crate::failure::Failure;
-use crate::failure_kind::FailureKind;
 use crate::groups::{self, Offsets};
 use crate::values;
 
 const GROUPS_AT_ONCE: usize = 100;
+
+/// Begins the controller's warning for each partition whose range is more than an estimate.
+const PROOF: &str = "the first replaced offset is proven in ";
+
+const ACTIVE: &str = "it has active members";
+const ESTIMATED: &str = "the first replaced offset is only an estimate, and may be too low";
 
 /// A committed offset that is moved back.
 #[derive(Clone, Debug, Serialize, JsonSchema)]
@@ -51,48 +59,61 @@ pub(super) fn replaced_starts(effect: &RemoteAttachment) -> Offsets {
 #[derive(Default)]
 pub(super) struct Rewind {
     pub(super) moves: Vec<MovedOffset>,
-    /// The groups whose members may have read replaced records.
-    active: Vec<String>,
+    pub(super) warnings: Vec<String>,
+    /// The partitions with a proof, such as `events:0`.
+    proven: BTreeSet<String>,
 }
 
 impl Rewind {
-    /// Fails unless all groups are known.
-    pub(super) async fn plan(admin: &Admin, starts: &Offsets) -> Result<Self, Failure> {
-        let mut rewind = Self::default();
-        if starts.is_empty() {
-            return Ok(rewind);
+    /// Takes the proofs out of the controller's `warnings`.
+    pub(super) async fn plan(admin: &Admin, starts: &Offsets, warnings: &mut Vec<String>) -> Self {
+        let proven = warnings.iter().filter_map(|warning| warning.strip_prefix(PROOF));
+        let mut rewind = Self { proven: proven.map(str::to_owned).collect(), ..Self::default() };
+        warnings.retain(|warning| !warning.starts_with(PROOF));
+        if !starts.is_empty()
+            && let Err(failure) = rewind.add_all(admin, starts).await
+        {
+            rewind.warnings.push(unchecked_warning(failure, starts));
         }
+        rewind
+    }
+
+    /// Adds the groups that can be described, and then fails if there may be others.
+    async fn add_all(&mut self, admin: &Admin, starts: &Offsets) -> Result<(), Failure> {
         let listing = admin.list_groups(&[]).await?;
-        if let Some(shard) = listing.missing.first() {
-            return Err(unchecked(shard.error.code, &shard.error.message));
-        }
+        let mut reason = listing.missing.first().map(|shard| shard.error.message.clone());
         let names: Vec<_> = listing.groups.into_iter().map(|listed| listed.group).collect();
         for chunk in names.chunks(GROUPS_AT_ONCE) {
             for details in admin.describe_groups_and_queues(chunk).await? {
                 match &details.group.error {
                     Some(error) if error.code != ErrorCode::UnknownGroup => {
-                        return Err(unchecked(error.code, &error.message));
+                        reason = Some(error.message.clone());
                     }
-                    _ => rewind.add(&details, starts),
+                    _ => self.add(&details, starts),
                 }
             }
         }
-        Ok(rewind)
+        reason.map_or(Ok(()), |reason| Err(Failure::failed(reason)))
     }
 
     fn add(&mut self, details: &GroupDetails, starts: &Offsets) {
         let group = &details.group;
         let is_queue = details.queue.is_some();
-        let mut is_affected = false;
+        let is_active = !group.members.is_empty();
+        let mut unmoved: BTreeMap<&str, Offsets> = BTreeMap::new();
         for topic in &group.offsets {
             for entry in &topic.partitions {
-                let Some(&start) = starts.get(&(topic.name.clone(), entry.partition)) else {
-                    continue;
-                };
+                let at = (topic.name.clone(), entry.partition);
+                let Some(&start) = starts.get(&at) else { continue };
                 // A queue goes back by itself, unless its offset lacks an epoch, as after a reset.
-                let needs_move = !is_queue || entry.leader_epoch == LeaderEpoch::UNCHECKED;
-                if needs_move && start < entry.committed {
-                    is_affected = true;
+                let needs_move = start < entry.committed
+                    && (!is_queue || entry.leader_epoch == LeaderEpoch::UNCHECKED);
+                // A member may have read more than it has committed.
+                let end = entry.high_watermark;
+                let may_be_ahead = is_active && !is_queue && (start < end || end == Offset::NONE);
+                let is_proven =
+                    self.proven.contains(&format!("{}:{}", topic.name, entry.partition));
+                if needs_move && is_proven && !is_active {
                     self.moves.push(MovedOffset {
                         group: group.group.clone(),
                         topic: topic.name.clone(),
@@ -100,57 +121,38 @@ impl Rewind {
                         before: entry.committed.get(),
                         after: start.get(),
                     });
+                } else if needs_move || may_be_ahead {
+                    let reason = if is_proven { ACTIVE } else { ESTIMATED };
+                    unmoved.entry(reason).or_default().insert(at, start);
                 }
-                // A member may have read more than it has committed.
-                let end = entry.high_watermark;
-                is_affected |= !is_queue && (start < end || end == Offset::NONE);
             }
         }
-        if is_affected && !group.members.is_empty() {
-            self.active.push(values::printable(&group.group));
+        for (reason, offsets) in unmoved {
+            self.warnings.push(unmoved_warning(&group.group, reason, &offsets));
         }
     }
 
-    pub(super) fn check_idle(&self) -> Result<(), Failure> {
-        if self.active.is_empty() {
-            return Ok(());
-        }
-        let text = format!(
-            "groups with active members would skip the new records at replaced offsets: {}. Stop their members",
-            values::names(self.active.iter().cloned())
-        );
-        Err(Failure::new(FailureKind::Refused(ErrorCode::GroupNotEmpty), text))
-    }
-
-    /// Adds each completed move to `moved`. Moves nothing if an affected group is active.
-    pub(super) async fn execute(
-        &self,
-        admin: &Admin,
-        moved: &mut Vec<MovedOffset>,
-    ) -> Result<(), Failure> {
-        self.check_idle()?;
+    /// Returns the completed moves, and adds warnings for the other moves.
+    pub(super) async fn execute(&mut self, admin: &Admin) -> Vec<MovedOffset> {
         let mut by_group: BTreeMap<String, Vec<MovedOffset>> = BTreeMap::new();
         for planned in &self.moves {
             by_group.entry(planned.group.clone()).or_default().push(planned.clone());
         }
+        let mut moved = Vec::new();
         for (group, entries) in by_group {
             let mut offsets = Offsets::new();
             for entry in &entries {
                 let at = (entry.topic.clone(), PartitionIndex::new(entry.partition));
                 offsets.insert(at, Offset::new(entry.after));
             }
-            groups::commit(admin, &group, &offsets).await?;
-            moved.extend(entries);
+            if let Err(failure) = groups::commit(admin, &group, &offsets).await {
+                self.warnings.push(unmoved_warning(&group, &failure.into_text(), &offsets));
+            } else {
+                moved.extend(entries);
+            }
         }
-        Ok(())
+        moved
     }
-}
-
-fn unchecked(code: ErrorCode, reason: &str) -> Failure {
-    let text = format!(
-        "not all groups could be checked for offsets after replaced records: {reason}. Run `thalweg cluster check`"
-    );
-    Failure::new(FailureKind::Refused(code), text)
 }
 
 /// Tells the state after a failure that came before the end of the attachment.
@@ -162,13 +164,24 @@ pub(super) fn interrupted(failure: Failure, moved: &[MovedOffset]) -> Failure {
     failure.map_text(|text| format!("{text}\n  hint: repeat the attach; it has moved back {named}"))
 }
 
-/// The warning for moves that have failed after the attachment.
-pub(super) fn unmoved_warning(failure: Failure, starts: &Offsets) -> String {
-    let named = starts.iter().map(|((topic, index), start)| format!("{topic}:{index} to {start}"));
+fn unmoved_warning(group: &str, reason: &str, starts: &Offsets) -> String {
+    let group = values::printable(&values::shell_word(group));
+    format!("group {group} is not moved back: {reason}. {}", remedy(&group, starts))
+}
+
+fn unchecked_warning(failure: Failure, starts: &Offsets) -> String {
+    let reason = failure.into_text();
+    format!("not all groups could be checked: {reason}. {}", remedy("GROUP", starts))
+}
+
+fn remedy(group: &str, starts: &Offsets) -> String {
+    let resets = values::names(starts.iter().map(|((topic, index), start)| {
+        format!(
+            "`thalweg group reset {group} --topic {topic}:{index} --to-offset {start} --execute`"
+        )
+    }));
     format!(
-        "more records were replaced than planned: {}. Then move the groups back with `thalweg group reset`: {}",
-        failure.into_text(),
-        values::names(named)
+        "A group that has read replaced records skips the new records; in that case, stop its members, and run {resets}"
     )
 }
 
@@ -178,7 +191,7 @@ mod tests {
 
     #[test]
     fn failures_name_the_moved_and_the_unmoved_offsets() {
-        let failure = || unchecked(ErrorCode::CoordinatorLoading, "loading");
+        let failure = || Failure::failed("loading");
         let moved = MovedOffset {
             group: "g".to_owned(),
             topic: "t".to_owned(),
@@ -187,9 +200,10 @@ mod tests {
             after: 2,
         };
         let text = interrupted(failure(), &vec![moved; 12]).into_text();
-        assert!(text.contains("cluster check"), "{text}");
+        assert!(text.contains("loading"), "{text}");
         assert!(text.ends_with("g in t:0 from 5 to 2, 2 more"), "{text}");
         let starts = Offsets::from([(("t".to_owned(), PartitionIndex::new(0)), Offset::new(2))]);
-        assert!(unmoved_warning(failure(), &starts).ends_with("group reset`: t:0 to 2"));
+        let text = unchecked_warning(failure(), &starts);
+        assert!(text.ends_with("reset GROUP --topic t:0 --to-offset 2 --execute`"), "{text}");
     }
 }

@@ -47,6 +47,8 @@ fn rescued_letter_is_redriven_only_by_force() {
         let ran = run(&pair.target, "queue redrive mail --all --output json");
         ran.stdout.contains("rescued letter")
     });
+    let plan = run(&pair.target, "queue redrive mail --all --dry-run --output json");
+    assert!(plan.stdout.contains("needs --force for 1 rescued letter"), "{plan:?}");
     run(&pair.target, "queue redrive mail --all --force --dry-run").good();
 }
 

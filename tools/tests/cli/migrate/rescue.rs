@@ -116,4 +116,6 @@ fn rescue_names_retention_partitions_and_transactions() {
     });
     let texts = ["retention.ms has", "retention.bytes", "more partitions", "lists no _schemas"];
     pair.migrate(RESCUE).failed(1, &texts);
+    run(&pair.target, "topic alter orders -c message.timestamp.type=LogAppendTime --yes").good();
+    assert!(!pair.migrate("rescue orders --dry-run").good().stderr.contains("retention.ms has"));
 }

@@ -118,7 +118,7 @@ fn attach_names_settings_and_revives_no_consent() {
 }
 
 #[test]
-fn active_group_stops_the_attach_before_any_change() {
+fn attach_warns_of_active_groups_and_moves_idle_groups() {
     let site = Site::new();
     let original = site.broker("original");
     run(&original, CREATE).good();
@@ -131,12 +131,32 @@ fn active_group_stops_the_attach_before_any_change() {
     let mut follow = drill.command(&["consume", "history", "--group", "busy", "--follow"]);
     let _member = Process::spawn(follow.stdout(Stdio::null()).stderr(Stdio::null())).unwrap();
     let dry_run = "remote attach --discard-local --dry-run";
-    let remedy = "busy. Stop their members";
+    let remedy = "group reset busy --topic history:0 --to-offset 1 --execute";
     until_blocking("the member reads", || run(&drill, dry_run).stderr.contains(remedy));
 
-    run(&drill, "remote attach --discard-local --yes").failed(1, &[remedy, "nothing was changed"]);
+    run(&drill, "remote attach --discard-local").failed(2, &[remedy, "it has active members"]);
     assert_eq!(run(&drill, "consume history").good().stdout, "one\ndrill\n");
-    assert_eq!(json(&drill, dry_run)["moved_offsets"][0]["group"], "ahead");
+    let attached = run(&drill, "remote attach --discard-local --yes").good();
+    assert!(attached.stderr.contains(remedy), "{attached:?}");
+    assert!(attached.stdout.contains("offset: ahead in history:0 from 2 to 1."), "{attached:?}");
+}
+
+#[test]
+fn attach_moves_no_group_on_an_estimate() {
+    let site = Site::new();
+    let original = site.broker("original");
+    run(&original, CREATE).good();
+    store(&original, "one");
+    let older = json(&original, "remote catalogs")["catalogs"][0]["name"].take();
+    store(&original, "two");
+    let drill = site.broker("drill");
+    run(&drill, "remote attach --yes").good();
+    run(&drill, "group reset ahead --topic history --to-offset 2 --execute").good();
+    let attach =
+        format!("remote attach --discard-local --yes --catalog {}", older.as_str().unwrap());
+    let attached = json(&drill, &attach);
+    assert_eq!(attached["moved_offsets"], json!([]));
+    assert!(attached["warnings"].to_string().contains("only an estimate"), "{attached}");
 }
 
 #[test]

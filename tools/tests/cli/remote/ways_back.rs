@@ -250,6 +250,7 @@ fn attach_finds_damage_beyond_the_time_of_one_request() {
         });
     };
     await_text("still working");
+    await_text("To skip that");
     // The checks after the search must fit into one request.
     site.bucket.mock().set_delay(Duration::ZERO);
     await_text("last copy");

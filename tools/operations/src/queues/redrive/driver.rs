@@ -339,6 +339,7 @@ impl Redrive {
         let is_interrupted = self.report.executed && self.sendable().next().is_some();
         let hidden = self.pending.iter().filter(|(source, _)| !self.sources.all.contains(*source));
         let hidden_jobs: usize = hidden.map(|(_, entries)| entries.len()).sum();
+        let rescued = self.pending.values().flatten().filter(|entry| entry.is_rescued).count();
         let mut report = RedriveReport { remaining, ..self.report };
         if let Some(failure) = failure_of(self.failed) {
             let failure = failure.map_text(|text| format!("cannot redrive the jobs in {text}"));
@@ -379,6 +380,12 @@ impl Redrive {
             report.summary.push(format!(
                 "the redrive would fail for {} in topics that this user may not describe, or that are gone",
                 count(hidden_jobs, "job")
+            ));
+        }
+        if !report.executed && !self.is_forced && rescued > 0 {
+            let letters = count(rescued, "rescued letter");
+            report.summary.push(format!(
+                "the redrive needs --force for {letters}, unless it was forced before"
             ));
         }
         for (topic, letters) in self.possibly_lost {
