@@ -204,6 +204,8 @@ pub struct ReplacedOffsets {
     pub partition: PartitionIndex,
     /// The offsets.
     pub offsets: Range<Offset>,
+    /// Whether a comparison of records has proven the first offset. An estimate may be too low.
+    pub is_proven: bool,
 }
 
 /// The effect of [`Admin::attach_remote`].
@@ -524,6 +526,7 @@ fn attachment(answer: AttachRemoteResponse) -> RemoteAttachment {
         topic: range.topic,
         partition: range.partition,
         offsets: range.start..range.end,
+        is_proven: range.is_proven,
     });
     let hidden = answer.hidden.into_iter().map(|range| HiddenOffsets {
         topic: range.topic,

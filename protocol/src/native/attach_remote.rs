@@ -74,6 +74,8 @@ message! {
         pub start: Offset,
         /// The offset after the last.
         pub end: Offset,
+        /// Whether a comparison of records has proven `start`; an estimate may be too low.
+        pub is_proven: bool where version >= 1,
     }
 }
 

@@ -78,7 +78,7 @@ message! {
     /// One job, and its change.
     #[derive(Copy)]
     pub struct ChangedJob {
-        /// The offset of its record.
+        /// The offset of its record. With -1, a redrive only returns `Repeated` or `Forgotten`.
         pub offset: Offset,
         /// The change.
         pub action: JobAction,

@@ -26,8 +26,8 @@ use thalweg_tiering::{Cause, Chain, Objects, Part, Store, StoreError};
 use tokio::time::{Instant, timeout_at};
 
 use super::attach_messages::{
-    READERS_WARNING, SLOW_SEARCH, TAKES_WRITES, hidden_in_words, kept_in_words, proof_in_words,
-    settings_warnings, unread_refusal, unread_warning,
+    READERS_WARNING, SLOW_SEARCH, TAKES_WRITES, hidden_in_words, kept_in_words, settings_warnings,
+    unread_refusal, unread_warning,
 };
 use super::schemas::{Restoration, restore_schemas};
 use super::store::{catalog_name, described, in_time, objects, store_failed};
@@ -124,6 +124,14 @@ async fn read_bytes(store: &dyn Store, name: CatalogName) -> Result<(CatalogName
     }
 }
 
+/// The records that this cluster loses by an attachment.
+struct Losses {
+    replaced: Vec<ReplacedRecords>,
+    hidden: Vec<HiddenRange>,
+    /// The number of offsets whose blocks in the store were not checked.
+    unread_offsets: i64,
+}
+
 struct PartitionLosses {
     replaced: Option<ReplacedRange>,
     /// False if the start of `replaced` is an estimate.
@@ -147,7 +155,7 @@ impl Attach<'_> {
         let lenient = AttachOrder { discard_local, ..order.clone() };
         let mut plan = self.ask_controller(lenient, true).await?;
         if !plan.is_changed {
-            return Ok(response(plan, Vec::new()));
+            return Ok(response(&plan, Vec::new()));
         }
         let decode = |source: Option<&(CatalogName, Bytes)>| {
             source.and_then(|(name, bytes)| Catalog::decode(*name, bytes).ok())
@@ -164,7 +172,7 @@ impl Attach<'_> {
         };
         let continued = Continued::all(&adopted.clone().unwrap_or_else(own), &image);
         let losses = Box::pin(self.check_losses(&order, &continued, &mut plan));
-        let (mut hidden, loss_warnings) = in_time(self.timeout, losses).await?;
+        let Losses { replaced, mut hidden, unread_offsets } = in_time(self.timeout, losses).await?;
         let mut restoration = Restoration::default();
         if let Some(catalog) = &adopted {
             let store = &**self.objects.store();
@@ -188,7 +196,7 @@ impl Attach<'_> {
             }
         }
         let Restoration { versions, mut warnings } = restoration;
-        warnings.extend(loss_warnings);
+        warnings.extend(unread_warning(unread_offsets));
         if let Some(newest) = decode(order.newest.as_ref()).filter(|_| order.take_over) {
             hidden.extend(abandoned_ranges(&newest, &continued));
         }
@@ -198,25 +206,25 @@ impl Attach<'_> {
         let hold = self.services.config.tiering.take_over_hold_ms.duration();
         let hold_ms = if order.take_over { millis(hold) } else { 0 };
         if !self.validate_only {
-            let attached = self.ask_controller(order, false).await?;
-            plan = Attachment { replaced: plan.replaced, ..attached };
+            plan = self.ask_controller(order, false).await?;
         }
         Ok(AttachRemoteResponse {
+            replaced,
             restored_schemas: count(versions),
             hold_ms,
             warnings,
-            ..response(plan, hidden)
+            ..response(&plan, hidden)
         })
     }
 
-    /// Corrects the replaced ranges of the plan, and returns the other records that this cluster
-    /// loses, and warnings. Refuses all losses together, unless the order accepts them.
+    /// Corrects the replaced ranges of the plan, and returns all losses. Refuses them together,
+    /// unless the order accepts them.
     async fn check_losses(
         &self,
         order: &AttachOrder,
         continued: &[Continued],
         plan: &mut Attachment,
-    ) -> Result<(Vec<HiddenRange>, Vec<String>), Failure> {
+    ) -> Result<Losses, Failure> {
         let image = self.services.metadata.image();
         let mut copies = Vec::new();
         for partition in continued {
@@ -235,13 +243,14 @@ impl Attach<'_> {
         }
         let mut checks = stream::iter(checks).buffered(PARTITIONS_AT_ONCE);
         let mut hidden = Vec::new();
-        let mut warnings: Vec<_> = unread_warning(unread_offsets).into_iter().collect();
+        let mut replaced = Vec::new();
         while let Some(found) = checks.next().await {
             let found = found.map_err(|error| store_failed(&error))?;
-            warnings.extend(found.replaced.iter().filter(|_| found.is_proven).map(proof_in_words));
+            replaced.extend(found.replaced.iter().map(|range| records_of(range, found.is_proven)));
             plan.replaced.extend(found.replaced);
             hidden.extend(found.hidden);
         }
+        replaced.extend(planned.values().map(|range| records_of(range, false)));
         plan.replaced.extend(planned.into_values());
         join_ranges(&mut hidden);
         let mut losses = plan.losses(order);
@@ -250,7 +259,7 @@ impl Attach<'_> {
             losses.push(TAKES_WRITES.to_owned());
         }
         if order.discard_local || losses.is_empty() {
-            return Ok((hidden, warnings));
+            return Ok(Losses { replaced, hidden, unread_offsets });
         }
         Err(Refusal::Attach { reason: losses.join(". Also, ") }.into())
     }
@@ -425,13 +434,17 @@ fn join_ranges(hidden: &mut Vec<HiddenRange>) {
     });
 }
 
-fn response(attachment: Attachment, mut hidden: Vec<HiddenRange>) -> AttachRemoteResponse {
-    let replaced = attachment.replaced.into_iter().map(|range| ReplacedRecords {
+fn records_of(range: &ReplacedRange, is_proven: bool) -> ReplacedRecords {
+    ReplacedRecords {
         topic: range.topic.to_string(),
         partition: range.partition,
         start: range.start,
         end: range.end,
-    });
+        is_proven,
+    }
+}
+
+fn response(attachment: &Attachment, mut hidden: Vec<HiddenRange>) -> AttachRemoteResponse {
     join_ranges(&mut hidden);
     let hidden = hidden.into_iter().map(|range| HiddenRecords {
         topic: range.topic.to_string(),
@@ -447,7 +460,7 @@ fn response(attachment: Attachment, mut hidden: Vec<HiddenRange>) -> AttachRemot
         partitions: attachment.partitions,
         created_topics: attachment.created.iter().map(ToString::to_string).collect(),
         skipped_topics: attachment.skipped.iter().map(ToString::to_string).collect(),
-        replaced: replaced.collect(),
+        replaced: Vec::new(),
         hidden: hidden.collect(),
         restored_schemas: 0,
         hold_ms: 0,

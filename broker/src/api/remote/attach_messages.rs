@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::cluster::{Catalog, Image, Refusal, ReplacedRange, TopicSettings};
+use crate::cluster::{Catalog, Image, Refusal, TopicSettings};
 use crate::config::TopicOverrides;
 use crate::tiering::{HiddenRange, Hiding, KeptRecords};
 
@@ -19,11 +19,6 @@ pub(super) const TAKES_WRITES: &str = "this cluster has no records that the cata
 
 pub(super) const READERS_WARNING: &str = "consumers that have read replaced records skip the new records at those offsets, unless \
     they are moved back. `thalweg remote attach` does that only for the committed offsets of groups and queues";
-
-/// `thalweg remote attach` moves groups only where it finds these words, so they may not change.
-pub(super) fn proof_in_words(range: &ReplacedRange) -> String {
-    format!("the first replaced offset is proven in {}:{}", range.topic, range.partition)
-}
 
 /// The losses among the hidden ranges, each with its remedy.
 pub(super) fn hidden_in_words(hidden: &[HiddenRange]) -> Vec<String> {

@@ -179,7 +179,7 @@ async fn attach_with_rewind(
 ) -> Result<(RemoteAttachment, Vec<MovedOffset>), Failure> {
     let mut plan = request(admin, AttachOptions { dry_run: true, ..options }).await?;
     let planned_starts = replaced_starts(&plan);
-    let mut rewind = Rewind::plan(admin, &planned_starts, &mut plan.warnings).await;
+    let mut rewind = Rewind::plan(admin, &planned_starts, &plan).await;
     if options.dry_run {
         plan.warnings.extend(rewind.warnings);
         return Ok((plan, rewind.moves));
@@ -190,7 +190,7 @@ async fn attach_with_rewind(
     // The owner of the store may have written another catalog since the plan.
     let mut starts = replaced_starts(&effect);
     starts.retain(|at, start| planned_starts.get(at).is_none_or(|planned| *start < *planned));
-    let mut late = Rewind::plan(admin, &starts, &mut effect.warnings).await;
+    let mut late = Rewind::plan(admin, &starts, &effect).await;
     moved.extend(late.execute(admin).await);
     effect.warnings.extend(rewind.warnings.into_iter().chain(late.warnings));
     Ok((effect, moved))

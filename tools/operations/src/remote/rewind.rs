@@ -17,9 +17,6 @@ use crate::values;
 
 const GROUPS_AT_ONCE: usize = 100;
 
-/// Begins the controller's warning for each partition whose range is more than an estimate.
-const PROOF: &str = "the first replaced offset is proven in ";
-
 const ACTIVE: &str = "it has active members";
 const ESTIMATED: &str = "the first replaced offset is only an estimate, and may be too low";
 
@@ -60,16 +57,15 @@ pub(super) fn replaced_starts(effect: &RemoteAttachment) -> Offsets {
 pub(super) struct Rewind {
     pub(super) moves: Vec<MovedOffset>,
     pub(super) warnings: Vec<String>,
-    /// The partitions with a proof, such as `events:0`.
-    proven: BTreeSet<String>,
+    /// The partitions whose first replaced offset is no estimate.
+    proven: BTreeSet<(String, PartitionIndex)>,
 }
 
 impl Rewind {
-    /// Takes the proofs out of the controller's `warnings`.
-    pub(super) async fn plan(admin: &Admin, starts: &Offsets, warnings: &mut Vec<String>) -> Self {
-        let proven = warnings.iter().filter_map(|warning| warning.strip_prefix(PROOF));
-        let mut rewind = Self { proven: proven.map(str::to_owned).collect(), ..Self::default() };
-        warnings.retain(|warning| !warning.starts_with(PROOF));
+    pub(super) async fn plan(admin: &Admin, starts: &Offsets, effect: &RemoteAttachment) -> Self {
+        let proven = effect.replaced.iter().filter(|range| range.is_proven);
+        let proven = proven.map(|range| (range.topic.clone(), range.partition)).collect();
+        let mut rewind = Self { proven, ..Self::default() };
         if !starts.is_empty()
             && let Err(failure) = rewind.add_all(admin, starts).await
         {
@@ -111,8 +107,7 @@ impl Rewind {
                 // A member may have read more than it has committed.
                 let end = entry.high_watermark;
                 let may_be_ahead = is_active && !is_queue && (start < end || end == Offset::NONE);
-                let is_proven =
-                    self.proven.contains(&format!("{}:{}", topic.name, entry.partition));
+                let is_proven = self.proven.contains(&at);
                 if needs_move && is_proven && !is_active {
                     self.moves.push(MovedOffset {
                         group: group.group.clone(),
