@@ -13,7 +13,7 @@ use thalweg_operations::Failure;
 use thalweg_operations::clock::wall_clock;
 use thalweg_operations::schemas::{SchemaMismatch, schema_labels};
 use thalweg_operations::values::{count, names};
-use thalweg_protocol::batch::Batch;
+use thalweg_protocol::batch::{Batch, RecordRef};
 use thalweg_protocol::native::SCHEMAS_TOPIC;
 
 use crate::audit::reach;
@@ -39,11 +39,18 @@ struct Readership {
     end: Offset,
 }
 
+/// The late records that a group or queue has got.
+#[derive(Default)]
+struct Delivered {
+    records: u64,
+    last_offsets: BTreeMap<PartitionIndex, Offset>,
+}
+
 /// The late records of the current partition.
 #[derive(Default)]
 struct LateRecords {
-    /// In a compacted topic, the time of the last record by the hash of its key.
-    keys: HashMap<u64, i64>,
+    /// In a compacted topic, the time and [`value_hash`] of the last record by the hash of its key.
+    keys: HashMap<u64, (i64, u64)>,
     /// The hashes of key and value.
     contents: HashSet<u64>,
     bytes: usize,
@@ -55,11 +62,17 @@ pub(crate) struct Survey {
     ours: DescribedTopic,
     readers: Vec<Readership>,
     /// By whether it is a queue, and by name, the late records that a reader has got.
-    delivered: BTreeMap<(bool, String), u64>,
+    delivered: BTreeMap<(bool, String), Delivered>,
     /// By label, or the reason for which the schemas are not compared.
     mismatches: Result<BTreeMap<Vec<u8>, SchemaMismatch>, String>,
     /// The labels among the mismatches that late records have.
     labels: BTreeSet<Vec<u8>>,
+    /// The names of the missing schemas whose labels may be just the beginnings of numbers.
+    doubtful: BTreeSet<String>,
+    /// By label, the names of the key schemas in whose place producers get other ids here.
+    superseded: BTreeMap<Vec<u8>, String>,
+    /// The names among those that late keys have.
+    superseded_used: BTreeSet<String>,
     late: LateRecords,
     /// The time before which records have outlived the topic's retention.
     expiry_ms: i64,
@@ -85,6 +98,12 @@ impl Survey {
             Vec::new()
         });
         let schemas = Box::pin(read_schemas(logs, inventory)).await.map_err(Failure::into_text);
+        let superseded = match &schemas {
+            Ok([there, here]) if has_policy(&ours, "compact") => {
+                there.superseded_keys(here, &ours.name)
+            }
+            _ => BTreeMap::new(),
+        };
         let mismatches = schemas.map(|[there, here]| there.mismatches(&here, &ours.name));
         let keeps_times =
             setting(&ours, "message.timestamp.type").is_none_or(|kind| kind != "LogAppendTime");
@@ -97,6 +116,9 @@ impl Survey {
             delivered: BTreeMap::new(),
             mismatches,
             labels: BTreeSet::new(),
+            doubtful: BTreeSet::new(),
+            superseded,
+            superseded_used: BTreeSet::new(),
             late: LateRecords::default(),
             expiry_ms,
             expired: 0,
@@ -134,25 +156,43 @@ impl Survey {
             self.keyed += u64::from(record.key.is_some());
             self.transactional += u64::from(batch.header.attributes.is_transactional());
             if is_compacted && self.late.keys.len() < KEYS_MAX {
-                self.late.keys.insert(hash(record.key, None), record.timestamp.get());
+                let last = (record.timestamp.get(), value_hash(&record));
+                self.late.keys.insert(hash(record.key, None), last);
             }
             if self.late.contents.len() < COMPARED_MAX as usize {
                 self.late.contents.insert(hash(record.key, record.value));
             }
-            for label in schema_labels(&record).into_iter().flatten() {
-                self.labelled += 1;
-                if self.mismatches.as_ref().is_ok_and(|all| all.contains_key(label)) {
-                    self.labels.insert(label.to_vec());
-                }
-            }
+            self.note_labels(&record);
         }
         for reader in self.readers.iter().filter(|reader| reader.partition == place.at.partition) {
             if let got @ 1.. = taken.partition_point(|offset| *offset < reader.end) {
                 let key = (reader.is_queue, reader.name.clone());
-                *self.delivered.entry(key).or_default() += got as u64;
+                let delivered = self.delivered.entry(key).or_default();
+                delivered.records += got as u64;
+                delivered.last_offsets.insert(reader.partition, taken[got - 1]);
             }
         }
         Ok(())
+    }
+
+    fn note_labels(&mut self, record: &RecordRef<'_>) {
+        let labels = schema_labels(record);
+        let in_key = labels[0].filter(|label| record.key.is_some_and(|key| key.starts_with(label)));
+        self.superseded_used.extend(in_key.and_then(|label| self.superseded.get(label)).cloned());
+        for (label, bytes) in labels.into_iter().zip([record.key, record.value]) {
+            let Some(label) = label else { continue };
+            self.labelled += 1;
+            let mismatch = self.mismatches.as_ref().ok().and_then(|all| all.get(label));
+            let Some(mismatch) = mismatch else { continue };
+            let may_be_number = bytes
+                .is_some_and(|bytes| bytes.len() == size_of::<i64>() && bytes.starts_with(label));
+            // A missing schema can still be brought afterwards.
+            if may_be_number && !mismatch.is_of_topic && !mismatch.is_taken {
+                self.doubtful.insert(mismatch.name.clone());
+            } else {
+                self.labels.insert(label.to_vec());
+            }
+        }
     }
 
     /// Compares the late records at the source's `offsets` with the records that the promoted topic
@@ -205,38 +245,43 @@ impl Survey {
         let mut cursor = Cursor::new(Side::Mirror, start, end);
         let mut stored = 0;
         let mut repeated = 0;
-        let mut shown = Vec::new();
+        let mut replaced = BTreeSet::new();
         while let Some(batch) = logs.next(place, &mut cursor).await? {
             stored += i64::from(batch.header.record_count);
             if batch.header.attributes.is_control() {
                 continue;
             }
-            let may_be_rescued = is_resumed && batch.header.attributes.is_transactional();
+            let is_transactional = batch.header.attributes.is_transactional();
+            let may_be_rescued = is_resumed && is_transactional;
             let records = batch.records().map_err(Failure::from_error)?;
             for ours in &records {
                 let ours = ours.map_err(Failure::from_error)?;
                 repeated += u64::from(late.contents.remove(&hash(ours.key, ours.value)));
                 let key_hash = hash(ours.key, None);
-                let time = late.keys.get(&key_hash);
-                if time.is_none_or(|time| may_be_rescued && ours.timestamp.get() <= *time) {
+                let Some(&(time, value)) = late.keys.get(&key_hash) else { continue };
+                if may_be_rescued && ours.timestamp.get() <= time {
                     continue;
                 }
-                late.keys.remove(&key_hash);
-                if let Some(key) = ours.key.filter(|_| shown.len() < KEYS_SHOWN) {
-                    let key = key.get(..KEY_BYTES_SHOWN).unwrap_or(key);
-                    shown.push(format!("\"{}\"", key.escape_ascii()));
+                let key = ours.key.unwrap_or_default();
+                let entry = (key.get(..KEY_BYTES_SHOWN).unwrap_or(key).to_vec(), key_hash);
+                if value_hash(&ours) != value {
+                    replaced.insert(entry);
+                } else if !is_transactional {
+                    // After an aborted transaction, the earlier value would still apply.
+                    replaced.remove(&entry);
                 }
             }
         }
-        if late.keys.len() < keys {
+        if !replaced.is_empty() {
+            let shown = replaced.iter().take(KEYS_SHOWN);
             self.hazards.push(format!(
                 "{place}: the source's values or tombstones replace those written here for {}, such \
                  as {}; save the present values, and publish them again afterwards",
-                count(keys - late.keys.len(), "key"),
-                shown.join(", ")
+                count(replaced.len(), "key"),
+                names(shown.map(|(key, _)| format!("\"{}\"", key.escape_ascii())))
             ));
         }
-        if !late.keys.is_empty() && stored < end.since(start) {
+        if replaced.len() < keys && stored < end.since(start) {
             self.warnings.push(format!(
                 "{place}: records since the promotion have been removed here; a rescued key whose \
                  tombstone was among them comes back"
@@ -255,12 +300,17 @@ impl Survey {
     /// Adds the results about the whole topic, which has this many `partitions` in the source.
     pub(crate) fn finish(&mut self, inventory: &Inventory, partitions: usize) {
         self.judge_schemas(inventory);
-        for ((is_queue, name), records) in &self.delivered {
+        for ((is_queue, name), Delivered { records, last_offsets }) in &self.delivered {
             let kind = if *is_queue { "queue" } else { "group" };
+            let offsets: Vec<_> = last_offsets
+                .iter()
+                .map(|(partition, offset)| format!("offset {offset} of partition {partition}"))
+                .collect();
             self.hazards.push(format!(
                 "{kind} {name} has processed up to {} of this rescue in the source, and would \
-                 repeat that here",
-                count(*records, "record")
+                 repeat that here; it has got none of them after {}",
+                count(*records, "record"),
+                offsets.join(", ")
             ));
         }
         if self.expired > 0 {
@@ -315,6 +365,20 @@ impl Survey {
             Action::Create | Action::Follow(_) => "migrate --once --topic _schemas",
             Action::Leave(_) => "schema import",
         };
+        if !self.superseded_used.is_empty() {
+            self.hazards.push(format!(
+                "deleted or replaced values would come back, because producers here write keys with \
+                 other schema ids than {}; instead, publish their JSON with this cluster's key schema",
+                names(self.superseded_used.iter().cloned())
+            ));
+        }
+        if !self.doubtful.is_empty() {
+            self.warnings.push(format!(
+                "keys or values of 8 bytes are taken for numbers; if they have the schemas with {}, \
+                 run `thalweg {remedy}`, too",
+                names(self.doubtful.iter().cloned())
+            ));
+        }
         if !missing.is_empty() {
             self.hazards.push(format!(
                 "records would be undecodable, because their schemas are missing here: {missing}; \
@@ -352,6 +416,11 @@ fn has_policy(topic: &DescribedTopic, policy: &str) -> bool {
 fn retention(topic: &DescribedTopic, key: &str) -> Option<i64> {
     let limit: i64 = setting(topic, key)?.parse().ok()?;
     (limit >= 0 && has_policy(topic, "delete")).then_some(limit)
+}
+
+/// Includes the schema, which a header may name.
+fn value_hash(record: &RecordRef<'_>) -> u64 {
+    hash(schema_labels(record)[1], record.value)
 }
 
 fn hash(key: Option<&[u8]>, value: Option<&[u8]>) -> u64 {

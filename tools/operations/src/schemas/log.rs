@@ -2,25 +2,26 @@
 //! the source of a migration has got after the promotion into the cluster's registry.
 //!
 //! A *label* is the beginning of a key, value or schema header: a zero and an id, or a one and a
-//! guid. Rescued versions keep their labels, and never replace a version.
+//! guid. Rescued versions never replace a version. They keep their ids, and their guids unless
+//! those have another meaning here.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
-use serde::Deserialize;
 use serde::de::IgnoredAny;
+use serde::{Deserialize, Serialize};
 use thalweg_client::{Admin, Offset};
 use thalweg_protocol::batch::RecordRef;
 use thalweg_schemas::{
-    KEY_SCHEMA_HEADER, Registry, VALUE_SCHEMA_HEADER, Version, VersionName, escaped, schema_id,
-    split_context,
+    KEY_SCHEMA_HEADER, Registry, RegistryError, VALUE_SCHEMA_HEADER, Version, VersionName, escaped,
+    schema_id, split_context,
 };
 
-use super::change::settings;
 use super::comparison::targets;
 use super::modes::TargetModes;
-use crate::{Failure, FailureKind};
+use crate::Failure;
+use crate::migration::{Change, Entry, MigrationState};
 
 const ID_LABEL_BYTES: usize = 5;
 const GUID_LABEL_BYTES: usize = 17;
@@ -70,6 +71,8 @@ pub struct SchemaMismatch {
     pub name: String,
     /// Whether the label has another schema in the target, and not just none.
     pub is_taken: bool,
+    /// Whether the subject is named after the topic.
+    pub is_of_topic: bool,
 }
 
 /// The versions in a topic `_schemas`, including those that are soft-deleted.
@@ -99,15 +102,52 @@ impl SchemaLog {
     /// The labels that readers of `topic` would not resolve to the same schemas in `target`.
     pub fn mismatches(&self, target: &Self, topic: &str) -> BTreeMap<Vec<u8>, SchemaMismatch> {
         let known = target.by_label(topic);
+        // A guid covers only the names of references, so it can have several meanings.
+        let other_guids: BTreeSet<_> =
+            target.meanings().difference(&self.meanings()).map(|it| guid_label(it.0)).collect();
+        let prefix = format!("{topic}-");
         let mut found = BTreeMap::new();
         for (label, theirs) in self.by_label(topic) {
             let ours = known.get(&label);
-            if ours.is_none_or(|ours| target.texts(ours) != self.texts(theirs)) {
-                let mismatch = SchemaMismatch { name: title(theirs), is_taken: ours.is_some() };
+            if other_guids.contains(&label)
+                || ours.is_none_or(|ours| target.texts(ours) != self.texts(theirs))
+            {
+                let part = if label.len() == GUID_LABEL_BYTES { "the guid of " } else { "" };
+                let mismatch = SchemaMismatch {
+                    name: format!("{part}{}", title(theirs)),
+                    is_taken: ours.is_some(),
+                    is_of_topic: split_context(&theirs.subject).1.starts_with(&prefix),
+                };
                 found.insert(label, mismatch);
             }
         }
         found
+    }
+
+    /// By label, the names of the possible key schemas of `topic` in whose place producers get
+    /// other ids from `target`. Compaction compares the id as a part of the key.
+    pub fn superseded_keys(&self, target: &Self, topic: &str) -> BTreeMap<Vec<u8>, String> {
+        let mut found = BTreeMap::new();
+        for StoredVersion { version, .. } in self.versions.values() {
+            let name = split_context(&version.subject).1;
+            let is_foreign = name.ends_with("-value")
+                || name.strip_suffix("-key").is_some_and(|owner| owner != topic);
+            if is_foreign || target.has_live(version) {
+                continue;
+            }
+            let ids: BTreeSet<_> =
+                self.of_subject(&version.subject).iter().map(|it| it.id).collect();
+            if target.of_subject(&version.subject).iter().any(|ours| !ids.contains(&ours.id)) {
+                found.insert(id_label(version.id), title(version));
+            }
+        }
+        found
+    }
+
+    /// Each guid with the texts that it stands for.
+    fn meanings(&self) -> BTreeSet<([u8; 16], Vec<&str>)> {
+        let all = self.versions.values();
+        all.filter_map(|stored| Some((stored.guid()?, self.texts(&stored.version)))).collect()
     }
 
     /// Readers prefer the subjects of their topic, and then the default context.
@@ -120,9 +160,9 @@ impl SchemaLog {
         let mut found = BTreeMap::new();
         for stored in all {
             let version = &stored.version;
-            found.insert([&[0_u8][..], &version.id.to_be_bytes()].concat(), version);
+            found.insert(id_label(version.id), version);
             if let Some(guid) = stored.guid() {
-                found.insert([&[1_u8][..], &guid].concat(), version);
+                found.insert(guid_label(guid), version);
             }
         }
         found
@@ -144,9 +184,28 @@ impl SchemaLog {
         texts
     }
 
-    fn of_subject(&self, subject: &str) -> Vec<&Version> {
+    fn stored_in(&self, subject: &str) -> impl Iterator<Item = &StoredVersion> {
         let names = VersionName::new(subject, 0)..=VersionName::new(subject, i32::MAX);
-        self.versions.range(names).map(|(_, stored)| &stored.version).collect()
+        self.versions.range(names).map(|(_, stored)| stored)
+    }
+
+    fn of_subject(&self, subject: &str) -> Vec<&Version> {
+        self.stored_in(subject).map(|stored| &stored.version).collect()
+    }
+
+    /// Whether a live version has the subject and the id of `wanted`.
+    fn has_live(&self, wanted: &Version) -> bool {
+        self.stored_in(&wanted.subject)
+            .any(|stored| !stored.deleted && stored.version.id == wanted.id)
+    }
+
+    /// Whether `target` has deleted all live versions that the subject had before `start`.
+    fn is_withdrawn(&self, subject: &str, target: &Self, start: Offset) -> bool {
+        let mut early = self
+            .stored_in(subject)
+            .filter(|stored| !stored.deleted && stored.offset < start.get())
+            .peekable();
+        early.peek().is_some() && !early.any(|stored| target.has_live(&stored.version))
     }
 
     /// The form in which `target` can take a version; `None` if it has the version already.
@@ -170,7 +229,14 @@ impl SchemaLog {
             return Ok(None);
         }
         let mut copy = theirs.clone();
-        if let Some(guid) = theirs.guid() {
+        let has_rival = target.versions.values().any(|ours| {
+            ours.md5.is_some() && ours.md5 == theirs.md5 && target.texts(&ours.version) != texts
+        });
+        if has_rival {
+            // The target's own records keep their meaning, and the registry chooses another guid.
+            copy.md5 = None;
+            copy.version.document.guid = None;
+        } else if let Some(guid) = theirs.guid() {
             copy.version.document.guid = Some(format!("{:032x}", u128::from_be_bytes(guid)));
         }
         let references = copy.version.document.references.iter_mut().flatten();
@@ -197,10 +263,33 @@ fn title(version: &Version) -> String {
     format!("id {} ({})", version.id, version.name())
 }
 
+fn id_label(id: u32) -> Vec<u8> {
+    [&[0_u8][..], &id.to_be_bytes()].concat()
+}
+
+fn guid_label(guid: [u8; 16]) -> Vec<u8> {
+    [&[1_u8][..], &guid].concat()
+}
+
+/// The steps that remain if a rescue is interrupted. It is stored before the first change of the
+/// registry, and removed after the last. All sources share it, as they share the registry.
+#[derive(Default, Serialize, Deserialize)]
+struct Unfinished {
+    modes: TargetModes,
+    /// The subjects and ids of the versions that are imported live, and then soft-deleted.
+    deletions: BTreeSet<(String, u32)>,
+}
+
+impl Entry for Unfinished {
+    const KIND: &'static str = "schemas";
+}
+
 /// The plan for the versions that only the source has.
 #[derive(Debug, Default)]
 pub struct SchemaRescue {
     versions: Vec<StoredVersion>,
+    /// The target's live versions before the rescue, by subject and id.
+    live: BTreeMap<(String, u32), VersionName>,
     /// A sentence for each version that is added.
     pub additions: Vec<String>,
     /// A sentence for each version that is left out.
@@ -215,11 +304,15 @@ impl SchemaRescue {
         // A version has more texts than each version that it refers to.
         late.sort_by_cached_key(|stored| source.texts(&stored.version).len());
         let mut plan = Self::default();
+        for StoredVersion { version, .. } in target.versions.values().filter(|it| !it.deleted) {
+            plan.live.insert((version.subject.clone(), version.id), version.name());
+        }
         for theirs in late {
             let schema = format!("the source's schema with {}", title(&theirs.version));
             match source.adapt(theirs, &target) {
                 Ok(None) => {}
-                Ok(Some(copy)) => {
+                Ok(Some(mut copy)) => {
+                    copy.deleted |= source.is_withdrawn(&copy.version.subject, &target, start);
                     let name = copy.version.name();
                     let state = if copy.deleted { ", soft-deleted, for readers only" } else { "" };
                     plan.additions.push(format!("{schema} becomes {name}{state}"));
@@ -232,31 +325,86 @@ impl SchemaRescue {
         plan
     }
 
+    /// Also finishes the work of an interrupted rescue.
     pub async fn write(&self, admin: &Admin) -> Result<(), Failure> {
         let target = Registry::of_cluster(admin.clone());
-        if settings(&target, None).await?.mode == "IMPORT" {
-            let text = "the registry is in the mode IMPORT\n  hint: after an interrupted rescue, \
-                        check that the versions which it has announced as soft-deleted are not \
-                        live, and run `thalweg schema set --mode readwrite`";
-            return Err(Failure::new(FailureKind::Conflict, text));
+        let mut state = MigrationState::read(admin).await?;
+        let earlier = state.get::<Unfinished>("", "");
+        if earlier.is_none() && self.versions.is_empty() {
+            return Ok(());
         }
-        let mut modes = TargetModes::default();
-        let written = self.import(&target, &mut modes).await;
-        written.and(modes.restore(&target).await)
+        let mut unfinished = earlier.unwrap_or_default();
+        let leftovers: Vec<_> =
+            unfinished.deletions.iter().filter_map(|key| self.live.get(key)).collect();
+        let mut subjects: Vec<_> = leftovers.iter().map(|name| name.subject.as_str()).collect();
+        for StoredVersion { version, deleted, .. } in &self.versions {
+            subjects.push(version.subject.as_str());
+            if *deleted {
+                unfinished.deletions.insert((version.subject.clone(), version.id));
+            }
+        }
+        unfinished.modes.note(&target, &subjects).await?;
+        state.store(admin, vec![Change::set("", "", &unfinished)]).await?;
+        let written = Box::pin(self.import(&target, &leftovers)).await;
+        written.and(unfinished.modes.restore(&target).await).map_err(|failure| {
+            failure.map_text(|text| format!("{text}\n  hint: repeat the rescue to finish it"))
+        })?;
+        state.store(admin, vec![Change::remove::<Unfinished>("", "")]).await
     }
 
-    async fn import(&self, target: &Registry, modes: &mut TargetModes) -> Result<(), Failure> {
+    /// `leftovers` are the versions that an interrupted rescue has left live.
+    async fn import(&self, target: &Registry, leftovers: &[&VersionName]) -> Result<(), Failure> {
+        let mut modes = TargetModes::default();
+        for name in leftovers {
+            modes.allow_import(target, &name.subject).await?;
+            RegistryError::optional(target.delete::<IgnoredAny>(&name.path()).await)?;
+        }
         for StoredVersion { version, deleted, .. } in &self.versions {
             modes.allow_import(target, &version.subject).await?;
             let path = format!("/subjects/{}/versions", escaped(&version.subject));
             target.send::<IgnoredAny>("POST", &path, version).await?;
             if *deleted {
-                let name = version.name();
-                target.delete::<IgnoredAny>(&name.path()).await.map_err(|error| {
-                    Failure::failed(format!("{error}\n  hint: run `thalweg schema delete {name}`"))
-                })?;
+                RegistryError::optional(target.delete::<IgnoredAny>(&version.name().path()).await)?;
             }
         }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    /// Has `lib@1` with this text and id, and a version that refers to it, with a fixed guid.
+    fn referring_to(text: &str, id: u32) -> SchemaLog {
+        let values = json!([
+            {"subject": "lib", "version": 1, "id": id, "schema": text},
+            {"subject": "orders-value", "version": 1, "id": id + 1, "schema": "order",
+             "md5": BASE64_STANDARD.encode([7_u8; 16]),
+             "references": [{"name": "R", "subject": "lib", "version": 1}]},
+        ]);
+        let all: Vec<StoredVersion> = serde_json::from_value(values).unwrap();
+        SchemaLog {
+            versions: all.into_iter().map(|stored| (stored.version.name(), stored)).collect(),
+        }
+    }
+
+    #[test]
+    fn a_guid_with_other_references_stays_a_mismatch() {
+        let source = referring_to("dollars", 1);
+        let plan = SchemaRescue::plan(&source, referring_to("cents", 10), Offset::ZERO);
+        let mut target = referring_to("cents", 10);
+        for mut copy in plan.versions {
+            assert_eq!(copy.version.document.guid, None);
+            // A guid with both meanings is a mismatch, too.
+            copy.md5 = (copy.version.id == 2).then(|| BASE64_STANDARD.encode([7_u8; 16]));
+            target.versions.insert(copy.version.name(), copy);
+        }
+        let found = source.mismatches(&target, "orders");
+        let found: Vec<_> =
+            found.values().map(|mismatch| (mismatch.name.as_str(), mismatch.is_taken)).collect();
+        assert_eq!(found, [("the guid of id 2 (orders-value@1)", true)]);
     }
 }

@@ -7,13 +7,14 @@
 use std::collections::BTreeMap;
 
 use serde::de::IgnoredAny;
+use serde::{Deserialize, Serialize};
 use thalweg_schemas::{Registry, RegistryError, split_context};
 
 use super::change::{GLOBAL, ModeBody, setting_path, settings};
 use crate::{Failure, FailureKind};
 
 /// Each former mode is noted before its change, because a cancelled call may take effect.
-#[derive(Debug, Default)]
+#[derive(Debug, Default, Serialize, Deserialize)]
 pub(super) struct TargetModes {
     /// The former mode of the whole registry, once the import may have changed it.
     of_registry: Option<String>,
@@ -23,6 +24,39 @@ pub(super) struct TargetModes {
 }
 
 impl TargetModes {
+    /// Notes the modes that a rescue of these subjects will change, only for [`Self::restore`]. An
+    /// interrupted rescue's notes stay, unless somebody has set another mode since.
+    pub(super) async fn note(
+        &mut self,
+        target: &Registry,
+        subjects: &[&str],
+    ) -> Result<(), Failure> {
+        let mode = settings(target, None).await?.mode;
+        if mode != "IMPORT" {
+            self.of_registry = Some(mode);
+        } else if self.of_registry.is_none() {
+            let text = "the registry is in the mode IMPORT, which this command ends only after an \
+                        interrupted rescue\n  hint: once no import is running, run \
+                        `thalweg schema set --mode readwrite`";
+            return Err(Failure::new(FailureKind::Conflict, text));
+        }
+        for &subject in subjects {
+            for scope in [split_context(subject).0, subject] {
+                if !scope.is_empty() && scope != GLOBAL {
+                    self.lifted.entry(scope.to_owned()).or_default();
+                }
+            }
+        }
+        for (scope, former) in &mut self.lifted {
+            let path = setting_path("mode", Some(scope.as_str()));
+            if let Some(body) = target.find::<ModeBody>(&path).await? {
+                *former = Some(body.mode);
+            }
+        }
+        self.lifted.retain(|_, former| former.is_some());
+        Ok(())
+    }
+
     /// Makes the mode `IMPORT` apply to a subject. As the mode of the whole registry, it also keeps
     /// producers from taking an id that is still to be copied.
     pub(super) async fn allow_import(

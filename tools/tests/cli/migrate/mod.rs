@@ -11,6 +11,7 @@ mod neighbours;
 mod queues;
 mod refusals;
 mod rescue;
+mod rescued_schemas;
 mod restarts;
 mod way_back;
 
