@@ -11,6 +11,7 @@ mod binary;
 mod canonical;
 mod columns;
 mod compatibility;
+mod edit;
 mod encoder;
 mod layout;
 mod logical;

@@ -98,6 +98,26 @@ impl Encoder {
         Ok(framing::join(id, &payload))
     }
 
+    /// The reason why edited JSON may mean other branches than those in `framed`, which is its
+    /// result of [`Self::encode_printed`].
+    pub fn unsure_branch(&self, json: &[u8], origin: &Origin, framed: &[u8]) -> Option<String> {
+        let Format::Avro(encoder) = &self.format else { return None };
+        if origin.branches.is_empty() {
+            return None;
+        }
+        let value = Json::parse_value(str::from_utf8(json).ok()?).ok()?;
+        let mut budget = Budget::for_value(json.len());
+        match encoder.encode_doubting(&value, self.type_for(origin).ok()?, origin, &mut budget) {
+            Ok(payload) if payload == framing::split(framed)?.1 => None,
+            Err(mut cause) if !budget.is_exhausted() => {
+                // The caller has its own advice.
+                cause.truncate(cause.rfind("; ").unwrap_or(cause.len()));
+                Some(cause)
+            }
+            _ => Some("a part may also fit another branch".to_owned()),
+        }
+    }
+
     fn type_for(&self, origin: &Origin) -> Result<Option<&str>, String> {
         let chosen = self.message.as_deref();
         let has_types = !matches!(self.format, Format::Json { title: None, .. });

@@ -45,6 +45,8 @@ pub struct Origin {
     /// The reason why the bytes were not decoded.
     pub error: Option<String>,
     pub(crate) format: Option<String>,
+    /// The checksum of the printed JSON, which shows an edit.
+    pub text_crc: Option<u64>,
     /// The bytes that were decoded; empty if the line lacks them.
     #[serde(skip)]
     pub stored: Vec<u8>,

@@ -155,12 +155,12 @@ impl<'a, S: Sink> Run<'a, S> {
                 }
                 self.counts.ignored_edits += 1;
             }
-            for warning in self.copy_check.warnings(&draft).await {
+            let kept = self.rules.kept_partition(self.shape, line);
+            let kept = kept.map_err(|failure| self.failed(position, &failure.into_text()))?;
+            for warning in self.copy_check.warnings(&draft, kept).await {
                 let position = self.input.describe(position);
                 self.progress.note(&format!("warning: {position}: {warning}"));
             }
-            let kept = self.rules.kept_partition(self.shape, line);
-            let kept = kept.map_err(|failure| self.failed(position, &failure.into_text()))?;
             let record = self.shape.record(&draft, kept);
             let receipt = match self.sink.try_send(&record) {
                 Ok(Some(receipt)) => Ok(receipt),

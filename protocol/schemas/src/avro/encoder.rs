@@ -1,11 +1,14 @@
 //! Encodes whole keys and values.
 
+use super::edit::Unmoved;
 use super::layout::Type;
 use super::writer::{Writer, find_type};
 use super::{AvroSchema, columns};
 use crate::budget::Budget;
 use crate::cells::CellTypes;
+use crate::framing::split;
 use crate::origin::Origin;
+use crate::output::Output;
 use crate::value::Json;
 
 pub(crate) struct AvroEncoder(pub(crate) AvroSchema);
@@ -40,6 +43,39 @@ impl AvroEncoder {
         }
         written?;
         Ok(bytes)
+    }
+
+    /// Encodes without the printed names that an edit may have outdated. If this schema cannot
+    /// decode the original, any item may have moved.
+    pub(crate) fn encode_doubting(
+        &self,
+        value: &Json,
+        type_name: Option<&str>,
+        origin: &Origin,
+        budget: &mut Budget,
+    ) -> Result<Vec<u8>, String> {
+        let Self(AvroSchema(layout)) = self;
+        if let Type::Bytes(logical) = &layout[layout.root] {
+            return Ok(logical.bytes(value, None)?);
+        }
+        let mut unmoved = Unmoved::default();
+        if let Some(original) = self.original(&origin.stored) {
+            unmoved.compare(&original, value);
+        }
+        let mut writer =
+            Writer::new(layout, budget).keeping(Some(&origin.branches)).doubting(&unmoved);
+        match type_name {
+            Some(name) => writer.value_as(layout.root, name, value)?,
+            None => writer.value(layout.root, value)?,
+        }
+        Ok(writer.finish())
+    }
+
+    fn original(&self, stored: &[u8]) -> Option<Json> {
+        let payload = split(stored).map_or(stored, |(_, payload)| payload);
+        let mut output = Output::for_payload(payload);
+        self.0.decode(payload, &mut output).ok()?;
+        Json::parse_value(&output.finish().0).ok()
     }
 
     pub(crate) fn cell_types(&self, type_name: Option<&str>) -> CellTypes {

@@ -12,6 +12,7 @@ use std::mem;
 use bigdecimal::BigDecimal;
 
 use super::binary::{write_bytes, write_long, write_size};
+use super::edit::Unmoved;
 use super::layout::{Enum, Layout, Record, Type, TypeId, qualify, split_name};
 use super::logical::Logical;
 use crate::budget::Budget;
@@ -23,6 +24,8 @@ use crate::value::{Json, Members};
 
 /// Avro reads each of these types as any later type.
 const PROMOTIONS: [&str; 4] = ["int", "long", "float", "double"];
+
+static NO_NAMES: BTreeMap<String, String> = BTreeMap::new();
 
 pub(super) struct Writer<'a> {
     layout: &'a Layout,
@@ -38,6 +41,8 @@ pub(super) struct Writer<'a> {
     path: Path,
     /// Set once a printed value fits several branches. Outer unions must then try no other branch.
     is_ambiguous: bool,
+    /// If set, the printed names that an edit may have outdated are ignored.
+    unmoved: Option<&'a Unmoved>,
 }
 
 impl<'a> Writer<'a> {
@@ -51,11 +56,20 @@ impl<'a> Writer<'a> {
             printed: None,
             path: Path::default(),
             is_ambiguous: false,
+            unmoved: None,
         }
     }
 
     pub(super) fn keeping(self, printed: Option<&'a BTreeMap<String, String>>) -> Self {
         Self { printed, ..self }
+    }
+
+    pub(super) fn doubting(self, unmoved: &'a Unmoved) -> Self {
+        Self { unmoved: Some(unmoved), ..self }
+    }
+
+    fn is_doubted(&self, value: &Json) -> bool {
+        self.unmoved.is_some_and(|unmoved| !unmoved.contains(value))
     }
 
     pub(super) fn finish(self) -> Vec<u8> {
@@ -67,13 +81,19 @@ impl<'a> Writer<'a> {
             return Err(Misfit::new(format!("the value exceeds {PAYLOAD_BYTES_MAX} bytes")));
         }
         let layout = self.layout;
-        match &layout[id] {
+        let printed = self.printed;
+        if matches!(layout[id], Type::Array(_) | Type::Map(_)) && self.is_doubted(value) {
+            self.printed = printed.and(Some(&NO_NAMES));
+        }
+        let written = match &layout[id] {
             Type::Union(branches) => self.union(branches, value),
             Type::Array(items) => self.nested(|writer| writer.array(*items, value.array()?)),
             Type::Map(values) => self.nested(|writer| writer.map(*values, value.object()?)),
             Type::Record(record) => self.nested(|writer| writer.record(record, value.object()?)),
             scalar => self.scalar(scalar, value),
-        }
+        };
+        self.printed = printed;
+        written
     }
 
     pub(super) fn default(&mut self, id: TypeId, default: &Json) -> Result<(), Misfit> {
@@ -106,8 +126,36 @@ impl<'a> Writer<'a> {
         written
     }
 
-    /// Writes the value with the named type, which must be the type `id` or one of its branches.
+    /// Writes the value with the named type. A wrapper overrides a printed name, unless it is also
+    /// a value of that type, as a map with the key `string` is.
     pub(super) fn value_as(&mut self, id: TypeId, name: &str, value: &Json) -> Result<(), Misfit> {
+        if self.is_doubted(value) && matches!(self.wrapped(id, name, value), Some(Ok(()))) {
+            return Ok(());
+        }
+        let written = self.named(id, name, value);
+        if written.is_ok() || self.is_ambiguous {
+            return written;
+        }
+        self.wrapped(id, name, value).unwrap_or(written)
+    }
+
+    /// `None` unless the value is a wrapper in the place of a printed value of the type `former`.
+    fn wrapped(&mut self, id: TypeId, former: &str, value: &Json) -> Option<Result<(), Misfit>> {
+        let layout = self.layout;
+        let printed = self.printed?;
+        let Type::Union(branches) = &layout[id] else { return None };
+        let (index, name, inner) = wrapper(layout, branches, value)?;
+        if find_type(layout, branches, former) != Ok(index) {
+            // The names below this path belong to the former branch.
+            self.printed = Some(&NO_NAMES);
+        }
+        let written = self.branch(branches, index, inner);
+        self.printed = Some(printed);
+        Some(written.map_err(|misfit| misfit.in_member(name)))
+    }
+
+    /// The name must be that of the type `id` or of one of its branches.
+    fn named(&mut self, id: TypeId, name: &str, value: &Json) -> Result<(), Misfit> {
         let layout = self.layout;
         let choices = layout.choices(&id);
         self.budget.spend(choices.len() / 4);
@@ -117,7 +165,8 @@ impl<'a> Writer<'a> {
         }
         // Other registries allow a union with two arrays, or with `bytes` and a decimal.
         let is_namesake = |id: &TypeId| layout[*id].name() == layout[choices[index]].name();
-        if choices[index + 1..].iter().any(is_namesake) {
+        let loses_digits = self.unmoved.is_some() && is_rounded(&layout[choices[index]], value);
+        if loses_digits || choices[index + 1..].iter().any(is_namesake) {
             return self.union(choices, value);
         }
         self.branch(choices, index, value)
@@ -259,10 +308,7 @@ impl<'a> Writer<'a> {
                 deepest = Some(Misfit::deeper(deepest, misfit));
             }
         }
-        if let Json::Object(members) = value
-            && let (1, Some((name, inner))) = (members.len(), members.first_key_value())
-            && let Some(index) = layout.find_branch(branches, name)
-        {
+        if let Some((index, name, inner)) = wrapper(layout, branches, value) {
             return self.branch(branches, index, inner).map_err(|misfit| misfit.in_member(name));
         }
         match rough {
@@ -313,6 +359,17 @@ impl<'a> Writer<'a> {
         write_size(index, &mut self.bytes);
         self.value(branches[index], value).inspect_err(|_| self.bytes.truncate(start))
     }
+}
+
+/// The position and the name of the branch that a wrapper chooses, and the value in the wrapper.
+fn wrapper<'a>(
+    layout: &Layout,
+    branches: &[TypeId],
+    value: &'a Json,
+) -> Option<(usize, &'a str, &'a Json)> {
+    let Json::Object(members) = value else { return None };
+    let (name, inner) = members.first_key_value().filter(|_| members.len() == 1)?;
+    Some((layout.find_branch(branches, name)?, name.as_str(), inner))
 }
 
 /// The position of the type with this name or alias, or else of the next wider number.

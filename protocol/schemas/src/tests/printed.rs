@@ -260,3 +260,22 @@ fn time_of_debezium_keeps_its_unit() {
     assert_contains(&convert(&marked, &micros, None, &[8]).unwrap_err(), "would be read as");
     assert_contains(&convert(&micros, &marked, None, &[8]).unwrap_err(), "would be read as");
 }
+
+#[test]
+fn edit_with_two_readings_is_doubted() {
+    let doubt = |kind: Value, path: &str, name: &str, json: &str| {
+        let encoder = Encoder::new(&avro(&record("Event", &kind)), None).unwrap();
+        let branches = [(path.to_owned(), name.to_owned())].into();
+        let origin = Origin { branches, ..Origin::default() };
+        let framed = encoder.encode_printed(SchemaId::new(1).unwrap(), json.as_bytes(), &origin);
+        encoder.unsure_branch(json.as_bytes(), &origin, &framed.unwrap())
+    };
+    let map = json!({"type": "map", "values": ["string", "bytes"]});
+    assert!(doubt(map.clone(), ".a.b", "string", r#"{"a":{"b":"AAAA"}}"#).is_some());
+    assert_eq!(doubt(map.clone(), ".a.b", "string", r#"{"a":{"b":"!"}}"#), None);
+    let wrapped = r#"{"a":{"string":"!"}}"#;
+    assert_eq!(doubt(json!(["long", "string"]), ".a", "long", wrapped), None);
+    assert!(doubt(json!([map, "string"]), ".a", "map", wrapped).is_some());
+    let rounded = doubt(json!(["float", "double"]), ".a", "float", r#"{"a":0.123456789012}"#);
+    assert_contains(&rounded.unwrap(), "may also fit another branch");
+}

@@ -54,7 +54,7 @@ pub(super) async fn deliver(
         {
             warnings.push(format!("{}: {warning}; later cases are not named", body.name(line)));
         }
-        for warning in copy_check.warnings(&draft).await {
+        for warning in copy_check.warnings(&draft, kept).await {
             copy_warnings.push(format!("{}: {warning}", body.name(line)));
         }
         bytes += part.len() as u64;

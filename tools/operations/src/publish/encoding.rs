@@ -23,6 +23,7 @@ use tokio::sync::Mutex;
 
 use super::draft::Draft;
 use crate::schemas::ambiguous_id;
+use crate::values::{printable, text_crc};
 use crate::{Failure, FailureKind};
 
 /// The most encoders that are kept for one client.
@@ -188,12 +189,17 @@ impl Encoders {
         if let (Some(encoder), Some(key)) = (&self.key, &mut draft.key) {
             let has_header = draft.headers.iter().any(|(name, _)| name == KEY_SCHEMA_HEADER);
             let encoded = encoder.encode_key(key, &spellings.key, has_header);
-            *key = Cow::Owned(encoded.map_err(|cause| encoder.misfit("key", &cause))?);
+            let encoded = encoded.map_err(|cause| encoder.misfit("key", &cause))?;
+            draft.unsure_branch = encoder.unsure_branch("key", key, &spellings.key, &encoded);
+            *key = Cow::Owned(encoded);
             draft.headers.retain(|(name, _)| name != KEY_SCHEMA_HEADER);
         }
         if let (Some(encoder), Some(value)) = (&self.value, &mut draft.value) {
             let encoded = encoder.encode(value, &spellings.value);
-            *value = Cow::Owned(encoded.map_err(|cause| encoder.misfit("value", &cause))?);
+            let encoded = encoded.map_err(|cause| encoder.misfit("value", &cause))?;
+            let warning = encoder.unsure_branch("value", value, &spellings.value, &encoded);
+            draft.unsure_branch = draft.unsure_branch.take().or(warning);
+            *value = Cow::Owned(encoded);
             draft.headers.retain(|(name, _)| name != VALUE_SCHEMA_HEADER);
         }
         Ok(())
@@ -219,6 +225,25 @@ impl VersionEncoder {
         Some(format!(
             "for readers of this topic, the id {id} of {name} names {meaning}; \
              register the schema as {subject}, and publish with that subject"
+        ))
+    }
+
+    fn unsure_branch(
+        &self,
+        part: &str,
+        input: &[u8],
+        spelling: &Spelling,
+        framed: &[u8],
+    ) -> Option<String> {
+        let Spelling::Printed(origin) = spelling else { return None };
+        if origin.text_crc == Some(u64::from(text_crc(str::from_utf8(input).ok()?))) {
+            return None;
+        }
+        let cause = self.encoder.unsure_branch(input, origin, framed)?;
+        Some(format!(
+            "the edited {part} keeps its types by position, which may be wrong: {}; choose with \
+             a wrapper, as in {{\"TYPE\":VALUE}}",
+            printable(&cause)
         ))
     }
 

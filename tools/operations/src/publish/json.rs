@@ -211,6 +211,7 @@ pub(super) fn record<'a>(
         timestamp,
         headers: headers?,
         ignored_edit,
+        unsure_branch: None,
         meanings,
     };
     Ok((draft, spellings))

@@ -14,6 +14,7 @@ use super::body::Body;
 use super::check::TopicRules;
 use super::delivery::{Publication, deliver};
 use super::draft::Draft;
+use super::keys::SearchTime;
 use super::schemas::CopyCheck;
 use super::shape::Shape;
 use crate::Failure;
@@ -38,6 +39,7 @@ const HANDOVER_MAX: Duration = Duration::from_secs(2);
 #[derive(Debug, Default)]
 pub struct Publisher {
     idle: Mutex<VecDeque<(Purpose, Producer)>>,
+    search_time: SearchTime,
 }
 
 /// The requests that a producer suits. A producer remembers its topic, so a topic that was replaced
@@ -72,7 +74,7 @@ impl Publisher {
         let purpose = Purpose::new(rules, rules.check_all(shape, body).await?);
         let of_schemas = shape.encoders.context_warnings(client, &shape.topic).await;
         let producer = self.take(client, purpose).await?;
-        let copy_check = CopyCheck::new(client, shape, rules);
+        let copy_check = CopyCheck::new(client, shape, rules).sharing(&self.search_time);
         let mut publication = deliver(&producer, shape, body, body.parts(shape)?, copy_check).await;
         publication.warnings.extend(rules.delay_warning(shape));
         if rules.may_have_keys

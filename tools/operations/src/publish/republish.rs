@@ -106,6 +106,7 @@ async fn copy(
         read::record(client, source, place.partition, place.offset, Isolation::ReadCommitted)
     };
     let decoder = Decoder::of_cluster(client.admin());
+    let kept = |place: Place| (rules.partitions == source_partitions).then_some(place.partition);
     let mut copy_check = CopyCheck::new(client, &shape, rules);
     let mut warnings = Vec::new();
     let mut ranked = BTreeSet::new();
@@ -116,7 +117,7 @@ async fn copy(
             let mut draft = kind.draft(&record)?;
             rules.check(&shape, &draft)?;
             draft.meanings = Meanings::of(&Encoding::Text.decode(&decoder, &record).await);
-            for warning in copy_check.warnings(&draft).await {
+            for warning in copy_check.warnings(&draft, kept(place)).await {
                 warnings.push(format!("{place}: {warning}"));
             }
             Ok::<_, Failure>(kind.rank(&record))
@@ -128,7 +129,7 @@ async fn copy(
     }
     let mut copies = Vec::new();
     for (_, place) in ranked {
-        let partition = (rules.partitions == source_partitions).then_some(place.partition);
+        let partition = kept(place);
         let publish = async {
             let record = read(place).await?;
             publisher.publish_one(client, target, partition, &kind.draft(&record)?).await

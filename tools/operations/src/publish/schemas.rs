@@ -12,7 +12,7 @@ use thalweg_schemas::{
 
 use super::check::TopicRules;
 use super::draft::{Draft, Meaning};
-use super::keys::KeyCheck;
+use super::keys::{KeyCheck, SearchTime};
 use super::shape::Shape;
 use crate::read::{ReadRequest, newest};
 use crate::values::printable;
@@ -76,22 +76,41 @@ fn lacking<'a>(new: Option<&[u8]>, stored: impl Iterator<Item = &'a [u8]>) -> Op
 pub struct CopyCheck {
     decoder: Decoder,
     has_warned: bool,
-    /// Runs once, at the first draft that it concerns.
+    has_named_branch: bool,
+    /// Ends with its first warning.
     keys: Option<KeyCheck>,
 }
 
 impl CopyCheck {
     pub fn new(client: &Client, shape: &Shape, rules: TopicRules) -> Self {
         let decoder = Decoder::of_cluster(client.admin()).for_topic(&shape.topic);
-        Self { decoder, has_warned: false, keys: KeyCheck::new(client, shape, rules) }
+        Self {
+            decoder,
+            has_warned: false,
+            has_named_branch: false,
+            keys: KeyCheck::new(client, shape, rules),
+        }
     }
 
-    /// Gives each kind of warning only once.
-    pub async fn warnings(&mut self, draft: &Draft<'_>) -> Vec<String> {
+    pub(super) fn sharing(self, time: &SearchTime) -> Self {
+        Self { keys: self.keys.map(|keys| keys.sharing(time)), ..self }
+    }
+
+    /// Gives each kind of warning only once. `kept` is the partition that the record keeps.
+    pub async fn warnings(&mut self, draft: &Draft<'_>, kept: Option<i32>) -> Vec<String> {
         let mut warnings = Vec::new();
         warnings.extend(self.meaning_warning(draft).await);
-        if let Some(keys) = self.keys.take_if(|keys| keys.concerns(draft)) {
-            warnings.extend(keys.warning().await);
+        if !self.has_named_branch
+            && let Some(warning) = &draft.unsure_branch
+        {
+            self.has_named_branch = true;
+            warnings.push(format!("{warning}; later cases are not named"));
+        }
+        if let Some(keys) = &mut self.keys
+            && let Some(warning) = keys.warning(draft, kept).await
+        {
+            self.keys = None;
+            warnings.push(format!("{warning}; later keys are not checked"));
         }
         warnings
     }

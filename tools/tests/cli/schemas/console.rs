@@ -162,6 +162,7 @@ fn edited_copy_keeps_its_types_and_units() {
             400,
             &["a timestamp-millis would be read as", "SUBJECT@VERSION", "--format json"],
         );
+        assert!(!edit(1, timed, "times").text().contains("name its new type"));
         assert_eq!(edit(1, timed, "times@1").status, 303);
     }
 }
@@ -179,4 +180,44 @@ fn schema_in_a_header_counts_if_the_bytes_fit_it() {
     assert_eq!(publish("Dg==", "Dg==").status, 303);
     publish("e30=", "Dg==").failed(409, &["does not fit the schema in its header"]);
     publish("Dg==", "e30=").failed(409, &["does not fit the schema in its header"]);
+}
+
+#[test]
+fn edit_that_may_move_a_branch_is_named() {
+    const WARNING: &str = "keeps its types by position";
+    let site = Site::start();
+    let http = site.http();
+    site.run("topic create events -p 1").good();
+    let fields = json!([{"name": "n", "type": "long"}]);
+    let kinds =
+        ["Paid", "Refund"].map(|name| json!({"type": "record", "name": name, "fields": fields}));
+    site.add("list", &json!({"type": "array", "items": kinds}).to_string()).good();
+    let produce = "produce events --value-schema list";
+    site.run_with(produce, r#"[{"Paid":{"n":1}},{"Refund":{"n":2}}]"#).good();
+    let mut line = site.json("consume events");
+    let form = http.get("/topics/events/publish?copy=0/0").good().text();
+    let origins = html::input(&form, "origins");
+    let edit = |value: &str, switch: &str| {
+        let fields = [
+            ("value", value),
+            ("value_schema", "list"),
+            ("origins", origins.as_str()),
+            (switch, "on"),
+        ];
+        http.form("/topics/events/publish", &fields)
+    };
+    assert_eq!(edit(r#"[{"Refund":{"n":2}}]"#, "key_confirmed").status, 303);
+    let branches = &site.json("consume events --from 1")["value_schema"]["branches"];
+    assert_eq!(branches, &json!({".[0]": "Refund"}));
+    assert_eq!(edit(r#"[{"n":1},{"n":3}]"#, "key_confirmed").status, 303);
+    for moved in [r#"[{"n":2}]"#, r#"[{"n":2},{"n":1}]"#, r#"[{"n":2},{"n":2}]"#] {
+        edit(moved, "key_confirmed").failed(409, &[WARNING, "Paid and Refund", "types_confirmed"]);
+        assert_eq!(edit(moved, "types_confirmed").status, 303);
+    }
+    line["value"] = json!(r#"[{"n":2}]"#);
+    let line = line.to_string();
+    let ran = site.run_with(&format!("{produce} --format json"), &line);
+    assert!(ran.good().stderr.contains(WARNING));
+    let path = "/v1/topics/events/records?format=json&value_schema=list";
+    assert!(http.post(path, "application/x-ndjson", &line).good().text().contains(WARNING));
 }

@@ -149,7 +149,7 @@ fn key_from_a_field_keeps_its_quotation_marks() {
 
 #[test]
 fn tombstone_that_may_miss_its_key_is_named() {
-    const WARNING: &str = "neither replaces nor deletes the same key of table-key@1";
+    const WARNING: &str = "the tombstone deletes nothing";
     let site = Site::start();
     let http = site.http();
     site.run("topic create table -p 1 -c cleanup.policy=compact").good();
@@ -160,8 +160,9 @@ fn tombstone_that_may_miss_its_key_is_named() {
         ran.good().stderr.contains(WARNING)
     };
     site.run_with(&format!("produce table --key-schema table-key --key {key}"), "x").good();
-    assert!(!warns("--key-schema table-key"));
     assert!(warns(""));
+    assert!(!warns("--key-schema table-key"));
+    site.run_with(&format!("produce table --key-schema table-key --key {key}"), "x").good();
 
     site.add("table-key", &order(&[optional_note()])).good();
     assert!(warns("--key-schema table-key"));
@@ -171,6 +172,33 @@ fn tombstone_that_may_miss_its_key_is_named() {
         [("key", key), ("key_schema", "table-key"), ("tombstone", "on"), ("key_confirmed", "on")];
     http.form("/topics/table/publish", &fields[..3]).failed(409, &[WARNING, "key_confirmed"]);
     assert_eq!(http.form("/topics/table/publish", &fields).status, 303);
+    assert!(!warns("--key-schema table-key@1"));
+}
+
+#[test]
+fn keys_are_looked_up_in_their_partition() {
+    let site = Site::start();
+    site.run("topic create table -p 2 -c cleanup.policy=compact").good();
+    let produce = |options: &str, lines: &str| {
+        site.run_with(&format!("produce table {options}"), lines).good().stderr
+    };
+    let lines = |value: Value| {
+        let line = |key: u8| json!({"key": key, "value": value}).to_string();
+        (0..21).map(line).collect::<Vec<_>>().join("\n")
+    };
+    produce("--format json --partition 0", &lines(json!("x")));
+    assert!(produce("--format key --partition 1", "1").contains("deletes nothing: partition 1"));
+
+    site.add("table-key", r#""long""#).good();
+    let missed = produce("--format key --partition 0 --key-schema table-key", "1");
+    assert!(missed.contains("deletes nothing") && missed.contains("key_base64"), "{missed}");
+    assert!(produce("--key 1 --key-schema table-key", "x").contains("does not replace"));
+    assert!(!produce("--key 1 --key-schema table-key", "y").contains("does not replace"));
+
+    let many = produce("--format json --partition 0", &lines(Value::Null));
+    assert!(many.contains("it was not checked whether"), "{many}");
+    let both = [lines(json!("x")), lines(Value::Null)].join("\n");
+    assert!(!produce("--format json", &both).contains("not checked"));
 }
 
 #[test]

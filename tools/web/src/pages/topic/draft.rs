@@ -43,8 +43,10 @@ pub(super) struct Fields {
     pub(super) message: String,
     /// The user's answer to the warning that the topic's records have a schema.
     pub(super) without_schema: bool,
-    /// The user's answer to the warning that the topic may have the key with another schema.
+    /// The user's answer to the warning that the record may miss its key.
     pub(super) key_confirmed: bool,
+    /// Present if the user has confirmed that the items of a copy keep their types by position.
+    pub(super) types_confirmed: Option<String>,
     /// The result of [`origins`] for the record that is copied; empty if its types may change.
     pub(super) origins: String,
     /// The key and the partition of the record that is copied. The partition is empty if the form
@@ -74,6 +76,15 @@ fn decode(label: &str, text: &str, encoding: Encoding) -> Result<Cow<'static, [u
     }
     let invalid = |error| HttpError::invalid(format!("the {label} is not Base64: {error}"));
     STANDARD.decode(without_whitespace(text)).map(Cow::Owned).map_err(invalid)
+}
+
+/// Rewords a refusal of the encoder, because the form has no line with fields to edit.
+fn without_line(cause: &str) -> String {
+    cause
+        .replace(", and name its new type in the line's \"times\"", "")
+        .replace(", or in the line's \"type\"", "")
+        .replace("in the line's \"branches\"", "with a wrapper, as in {\"TYPE\":VALUE}")
+        .replace("the line", "the copy")
 }
 
 /// Base64 without the line breaks that programs put into it.
@@ -186,6 +197,7 @@ impl Fields {
                     unit, turn off \"Keep the types and units\"";
         spellings_of_line(self.json().to_string().as_bytes(), encoders)
             .and_then(|spellings| encoders.apply(&mut draft, &spellings))
+            .map_err(|cause| without_line(&cause))
             .map_err(|cause| HttpError::invalid(format!("{cause}\n  hint: {hint}")))?;
         Ok(draft)
     }

@@ -21,6 +21,7 @@ use crate::route::Route;
 /// The names of the refusals that the user can override.
 const NEEDS_SCHEMA: &str = "needs_schema";
 const MAY_MISS_KEY: &str = "may_miss_key";
+const UNSURE_BRANCH: &str = "unsure_branch";
 
 pub(super) fn routes() -> Vec<Route> {
     vec![
@@ -90,7 +91,13 @@ async fn publish(
                 @if error.error == MAY_MISS_KEY || fields.key_confirmed {
                     label.check {
                         input #publish-key-confirmed type="checkbox" name="key_confirmed" checked[fields.key_confirmed];
-                        "The key is new, or stored with the same schema"
+                        "Publish it with this key"
+                    }
+                }
+                @if error.error == UNSURE_BRANCH || fields.types_confirmed.is_some() {
+                    label.check {
+                        input #publish-types-confirmed type="checkbox" name="types_confirmed" checked[fields.types_confirmed.is_some()];
+                        "Each position keeps the type that it has in the copied record"
                     }
                 }
             };
@@ -113,6 +120,12 @@ async fn send(
         return Err(HttpError::invalid(format!("nothing was published: {warning}")));
     }
     let draft = fields.encoded(&encoders)?;
+    if fields.types_confirmed.is_none()
+        && let Some(warning) = &draft.unsure_branch
+    {
+        let message = format!("nothing was published: {warning}");
+        return Err(HttpError::new(StatusCode::CONFLICT, UNSURE_BRANCH, message));
+    }
     let request = viewer.web.read_request(topic);
     if !fields.without_schema
         && let Some(warning) =
@@ -121,7 +134,7 @@ async fn send(
         let message = format!("nothing was published: {warning}");
         return Err(HttpError::new(StatusCode::CONFLICT, NEEDS_SCHEMA, message));
     }
-    let shape = Shape { encoders, ..Shape::new(topic) };
+    let shape = Shape { partition, encoders, ..Shape::new(topic) };
     if !fields.key_confirmed
         && let Some(warning) = missed_key(caller.client(), &shape, &draft).await?
     {
