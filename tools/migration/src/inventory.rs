@@ -7,19 +7,21 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use futures_util::{StreamExt, stream};
 use thalweg_client::{Admin, DescribedTopic, ErrorCode, LeaderEpoch, NewTopic, TopicId};
 use thalweg_operations::migration::{
     Change, MigrationState, PROGRESS_GROUP, STATE_TOPIC, Skipped, mirror_source,
 };
 use thalweg_operations::{Failure, FailureKind};
-use thalweg_protocol::mirror::MIRROR_END_EPOCH;
+use thalweg_protocol::mirror::{EPOCHS_SKIPPED, MIRROR_END_EPOCH, MIRROR_SOURCE};
 use thalweg_protocol::native::SCHEMAS_TOPIC;
 
 use crate::options::{Scope, Selection};
 use crate::promotions::PromotedTopic;
 use crate::settings::setting;
-use crate::source::{Group, Source, SourceError, SourceErrorKind, Topic};
+use crate::source::{Group, Setting, Source, SourceError, SourceErrorKind, Topic};
 
 /// The metadata version that has mirrors.
 const METADATA_VERSION_MIN: u16 = 5;
@@ -28,6 +30,9 @@ pub(crate) const REQUESTS_MAX: usize = 16;
 
 /// The topic in the source with the offsets of the way back.
 const WAY_BACK_OFFSETS: &str = "mm2-offsets.thalweg.internal";
+
+pub(crate) const MIRRORS_TARGET: &str = "the source's topic is a mirror of this cluster; stop the \
+    copiers of this direction, and exchange --from and --broker";
 
 /// The value of `mirror.source`: the id of a cluster, then a slash and a topic's id if it has one.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -78,6 +83,13 @@ impl Role {
     }
 }
 
+/// Whether a topic of the source is a mirror of the target, as in a fail-back.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Lineage {
+    id: Option<TopicId>,
+    pub(crate) mirrors_target: bool,
+}
+
 /// The way to treat a name.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Action {
@@ -101,6 +113,10 @@ pub(crate) struct Inventory {
     pub(crate) promoted: BTreeMap<String, PromotedTopic>,
     /// The names of the topics that were promoted from other sources.
     foreign: BTreeSet<String>,
+    /// The target's id, as in `mirror.source`.
+    target_cluster: String,
+    /// For the source's topics whose names belong to writable topics here.
+    lineages: BTreeMap<String, Lineage>,
 }
 
 impl Inventory {
@@ -124,7 +140,63 @@ impl Inventory {
         let mut inventory = Self { cluster: source.cluster_id().to_owned(), ..Self::default() };
         inventory.sources = by_name(source.topics().await.map_err(|it| of_source(&it))?);
         inventory.list_targets(admin).await?;
+        inventory.target_cluster = URL_SAFE_NO_PAD.encode(target.cluster.as_bytes());
+        Box::pin(inventory.read_lineages(source)).await?;
         Ok(inventory)
+    }
+
+    /// Asks only about new topics and mirrors, because no existing topic becomes a mirror.
+    pub(crate) async fn read_lineages(&mut self, source: &Source) -> Result<(), Failure> {
+        self.lineages
+            .retain(|name, known| self.sources.get(name).is_some_and(|it| it.id == known.id));
+        let is_due = |name: &&String| {
+            matches!(self.targets.get(*name), Some((_, Role::Promoted(_) | Role::Own)))
+                && self.lineages.get(*name).is_none_or(|known| known.mirrors_target)
+        };
+        let names: Vec<_> = self.listed().filter(is_due).cloned().collect();
+        let described = source.topic_settings(&names).await.map_err(|it| of_source(&it))?;
+        for (name, settings) in names.into_iter().zip(described) {
+            // Without the right to read the settings, the topic's id still shows a replacement.
+            if let Ok(settings) = settings {
+                let lineage = self.lineage(&name, &settings);
+                self.lineages.insert(name, lineage);
+            }
+        }
+        Ok(())
+    }
+
+    pub(crate) fn lineage(&self, name: &str, settings: &[Setting]) -> Lineage {
+        let found = settings.iter().find(|it| it.name == MIRROR_SOURCE);
+        let origin = found.map(|it| Origin::parse(&it.value));
+        Lineage {
+            id: self.sources.get(name).and_then(|topic| topic.id),
+            mirrors_target: origin.is_some_and(|origin| origin.cluster == self.target_cluster),
+        }
+    }
+
+    /// Whether the source's topic is a mirror of a writable topic here.
+    pub(crate) fn mirrors_target(&self, name: &str) -> bool {
+        self.lineages.get(name).is_some_and(|lineage| lineage.mirrors_target)
+            && matches!(self.targets.get(name), Some((_, Role::Promoted(_) | Role::Own)))
+    }
+
+    /// The reason to doubt that the source's topic is the origin of the promoted topic.
+    pub(crate) fn replacement(&self, name: &str) -> Option<&'static str> {
+        let (_, Role::Promoted(end_epoch)) = self.targets.get(name)? else { return None };
+        let theirs = self.sources.get(name)?;
+        // A mirror's leader epochs begin far above those of its origin.
+        // This also covers the promotions of release 0.3.0, which has not stored the source's id.
+        let epoch_min = end_epoch.get().saturating_add(EPOCHS_SKIPPED);
+        if theirs.partitions.iter().filter_map(|it| it.epoch).any(|it| it.get() >= epoch_min) {
+            return Some(
+                "the source's topic seems to be a former mirror of this cluster, as after a \
+                 fail-back, so its records may have come from here",
+            );
+        }
+        let is_same = self.promoted.get(name)?.copied.belong_to(theirs);
+        (!is_same).then_some(
+            "the source's topic was created again or restored, so its records may be here already",
+        )
     }
 
     /// Lists the target's topics again, and describes those that are new.
@@ -256,6 +328,9 @@ impl Inventory {
         match self.targets.get(name) {
             None | Some((_, Role::Own)) if was_promoted => Action::Promoted,
             None => Action::Create,
+            Some(_) if self.mirrors_target(name) && !self.has_promoted_topic(name) => {
+                Action::Leave(MIRRORS_TARGET.to_owned())
+            }
             Some((_, Role::Promoted(_))) if self.foreign.contains(name) => Action::Leave(format!(
                 "the target's topic of this name came from another cluster; {remedy}"
             )),

@@ -33,14 +33,15 @@ use thalweg_protocol::native::SCHEMAS_TOPIC;
 use thalweg_protocol::{ProducerId, Sequence, TopicId};
 
 use crate::audit::refresh_findings;
-use crate::inventory::{Inventory, of_source};
+use crate::inventory::{Inventory, MIRRORS_TARGET, of_source};
 use crate::mirrors::partition;
 use crate::plan::Side;
 use crate::promotions::PromotedTopic;
 use crate::source::{Boundary, Source, Topic};
 use crate::survey::Survey;
 use crate::verify::{
-    Cursor, Logs, Place, find_divergence, read_schemas, require_copies, uncompared,
+    Cursor, Logs, Place, find_divergence, has_returned_records, read_schemas, require_copies,
+    uncompared,
 };
 
 /// A transaction takes batches until they have this size.
@@ -57,11 +58,13 @@ const SEARCH_OFFSETS_MIN: i64 = 1_024;
 const FOREIGN_REGISTRY: &str = "belongs to another registry, whose versions a rescue would overwrite\n  \
     hint: import the late schemas with that registry, and add --exclude _schemas to `verify`";
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub struct RescueOptions {
     pub is_dry_run: bool,
     /// Whether to go on despite the hazards that the first pass finds.
     pub is_forced: bool,
+    /// By partition, the source's offset below which the records count as handled.
+    pub skips: BTreeMap<usize, Offset>,
 }
 
 #[derive(Debug, Default, Serialize, JsonSchema)]
@@ -97,6 +100,9 @@ struct Rescue<'a> {
     options: ProducerOptions,
     /// The offset from which the source has replaced copied records, in the current partition.
     divergence: Option<Offset>,
+    skips: BTreeMap<usize, Offset>,
+    /// The first pass's reasons to suspect that the source's records are here already.
+    doubts: Vec<String>,
 }
 
 /// The options that depend on the batches of a transaction.
@@ -192,7 +198,7 @@ async fn rescue_topic(
     admin: &Admin,
     source: &Source,
     name: &str,
-    RescueOptions { is_dry_run, is_forced }: RescueOptions,
+    RescueOptions { is_dry_run, is_forced, skips }: RescueOptions,
     confirm: &mut dyn FnMut(&Rescued) -> Result<(), Failure>,
 ) -> Result<Rescued, Failure> {
     let options = ProducerOptions::new(Compression::None, 0);
@@ -237,6 +243,8 @@ async fn rescue_topic(
         producer: None,
         options,
         divergence: None,
+        skips,
+        doubts: Vec::new(),
     };
     let id = ours.id;
     let (mut planned, schemas) =
@@ -265,6 +273,7 @@ impl Rescue<'_> {
         ours: DescribedTopic,
         accepts_hazards: bool,
     ) -> Result<(Rescued, Option<SchemaRescue>), Failure> {
+        self.check_request(inventory)?;
         let id = ours.id;
         if ours.name != SCHEMAS_TOPIC {
             let survey =
@@ -272,7 +281,10 @@ impl Rescue<'_> {
             self.survey = Some(survey);
         }
         let mut planned = Box::pin(self.pass(id)).await?;
-        let mut hazards = Vec::new();
+        let replacement = inventory.replacement(&planned.topic);
+        let replacement = replacement.filter(|_| !planned.partitions.is_empty());
+        let mut hazards: Vec<_> = replacement.map(str::to_owned).into_iter().collect();
+        hazards.append(&mut self.doubts);
         let mut schemas = None;
         if let Some(mut survey) = self.survey.take() {
             survey.finish(inventory, self.topic.partitions.len());
@@ -292,14 +304,65 @@ impl Rescue<'_> {
         hazards.append(&mut planned.warnings);
         if is_refused {
             let text = format!(
-                "topic {} is not rescued:\n  {}\n  hint: --force accepts this; to choose the \
-                 records yourself, copy them with `thalweg consume` and `produce`",
+                "topic {} is not rescued:\n  {}\n  hint: --force accepts this; --skip-to \
+                 PARTITION/OFFSET leaves out the records that are processed, or that you have \
+                 copied with `thalweg consume` and `produce`",
                 planned.topic,
                 hazards.join("\n  ")
             );
             return Err(Failure::new(FailureKind::Conflict, text));
         }
         Ok((Rescued { warnings: hazards, ..planned }, schemas))
+    }
+
+    /// Refuses the requests that no option can force.
+    fn check_request(&self, inventory: &Inventory) -> Result<(), Failure> {
+        let Topic { name, partitions, .. } = self.topic;
+        if inventory.mirrors_target(name) {
+            let text = format!("topic {name} is not rescued: {MIRRORS_TARGET}");
+            return Err(Failure::new(FailureKind::Conflict, text));
+        }
+        match self.skips.last_key_value() {
+            Some((index, _)) if *index >= partitions.len() => {
+                Err(Failure::no_partition(name, index, partitions.len()))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// The offset below which no record is appended. The stored progress passes those records, too.
+    fn skipped_end(&self, index: usize, place: &Place, end: Offset) -> Result<Offset, Failure> {
+        let offset = self.skips.get(&index).copied().unwrap_or(Offset::ZERO);
+        if offset <= end {
+            return Ok(offset);
+        }
+        Err(Failure::failed(format!(
+            "{place}: --skip-to names offset {offset}, but the source's committed records end at {end}"
+        )))
+    }
+
+    /// In the first pass, compares the source's `late` records with those of the promoted topic.
+    async fn compare_late(
+        &mut self,
+        index: usize,
+        place: &mut Place,
+        late: Range<Offset>,
+    ) -> Result<(), Failure> {
+        let Some(survey) = &mut self.survey else { return Ok(()) };
+        let copied_end = self.promoted.copied.get(index);
+        Box::pin(survey.end_partition(&mut self.logs, place, late.clone(), copied_end)).await?;
+        let skipped_end = self.skipped_end(index, place, late.end)?;
+        let taken = late.start.max(skipped_end)..late.end;
+        match Box::pin(has_returned_records(&mut self.logs, place, taken, copied_end)).await {
+            Ok(false) => {}
+            Ok(true) => self.doubts.push(format!(
+                "{place}: records with the same time, key and value are here already; if \
+                 MirrorMaker or a restore has brought them to the source, a rescue repeats them"
+            )),
+            Err(failure) if failure.kind().is_retriable() => return Err(failure),
+            Err(failure) => self.doubts.push(uncompared(place, failure)),
+        }
+        Ok(())
     }
 
     async fn pass(&mut self, ours: TopicId) -> Result<Rescued, Failure> {
@@ -331,6 +394,7 @@ impl Rescue<'_> {
                 "{place}: the source's records from offset {end} on are new, or not committed yet; repeat the rescue later"
             ));
         }
+        let skipped_end = self.skipped_end(index, &place, end)?;
         if end <= start {
             return Ok(());
         }
@@ -356,14 +420,14 @@ impl Rescue<'_> {
                 deleted_end = deleted_end.max(cursor.start);
             }
             // The log start may lie inside a batch.
-            let offsets = position.max(deleted_end)..next;
+            let offsets = position.max(deleted_end).max(skipped_end)..next;
             records += self.append(index, &mut place, &mut beginnings, &batches, offsets).await?;
             position = next;
         }
-        if let Some(survey) = &mut self.survey {
-            let late = start.max(deleted_end)..end;
-            let copied_end = self.promoted.copied.get(index);
-            Box::pin(survey.end_partition(&mut self.logs, &mut place, late, copied_end)).await?;
+        self.compare_late(index, &mut place, start.max(deleted_end)..end).await?;
+        if skipped_end > first {
+            let text = format!("{place}: no rescue will take the records below {skipped_end}");
+            rescued.warnings.push(text);
         }
         if beginnings.cursor.start > first {
             deleted_end = deleted_end.max(beginnings.cursor.start);
@@ -375,10 +439,10 @@ impl Rescue<'_> {
         } else if deleted_end > Offset::ZERO && !spanning.is_empty() {
             rescued.warnings.push(format!("{deleted}, so a transaction may lack its beginning"));
         }
-        if log_start < end {
+        if log_start.max(skipped_end) < end {
             rescued.partitions.push(RescuedRange {
                 partition: place.at.partition.get(),
-                start: first.max(log_start).get(),
+                start: first.max(log_start).max(skipped_end).get(),
                 end: end.get(),
                 records,
             });
@@ -404,7 +468,8 @@ impl Rescue<'_> {
             Err(failure) => rescued.warnings.push(uncompared(place, failure)),
         }
         let Some(offset) = self.divergence else { return Ok(start) };
-        rescued.warnings.push(format!(
+        let notes = if self.producer.is_none() { &mut self.doubts } else { &mut rescued.warnings };
+        notes.push(format!(
             "{place}: the logs differ from offset {offset} on, so the rescue begins there; \
              records that were committed in both histories arrive twice"
         ));

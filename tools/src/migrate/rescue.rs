@@ -2,6 +2,7 @@
 
 use clap::Args;
 use clap_complete::ArgValueCandidates;
+use thalweg_client::Offset;
 use thalweg_migration::{RescueOptions, Rescued, rescue};
 use thalweg_operations::failure::Failure;
 use thalweg_operations::values;
@@ -31,6 +32,9 @@ pub(super) struct RescueArgs {
     /// Go on although records would be processed twice, misread or deleted, or replace newer values
     #[arg(long)]
     force: bool,
+    /// Leave out the source's records below this offset for good; repeat it for other partitions
+    #[arg(long, value_name = "PARTITION/OFFSET", value_parser = parse_position)]
+    skip_to: Vec<(usize, Offset)>,
     /// Do not ask for confirmation
     #[arg(short, long)]
     yes: bool,
@@ -42,9 +46,13 @@ pub(super) struct RescueArgs {
 
 impl RescueArgs {
     pub(super) async fn run(self, console: &mut Console) -> Result<(), Failure> {
+        if self.topic == SCHEMAS_TOPIC && !self.skip_to.is_empty() {
+            return Err(Failure::usage("--skip-to does not apply to _schemas"));
+        }
+        let skips = self.skip_to.iter().copied().collect();
         let source = self.source.connect(self.connect.timeout, "").await?;
         let admin = self.connect.client()?.admin();
-        let options = RescueOptions { is_dry_run: self.dry_run, is_forced: self.force };
+        let options = RescueOptions { is_dry_run: self.dry_run, is_forced: self.force, skips };
         let mut shown = 0;
         let mut confirm = |planned: &Rescued| {
             warn(console, planned, 0);
@@ -85,6 +93,14 @@ impl RescueArgs {
         warn(console, &rescued, shown);
         Ok(())
     }
+}
+
+fn parse_position(text: &str) -> Result<(usize, Offset), &'static str> {
+    let position = text.split_once('/').and_then(|(partition, offset)| {
+        let offset = offset.parse::<i64>().ok().filter(|offset| *offset >= 0)?;
+        Some((partition.parse::<usize>().ok()?, Offset::new(offset)))
+    });
+    position.ok_or("expected a partition and an offset, such as 0/42")
 }
 
 fn total(rescued: &Rescued) -> String {

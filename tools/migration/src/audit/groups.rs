@@ -14,7 +14,7 @@ use thalweg_operations::migration::{
 };
 use thalweg_operations::{Failure, FailureKind};
 
-use super::queues::{Reaches, compare_settings, export_ours};
+use super::queues::{Reaches, compare_settings, doubt_letters, export_ours};
 use super::result::{Audit, Clusters};
 use crate::inventory::{Action, of_source, source_groups};
 use crate::plan::GroupCommit;
@@ -133,6 +133,7 @@ pub(super) async fn compare(clusters: &Clusters<'_>, audit: &mut Audit) -> Resul
             }
         };
         let exported = export_ours(admin, ours, &theirs).await?;
+        audit.findings.extend(doubt_letters(inventory, name, &theirs, &exported));
         let is_mirrored = theirs
             .offsets
             .iter()

@@ -13,7 +13,7 @@ use thalweg_operations::migration::{CopiedPause, Finding, MigrationState, Subjec
 use thalweg_protocol::codec::Reader;
 
 use super::result::{Audit, Clusters};
-use crate::inventory::of_source;
+use crate::inventory::{Inventory, of_source};
 use crate::source::{Group, GroupOffset, GroupOffsets, Setting, SourceError, SourceErrorKind};
 
 /// The reach of a queue in one partition, in both clusters.
@@ -43,9 +43,39 @@ pub(crate) fn reach(start: Offset, entries: &Bytes) -> Option<Offset> {
     if entries.is_empty() {
         return Some(start);
     }
+    Some(start.max(preamble(entries)?.scan.touched_end))
+}
+
+fn preamble(entries: &Bytes) -> Option<Preamble> {
     let mut reader = Reader::new(entries.clone());
     ExportHeader::read(&mut reader).ok()?;
-    Some(start.max(Preamble::read(&mut reader).ok()?.scan.touched_end))
+    Preamble::read(&mut reader).ok()
+}
+
+/// The remark about dead jobs in a promoted topic, unless the source has the same entries. A
+/// finished redrive moves neither the start offset nor the reach.
+pub(super) fn doubt_letters(
+    inventory: &Inventory,
+    queue: &str,
+    theirs: &GroupOffsets,
+    exported: &[QueueEntries],
+) -> Option<Finding> {
+    let is_doubtful = |there: &GroupOffset| {
+        let id = inventory.targets.get(&there.topic).map(|(id, _)| *id);
+        let ours = exported
+            .iter()
+            .find(|here| Some(here.topic) == id && here.partition == there.partition);
+        let differing = ours.filter(|it| it.entries != there.entries);
+        let found = differing.and_then(|it| preamble(it.entries.as_ref()?));
+        found.is_some_and(|it| it.summary.dead_jobs > 0)
+            && inventory.has_promoted_topic(&there.topic)
+            && !inventory.mirrors_target(&there.topic)
+    };
+    let message = format!(
+        "queue {queue} has dead letters that may have been redriven in the source since their \
+         copy; a redrive here would run those jobs again"
+    );
+    theirs.offsets.iter().any(is_doubtful).then(|| Finding::remark(Subject::Group, queue, message))
 }
 
 /// The entries in the target. Empty unless both clusters can export the group as a queue.

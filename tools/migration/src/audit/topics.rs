@@ -6,7 +6,7 @@ use thalweg_operations::migration::{Finding, Skipped, Subject};
 use thalweg_operations::{Failure, values};
 
 use super::result::{Audit, Clusters};
-use crate::inventory::{Action, Inventory, of_source};
+use crate::inventory::{Action, Inventory, MIRRORS_TARGET, of_source};
 use crate::mirrors::partition;
 use crate::options::{Scope, Selection};
 use crate::source::{SourceErrorKind, Visibility};
@@ -26,6 +26,9 @@ pub(super) fn uncopied(inventory: &Inventory, scope: &Scope) -> Vec<Finding> {
         let difference = |message| Finding::difference(Subject::Topic, &name, message);
         findings.push(match action {
             Action::Follow(_) => continue,
+            _ if inventory.mirrors_target(&name) => {
+                Finding::remark(Subject::Topic, &name, format!("topic {name}: {MIRRORS_TARGET}"))
+            }
             Action::Promoted if inventory.has_promoted_topic(&name) => continue,
             Action::Promoted => {
                 let message = format!(
@@ -87,6 +90,10 @@ pub(super) async fn find_records_left(
     let Clusters { source, inventory, scope, .. } = clusters;
     let mut topics = Vec::new();
     for (name, action) in inventory.audited(scope) {
+        if action == Action::Promoted && inventory.mirrors_target(&name) {
+            audit.records_left.insert(name, 0);
+            continue;
+        }
         if action == Action::Promoted && inventory.is_going_back(&name) {
             let message = format!(
                 "topic {name} is going back to the source, so its new records there are not looked at"
@@ -134,6 +141,11 @@ pub(super) async fn find_records_left(
                 "the source has new records in topic {name}, which was promoted and then deleted here; copy it again after \
                  `thalweg migrate forget {name}`, or add --exclude"
             );
+        } else if let Some(doubt) = inventory.replacement(name) {
+            message = format!(
+                "topic {name} is promoted, but {doubt}; check the direction of --from and \
+                 --broker, and compare the records with `thalweg consume`"
+            );
         }
         audit.findings.push(Finding::difference(Subject::Records, name, message));
     }
@@ -148,7 +160,7 @@ pub(crate) fn has_grown(topic: &str, mut ranges: Vec<String>) -> String {
     }
     format!(
         "topic {topic} is promoted, but the source has records that were not copied: {}; stop the producer that still \
-         writes there, and run `thalweg migrate rescue {topic}`",
+         writes there, and run `thalweg migrate rescue {topic}`, unless MirrorMaker has brought them from here",
         ranges.join(", ")
     )
 }

@@ -85,7 +85,10 @@ pub(crate) async fn revoke_rights(
     };
     let cluster = source.cluster_id();
     let names = theirs.names();
-    let actions = inventory.actions_where(|_, _| true);
+    let mut actions = inventory.actions_where(|name, _| !inventory.mirrors_target(name));
+    // A fail-back deletes the promoted topics in the source, together with their ACLs.
+    let promoted = inventory.targets.keys().filter(|name| inventory.has_promoted_topic(name));
+    actions.extend(promoted.map(|name| (name.clone(), Action::Promoted)));
     ours.keep(|name| {
         !names.contains(name) && inventory.state.get::<CopiedRule>(cluster, name).is_some()
     });

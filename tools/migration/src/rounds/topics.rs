@@ -19,7 +19,7 @@ use thalweg_operations::{Failure, values};
 
 use super::leaders::refresh_leaders;
 use crate::context::{Context, Figures};
-use crate::inventory::{Action, Inventory, Origin, REQUESTS_MAX, Role, new_mirror};
+use crate::inventory::{Action, Inventory, MIRRORS_TARGET, Origin, REQUESTS_MAX, Role, new_mirror};
 use crate::mirrors::{Halt, Limits, MirrorPartition, partition};
 use crate::settings::{Settings, setting, tombstone_retention, unsaved_bytes_max};
 use crate::source::{Setting, SourceError, Topic};
@@ -86,6 +86,7 @@ impl TopicRound {
     pub(crate) async fn run(&mut self, is_whole: bool) -> Result<(), Failure> {
         self.inventory.sources = refresh_leaders(&self.context).await?;
         self.inventory.list_targets(&self.context.admin).await?;
+        self.inventory.read_lineages(&self.context.source).await?;
         self.work(is_whole).await
     }
 
@@ -187,14 +188,27 @@ impl TopicRound {
         let settings = settings.map_err(|it| context.source_failed(&it))?;
         let mut settings: BTreeMap<_, _> = listed.into_iter().zip(settings).collect();
         let mut visits = Vec::new();
+        let mut results = Vec::new();
+        let may_be_stale = context.options.is_continuous && !self.inventory.promoted.is_empty();
         for name in names {
             let source = sources.get(name);
             let is_new = !self.inventory.targets.contains_key(name);
+            // A copier from before a fail-back must not bring a deleted topic back from its mirror.
+            if is_new
+                && may_be_stale
+                && let Some(Ok(theirs)) = settings.get(name)
+                && self.inventory.lineage(name, theirs).mirrors_target
+            {
+                results.push((name.clone(), Ok(Visited::Left(MIRRORS_TARGET.to_owned()))));
+                continue;
+            }
             let visit =
                 Visit { context, name, source, settings: settings.remove(name), is_new, reports };
             visits.push(async move { (name.clone(), visit.run().await) }.boxed());
         }
-        Ok(stream::iter(visits).buffered(REQUESTS_MAX).collect().await)
+        let mut others: Vec<_> = stream::iter(visits).buffered(REQUESTS_MAX).collect().await;
+        results.append(&mut others);
+        Ok(results)
     }
 
     /// Stores the role of a topic, and ends the work on a mirror that was promoted. Returns whether

@@ -180,7 +180,7 @@ impl Verification<'_> {
     async fn find_divergences(&mut self, inventory: &Inventory) -> Result<(), End> {
         let scope = self.scope;
         for (name, _) in inventory.actions(scope) {
-            if !inventory.has_promoted_topic(&name) {
+            if !inventory.has_promoted_topic(&name) || inventory.mirrors_target(&name) {
                 continue;
             }
             let compared = compare_patiently(async || self.promoted(inventory, &name).await).await;

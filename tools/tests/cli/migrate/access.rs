@@ -127,6 +127,10 @@ fn right_that_is_revoked_between_two_copiers_is_removed() {
     source.run("acl remove wide read --topic *").good();
     target.run(&copy).good();
     target.run(&format!("migrate verify {FROM}")).failed(1, &["has revoked", "wide"]);
+    // The right still opens the promoted topic after a fail-back has deleted its source.
+    source.run("topic delete other --yes").good();
+    target.run(&copy).good();
+    assert!(target.run("acl list").good().stdout.contains("wide"));
 }
 
 #[test]

@@ -144,3 +144,19 @@ fn pause_of_an_idle_queue_is_compared_and_copied() {
     let _copier = pair.follow("");
     until_blocking("the pause is copied", || pair.migrate("verify").code == 0);
 }
+
+#[test]
+fn letter_that_the_source_has_redriven_is_named() {
+    let (pair, theirs) = with_copied_job();
+    theirs.reject(&theirs.take(&["a1"])[0], "bad");
+    until_blocking("the dead job is finished", || {
+        super::committed(&pair.source, "mail") == Some(1)
+    });
+    pair.migrate("--once").good();
+    run(&pair.target, "migrate promote --all --force --yes").good();
+    run(&pair.source, "queue redrive mail --all").good();
+    theirs.decide(&theirs.take(&["a1"])[0], Verdict::Accept);
+    until_blocking("the letter is named", || {
+        pair.migrate("verify --output json").stdout.contains("redriven in the source")
+    });
+}

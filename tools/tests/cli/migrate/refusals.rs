@@ -115,7 +115,8 @@ fn rescue_begins_where_the_histories_differ() {
     produce(&pair.source, "orders", "a\n").good();
     run(&pair.target, "migrate promote orders --force --yes").good();
     pair.migrate("verify --topic orders").failed(1, &["from offset 0 on", "migrate rescue orders"]);
-    pair.migrate("rescue orders --yes").failed(0, &["the logs differ from offset 0"]);
+    pair.migrate("rescue orders --yes").failed(1, &["the logs differ from offset 0"]);
+    pair.migrate("rescue orders --yes --force").failed(0, &["the logs differ from offset 0"]);
     produce(&pair.source, "orders", "b\nc\n").good();
     pair.migrate("rescue orders --yes").good();
     until_blocking("each record is rescued once", || {

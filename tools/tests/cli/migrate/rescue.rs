@@ -1,7 +1,8 @@
 //! A rescue that would repeat work, replace data or let records be misread needs `--force`.
 
-use thalweg_client::Verdict;
+use thalweg_client::{Client, Record, Verdict};
 use thalweg_harness::{Broker, until_blocking};
+use thalweg_operations::clock::wall_clock;
 
 use super::{Pair, json, produce, reset, run, with_orders};
 use crate::cli::groups::worker::Worker;
@@ -118,4 +119,72 @@ fn rescue_names_retention_partitions_and_transactions() {
     pair.migrate(RESCUE).failed(1, &texts);
     run(&pair.target, "topic alter orders -c message.timestamp.type=LogAppendTime --yes").good();
     assert!(!pair.migrate("rescue orders --dry-run").good().stderr.contains("retention.ms has"));
+}
+
+#[test]
+fn fail_back_takes_nothing_from_the_own_mirror() {
+    let pair = with_orders();
+    let Pair { source, target, .. } = &pair;
+    fail_over(&pair);
+    run(source, "topic delete orders --yes").good();
+    run(target, "topic create newer -p 1").good();
+    run(source, &format!("migrate --once --from {} --timeout 1m", target.address)).good();
+    let mirror = "is a mirror of this cluster";
+    assert!(pair.migrate("verify --output json").good().stdout.contains(mirror));
+    pair.migrate("rescue orders --yes --force").failed(1, &[mirror]);
+    run(target, "topic delete newer --yes").good();
+    assert!(pair.follow("").await_note("topic newer is not copied").contains(mirror));
+    run(source, "migrate promote orders --force --yes").good();
+    for command in ["verify --topic orders", RESCUE] {
+        pair.migrate(command).failed(1, &["a former mirror of this cluster"]);
+    }
+    assert_eq!(target.records("orders"), 3);
+}
+
+#[test]
+fn rescue_doubts_returned_records_and_another_topic() {
+    let pair = with_orders();
+    fail_over(&pair);
+    let runtime = thalweg_harness::runtime();
+    let _entered = runtime.enter();
+    let time = wall_clock();
+    for broker in [&pair.target, &pair.source] {
+        let client = Client::builder().bootstrap(&broker.address).build().unwrap();
+        let mut producer = runtime.block_on(client.producer().transactional("copy")).unwrap();
+        let mut copy = runtime.block_on(producer.begin()).unwrap();
+        runtime.block_on(copy.send(Record::to("orders").value("new").timestamp(time))).unwrap();
+        runtime.block_on(copy.commit()).unwrap();
+    }
+    until_blocking("the transaction has its marker", || {
+        pair.migrate("rescue orders --dry-run").good().stderr.contains("if MirrorMaker")
+    });
+    pair.migrate(RESCUE).failed(1, &["the same time, key and value"]);
+    pair.migrate("verify").failed(1, &["unless MirrorMaker"]);
+    run(&pair.source, "topic delete orders --yes").good();
+    run(&pair.source, "topic create orders -p 1").good();
+    produce(&pair.source, "orders", "other\n").good();
+    for command in ["verify", RESCUE] {
+        pair.migrate(command).failed(1, &["created again or restored"]);
+    }
+}
+
+#[test]
+fn skipped_records_count_as_handled() {
+    let pair = with_orders();
+    fail_over(&pair);
+    produce(&pair.source, "orders", "done\nopen\n").good();
+    reset(&pair.source, "billing", "orders", 4);
+    pair.migrate(RESCUE).failed(1, &["--skip-to"]);
+    pair.migrate("rescue _schemas --skip-to 0/1").failed(2, &["does not apply"]);
+    let skip_to = |position: &str| pair.migrate(&format!("{RESCUE} --skip-to {position}"));
+    skip_to("4").failed(2, &["such as 0/42"]);
+    skip_to("0/6").failed(1, &["end at 5"]);
+    assert_ne!(skip_to("1/4").code, 0);
+    skip_to("0/4").failed(0, &["no rescue will take the records below 4"]);
+    produce(&pair.source, "orders", "unwanted\n").good();
+    skip_to("0/6").good();
+    pair.migrate("verify").good();
+    until_blocking("only the open record is rescued", || {
+        run(&pair.target, "consume orders").good().stdout == "0\n1\n2\nopen\n"
+    });
 }
