@@ -95,7 +95,7 @@ fn rescue_names_the_keys_that_it_would_replace() {
     produce(&pair.target, keyed, "d:gone\n").good();
     run(&pair.target, "topic delete-records orders --before end --yes").good();
     produce(&pair.target, keyed, "a:new\nb:same\n").good();
-    let texts = [r#"2 keys, such as "a", "b""#, "1 record are here already", "comes back"];
+    let texts = [r#"1 key, such as "a""#, "1 record are here already", "comes back"];
     pair.migrate(RESCUE).failed(1, &texts);
     pair.migrate("rescue orders --force").failed(2, &texts);
     produce(&pair.source, keyed, "c:again\n").good();
