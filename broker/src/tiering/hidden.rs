@@ -134,6 +134,19 @@ impl Continued {
         Some(if is_expired { HiddenRange { cause: Hiding::Expired, ..hidden } } else { hidden })
     }
 
+    /// The offset below which the next leader's disk is not expected to have records.
+    pub(super) fn disk_start(&self, image: &Image, table: &Table) -> Offset {
+        let own = image.tiering().head(self.at).unwrap_or(Head::at(Offset::ZERO));
+        let local_start = table.get(self.at).map_or(own.saved_end, |it| it.reader().local_start());
+        local_start.max(own.log_start)
+    }
+
+    /// The offsets between the catalog's end and the records on the disk. They become a lost range:
+    /// they may have had real records, so the leader neither skips them nor uses them again.
+    pub(crate) fn gap(&self, image: &Image, table: &Table) -> Option<HiddenRange> {
+        self.hides(self.head.remote_end..self.disk_start(image, table), Hiding::Missing)
+    }
+
     /// Whether the store may have an object that ends within these offsets.
     async fn has_objects(&self, objects: &Objects, offsets: Range<Offset>) -> bool {
         let names = object_names(&**objects.store(), self.at).await.ok();

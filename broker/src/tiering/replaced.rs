@@ -36,6 +36,8 @@ pub(crate) struct OwnCopy<'a> {
     /// The head before the attachment.
     head: Option<Head>,
     replica: Option<Arc<Partition>>,
+    /// This cluster has used the offsets below it, but their records cannot be compared.
+    disk_start: Offset,
     /// Whether `replica` is the only replica.
     is_sole: bool,
     /// Whether the next leader has the same committed records as `replica`.
@@ -60,8 +62,18 @@ impl<'a> OwnCopy<'a> {
         let chain = continued.chain()?;
         let check = |offsets| BlockCheck::new(continued.at, chain.seams, offsets);
         let blocks = check(chain.log_start..chain.log_start);
-        let mut copy =
-            Self { continued, chain, objects, head, replica, is_sole, is_in_sync, blocks };
+        let disk_start = continued.disk_start(image, table);
+        let mut copy = Self {
+            continued,
+            chain,
+            objects,
+            head,
+            replica,
+            disk_start,
+            is_sole,
+            is_in_sync,
+            blocks,
+        };
         if !copy.keeps_records() {
             copy.blocks = check(copy.on_disks());
         }
@@ -132,6 +144,30 @@ impl<'a> OwnCopy<'a> {
     /// The offsets at which an adopted catalog may replace records. `planned` is the controller's
     /// estimate from the heads.
     pub(crate) async fn replaced(
+        &self,
+        planned: Option<Range<Offset>>,
+    ) -> Result<Option<Range<Offset>>, StoreError> {
+        let ranges = [self.replaced_on_disks(planned).await?, self.replaced_below_disks().await?];
+        let ranges = ranges.into_iter().flatten();
+        Ok(ranges.reduce(|one, other| one.start.min(other.start)..one.end.max(other.end)))
+    }
+
+    /// Consumers may have read records that have left the disks since. Their offsets count as
+    /// replaced, unless both histories provably share them.
+    async fn replaced_below_disks(&self) -> Result<Option<Range<Offset>>, StoreError> {
+        // A deletion raises the remote end, but not the saved end.
+        let saved_end = self.head.map_or(Offset::ZERO, |head| head.saved_end);
+        let shared_end = self.fork().map_or(saved_end, |fork| fork.min(saved_end));
+        let mut start = shared_end.max(self.chain.log_start);
+        if start < self.disk_start {
+            let equal_end = self.equal_end(self.first_difference().await?).await?;
+            let proven_end = self.shared_end().await?.max(equal_end);
+            start = start.max(proven_end.unwrap_or(start));
+        }
+        Ok((start < self.disk_start).then_some(start..self.disk_start))
+    }
+
+    async fn replaced_on_disks(
         &self,
         planned: Option<Range<Offset>>,
     ) -> Result<Option<Range<Offset>>, StoreError> {
@@ -272,11 +308,17 @@ impl KeptRecords {
         for (topic, entry) in image.partitions() {
             let is_tiered =
                 topic.is_tiered() || catalog.topic(topic.id).is_some_and(|it| it.is_tiered());
-            if !is_tiered || replaced.contains(&(&topic.name, entry.index)) {
+            if !is_tiered {
                 continue;
             }
             let at = TopicPartition::new(topic.id, entry.index);
             let stored_end = catalog.tiering().head(at).map_or(Offset::ZERO, |it| it.remote_end);
+            // A log that begins after the objects cannot contradict them, so it stays.
+            let is_beyond =
+                table.get(at).is_ok_and(|replica| stored_end <= replica.reader().local_start());
+            if !is_beyond && replaced.contains(&(&topic.name, entry.index)) {
+                continue;
+            }
             // Without a leader, the logs still end where their brokers have reported.
             let is_covered = |broker: BrokerId| {
                 entry.reported_end(broker).is_some_and(|(_, end)| end <= stored_end)

@@ -26,8 +26,8 @@ use thalweg_tiering::{Cause, Chain, Objects, Part, Store, StoreError};
 use tokio::time::{Instant, timeout_at};
 
 use super::attach_messages::{
-    READERS_WARNING, SLOW_SEARCH, TAKES_WRITES, hidden_in_words, kept_in_words, settings_warnings,
-    unread_refusal, unread_warning,
+    READERS_WARNING, SLOW_SEARCH, TAKES_WRITES, gaps_in_words, hidden_in_words, kept_in_words,
+    settings_warnings, unread_refusal, unread_warning,
 };
 use super::schemas::{Restoration, restore_schemas};
 use super::store::{catalog_name, described, in_time, objects, store_failed};
@@ -128,8 +128,8 @@ async fn read_bytes(store: &dyn Store, name: CatalogName) -> Result<(CatalogName
 struct Losses {
     replaced: Vec<ReplacedRecords>,
     hidden: Vec<HiddenRange>,
-    /// The number of offsets whose blocks in the store were not checked.
-    unread_offsets: i64,
+    /// Warnings about unchecked blocks, and about offsets at which reads will fail.
+    risks: Vec<String>,
 }
 
 struct PartitionLosses {
@@ -172,7 +172,7 @@ impl Attach<'_> {
         };
         let continued = Continued::all(&adopted.clone().unwrap_or_else(own), &image);
         let losses = Box::pin(self.check_losses(&order, &continued, &mut plan));
-        let Losses { replaced, mut hidden, unread_offsets } = in_time(self.timeout, losses).await?;
+        let Losses { replaced, mut hidden, risks } = in_time(self.timeout, losses).await?;
         let mut restoration = Restoration::default();
         if let Some(catalog) = &adopted {
             let store = &**self.objects.store();
@@ -196,9 +196,11 @@ impl Attach<'_> {
             }
         }
         let Restoration { versions, mut warnings } = restoration;
-        warnings.extend(unread_warning(unread_offsets));
+        warnings.extend(risks);
         if let Some(newest) = decode(order.newest.as_ref()).filter(|_| order.take_over) {
             hidden.extend(abandoned_ranges(&newest, &continued));
+            // The store keeps the objects of skipped topics.
+            hidden.retain(|range| !plan.skipped.contains(&range.topic));
         }
         warnings.extend(self.add_stored_ranges(&continued, &mut hidden).await);
         // A cluster that only reads the store gives no object up.
@@ -255,11 +257,16 @@ impl Attach<'_> {
         join_ranges(&mut hidden);
         let mut losses = plan.losses(order);
         losses.extend(hidden_in_words(&hidden));
+        let gaps =
+            continued.iter().filter_map(|partition| partition.gap(&image, &self.services.table));
+        let gaps = gaps_in_words(&gaps.collect::<Vec<_>>()).filter(|_| plan.is_adopted);
+        losses.extend(gaps.clone());
         if losses.is_empty() && needs_consent {
             losses.push(TAKES_WRITES.to_owned());
         }
         if order.discard_local || losses.is_empty() {
-            return Ok(Losses { replaced, hidden, unread_offsets });
+            let risks = gaps.into_iter().chain(unread_warning(unread_offsets)).collect();
+            return Ok(Losses { replaced, hidden, risks });
         }
         Err(Refusal::Attach { reason: losses.join(". Also, ") }.into())
     }

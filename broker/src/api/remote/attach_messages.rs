@@ -9,6 +9,8 @@ use crate::tiering::{HiddenRange, Hiding, KeptRecords};
 /// The most items that a message names.
 const NAMED_MAX: usize = 10;
 
+const MIN_INSYNC_REPLICAS: &str = "min.insync.replicas";
+
 const RETENTION_WARNING: &str = "the catalog does not tell the default retention of its cluster, so topics without their own \
     retention.ms keep all records; set it with `thalweg topic alter`";
 
@@ -35,6 +37,16 @@ pub(super) fn hidden_in_words(hidden: &[HiddenRange]) -> Vec<String> {
         )
     });
     deleted.into_iter().chain(dropped).collect()
+}
+
+pub(super) fn gaps_in_words(gaps: &[HiddenRange]) -> Option<String> {
+    shorten(gaps.iter().map(name_range), "").map(|named| {
+        format!(
+            "reads will fail at offsets that this cluster has used beyond the catalog's end, unless a disk still has their \
+             records: {named}. To avoid that, attach a new cluster instead. After an attach with --discard-local, consumers \
+             must seek past these offsets, and backups need --skip-damaged"
+        )
+    })
 }
 
 /// Clients repeat the request by themselves. They recognize the words before the number, and
@@ -74,12 +86,21 @@ pub(super) fn settings_warnings(
         for (name, value) in catalog.safer_settings(stored, image) {
             safer.push(format!("{} has {name}={value}", topic.name));
         }
-        let before = values_of(&TopicSettings::of(topic, defaults));
-        let after = values_of(&TopicSettings::adopted(catalog, stored, image, defaults));
+        let current = TopicSettings::of(topic, defaults);
+        let adopted = TopicSettings::adopted(catalog, stored, image, defaults);
+        // The controller raises a derived minimum again, to fit this cluster's replicas.
+        let keeps_minimum = topic.is_automatic()
+            && adopted.minimum() < current.minimum()
+            && [defaults, &current.sources.own, &adopted.sources.own]
+                .iter()
+                .all(|set| !set.contains_key(MIN_INSYNC_REPLICAS));
+        let before = values_of(&current);
+        let after = values_of(&adopted);
         for name in before.keys().chain(after.keys().filter(|name| !before.contains_key(*name))) {
             let old = before.get(name).map_or("unset", String::as_str);
             let new = after.get(name).map_or("unset", String::as_str);
-            if old != new {
+            let is_kept = keeps_minimum && name == MIN_INSYNC_REPLICAS;
+            if old != new && !is_kept {
                 let change = format!("{} from {old} to {new}", topic.name);
                 changes.entry(name.clone()).or_default().push(change);
             }
@@ -128,15 +149,12 @@ pub(super) fn kept_in_words(kept: &KeptRecords) -> Vec<String> {
 
 fn name_ranges(hidden: &[HiddenRange], cause: Hiding) -> Option<String> {
     let ranges = hidden.iter().filter(|range| range.cause == cause);
-    let name = |HiddenRange { topic, partition, offsets, .. }: &HiddenRange| {
-        format!(
-            "{topic}:{} from offset {} to {}",
-            partition.partition,
-            offsets.start,
-            offsets.end.plus(-1)
-        )
-    };
-    shorten(ranges.map(name), ", which --discard-local --dry-run lists")
+    shorten(ranges.map(name_range), ", which --discard-local --dry-run lists")
+}
+
+fn name_range(HiddenRange { topic, partition, offsets, .. }: &HiddenRange) -> String {
+    let last = offsets.end.plus(-1);
+    format!("{topic}:{} from offset {} to {last}", partition.partition, offsets.start)
 }
 
 /// Joins the first items, and counts the others. The `hint` follows their number.

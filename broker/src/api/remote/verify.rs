@@ -13,6 +13,9 @@ use super::store::{in_time, objects, step_end, store_failed};
 use crate::api::{Call, Checked, Failure, Guard, Operation, Resource, Started, Verdict};
 use crate::cluster::request::SuspectObjects;
 
+const LOST_RANGE: &str = "no replica had these records at their upload, so they cannot be repaired; this finding ends when \
+    they expire or are deleted";
+
 impl Call for VerifyRemoteRequest {
     type Response = VerifyRemoteResponse;
 
@@ -44,10 +47,18 @@ impl Call for VerifyRemoteRequest {
                     return add_damage(response, error);
                 }
             };
+            let mut lost = Vec::new();
             for object in oldest {
                 if let Err(error) = objects.verify(at, chain.log_start, &object, depth).await {
                     objects.known_damage().note(at, &error);
                     response = add_damage(response, error)?;
+                } else if object.is_lost() {
+                    lost.push(DamagedObject {
+                        key: object.name.key(at),
+                        start: object.name.first.max(chain.log_start),
+                        end: object.name.end,
+                        problem: LOST_RANGE.to_owned(),
+                    });
                 }
                 response.objects += 1;
                 response.bytes += object.bytes;
@@ -63,6 +74,8 @@ impl Call for VerifyRemoteRequest {
                 // request.
                 drop(services.metadata.execute(request, timeout / 4).await);
             }
+            // Lost ranges raise no suspicion, because no disk can mend them.
+            response.damaged.extend(lost);
             Ok(response)
         }))
     }

@@ -25,6 +25,13 @@ fn await_refusal(broker: &Broker, texts: &[&str]) {
     run(broker, "remote attach --take-over --yes --timeout 1min").failed(1, texts);
 }
 
+fn delete_before(broker: &Broker, offset: i64) {
+    run(broker, &format!("topic delete-records history --before {offset} --yes")).good();
+    until_blocking("the records leave the disk", || {
+        json(broker, "topic describe history")["partitions"][0]["local_start"] == offset
+    });
+}
+
 #[test]
 fn attach_keeps_the_last_copy_of_a_record() {
     let site = Site::new();
@@ -157,6 +164,55 @@ fn attach_moves_no_group_on_an_estimate() {
     let attached = json(&drill, &attach);
     assert_eq!(attached["moved_offsets"], json!([]));
     assert!(attached["warnings"].to_string().contains("only an estimate"), "{attached}");
+}
+
+#[test]
+fn deleted_records_of_a_drill_count_as_replaced() {
+    let site = Site::new();
+    let original = site.broker("original");
+    run(&original, CREATE).good();
+    store(&original, "one");
+    let drill = site.broker("drill");
+    run(&drill, "remote attach --yes").good();
+    for line in ["two", "three"] {
+        produce(&drill, "drill");
+        store(&original, line);
+    }
+    run(&drill, "group reset ahead --topic history --to-offset 3 --execute").good();
+    for before in [2, 3] {
+        delete_before(&drill, before);
+        await_refusal(&drill, &["acknowledged, in history:0 from offset 1"]);
+        let plan = run(&drill, "remote attach --discard-local --dry-run").good();
+        assert!(plan.stderr.contains("reset ahead --topic history:0 --to-offset 1 "), "{plan:?}");
+        assert!(!plan.stderr.contains("reads will fail"), "{plan:?}");
+    }
+
+    run(&drill, "topic delete history --yes").good();
+    let plan = json(&drill, "remote attach --take-over --discard-local --dry-run");
+    assert_eq!(plan["skipped_topics"], json!(["history"]));
+    assert_eq!(plan["hidden"], json!([]));
+}
+
+#[test]
+fn gap_after_the_catalog_is_announced_and_fails_verify() {
+    let site = Site::new();
+    let mut original = site.broker("original");
+    run(&original, CREATE).good();
+    store(&original, "one");
+    original.kill();
+    let drill = site.broker("drill");
+    run(&drill, "remote attach --yes").good();
+    produce(&drill, "deleted");
+    produce(&drill, "kept");
+    delete_before(&drill, 2);
+    await_refusal(&drill, &["reads will fail", "history:0 from offset 1 to 1", "a new cluster"]);
+    let text = run(&drill, "remote attach --take-over --discard-local --yes").good().stderr;
+    assert!(text.contains("reads will fail"), "{text}");
+    assert!(text.contains("uploads them: in history:0 from offset 2."), "{text}");
+    until_blocking("the lost range is a finding", || {
+        let ran = run(&drill, "remote verify");
+        (ran.code == 1 && ran.stdout.contains("cannot be repaired")).then_some(()).ok_or(ran)
+    });
 }
 
 #[test]
