@@ -18,6 +18,7 @@ mod audit;
 mod context;
 mod copier;
 mod inventory;
+mod key_encodings;
 mod metrics;
 mod mirrors;
 mod notes;

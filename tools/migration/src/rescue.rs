@@ -32,7 +32,7 @@ use thalweg_protocol::batch::{Batch, BatchHeader};
 use thalweg_protocol::native::SCHEMAS_TOPIC;
 use thalweg_protocol::{ProducerId, Sequence, TopicId};
 
-use crate::audit::refresh_findings;
+use crate::audit::{find_hidden, refresh_findings, target_readers};
 use crate::inventory::{Inventory, MIRRORS_TARGET, of_source};
 use crate::mirrors::partition;
 use crate::plan::Side;
@@ -285,8 +285,13 @@ impl Rescue<'_> {
         let replacement = replacement.filter(|_| !planned.partitions.is_empty());
         let mut hazards: Vec<_> = replacement.map(str::to_owned).into_iter().collect();
         hazards.append(&mut self.doubts);
+        hazards.extend(Box::pin(find_hidden(self.admin, self.source)).await?);
         let mut schemas = None;
         if let Some(mut survey) = self.survey.take() {
+            for (index, mut place) in Place::all(self.topic, id).enumerate() {
+                let start = self.promoted.copied.get(index);
+                Box::pin(survey.read_own_keys(&mut self.logs, &mut place, start)).await?;
+            }
             survey.finish(inventory, self.topic.partitions.len());
             hazards.append(&mut survey.hazards);
             planned.warnings.append(&mut survey.warnings);
@@ -339,6 +344,19 @@ impl Rescue<'_> {
         Err(Failure::failed(format!(
             "{place}: --skip-to names offset {offset}, but the source's committed records end at {end}"
         )))
+    }
+
+    /// Returns the warning about the `skipped` records. The first pass also checks their readers.
+    async fn note_skip(
+        &mut self,
+        place: &Place,
+        skipped: Range<Offset>,
+    ) -> Result<String, Failure> {
+        if let Some(survey) = &mut self.survey {
+            let ours = Box::pin(target_readers(self.admin, &self.topic.name)).await?;
+            survey.judge_skip(place, &skipped, ours);
+        }
+        Ok(format!("{place}: no rescue will take the records below {}", skipped.end))
     }
 
     /// In the first pass, compares the source's `late` records with those of the promoted topic.
@@ -426,8 +444,7 @@ impl Rescue<'_> {
         }
         self.compare_late(index, &mut place, start.max(deleted_end)..end).await?;
         if skipped_end > first {
-            let text = format!("{place}: no rescue will take the records below {skipped_end}");
-            rescued.warnings.push(text);
+            rescued.warnings.push(self.note_skip(&place, first..skipped_end).await?);
         }
         if beginnings.cursor.start > first {
             deleted_end = deleted_end.max(beginnings.cursor.start);

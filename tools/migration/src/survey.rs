@@ -18,6 +18,7 @@ use thalweg_protocol::native::SCHEMAS_TOPIC;
 
 use crate::audit::reach;
 use crate::inventory::{Action, Inventory, of_source, source_groups};
+use crate::key_encodings::KeyEncodings;
 use crate::patience::patiently;
 use crate::plan::Side;
 use crate::settings::setting;
@@ -35,6 +36,8 @@ struct Readership {
     name: String,
     is_queue: bool,
     partition: PartitionIndex,
+    /// The offset below which it has finished all records.
+    start: Offset,
     /// The offset from which it has got no record.
     end: Offset,
 }
@@ -73,6 +76,9 @@ pub(crate) struct Survey {
     superseded: BTreeMap<Vec<u8>, String>,
     /// The names among those that late keys have.
     superseded_used: BTreeSet<String>,
+    encodings: KeyEncodings,
+    /// By partition, the offset of the last committed record that is left out.
+    last_skipped: BTreeMap<PartitionIndex, Offset>,
     late: LateRecords,
     /// The time before which records have outlived the topic's retention.
     expiry_ms: i64,
@@ -104,6 +110,8 @@ impl Survey {
             }
             _ => BTreeMap::new(),
         };
+        let encodings =
+            schemas.as_ref().map(|both| KeyEncodings::new(both, &ours.name)).unwrap_or_default();
         let mismatches = schemas.map(|[there, here]| there.mismatches(&here, &ours.name));
         let keeps_times =
             setting(&ours, "message.timestamp.type").is_none_or(|kind| kind != "LogAppendTime");
@@ -119,6 +127,8 @@ impl Survey {
             doubtful: BTreeSet::new(),
             superseded,
             superseded_used: BTreeSet::new(),
+            encodings,
+            last_skipped: BTreeMap::new(),
             late: LateRecords::default(),
             expiry_ms,
             expired: 0,
@@ -148,6 +158,9 @@ impl Survey {
         let records = batch.records().map_err(Failure::from_error)?;
         for record in &records {
             let record = record.map_err(Failure::from_error)?;
+            if record.offset < offsets.start {
+                self.last_skipped.insert(place.at.partition, record.offset);
+            }
             if !offsets.contains(&record.offset) {
                 continue;
             }
@@ -162,6 +175,9 @@ impl Survey {
             if self.late.contents.len() < COMPARED_MAX as usize {
                 self.late.contents.insert(hash(record.key, record.value));
             }
+            if is_compacted {
+                self.encodings.note(record.key, schema_labels(&record)[0]);
+            }
             self.note_labels(&record);
         }
         for reader in self.readers.iter().filter(|reader| reader.partition == place.at.partition) {
@@ -170,6 +186,55 @@ impl Survey {
                 let delivered = self.delivered.entry(key).or_default();
                 delivered.records += got as u64;
                 delivered.last_offsets.insert(reader.partition, taken[got - 1]);
+            }
+        }
+        Ok(())
+    }
+
+    /// Names the readers that have not finished the `skipped` records, once all batches are fed.
+    /// `ours` are the readers of the promoted topic.
+    pub(crate) fn judge_skip(&mut self, place: &Place, skipped: &Range<Offset>, ours: Vec<String>) {
+        let partition = place.at.partition;
+        let last = self.last_skipped.get(&partition).copied();
+        let Some(last) = last.filter(|last| skipped.contains(last)) else { return };
+        let all: BTreeSet<String> =
+            self.readers.iter().map(|it| it.name.clone()).chain(ours).collect();
+        for name in all {
+            let reader = self
+                .readers
+                .iter()
+                .find(|reader| reader.name == name && reader.partition == partition);
+            let first = reader.map_or(skipped.start, |it| it.start.max(skipped.start));
+            if first <= last {
+                self.hazards.push(format!(
+                    "{place}: group or queue {name} has not finished all skipped records from \
+                     offset {first} to {last}, and would never get them here; finish them in the \
+                     source, or copy them"
+                ));
+            }
+        }
+    }
+
+    /// Takes the keys that were written here from `start` on, once all partitions are fed. A key in
+    /// another encoding may lie in a partition without late records.
+    pub(crate) async fn read_own_keys(
+        &mut self,
+        logs: &mut Logs<'_>,
+        place: &mut Place,
+        start: Offset,
+    ) -> Result<(), Failure> {
+        if self.keyed == 0 || !has_policy(&self.ours, "compact") {
+            return Ok(());
+        }
+        let mut cursor = Cursor::new(Side::Mirror, start, logs.end(Side::Mirror, place).await?);
+        while let Some(batch) = logs.next(place, &mut cursor).await? {
+            if batch.header.attributes.is_control() {
+                continue;
+            }
+            let records = batch.records().map_err(Failure::from_error)?;
+            for record in &records {
+                let record = record.map_err(Failure::from_error)?;
+                self.encodings.note(record.key, schema_labels(&record)[0]);
             }
         }
         Ok(())
@@ -300,6 +365,7 @@ impl Survey {
     /// Adds the results about the whole topic, which has this many `partitions` in the source.
     pub(crate) fn finish(&mut self, inventory: &Inventory, partitions: usize) {
         self.judge_schemas(inventory);
+        self.hazards.extend(self.encodings.hazard());
         for ((is_queue, name), Delivered { records, last_offsets }) in &self.delivered {
             let kind = if *is_queue { "queue" } else { "group" };
             let offsets: Vec<_> = last_offsets
@@ -394,15 +460,20 @@ async fn find_readers(source: &Source, topic: &str) -> Result<Vec<Readership>, F
     for (group, read) in groups.iter().zip(source.group_offsets(&groups).await) {
         let read = read.map_err(|error| of_source(&error))?;
         let is_queue = group.kind == GroupKind::Share;
-        let reader =
-            |partition, end| Readership { name: group.name.clone(), is_queue, partition, end };
+        let reader = |partition, start, end| Readership {
+            name: group.name.clone(),
+            is_queue,
+            partition,
+            start,
+            end,
+        };
         for stored in read.offsets.iter().filter(|it| it.topic == topic) {
             let end = stored.entries.as_ref().and_then(|entries| reach(stored.offset, entries));
-            readers.push(reader(stored.partition, end.unwrap_or(stored.offset)));
+            readers.push(reader(stored.partition, stored.offset, end.unwrap_or(stored.offset)));
         }
-        // An open transaction hides the offset, so the group may have read everything.
+        // An open transaction hides the offset, so the group may have read everything or nothing.
         for (_, partition) in read.unstable.iter().filter(|(name, _)| name == topic) {
-            readers.push(reader(*partition, Offset::new(i64::MAX)));
+            readers.push(reader(*partition, Offset::ZERO, Offset::new(i64::MAX)));
         }
     }
     Ok(readers)

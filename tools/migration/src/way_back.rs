@@ -28,12 +28,12 @@ use serde::Serialize;
 use thalweg_client::{Admin, ErrorCode, Offset, OffsetQuery, PartitionIndex};
 use thalweg_operations::groups::is_queue;
 use thalweg_operations::migration::STATE_TOPIC;
-use thalweg_operations::topics::count_hidden;
 use thalweg_operations::{Failure, FailureKind, values};
 use thalweg_protocol::native::SCHEMAS_TOPIC;
 use thalweg_protocol::{TopicId, TopicPartition};
 
 use self::logs::{BothLogs, Matches};
+use crate::audit::find_hidden;
 use crate::inventory::{Action, Inventory, Role, of_source};
 use crate::mirrors::partition;
 use crate::options::NamePattern;
@@ -193,6 +193,17 @@ impl<'a> WayBack<'a> {
             let inventory = Inventory::take(admin, source).await?;
             check_rights(admin, &inventory, &wanted).await?;
             Ok(Self { admin, source, wanted, inventory, read_bytes: AtomicU64::new(0) })
+        })
+    }
+
+    /// Fails if a cluster may hide anything from its user, unless forced. Returns warnings.
+    pub fn check_lists(&self, is_forced: bool) -> LocalBoxFuture<'_, Result<Vec<String>, Failure>> {
+        Box::pin(async move {
+            let hidden = find_hidden(self.admin, self.source).await?;
+            if is_forced || hidden.is_empty() {
+                return Ok(hidden);
+            }
+            Err(conflict(format!("{}\n  hint: --force accepts this", hidden.join("\n  "))))
         })
     }
 
@@ -635,7 +646,7 @@ fn position_warnings(
     warnings
 }
 
-/// Fails unless the user sees all that decides which records go back.
+/// Fails unless the user may read the migration's state, and the settings of the listed topics.
 async fn check_rights(
     admin: &Admin,
     inventory: &Inventory,
@@ -649,9 +660,6 @@ async fn check_rights(
         Failure::new(FailureKind::Refused(ErrorCode::NotAuthorized), text)
     };
     inventory.state.require_readable()?;
-    if let hidden @ 1.. = count_hidden(admin).await? {
-        return Err(refusal(&values::count(hidden, "topic")));
-    }
     // Without its settings, a mirror looks like a topic that began here.
     for (name, (_, role)) in &inventory.targets {
         if *role == Role::Own

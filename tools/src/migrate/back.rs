@@ -47,22 +47,13 @@ enum BackCommand {
     /// Print the line of MirrorMaker's settings that names the topics to take back
     Topics(Clusters),
     /// Print the records for MirrorMaker's topic of offsets, with which it starts at the promotion
-    Starts {
-        /// Go on although the source has records that were not rescued; the groups skip them
-        #[arg(long)]
-        force: bool,
-        #[command(flatten)]
-        clusters: Clusters,
-    },
+    Starts(Clusters),
     /// Look up the records since the promotion in the source; the exit code is 1 if it lacks some
     Check(Clusters),
     /// Print the offsets of a group in the source, for `kafka-consumer-groups.sh --from-file`
     Group {
         /// The group, whose members must be stopped
         name: String,
-        /// Go on although the group skips records that only the source has
-        #[arg(long)]
-        force: bool,
         #[command(flatten)]
         clusters: Clusters,
     },
@@ -77,6 +68,10 @@ struct Clusters {
     /// several
     #[arg(long = "exclude", value_name = "PATTERN", value_parser = NamePattern::parse)]
     excluded: Vec<NamePattern>,
+    /// Go on although a login may not see everything, or groups skip records that only the source
+    /// has
+    #[arg(long)]
+    force: bool,
     #[command(flatten)]
     connect: Connect,
     #[command(flatten)]
@@ -86,7 +81,7 @@ struct Clusters {
 impl BackArgs {
     pub(super) async fn run(self, console: &mut Console) -> Result<(), Failure> {
         let (BackCommand::Topics(clusters)
-        | BackCommand::Starts { clusters, .. }
+        | BackCommand::Starts(clusters)
         | BackCommand::Check(clusters)
         | BackCommand::Group { clusters, .. }) = &self.command;
         let source = clusters.source.connect(clusters.connect.timeout, "").await?;
@@ -97,12 +92,15 @@ impl BackArgs {
             excluded: clusters.excluded.clone(),
         };
         let mut way_back = WayBack::new(&admin, &source, wanted).await?;
+        for warning in way_back.check_lists(clusters.force).await? {
+            console.note(&format!("warning: {warning}"));
+        }
         match &self.command {
             BackCommand::Topics(_) => print_topics(&way_back.partitions().await?, console),
-            BackCommand::Starts { force, .. } => print_starts(&mut way_back, *force, console).await,
+            BackCommand::Starts(_) => print_starts(&mut way_back, clusters.force, console).await,
             BackCommand::Check(_) => check(&way_back, console).await,
-            BackCommand::Group { name, force, .. } => {
-                print_group(&way_back, name, *force, console).await
+            BackCommand::Group { name, .. } => {
+                print_group(&way_back, name, clusters.force, console).await
             }
         }
     }

@@ -1,5 +1,7 @@
 //! `thalweg migrate rescue`: appends the records of a forgotten producer to the promoted topic.
 
+use std::collections::BTreeMap;
+
 use clap::Args;
 use clap_complete::ArgValueCandidates;
 use thalweg_client::Offset;
@@ -49,7 +51,10 @@ impl RescueArgs {
         if self.topic == SCHEMAS_TOPIC && !self.skip_to.is_empty() {
             return Err(Failure::usage("--skip-to does not apply to _schemas"));
         }
-        let skips = self.skip_to.iter().copied().collect();
+        let skips: BTreeMap<_, _> = self.skip_to.iter().copied().collect();
+        if skips.len() < self.skip_to.len() {
+            return Err(Failure::usage("--skip-to names a partition twice"));
+        }
         let source = self.source.connect(self.connect.timeout, "").await?;
         let admin = self.connect.client()?.admin();
         let options = RescueOptions { is_dry_run: self.dry_run, is_forced: self.force, skips };

@@ -1,7 +1,7 @@
 //! The part of an audit that finds the ACLs that the target lacks, and the rights that only the
 //! target has. A *difference* needs the operator's action; a *remark* only informs.
 //!
-//! A denial at the source on a promoted topic is no finding. A copied ACL that the source has
+//! A denial at the source on a promoted topic is a remark. A copied ACL that the source has
 //! revoked is a difference. From the first promotion on it is only a remark, unless it allows an
 //! operation other than `Write` on a topic that is still a mirror.
 
@@ -24,7 +24,15 @@ pub(super) async fn compare(clusters: &Clusters<'_>, audit: &mut Audit) -> Resul
     audit.findings.extend(remarks);
     let Some((theirs, ours)) = theirs.acls.zip(ours) else { return Ok(()) };
     let actions = inventory.audited(&scope);
-    for acl in theirs.difference(&ours).filter(|acl| !guards_promoted_topic(acl, &actions)) {
+    for acl in theirs.difference(&ours) {
+        if guards_promoted_topic(acl, &actions) {
+            let message = format!(
+                "only the source has the denial: {acl}; add it here, unless it only keeps clients \
+                 away from the source"
+            );
+            audit.findings.push(Finding::remark(Subject::Acl, &acl.user, message));
+            continue;
+        }
         let message = format!("the target lacks the ACL: {acl}");
         audit.findings.push(Finding::difference(Subject::Acl, &acl.user, message));
     }
@@ -49,8 +57,8 @@ pub(super) async fn compare(clusters: &Clusters<'_>, audit: &mut Audit) -> Resul
     Ok(())
 }
 
-/// Whether the ACL only keeps forgotten clients away from the source. A mirror takes no writes, so
-/// a denial of writes may cover mirrors, too.
+/// Whether the ACL may just keep forgotten clients away from the source. A mirror takes no writes,
+/// so a denial of writes may cover mirrors, too.
 fn guards_promoted_topic(acl: &Acl, actions: &[(String, Action)]) -> bool {
     let covered = actions.iter().filter(|(name, _)| acl.pattern.matches(ResourceKind::Topic, name));
     let is_promoted: Vec<_> = covered.map(|(_, action)| *action == Action::Promoted).collect();

@@ -5,7 +5,7 @@ use thalweg_client::Admin;
 use thalweg_operations::Failure;
 
 use super::result::{Audit, Clusters};
-use super::{acls, groups, topics};
+use super::{acls, groups, rights, topics};
 use crate::inventory::Inventory;
 use crate::options::{Choice, Scope};
 use crate::source::Source;
@@ -18,11 +18,28 @@ pub(crate) fn run_audit<'a>(
     scope: &'a Scope,
 ) -> BoxFuture<'a, Audit> {
     Box::pin(async move {
+        let mut audit = run_periodic_audit(admin, source, inventory, scope).await;
+        match rights::hidden_in_target(admin, Some(scope)).await {
+            Ok(found) => audit.findings.extend(found),
+            Err(failure) => audit.failure = audit.failure.take().or(Some(failure)),
+        }
+        audit
+    })
+}
+
+/// Leaves out the check of the rights in the target, which would log its denials in each round.
+pub(crate) fn run_periodic_audit<'a>(
+    admin: &'a Admin,
+    source: &'a Source,
+    inventory: &'a Inventory,
+    scope: &'a Scope,
+) -> BoxFuture<'a, Audit> {
+    Box::pin(async move {
         let clusters = Clusters { admin, source, inventory, scope };
         let mut audit = Audit { findings: topics::uncopied(inventory, scope), ..Audit::default() };
         let results = [
             topics::find_records_left(&clusters, &mut audit).await,
-            topics::find_hidden(&clusters, &mut audit).await,
+            rights::hidden_in_source(source, Some(scope)).await.map(|it| audit.findings.extend(it)),
             groups::compare(&clusters, &mut audit).await,
             acls::compare(&clusters, &mut audit).await,
         ];

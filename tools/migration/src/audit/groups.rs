@@ -85,6 +85,15 @@ pub(crate) async fn target_groups(
     describe(admin, &names).await
 }
 
+/// The target's groups and queues that have offsets in this topic.
+pub(crate) async fn target_readers(admin: &Admin, topic: &str) -> Result<Vec<String>, Failure> {
+    let mut names = target_names(admin).await?;
+    names.retain(|name| name != PROGRESS_GROUP);
+    let mut groups = describe(admin, &names).await?;
+    groups.retain(|group| group.offsets.iter().any(|read| read.name == topic));
+    Ok(groups.into_iter().map(|it| it.group).collect())
+}
+
 async fn target_names(admin: &Admin) -> Result<Vec<String>, Failure> {
     let listing = admin.list_groups(&[]).await?;
     if let Some(shard) = listing.missing.first() {

@@ -9,10 +9,12 @@ mod all;
 mod groups;
 mod queues;
 mod result;
+mod rights;
 mod topics;
 
-pub(crate) use all::{refresh_findings, run_audit};
-pub(crate) use groups::{before_commit, target_groups};
+pub(crate) use all::{refresh_findings, run_audit, run_periodic_audit};
+pub(crate) use groups::{before_commit, target_groups, target_readers};
 pub(crate) use queues::reach;
 pub(crate) use result::Audit;
+pub(crate) use rights::{RIGHTS, find_hidden};
 pub(crate) use topics::has_grown;

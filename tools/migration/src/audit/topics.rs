@@ -1,6 +1,5 @@
-//! The part of an audit about topics. Finds the topics without a mirror, those that the source
-//! hides from its user, and the records that have reached the source after their mirror was
-//! promoted to a writable topic.
+//! The part of an audit about topics. Finds the topics without a mirror, and the records that have
+//! reached the source after their mirror was promoted to a writable topic.
 
 use thalweg_operations::migration::{Finding, Skipped, Subject};
 use thalweg_operations::{Failure, values};
@@ -9,7 +8,7 @@ use super::result::{Audit, Clusters};
 use crate::inventory::{Action, Inventory, MIRRORS_TARGET, of_source};
 use crate::mirrors::partition;
 use crate::options::{Scope, Selection};
-use crate::source::{SourceErrorKind, Visibility};
+use crate::source::SourceErrorKind;
 
 /// The most partitions that a finding names.
 const NAMED_MAX: usize = 5;
@@ -58,29 +57,6 @@ pub(super) fn uncopied(inventory: &Inventory, scope: &Scope) -> Vec<Finding> {
         findings.push(Finding::remark(Subject::List, "", message));
     }
     findings
-}
-
-/// Notes that the source's list of topics may be incomplete.
-pub(super) async fn find_hidden(clusters: &Clusters<'_>, audit: &mut Audit) -> Result<(), Failure> {
-    let visibility = clusters.source.visibility().await.map_err(|error| of_source(&error))?;
-    let cause = match visibility {
-        Visibility::Partial => "may not describe all topics".to_owned(),
-        Visibility::Unknown => "may not list the ACLs, which can hide topics and groups".to_owned(),
-        Visibility::AllBut(mut names) => {
-            names.retain(|name| clusters.scope.selection(name) != Selection::Excluded);
-            if names.is_empty() {
-                return Ok(());
-            }
-            names.truncate(TOPICS_NAMED_MAX);
-            format!("may not describe topics such as {}", names.join(", "))
-        }
-    };
-    let message = format!(
-        "the source's user {cause}; hidden topics are neither copied nor compared, so run \
-         `thalweg migrate verify` with an admin's --from-config"
-    );
-    audit.findings.push(Finding::remark(Subject::List, "", message));
-    Ok(())
 }
 
 pub(super) async fn find_records_left(

@@ -24,7 +24,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::choosing::Wanted;
 use super::evidence::{self, Evidence, Minimums, Partition};
-use crate::audit::{Audit, run_audit};
+use crate::audit::{Audit, RIGHTS, run_audit};
 use crate::context::Context;
 use crate::copier::Copier;
 use crate::inventory::{Action, Inventory, of_source};
@@ -92,6 +92,7 @@ impl Ready {
                 }
                 Subject::Records if wanted.has(name) => losses.push(&**message),
                 Subject::Records => self.warnings.push(message.clone()),
+                Subject::List if name == RIGHTS => self.warnings.push(message.clone()),
                 _ if wanted.is_all() || wanted.has(name) => self.warnings.push(message.clone()),
                 _ => {}
             }

@@ -11,7 +11,7 @@ use tokio::sync::Mutex;
 use tokio::time::sleep;
 
 use super::topics::TopicRound;
-use crate::audit::run_audit;
+use crate::audit::run_periodic_audit;
 use crate::context::Context;
 use crate::inventory::Inventory;
 use crate::options::{Choice, Scope};
@@ -35,7 +35,7 @@ async fn audit(context: &Context, mut inventory: Inventory) -> Result<(), Failur
     let own = &options.scope.own;
     let mut scope = Scope::with_copiers(Choice::default(), &inventory.state, cluster);
     scope.stored.push(own.clone());
-    let audit = run_audit(admin, source, &inventory, &scope).await;
+    let audit = run_periodic_audit(admin, source, &inventory, &scope).await;
     {
         let mut left_behind = figures.left_behind.locked();
         left_behind.retain(|topic, _| inventory.sources.contains_key(topic));

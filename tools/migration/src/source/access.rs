@@ -1,6 +1,6 @@
-//! Reads the ACLs and the quotas of the source, and finds out which topics it hides from the user.
+//! Reads the ACLs and the quotas of the source, and finds out which topics and groups it hides.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
 use thalweg_protocol::access::{
     Acl, Operation, Pattern, PatternKind, Permission, Quota, QuotaEntity, QuotaKey, QuotaName,
@@ -11,6 +11,7 @@ use thalweg_protocol::kafka::describe_acls::{AclDescription, AclResource, Descri
 use thalweg_protocol::kafka::describe_client_quotas::{
     DescribeClientQuotasRequest, DescribedValue, EntityPart,
 };
+use thalweg_protocol::kafka::describe_groups::DescribeGroupsRequest;
 
 use super::brokers::Brokers;
 use super::error::{SourceError, SourceErrorKind, check};
@@ -19,14 +20,14 @@ use super::topics::Leaders;
 /// Matches every value of a field in a filter of ACLs.
 const ANY: i8 = 1;
 
-/// A name that only a right to all topics covers.
-const UNUSED_TOPIC: &str = "0-thalweg-migrate-checks-its-rights";
+/// A name that only a right to all topics, or to all groups, covers.
+pub(crate) const UNUSED_NAME: &str = "0-thalweg-migrate-checks-its-rights";
 
-/// The topics that the source shows to the user.
+/// The topics and groups that the source shows to the user.
 #[derive(Clone, Debug)]
 pub(crate) enum Visibility {
     /// With the hidden names, and the hidden prefixes followed by `*`.
-    AllBut(Vec<String>),
+    AllBut { topics: Vec<String>, groups: Vec<String> },
     /// The user has rights only to certain topics.
     Partial,
     /// The user has a right to all topics, but cannot see the denials.
@@ -59,6 +60,13 @@ impl<T: Ord> Described<T> {
 }
 
 pub(super) async fn acls(brokers: &Brokers) -> Result<Described<Acl>, SourceError> {
+    let listed = resources(brokers).await?;
+    let all = listed.iter().flat_map(|on| on.acls.iter().map(move |entry| acl(on, entry)));
+    Ok(Described::divide(all))
+}
+
+/// Includes the ACLs that Thalweg cannot store.
+async fn resources(brokers: &Brokers) -> Result<Vec<AclResource>, SourceError> {
     let request = DescribeAclsRequest {
         resource_type_filter: ANY,
         pattern_type_filter: ANY,
@@ -71,33 +79,40 @@ pub(super) async fn acls(brokers: &Brokers) -> Result<Described<Acl>, SourceErro
     if response.error_code != ErrorCode::SECURITY_DISABLED {
         check(response.error_code, "list the ACLs", "Describe on the cluster")?;
     }
-    let resources = response.resources.iter();
-    Ok(Described::divide(resources.flat_map(|on| on.acls.iter().map(move |entry| acl(on, entry)))))
+    Ok(response.resources)
 }
 
 /// Asks for an unused name, and for the unlisted names in ACLs. The source refuses a forbidden name
-/// whether the topic exists or not.
+/// whether it exists or not. A user who may list the ACLs gets all groups but the denied groups.
 pub(super) async fn visibility(
     brokers: &Brokers,
     leaders: &Leaders,
 ) -> Result<Visibility, SourceError> {
-    let listed = match acls(brokers).await {
-        Ok(listed) => Some(listed.items),
+    let listed = match resources(brokers).await {
+        Ok(listed) => Some(listed),
         Err(error) if error.is_retriable() => return Err(error),
         // `None` means that ACLs may exist, but the user may not list them.
         Err(error) => (error.kind != SourceErrorKind::Denied).then(Vec::new),
     };
-    let mut patterns = BTreeSet::new();
-    for Acl { pattern, .. } in listed.as_deref().unwrap_or_default() {
-        if pattern.resource == ResourceKind::Topic
-            && pattern.name != "*"
-            && !leaders.has(&pattern.name)
+    let mut patterns = BTreeMap::new();
+    let mut groups = Vec::new();
+    for resource in listed.as_deref().unwrap_or_default() {
+        let name = &resource.resource_name;
+        let is_prefix = resource.pattern_type.cast_unsigned() == PatternKind::Prefixed.number();
+        let shown = if is_prefix { format!("{name}*") } else { name.clone() };
+        let kind = ResourceKind::from_number(resource.resource_type.cast_unsigned());
+        if kind == Some(ResourceKind::Topic) && name != "*" && !leaders.has(name) {
+            patterns.insert(shown, name.clone());
+        } else if kind == Some(ResourceKind::Group)
+            && resource.acls.iter().any(is_denial)
+            && hides_group(brokers, name).await?
         {
-            patterns.insert(pattern);
+            groups.push(shown);
         }
     }
-    let mut names: Vec<_> = patterns.iter().map(|pattern| pattern.name.clone()).collect();
-    names.push(UNUSED_TOPIC.to_owned());
+    groups.sort_unstable();
+    let mut names: Vec<String> = patterns.values().cloned().collect();
+    names.push(UNUSED_NAME.to_owned());
     let mut denied = Vec::new();
     for answer in leaders.describe(brokers, &names).await? {
         denied.push(answer.is_err_and(|error| error.kind == SourceErrorKind::Denied));
@@ -105,19 +120,29 @@ pub(super) async fn visibility(
     if denied.pop() == Some(true) {
         return Ok(Visibility::Partial);
     }
-    let hidden = patterns.into_iter().zip(denied).filter(|(_, is_denied)| *is_denied);
-    let hidden = hidden.map(|(pattern, _)| {
-        let star = if pattern.kind == PatternKind::Prefixed { "*" } else { "" };
-        format!("{}{star}", pattern.name)
-    });
-    Ok(if listed.is_some() { Visibility::AllBut(hidden.collect()) } else { Visibility::Unknown })
+    let hidden = patterns.into_keys().zip(denied).filter(|(_, is_denied)| *is_denied);
+    let topics = hidden.map(|(shown, _)| shown).collect();
+    Ok(if listed.is_some() { Visibility::AllBut { topics, groups } } else { Visibility::Unknown })
+}
+
+/// Any broker can answer, because it checks the rights before it looks for the group.
+async fn hides_group(brokers: &Brokers, name: &str) -> Result<bool, SourceError> {
+    let request = DescribeGroupsRequest { groups: vec![name.to_owned()], ..Default::default() };
+    let response = brokers.call_any(&request).await?;
+    Ok(response
+        .groups
+        .iter()
+        .all(|group| group.error_code == ErrorCode::GROUP_AUTHORIZATION_FAILED))
+}
+
+fn is_denial(entry: &AclDescription) -> bool {
+    entry.permission_type.cast_unsigned() == Permission::Deny.number()
 }
 
 fn acl(resource: &AclResource, entry: &AclDescription) -> Result<Acl, String> {
     let principal = &entry.principal;
     let name = &resource.resource_name;
-    let is_denial = entry.permission_type.cast_unsigned() == Permission::Deny.number();
-    let noun = if is_denial { "denial" } else { "ACL" };
+    let noun = if is_denial(entry) { "denial" } else { "ACL" };
     let left_out =
         |reason: &str| format!("the {noun} for {principal:?} on {name:?} is left out: {reason}");
     let user = principal.strip_prefix("User:").ok_or_else(|| left_out("it names no user"))?;

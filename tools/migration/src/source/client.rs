@@ -63,7 +63,7 @@ impl Source {
         self.leaders.describe_all(&self.brokers).await
     }
 
-    /// Whether [`Self::topics`] is complete.
+    /// Whether [`Self::topics`] and [`Self::groups`] are complete.
     pub(crate) fn visibility(&self) -> BoxFuture<'_, Result<Visibility, SourceError>> {
         Box::pin(async move {
             let mut known = self.visibility.lock().await;

@@ -70,7 +70,9 @@ fn denial_during_the_cut_over_stays_in_the_source() {
     target.run("migrate promote --all --force --yes").good();
     target.run(&format!("migrate --once {FROM}")).good();
     target.run(&format!("migrate --once --follow-access {FROM}")).good();
-    target.run(&format!("migrate verify {FROM}")).good();
+    source.run("acl add guest read --topic orders --deny").good();
+    let notes = target.run(&format!("migrate verify {FROM}")).good().stdout;
+    assert!(notes.contains("only the source has the denial") && notes.contains("guest"), "{notes}");
     source.run("topic delete orders --yes").good();
     target.run(&format!("migrate --once {FROM}")).good();
     target.add("shop", "");
@@ -156,7 +158,14 @@ fn hidden_topics_are_not_taken_for_absent() {
     target.run_as("watcher", "migrate forget orders").failed(1, &["may not read topic"]);
     target.add("operator", "--monitor --read *");
     let check = "migrate back check --from-config source.properties";
+    target.run_as("operator", check).failed(1, &["such as secret", "--force"]);
+    target.run_as("operator", &format!("{check} --force")).failed(0, &["such as secret"]);
+    log_in(&source, &target, "admin", ADMIN_PASSWORD);
     target.run_as("operator", check).good();
+    target.run("acl add operator describe --group mail --deny").good();
+    target.run_as("operator", check).failed(1, &["target's user may not describe groups such as"]);
+    target.run("acl add operator describe --group * --deny").good();
+    target.run_as("operator", check).failed(1, &["may not describe all groups"]);
     target.run("acl add operator all --topic orders --deny").good();
     target.run_as("operator", check).failed(1, &["may not see 1 topic"]);
 }
@@ -173,4 +182,30 @@ fn queue_with_forbidden_settings_is_a_difference() {
     target.run(&format!("migrate --once --skip acls,quotas {FROM}")).failed(1, &["group mail"]);
     target.run(&format!("migrate verify --skip acls,quotas {FROM}")).failed(1, &[finding]);
     target.run("migrate promote --all --force --yes").failed(0, &[finding]);
+}
+
+#[test]
+#[ignore = "slow: runs two secured brokers"]
+fn hidden_groups_are_not_taken_for_absent() {
+    let (source, target) = start();
+    source.add("weak", "--read *");
+    source.add("denied", "--monitor --read *");
+    source.run("acl add denied describe --group mail --deny").good();
+    let switch_to = |user: &str| {
+        let password = std::fs::read_to_string(source.path(&format!("{user}.password"))).unwrap();
+        log_in(&source, &target, user, password.trim());
+    };
+    switch_to("denied");
+    let note = "may not describe groups such as mail";
+    for command in ["--once", "verify", "promote orders --yes"] {
+        let ran = target.run(&format!("migrate {command} {FROM}")).good();
+        assert!(ran.stdout.contains(note) || ran.stderr.contains(note), "{ran:?}");
+    }
+    source.run("produce orders").good();
+    let rescue = format!("migrate rescue orders --yes {FROM}");
+    target.run(&rescue).failed(1, &[note, "--force"]);
+    switch_to("weak");
+    target.run(&rescue).failed(1, &["may not list the ACLs"]);
+    log_in(&source, &target, "admin", ADMIN_PASSWORD);
+    target.run(&rescue).good();
 }

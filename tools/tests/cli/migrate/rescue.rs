@@ -40,6 +40,8 @@ fn rescue_names_the_readers_that_would_repeat_work() {
     });
     let refused = pair.migrate(RESCUE).failed(1, &["billing has processed up to 1 ", "--force"]);
     assert!(!refused.stderr.contains("idle"), "{refused:?}");
+    let unfinished = ["mail has not finished all skipped records from offset 0", "idle has not"];
+    pair.migrate("rescue orders --yes --skip-to 0/2").failed(1, &unfinished);
     assert_eq!(pair.target.records("orders"), 0);
     assert!(pair.migrate("rescue orders --yes --force").good().stdout.contains("rescued 2"));
 }
@@ -106,6 +108,19 @@ fn rescue_names_the_keys_that_it_would_replace() {
 }
 
 #[test]
+fn rescue_compares_key_encodings_across_partitions() {
+    let pair = Pair::start();
+    run(&pair.source, "topic create orders -p 2 -c cleanup.policy=compact").good();
+    fail_over(&pair);
+    let keyed = |partition: u8| format!("orders --key-separator : --partition {partition}");
+    produce(&pair.source, &keyed(0), "\0\0\0\0\x01a:old\n").good();
+    produce(&pair.target, &keyed(1), "\0\0\0\0\x01b:new\n").good();
+    assert!(!pair.migrate("rescue orders --dry-run").good().stderr.contains("encodings"));
+    produce(&pair.target, &keyed(1), "\0\0\0\0\x02a:new\n").good();
+    pair.migrate(RESCUE).failed(1, &["several encodings"]);
+}
+
+#[test]
 fn rescue_names_retention_partitions_and_transactions() {
     let pair = with_orders();
     fail_over(&pair);
@@ -138,7 +153,8 @@ fn fail_back_takes_nothing_from_the_own_mirror() {
     for command in ["verify --topic orders", RESCUE] {
         pair.migrate(command).failed(1, &["a former mirror of this cluster"]);
     }
-    assert_eq!(target.records("orders"), 3);
+    // The promotion's control record takes an offset, too.
+    assert_eq!(run(target, "consume orders").good().stdout, "0\n1\n2\n");
 }
 
 #[test]
@@ -182,7 +198,10 @@ fn skipped_records_count_as_handled() {
     assert_ne!(skip_to("1/4").code, 0);
     skip_to("0/4").failed(0, &["no rescue will take the records below 4"]);
     produce(&pair.source, "orders", "unwanted\n").good();
-    skip_to("0/6").good();
+    skip_to("0/5 --skip-to 0/6").failed(2, &["twice"]);
+    reset(&pair.target, "newer", "orders", 0);
+    skip_to("0/6").failed(1, &["billing has not finished", "newer has not", "offset 5 to 5"]);
+    skip_to("0/6 --force").good();
     pair.migrate("verify").good();
     until_blocking("only the open record is rescued", || {
         run(&pair.target, "consume orders").good().stdout == "0\n1\n2\nopen\n"
