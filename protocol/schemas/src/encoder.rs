@@ -18,7 +18,7 @@ use crate::origin::Origin;
 use crate::output::Output;
 use crate::protobuf::{ProtobufEncoder, ProtobufSchema};
 use crate::source::{SchemaFormat, Source};
-use crate::times::check_times;
+use crate::times::{check_times, moved_time};
 use crate::value::Json;
 
 /// The JSON of a payload is larger than the payload, by its names and by Base64.
@@ -116,6 +116,18 @@ impl Encoder {
             }
             _ => Some("a part may also fit another branch".to_owned()),
         }
+    }
+
+    /// The reason why an edit may have moved a time to a field of `framed` with another unit.
+    pub fn unsure_time(&self, origin: &Origin, framed: &[u8]) -> Option<String> {
+        let Format::Avro(encoder) = &self.format else { return None };
+        if origin.times.is_empty() {
+            return None;
+        }
+        let (_, payload) = framing::split(framed)?;
+        let mut output = Output::for_payload(payload);
+        encoder.0.decode(payload, &mut output).ok()?;
+        moved_time(&origin.times, &output.finish().1.times)
     }
 
     fn type_for(&self, origin: &Origin) -> Result<Option<&str>, String> {

@@ -68,6 +68,18 @@ pub(crate) fn check_times(printed: &Types, encoded: &Types) -> Result<(), String
     Ok(())
 }
 
+/// Names a printed time that no field uses any more, and a new time of another type.
+pub(crate) fn moved_time(printed: &Types, encoded: &Types) -> Option<String> {
+    let added = encoded.iter().filter(|(path, _)| type_at(printed, path).is_none());
+    // One path for each type bounds the number of pairs.
+    let added: BTreeMap<_, _> = added.map(|(path, name)| (name, path)).collect();
+    let mut unused = printed.iter().filter(|(path, _)| type_at(encoded, path).is_none());
+    unused.find_map(|(from, old)| {
+        let (new, to) = added.iter().find(|(new, _)| **new != old)?;
+        Some(format!("{} was a {}, and {} is a {new}", short(from), short(old), short(to)))
+    })
+}
+
 fn type_at<'a>(types: &'a Types, path: &str) -> Option<&'a str> {
     types.get(path).or_else(|| types.get(&without_indexes(path))).map(String::as_str)
 }

@@ -143,9 +143,7 @@ impl<'a, S: Sink> Run<'a, S> {
             let draft =
                 self.shape.draft(line).map_err(|problem| self.failed(position, &problem))?;
             let Some(draft) = draft else { continue };
-            if self.counts.sent == 0
-                && let Some(warning) = self.rules.override_warning(self.shape, line)
-            {
+            if let Some(warning) = self.copy_check.override_warning(self.shape, line, &draft) {
                 self.progress.note(&format!("warning: {warning}"));
             }
             if let Some(warning) = &draft.ignored_edit {

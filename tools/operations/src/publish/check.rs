@@ -94,11 +94,11 @@ impl TopicRules {
         ))
     }
 
-    /// A warning if the input begins with a copied record, and the topic may have newer records of
+    /// A warning if the line is a copied record, and the topic may have newer records of
     /// the same keys.
-    pub fn override_warning(&self, shape: &Shape, first_line: &[u8]) -> Option<String> {
+    pub(super) fn override_warning(&self, shape: &Shape, line: &[u8]) -> Option<String> {
         let overrides =
-            self.may_have_keys && shape.format == Format::Json && json::is_printed(first_line);
+            self.may_have_keys && shape.format == Format::Json && json::is_printed(line);
         overrides.then(|| {
             format!(
                 "topic {} is compacted, so these copies override any newer values and tombstones \

@@ -54,6 +54,7 @@ pub(super) async fn deliver(
         {
             warnings.push(format!("{}: {warning}; later cases are not named", body.name(line)));
         }
+        copy_warnings.extend(copy_check.override_warning(shape, &part, &draft));
         for warning in copy_check.warnings(&draft, kept).await {
             copy_warnings.push(format!("{}: {warning}", body.name(line)));
         }

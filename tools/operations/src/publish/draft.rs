@@ -18,7 +18,7 @@ pub struct Draft<'a> {
     pub headers: Vec<Header<'a>>,
     /// The warning if a `_base64` field of the line overrides a text that differs from it.
     pub ignored_edit: Option<String>,
-    /// The warning if an edited copy keeps a branch of a union that may belong to another item.
+    /// The warning if an edited copy may have got the wrong branch of a union or unit of time.
     pub unsure_branch: Option<String>,
     /// The meaning that copied bytes had at their source.
     pub meanings: Meanings,

@@ -162,10 +162,6 @@ impl Encoders {
         warnings
     }
 
-    pub(super) fn key_version(&self) -> Option<(VersionName, SchemaId)> {
-        self.key.as_ref().map(|key| (key.name.clone(), key.id))
-    }
-
     pub(super) const fn encodes_keys(&self) -> bool {
         self.key.is_some()
     }
@@ -239,12 +235,21 @@ impl VersionEncoder {
         if origin.text_crc == Some(u64::from(text_crc(str::from_utf8(input).ok()?))) {
             return None;
         }
-        let cause = self.encoder.unsure_branch(input, origin, framed)?;
-        Some(format!(
-            "the edited {part} keeps its types by position, which may be wrong: {}; choose with \
-             a wrapper, as in {{\"TYPE\":VALUE}}",
-            printable(&cause)
-        ))
+        let of_time = self.encoder.unsure_time(origin, framed).map(|cause| {
+            format!(
+                "the edited {part} may have a time in the wrong unit: {}; if the number has \
+                 moved, convert it",
+                printable(&cause)
+            )
+        });
+        let of_branch = self.encoder.unsure_branch(input, origin, framed).map(|cause| {
+            format!(
+                "the edited {part} keeps its types by position, which may be wrong: {}; choose \
+                 with a wrapper, as in {{\"TYPE\":VALUE}}",
+                printable(&cause)
+            )
+        });
+        of_time.into_iter().chain(of_branch).reduce(|time, branch| format!("{time}; {branch}"))
     }
 
     fn misfit(&self, part: &str, cause: &str) -> String {

@@ -1,8 +1,8 @@
 //! Notices a record that misses the key which it should replace or delete in a compacted topic.
 //!
 //! Compaction compares bytes within one partition, and keys that print alike may differ in their
-//! schema id or spelling. So the key of a tombstone is looked up. A value may well have a new key,
-//! so its key is looked up only if it is encoded here, and stored keys have another schema id.
+//! schema id or spelling. So each key is compared with a sample of the topic's keys, and the key
+//! of a tombstone is also looked up.
 
 use std::collections::HashSet;
 use std::hash::BuildHasher;
@@ -12,15 +12,16 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use thalweg_client::{Client, RecordFilter};
 use thalweg_protocol::murmur2::partition_for_key;
-use thalweg_schemas::{SchemaId, VersionName, schema_id};
+use thalweg_schemas::KEY_SCHEMA_HEADER;
 
 use super::check::TopicRules;
 use super::draft::Draft;
+use super::sample::{KeyEncoding, KeySample, KeySamples, SampledTopic};
 use super::shape::Shape;
 use crate::Failure;
 use crate::clock::Started;
 
-/// The time that searches may take in each `PERIOD`.
+/// The time that searches may take in each `PERIOD`, and the wait for a sample.
 const WAIT_MAX: Duration = Duration::from_secs(5);
 /// The same for a service that names no key schema.
 const PLAIN_WAIT_MAX: Duration = Duration::from_millis(250);
@@ -30,10 +31,10 @@ const PERIOD: Duration = Duration::from_secs(50);
 const LOOKUPS_MAX: usize = 20;
 const SENT_MAX: usize = 100_000;
 
-const SAMPLE_COUNT: u64 = 100;
-
 const INCOMPLETE: &str = "a part of the topic could not be searched";
 const OUT_OF_TIME: &str = "searches have failed or used up their time";
+const OTHER_ENCODING: &str = "in another encoding (schema id, schema header, or none)";
+const OTHER_PARTITION: &str = "in other partitions than this partitioner (murmur2) gives them";
 const ADVICE: &str = "copy the stored key and its partition, with key_base64 from `consume \
                       --format json`, or with \"Edit a copy\"";
 
@@ -43,12 +44,11 @@ pub async fn missed_key(
     shape: &Shape,
     draft: &Draft<'_>,
 ) -> Result<Option<String>, Failure> {
-    if draft.value.is_some() && !shape.encoders.encodes_keys() {
-        return Ok(None);
-    }
     let rules = TopicRules::fetch(client, shape).await?;
     let Some(mut check) = KeyCheck::new(client, shape, rules) else { return Ok(None) };
-    Ok(check.warning(draft, None).await)
+    let missed = check.tombstone_warning(draft, None).await;
+    let doubt = check.sample_warning(draft, None).await;
+    Ok(missed.into_iter().chain(doubt).reduce(|first, second| format!("{first}; also, {second}")))
 }
 
 /// The start of the current period, and the time that searches have taken in it.
@@ -69,13 +69,16 @@ impl SearchTime {
 #[derive(Debug)]
 pub(super) struct KeyCheck {
     client: Client,
-    topic: String,
+    topic: SampledTopic,
     partition: Option<i32>,
-    partitions: i32,
-    /// The version that encodes the keys.
-    version: Option<(VersionName, SchemaId)>,
-    /// Whether stored keys have another schema id, or none. Unknown until they are sampled.
-    has_other_ids: Option<bool>,
+    encodes_keys: bool,
+    /// The header with the key's schema, if the options give it to every record.
+    common_header: Option<String>,
+    samples: KeySamples,
+    /// Taken at the first key.
+    sample: Option<Result<KeySample, String>>,
+    has_named_sample: bool,
+    has_named_tombstone: bool,
     /// Hashes of partition and key of the input's values, which a search may not see yet.
     sent: HashSet<u64>,
     lookups: usize,
@@ -88,11 +91,21 @@ impl KeyCheck {
     pub(super) fn new(client: &Client, shape: &Shape, rules: TopicRules) -> Option<Self> {
         rules.may_have_keys.then(|| Self {
             client: client.clone(),
-            topic: shape.topic.clone(),
+            topic: SampledTopic {
+                name: shape.topic.clone(),
+                id: rules.id,
+                partitions: i32::try_from(rules.partitions).unwrap_or(i32::MAX),
+            },
             partition: shape.partition,
-            partitions: i32::try_from(rules.partitions).unwrap_or(i32::MAX),
-            version: shape.encoders.key_version(),
-            has_other_ids: None,
+            encodes_keys: shape.encoders.encodes_keys(),
+            common_header: shape
+                .headers
+                .iter()
+                .find_map(|(name, value)| (name == KEY_SCHEMA_HEADER).then(|| value.clone())),
+            samples: KeySamples::default(),
+            sample: None,
+            has_named_sample: false,
+            has_named_tombstone: false,
             sent: HashSet::new(),
             lookups: 0,
             time: SearchTime::default(),
@@ -100,34 +113,75 @@ impl KeyCheck {
         })
     }
 
-    /// Shares the time with the client's other requests, so that a busy service is not slowed.
-    pub(super) fn sharing(self, time: &SearchTime) -> Self {
-        let wait_max = if self.version.is_some() { WAIT_MAX } else { PLAIN_WAIT_MAX };
-        Self { time: time.clone(), wait_max, ..self }
+    /// Shares both with the client's other requests, so that a busy service is not slowed.
+    pub(super) fn sharing(self, time: &SearchTime, samples: &KeySamples) -> Self {
+        let wait_max = if self.encodes_keys { WAIT_MAX } else { PLAIN_WAIT_MAX };
+        Self { time: time.clone(), samples: samples.clone(), wait_max, ..self }
     }
 
-    /// `kept` is the partition that the record keeps from its source.
-    pub(super) async fn warning(&mut self, draft: &Draft<'_>, kept: Option<i32>) -> Option<String> {
-        let key = draft.key.as_deref()?;
-        let by_key = || partition_for_key(key, self.partitions).get();
+    /// Warns once. `kept` is the partition that the record keeps from its source.
+    pub(super) async fn sample_warning(
+        &mut self,
+        draft: &Draft<'_>,
+        kept: Option<i32>,
+    ) -> Option<String> {
+        let key = draft.key.as_deref().filter(|_| !self.has_named_sample)?;
+        // Publishing values with plain keys needs only the right to write.
+        let is_optional = draft.value.is_some() && !self.encodes_keys;
+        if self.sample.is_none() {
+            let sampling = self.samples.get(&self.client, &self.topic, is_optional);
+            self.sample = Some(Box::pin(sampling.finish(self.wait_max)).await);
+        }
+        let has_schema = self.encodes_keys || draft.meanings.key.is_some();
+        let has_header = self.common_header.is_some() || draft.header(KEY_SCHEMA_HEADER).is_some();
+        let encoding = KeyEncoding::of(key, has_header, has_schema);
+        let topic = &self.topic.name;
+        let warning = match self.sample.as_ref()? {
+            Ok(sample) => {
+                let is_misplaced = sample.has_misplaced_key && kept.or(self.partition).is_none();
+                let which = match (sample.has_only(encoding), is_misplaced) {
+                    (true, false) => return None,
+                    (true, true) => OTHER_PARTITION.to_owned(),
+                    (false, false) => OTHER_ENCODING.to_owned(),
+                    (false, true) => format!("{OTHER_ENCODING}, and keys {OTHER_PARTITION}"),
+                };
+                format!(
+                    "topic {topic} is compacted, and has keys {which}, which this record does not \
+                     replace or delete; to reach such a key, {ADVICE}"
+                )
+            }
+            Err(_) if is_optional || self.has_named_tombstone => return None,
+            Err(cause) => {
+                format!("it was not checked how topic {topic} stores its keys: {cause}")
+            }
+        };
+        self.has_named_sample = true;
+        Some(warning)
+    }
+
+    /// Warns once, and then looks up no more keys.
+    pub(super) async fn tombstone_warning(
+        &mut self,
+        draft: &Draft<'_>,
+        kept: Option<i32>,
+    ) -> Option<String> {
+        let key = draft.key.as_deref().filter(|_| !self.has_named_tombstone)?;
+        let by_key = || partition_for_key(key, self.topic.partitions).get();
         let partition = kept.or(self.partition).unwrap_or_else(by_key);
         let hash = self.sent.hasher().hash_one((partition, key));
-        let outcome = if draft.value.is_some() {
-            if self.sent.len() < SENT_MAX {
-                self.sent.insert(hash);
-            }
-            if self.version.is_none() || self.has_other_ids == Some(false) {
-                return None;
-            }
-            self.check_value(key, partition).await
-        } else if self.sent.contains(&hash) {
+        if draft.value.is_some() && self.sent.len() < SENT_MAX {
+            self.sent.insert(hash);
+        }
+        if draft.value.is_some() || self.sent.contains(&hash) {
             return None;
-        } else {
-            self.check_tombstone(key, partition).await
-        };
-        outcome.unwrap_or_else(|cause| {
-            Some(format!("it was not checked whether topic {} has this key: {cause}", self.topic))
-        })
+        }
+        let outcome = self.check_tombstone(key, partition).await;
+        let topic = &self.topic.name;
+        let warning = outcome.unwrap_or_else(|cause| {
+            Some(format!("it was not checked whether topic {topic} has this key: {cause}"))
+        });
+        self.has_named_tombstone = warning.is_some();
+        warning
     }
 
     fn check_tombstone<'a>(
@@ -136,42 +190,24 @@ impl KeyCheck {
         partition: i32,
     ) -> BoxFuture<'a, Result<Option<String>, String>> {
         Box::pin(async move {
-            if self.look_up(key, partition).await? {
+            let has_value = self.look_up(key, partition).await?;
+            if has_value == Some(true) {
                 return Ok(None);
             }
             if self.sent.len() >= SENT_MAX {
                 return Err(INCOMPLETE.to_owned());
             }
-            Ok(Some(format!(
-                "the tombstone deletes nothing: partition {partition} of topic {} has no value \
-                 with exactly these key bytes; {ADVICE}",
-                self.topic
-            )))
+            let place = format!("partition {partition} of topic {}", self.topic.name);
+            let cause = if has_value.is_some() {
+                format!("exactly these key bytes are deleted already in {place}")
+            } else {
+                format!("{place} has no value with exactly these key bytes; {ADVICE}")
+            };
+            Ok(Some(format!("the tombstone deletes nothing: {cause}")))
         })
     }
 
-    fn check_value<'a>(
-        &'a mut self,
-        key: &'a [u8],
-        partition: i32,
-    ) -> BoxFuture<'a, Result<Option<String>, String>> {
-        Box::pin(async move {
-            let Some((name, id)) = self.version.clone() else { return Ok(None) };
-            if self.has_other_ids.is_none() {
-                self.has_other_ids = Some(self.in_time(self.finds_other_id(id)).await?);
-            }
-            if self.has_other_ids == Some(false) || self.look_up(key, partition).await == Ok(true) {
-                return Ok(None);
-            }
-            Ok(Some(format!(
-                "topic {} is compacted, and has keys with another schema id or none, which a key \
-                 of {name} does not replace; unless the key is new, {ADVICE}",
-                self.topic
-            )))
-        })
-    }
-
-    async fn look_up(&mut self, key: &[u8], partition: i32) -> Result<bool, String> {
+    async fn look_up(&mut self, key: &[u8], partition: i32) -> Result<Option<bool>, String> {
         if self.lookups == LOOKUPS_MAX {
             return Err(format!("only the first {LOOKUPS_MAX} keys are looked up"));
         }
@@ -181,8 +217,8 @@ impl KeyCheck {
 
     async fn in_time(
         &self,
-        search: impl Future<Output = Result<bool, Failure>>,
-    ) -> Result<bool, String> {
+        search: impl Future<Output = Result<Option<bool>, Failure>>,
+    ) -> Result<Option<bool>, String> {
         let left = self.wait_max.saturating_sub(self.time.add(Duration::ZERO));
         if left.is_zero() {
             return Err(OUT_OF_TIME.to_owned());
@@ -194,29 +230,15 @@ impl KeyCheck {
         outcome.map_err(|_| OUT_OF_TIME.to_owned())?.map_err(Failure::into_text)
     }
 
-    /// Only the newest record counts, and only with a value: an earlier tombstone may have missed.
-    async fn has_value(&self, key: &[u8], partition: i32) -> Result<bool, Failure> {
-        let builder = self.client.search(&self.topic, RecordFilter::new().key(key.to_vec()));
+    /// Whether the newest record of the key has a value; `None` if the key has no record.
+    async fn has_value(&self, key: &[u8], partition: i32) -> Result<Option<bool>, Failure> {
+        let builder = self.client.search(&self.topic.name, RecordFilter::new().key(key.to_vec()));
         let mut search = builder.partitions([partition]).hits_max(1).start().await?;
         while let Some(page) = search.next().await {
             if let Some(newest) = page?.hits.first() {
-                return Ok(newest.value.is_some());
+                return Ok(Some(newest.value.is_some()));
             }
         }
-        if search.is_complete() { Ok(false) } else { Err(Failure::failed(INCOMPLETE)) }
-    }
-
-    async fn finds_other_id(&self, id: SchemaId) -> Result<bool, Failure> {
-        let builder = self.client.search(&self.topic, RecordFilter::new());
-        let mut search = builder.hits_max(SAMPLE_COUNT).start().await?;
-        while let Some(page) = search.next().await {
-            for hit in page?.hits {
-                if hit.value.is_some() && hit.key.is_some_and(|key| schema_id(&key) != Some(id)) {
-                    return Ok(true);
-                }
-            }
-        }
-        let has_sample = search.is_complete() || search.progress().hits > 0;
-        if has_sample { Ok(false) } else { Err(Failure::failed(INCOMPLETE)) }
+        if search.is_complete() { Ok(None) } else { Err(Failure::failed(INCOMPLETE)) }
     }
 }

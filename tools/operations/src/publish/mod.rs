@@ -15,6 +15,7 @@ mod json;
 mod keys;
 mod publisher;
 mod republish;
+mod sample;
 mod schemas;
 mod shape;
 mod table;

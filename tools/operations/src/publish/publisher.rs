@@ -15,6 +15,7 @@ use super::check::TopicRules;
 use super::delivery::{Publication, deliver};
 use super::draft::Draft;
 use super::keys::SearchTime;
+use super::sample::KeySamples;
 use super::schemas::CopyCheck;
 use super::shape::Shape;
 use crate::Failure;
@@ -40,6 +41,7 @@ const HANDOVER_MAX: Duration = Duration::from_secs(2);
 pub struct Publisher {
     idle: Mutex<VecDeque<(Purpose, Producer)>>,
     search_time: SearchTime,
+    key_samples: KeySamples,
 }
 
 /// The requests that a producer suits. A producer remembers its topic, so a topic that was replaced
@@ -74,15 +76,10 @@ impl Publisher {
         let purpose = Purpose::new(rules, rules.check_all(shape, body).await?);
         let of_schemas = shape.encoders.context_warnings(client, &shape.topic).await;
         let producer = self.take(client, purpose).await?;
-        let copy_check = CopyCheck::new(client, shape, rules).sharing(&self.search_time);
+        let copy_check =
+            CopyCheck::new(client, shape, rules).sharing(&self.search_time, &self.key_samples);
         let mut publication = deliver(&producer, shape, body, body.parts(shape)?, copy_check).await;
         publication.warnings.extend(rules.delay_warning(shape));
-        if rules.may_have_keys
-            && let Ok(mut parts) = body.parts(shape)
-            && let Ok(Some((_, first))) = parts.read()
-        {
-            publication.warnings.extend(rules.override_warning(shape, &first));
-        }
         publication.warnings.extend(of_schemas);
         if publication.failed.is_empty() {
             self.keep(purpose, producer);

@@ -13,6 +13,7 @@ use thalweg_schemas::{
 use super::check::TopicRules;
 use super::draft::{Draft, Meaning};
 use super::keys::{KeyCheck, SearchTime};
+use super::sample::KeySamples;
 use super::shape::Shape;
 use crate::read::{ReadRequest, newest};
 use crate::values::printable;
@@ -77,7 +78,8 @@ pub struct CopyCheck {
     decoder: Decoder,
     has_warned: bool,
     has_named_branch: bool,
-    /// Ends with its first warning.
+    /// Taken at the first record with a value.
+    rules: Option<TopicRules>,
     keys: Option<KeyCheck>,
 }
 
@@ -88,12 +90,23 @@ impl CopyCheck {
             decoder,
             has_warned: false,
             has_named_branch: false,
+            rules: Some(rules),
             keys: KeyCheck::new(client, shape, rules),
         }
     }
 
-    pub(super) fn sharing(self, time: &SearchTime) -> Self {
-        Self { keys: self.keys.map(|keys| keys.sharing(time)), ..self }
+    pub(super) fn sharing(self, time: &SearchTime, samples: &KeySamples) -> Self {
+        Self { keys: self.keys.map(|keys| keys.sharing(time, samples)), ..self }
+    }
+
+    /// Warns if the first value is a copy. Copying a line is the advised way to make a tombstone.
+    pub fn override_warning(
+        &mut self,
+        shape: &Shape,
+        line: &[u8],
+        draft: &Draft<'_>,
+    ) -> Option<String> {
+        self.rules.take_if(|_| draft.value.is_some())?.override_warning(shape, line)
     }
 
     /// Gives each kind of warning only once. `kept` is the partition that the record keeps.
@@ -106,11 +119,13 @@ impl CopyCheck {
             self.has_named_branch = true;
             warnings.push(format!("{warning}; later cases are not named"));
         }
-        if let Some(keys) = &mut self.keys
-            && let Some(warning) = keys.warning(draft, kept).await
-        {
-            self.keys = None;
-            warnings.push(format!("{warning}; later keys are not checked"));
+        if let Some(keys) = &mut self.keys {
+            if let Some(warning) = keys.tombstone_warning(draft, kept).await {
+                warnings.push(format!("{warning}; later keys are not checked"));
+            }
+            if let Some(warning) = keys.sample_warning(draft, kept).await {
+                warnings.push(format!("{warning}; later cases are not named"));
+            }
         }
         warnings
     }

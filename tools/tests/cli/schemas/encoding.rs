@@ -4,6 +4,7 @@
 use serde_json::{Value, json};
 
 use super::{Site, optional_note, order, required_total};
+use crate::cli::access::Secured;
 
 fn event(name: &str) -> Value {
     json!({"type": "record", "name": name, "fields": [{"name": "id", "type": ["string", "bytes"]}]})
@@ -176,6 +177,81 @@ fn tombstone_that_may_miss_its_key_is_named() {
 }
 
 #[test]
+fn live_keys_in_another_encoding_are_named() {
+    const WARNING: &str = "in another encoding";
+    let site = Site::start();
+    site.run("topic create table -p 1 -c cleanup.policy=compact").good();
+    site.add("table-key", r#""long""#).good();
+    let produce =
+        |options: &str| site.run_with(&format!("produce table {options}"), "1").good().stderr;
+    produce("--key 1 --key-schema table-key");
+    assert!(produce("--key 1").contains(WARNING));
+    let path = "/v1/topics/table/records?format=key&key_schema=table-key";
+    assert!(site.http().post(path, "text/plain", "1").good().text().contains(WARNING));
+    assert!(!produce("--key 1").contains("warning"));
+    assert!(!produce("--format key").contains("warning"));
+    assert!(produce("--format key").contains("deleted already"));
+}
+
+#[test]
+fn oldest_keys_of_another_partitioner_are_named() {
+    const WARNING: &str = "in other partitions";
+    let site = Site::start();
+    site.run("topic create table -p 2 -c cleanup.policy=compact").good();
+    let produce = |options: &str, lines: &str| {
+        site.run_with(&format!("produce table {options}"), lines).good().stderr
+    };
+    produce("--key a --partition 0", "x");
+    produce("--key a --partition 1", "x");
+    produce("--key b", &"x\n".repeat(300));
+    assert!(produce("--key b", "x").contains(WARNING));
+    site.http()
+        .form("/topics/table/publish", &[("key", "a"), ("value", "x")])
+        .failed(409, &[WARNING]);
+
+    let options = "--format json --partition 0";
+    let tombstone = json!({"offset": 0, "key": "a", "value": null}).to_string();
+    assert!(!produce(options, &tombstone).contains("warning"));
+    let value = json!({"offset": 1, "key": "a", "value": "x"});
+    assert!(produce(options, &format!("{tombstone}\n{value}")).contains("copies override"));
+}
+
+#[test]
+fn plain_values_need_no_sample_of_keys() {
+    let secured = Secured::start();
+    secured.write("key.avsc", order(&[]));
+    secured.write("line", r#"{"key":"{\"id\":7}","value":"x"}"#);
+    secured.run("topic create table -p 1 -c cleanup.policy=compact").good();
+    secured.add("ada", "--write table");
+    secured.run("schema add table-key key.avsc").good();
+    let plain = "produce table --file line --format json";
+    let encoded = format!("{plain} --key-schema table-key");
+    secured.run(&encoded).good();
+    assert!(!secured.run_as("ada", plain).good().stderr.contains("topic table"));
+    assert!(secured.run_as("ada", &encoded).good().stderr.contains("not checked how topic table"));
+}
+
+#[test]
+fn renamed_time_with_another_unit_is_named() {
+    let site = Site::start();
+    site.run("topic create events -p 1").good();
+    for (name, unit) in [("old", "millis"), ("same", "millis"), ("other", "micros")] {
+        let kind = json!({"type": "long", "logicalType": format!("timestamp-{unit}")});
+        let fields = json!([{"name": name, "type": kind}]);
+        site.add(name, &json!({"type": "record", "name": "R", "fields": fields}).to_string())
+            .good();
+    }
+    site.run_with("produce events --value-schema old", r#"{"old":1}"#).good();
+    let mut line = site.json("consume events");
+    for (name, warns) in [("same", false), ("other", true)] {
+        line["value"] = json!(format!(r#"{{"{name}":1}}"#));
+        let produce = format!("produce events --format json --value-schema {name}");
+        let stderr = site.run_with(&produce, &line.to_string()).good().stderr;
+        assert_eq!(stderr.contains(".old was a timestamp-millis"), warns, "{stderr}");
+    }
+}
+
+#[test]
 fn keys_are_looked_up_in_their_partition() {
     let site = Site::start();
     site.run("topic create table -p 2 -c cleanup.policy=compact").good();
@@ -193,7 +269,7 @@ fn keys_are_looked_up_in_their_partition() {
     let missed = produce("--format key --partition 0 --key-schema table-key", "1");
     assert!(missed.contains("deletes nothing") && missed.contains("key_base64"), "{missed}");
     assert!(produce("--key 1 --key-schema table-key", "x").contains("does not replace"));
-    assert!(!produce("--key 1 --key-schema table-key", "y").contains("does not replace"));
+    assert!(produce("--key 1 --key-schema table-key", "y").contains("does not replace"));
 
     let many = produce("--format json --partition 0", &lines(Value::Null));
     assert!(many.contains("it was not checked whether"), "{many}");

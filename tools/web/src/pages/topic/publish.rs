@@ -97,7 +97,7 @@ async fn publish(
                 @if error.error == UNSURE_BRANCH || fields.types_confirmed.is_some() {
                     label.check {
                         input #publish-types-confirmed type="checkbox" name="types_confirmed" checked[fields.types_confirmed.is_some()];
-                        "Each position keeps the type that it has in the copied record"
+                        "Publish it with these types and units"
                     }
                 }
             };

@@ -1,0 +1,177 @@
+//! Samples the live keys of a compacted topic, to learn how its producers encode and place them.
+//!
+//! A sample is read in the background and shared by a client's requests, so that a slow topic does
+//! not slow a service. A key counts as live unless the sample also has a later tombstone for it.
+
+use std::collections::{HashMap, HashSet};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use thalweg_client::{Client, ErrorCode, TopicId};
+use thalweg_protocol::murmur2::partition_for_key;
+use thalweg_schemas::{KEY_SCHEMA_HEADER, SchemaId, schema_id};
+use tokio::sync::watch;
+use tokio::time::timeout;
+
+use crate::clock::Started;
+use crate::read::{Direction, ReadRequest, page};
+use crate::sorting::sort_by_key;
+use crate::{Failure, FailureKind};
+
+/// The number of records from each end of the topic.
+const RECORDS: usize = 100;
+const READ_TIME_MAX: Duration = Duration::from_secs(5);
+
+const AGE_MAX: Duration = Duration::from_secs(50);
+/// Each new attempt without the right to read is a denial in the audit log.
+const DENIAL_AGE_MAX: Duration = Duration::from_secs(100_000);
+
+const TOO_SLOW: &str = "reading a sample takes too long";
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+enum Framing {
+    Plain,
+    Header,
+    Id(SchemaId),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(super) struct KeyEncoding {
+    framing: Framing,
+    /// A 64-bit integer may resemble any schema id.
+    may_be_integer: bool,
+}
+
+impl KeyEncoding {
+    /// `has_schema` says that a schema is known to have encoded the key.
+    pub(super) fn of(key: &[u8], has_header: bool, has_schema: bool) -> Self {
+        let id = schema_id(key).filter(|id| !id.is_unlikely());
+        let is_text = key.iter().all(|byte| (b' '..=b'~').contains(byte));
+        Self {
+            framing: if has_header {
+                Framing::Header
+            } else {
+                id.map_or(Framing::Plain, Framing::Id)
+            },
+            may_be_integer: key.len() == size_of::<i64>() && !is_text && !has_header && !has_schema,
+        }
+    }
+}
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct KeySample {
+    encodings: HashSet<KeyEncoding>,
+    /// Whether a key is in another partition than our partitioner gives it.
+    pub(super) has_misplaced_key: bool,
+}
+
+impl KeySample {
+    pub(super) fn has_only(&self, new: KeyEncoding) -> bool {
+        self.encodings.iter().all(|stored| stored.framing == new.framing)
+            || (new.may_be_integer && self.encodings.iter().all(|stored| stored.may_be_integer))
+    }
+
+    async fn read(client: &Client, topic: &SampledTopic) -> Result<Self, Failure> {
+        let request = ReadRequest::new(&topic.name);
+        let oldest = page(client, &request, Direction::Newer, None, RECORDS).await?;
+        let mut records = oldest.records;
+        if oldest.next.is_some() {
+            let newest = page(client, &request, Direction::Older, None, RECORDS).await?;
+            records.extend(newest.records);
+        }
+        sort_by_key(&mut records, |record| record.offset);
+        let mut seen = HashSet::new();
+        let mut sample = Self::default();
+        for record in records.iter().rev() {
+            let Some(key) = record.key.as_deref() else { continue };
+            if seen.insert((record.partition, key)) && record.value.is_some() {
+                let has_header = record.headers.last(KEY_SCHEMA_HEADER).flatten().is_some();
+                sample.encodings.insert(KeyEncoding::of(key, has_header, false));
+                sample.has_misplaced_key |=
+                    partition_for_key(key, topic.partitions) != record.partition;
+            }
+        }
+        Ok(sample)
+    }
+}
+
+/// A topic that was replaced or has grown gets another sample.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(super) struct SampledTopic {
+    pub(super) name: String,
+    pub(super) id: TopicId,
+    pub(super) partitions: i32,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct Sampling {
+    started: Started,
+    outcome: watch::Receiver<Result<KeySample, (FailureKind, String)>>,
+}
+
+impl Sampling {
+    fn start(client: Client, topic: SampledTopic) -> Self {
+        let (sender, outcome) =
+            watch::channel(Err((FailureKind::Unavailable, TOO_SLOW.to_owned())));
+        tokio::spawn(async move {
+            if let Ok(read) = timeout(READ_TIME_MAX, KeySample::read(&client, &topic)).await {
+                drop(sender.send(read.map_err(|failure| (failure.kind(), failure.into_text()))));
+            }
+        });
+        Self { started: Started::now(), outcome }
+    }
+
+    fn is_denied(&self) -> bool {
+        matches!(*self.outcome.borrow(), Err((FailureKind::Refused(ErrorCode::NotAuthorized), _)))
+    }
+
+    /// `wait_max` counts from the start of the reading, so later requests do not wait again.
+    pub(super) async fn finish(mut self, wait_max: Duration) -> Result<KeySample, String> {
+        let left = wait_max.saturating_sub(self.started.elapsed());
+        if !left.is_zero() {
+            let _ = timeout(left, self.outcome.changed()).await;
+        }
+        let outcome = self.outcome.borrow().clone();
+        outcome.map_err(|(_, cause)| cause)
+    }
+}
+
+/// The recent samples of one client.
+#[derive(Clone, Debug, Default)]
+pub(super) struct KeySamples(Arc<Mutex<HashMap<SampledTopic, Sampling>>>);
+
+impl KeySamples {
+    /// An old denial stands only if the sample `is_optional`.
+    pub(super) fn get(&self, client: &Client, topic: &SampledTopic, is_optional: bool) -> Sampling {
+        let is_current = |known: &Sampling, keeps_denial: bool| {
+            let age_max = if keeps_denial && known.is_denied() { DENIAL_AGE_MAX } else { AGE_MAX };
+            known.started.elapsed() < age_max
+        };
+        let mut samples = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(known) = samples.get(topic).filter(|known| is_current(known, is_optional)) {
+            return known.clone();
+        }
+        samples.retain(|_, known| is_current(known, true));
+        let sampling = Sampling::start(client.clone(), topic.clone());
+        samples.insert(topic.clone(), sampling.clone());
+        sampling
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn eight_bytes_show_a_schema_only_beside_other_keys() {
+        let stored = |key: &[u8]| KeyEncoding::of(key, false, false);
+        let sample =
+            KeySample { encodings: [stored(b"\0\0\0\0\x07abc")].into(), has_misplaced_key: false };
+        assert!(sample.has_only(stored(&1_i64.to_be_bytes())));
+        assert!(sample.has_only(stored(&1_700_000_000_000_i64.to_be_bytes())));
+        assert!(sample.has_only(stored(b"\0\0\0\0\x07a")));
+        assert!(!sample.has_only(stored(br#"{"id":1}"#)));
+        assert!(!sample.has_only(KeyEncoding::of(b"\0\0\0\0\x08abc", false, true)));
+        assert!(!sample.has_only(KeyEncoding::of(b"abc", true, false)));
+    }
+}
