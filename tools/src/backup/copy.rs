@@ -55,6 +55,10 @@ const FETCH_BYTES: u32 = 2 << 20;
 /// a replay can write the same batch into another history.
 const COMPARED_BYTES: u32 = 1 << 20;
 
+/// The most offsets that are compared in the store. A quiet partition has an object for each
+/// record, and so thousands of objects in [`COMPARED_BYTES`].
+const COMPARED_REMOTE_OFFSETS: i64 = 16;
+
 /// How often a copy may begin, if the log changes under it.
 const ATTEMPTS_MAX: usize = 5;
 
@@ -169,9 +173,13 @@ impl Run<'_> {
         if !source.is_without_remote {
             return Ok(log_start);
         }
+        Ok(self.local_start(source)?.max(log_start))
+    }
+
+    fn local_start(&self, source: &Source<'_>) -> Result<i64, Failure> {
         let topic = source.topic.name.as_str();
         let partition = source.described.partition;
-        Ok(self.runtime.block_on(self.admin.local_start(topic, partition))?.get().max(log_start))
+        Ok(self.runtime.block_on(self.admin.local_start(topic, partition))?.get())
     }
 
     fn warn_of_uncopied_deletion(&self, source: &Source<'_>, log_start: i64) {
@@ -307,8 +315,13 @@ impl Run<'_> {
         &self,
         source: &Source<'_>,
         files: &[Segment],
-        start: i64,
+        mut start: i64,
     ) -> Result<bool, Failure> {
+        let last = files.iter().rfind(|file| !file.is_gap());
+        if let Some(last) = last.filter(|_| source.topic.is_tiered()) {
+            let remote_start = last.end_offset - COMPARED_REMOTE_OFFSETS;
+            start = start.max(remote_start.min(self.local_start(source)?));
+        }
         let mut bytes_left = u64::from(COMPARED_BYTES);
         for file in files.iter().rev().filter(|file| !file.is_gap() && file.end_offset > start) {
             let offsets = file.end_offset.abs_diff(file.base_offset);

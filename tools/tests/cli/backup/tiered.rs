@@ -85,6 +85,20 @@ fn whole_history_is_restored_without_a_store() {
 }
 
 #[test]
+fn update_does_not_read_the_remote_history_again() {
+    let site = started();
+    site.produce("events", &"old\n".repeat(500));
+    site.produce("events", &"new\n".repeat(20));
+    move_to_store(&|it| site.run(it), 523);
+    create(&site, "");
+    let fetched = || site.broker.metrics().sum("thalweg_fetched_records_total", "topic=\"events\"");
+    let before = fetched();
+    create(&site, "");
+    let compared = fetched() - before;
+    assert!((16.0..500.0).contains(&compared), "{compared}");
+}
+
+#[test]
 fn whole_history_is_uploaded_to_a_new_store() {
     let site = started();
     create(&site, "");
