@@ -36,8 +36,8 @@ pub(crate) struct OwnCopy<'a> {
     /// The head before the attachment.
     head: Option<Head>,
     replica: Option<Arc<Partition>>,
-    /// This cluster has used the offsets below it, but their records cannot be compared.
-    disk_start: Offset,
+    /// This cluster's records below it were deleted or have expired, so they cannot be compared.
+    deleted_end: Offset,
     /// Whether `replica` is the only replica.
     is_sole: bool,
     /// Whether the next leader has the same committed records as `replica`.
@@ -62,14 +62,19 @@ impl<'a> OwnCopy<'a> {
         let chain = continued.chain()?;
         let check = |offsets| BlockCheck::new(continued.at, chain.seams, offsets);
         let blocks = check(chain.log_start..chain.log_start);
-        let disk_start = continued.disk_start(image, table);
+        // Local retention and `--without-remote` leave out only records that the store has.
+        let deleted_end = if image.topic(continued.at.topic)?.is_tiered() {
+            head.map_or(Offset::ZERO, |head| head.log_start)
+        } else {
+            continued.disk_start(image, table)
+        };
         let mut copy = Self {
             continued,
             chain,
             objects,
             head,
             replica,
-            disk_start,
+            deleted_end,
             is_sole,
             is_in_sync,
             blocks,
@@ -147,24 +152,24 @@ impl<'a> OwnCopy<'a> {
         &self,
         planned: Option<Range<Offset>>,
     ) -> Result<Option<Range<Offset>>, StoreError> {
-        let ranges = [self.replaced_on_disks(planned).await?, self.replaced_below_disks().await?];
+        let ranges = [self.replaced_on_disks(planned).await?, self.replaced_and_deleted().await?];
         let ranges = ranges.into_iter().flatten();
         Ok(ranges.reduce(|one, other| one.start.min(other.start)..one.end.max(other.end)))
     }
 
-    /// Consumers may have read records that have left the disks since. Their offsets count as
+    /// Consumers may have read records that were deleted since. Their offsets count as
     /// replaced, unless both histories provably share them.
-    async fn replaced_below_disks(&self) -> Result<Option<Range<Offset>>, StoreError> {
+    async fn replaced_and_deleted(&self) -> Result<Option<Range<Offset>>, StoreError> {
         // A deletion raises the remote end, but not the saved end.
         let saved_end = self.head.map_or(Offset::ZERO, |head| head.saved_end);
         let shared_end = self.fork().map_or(saved_end, |fork| fork.min(saved_end));
         let mut start = shared_end.max(self.chain.log_start);
-        if start < self.disk_start {
+        if start < self.deleted_end {
             let equal_end = self.equal_end(self.first_difference().await?).await?;
             let proven_end = self.shared_end().await?.max(equal_end);
             start = start.max(proven_end.unwrap_or(start));
         }
-        Ok((start < self.disk_start).then_some(start..self.disk_start))
+        Ok((start < self.deleted_end).then_some(start..self.deleted_end))
     }
 
     async fn replaced_on_disks(
