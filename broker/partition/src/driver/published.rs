@@ -22,6 +22,8 @@ pub(crate) struct PublishedRole {
     epoch_start: AtomicI64,
     /// Whether other replicas follow this leader.
     has_followers: AtomicBool,
+    /// Whether this replica had followers when it last led. A read may outlast the leadership.
+    had_followers: AtomicBool,
     /// Whether this replica is outside the ISR. It joins with a synced log, even in a `replicated`
     /// topic.
     is_joining: AtomicBool,
@@ -39,6 +41,7 @@ impl PublishedRole {
             leading: AtomicI32::new(LeaderEpoch::UNCHECKED.get()),
             epoch_start: AtomicI64::new(i64::MIN),
             has_followers: AtomicBool::new(false),
+            had_followers: AtomicBool::new(false),
             is_joining: AtomicBool::new(false),
             has_caught_up: AtomicBool::new(false),
             follower_read_epoch: AtomicI32::new(i32::MIN),
@@ -55,6 +58,9 @@ impl PublishedRole {
         self.epoch_start.store(start, Ordering::Release);
         let has_followers = leader.is_some_and(Leader::has_followers);
         self.has_followers.store(has_followers, Ordering::Release);
+        if leader.is_some() {
+            self.had_followers.store(has_followers, Ordering::Release);
+        }
         let epoch = leader.map_or(LeaderEpoch::UNCHECKED, Leader::epoch);
         // Store it last: a request that sees the epoch sees the other values, too.
         self.leading.store(epoch.get(), Ordering::Release);
@@ -84,6 +90,10 @@ impl PublishedRole {
 
     pub(crate) fn has_followers(&self) -> bool {
         self.has_followers.load(Ordering::Acquire)
+    }
+
+    pub(crate) fn had_followers(&self) -> bool {
+        self.had_followers.load(Ordering::Acquire)
     }
 
     pub(crate) fn is_joining(&self) -> bool {

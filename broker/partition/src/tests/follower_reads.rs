@@ -3,6 +3,7 @@
 use futures_util::FutureExt;
 use thalweg_harness::Log;
 use thalweg_protocol::{BrokerId, ErrorCode, Isolation, LeaderEpoch, Offset};
+use thalweg_storage::ReadError;
 
 use super::node::Node;
 use super::{diverged, pair};
@@ -107,6 +108,20 @@ fn leader_logs_the_first_consumer_that_is_ahead() {
             assert_eq!(lines(), 1);
         }
     }
+}
+
+#[test]
+fn read_that_outlasts_the_leadership_reports_no_loss() {
+    let (former, successor) = committed(2);
+    let damage = ReadError::Corrupt {
+        path: "segment".into(),
+        from: Offset::ZERO,
+        next_good: Offset::new(1),
+        is_lost: false,
+    };
+    assert!(former.partition.may_repair(&damage));
+    former.follow(&successor, 9);
+    assert!(former.partition.may_repair(&damage));
 }
 
 #[test]

@@ -98,9 +98,10 @@ impl Partition {
         self.damage().iter().any(|range| !self.repair_state.is_lost(range.from))
     }
 
-    /// Whether this replica leads, and a follower may still have the damaged record at `offset`.
+    /// Whether a follower may still have the damaged record at `offset`. A damaged leader hands
+    /// over, and must not report a loss to the reads that are still under way.
     pub(super) fn may_repair_at(&self, offset: Offset) -> bool {
-        self.role.has_followers() && !self.repair_state.is_lost(offset)
+        self.role.had_followers() && !self.repair_state.is_lost(offset)
     }
 
     /// Refuses writes during the first attempts of a repair, if the state of the producers lacks
