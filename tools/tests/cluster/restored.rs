@@ -149,14 +149,13 @@ impl Log<'_> {
         };
         let mut copy = open(self.clusters.copy).await;
         let mut original = open(self.clusters.original).await;
-        let mut ours = next(&mut copy).await;
+        let mut ours = self.next_restored(&mut copy).await;
         let mut theirs = next(&mut original).await;
         let mut equal = 0;
         let at = format!("{topic}:{partition} with {isolation:?}");
         while ours.is_some() || offset(theirs.as_ref()) < complete_end {
             let our_offset = offset(ours.as_ref());
             let their_offset = offset(theirs.as_ref());
-            assert!(ours.is_none() || our_offset < self.end, "{at}: {ours:?} is beyond the end");
             match our_offset.cmp(&their_offset) {
                 Ordering::Less => assert!(is_compacted, "{at}: only the copy has {ours:?}"),
                 Ordering::Greater => {
@@ -169,13 +168,26 @@ impl Log<'_> {
                 }
             }
             if our_offset <= their_offset {
-                ours = next(&mut copy).await;
+                ours = self.next_restored(&mut copy).await;
             }
             if their_offset <= our_offset {
                 theirs = next(&mut original).await;
             }
         }
         equal
+    }
+
+    /// Returns the copy's next record from the backup. Only dead letters may follow the backup's
+    /// end: a restored queue writes the letters that were still due.
+    async fn next_restored(&self, copy: &mut Consumer) -> Option<ConsumedRecord> {
+        loop {
+            let record = next(copy).await?;
+            if record.offset.get() < self.end {
+                return Some(record);
+            }
+            let is_letter = record.headers.last("__dlq.errors.group").is_some();
+            assert!(is_letter, "{record:?} is beyond the backup's end, {}", self.end);
+        }
     }
 }
 
