@@ -27,6 +27,7 @@ mod driver;
 mod hidden;
 mod led;
 mod log_starts;
+mod losses;
 mod mending;
 pub(crate) mod remote_reads;
 mod replaced;
@@ -43,11 +44,12 @@ pub use catalogs::{CatalogStep, CatalogWriter, newest_catalog, store_catalog};
 pub(crate) use catalogs::{names_in, read_catalog};
 pub(crate) use driver::{
     SchemaSource, TieringOptions, confirm_expired, copy_schemas, mend_store, recheck_damage,
-    retain, survey, sweep_store, upload, write_catalogs,
+    retain, search_losses, survey, sweep_store, upload, write_catalogs,
 };
 pub(crate) use hidden::{Continued, HiddenRange, Hiding, abandoned_ranges};
 pub use led::{Led, led_partitions};
 pub use log_starts::{LogStarts, RetentionFacts, RetentionRound};
+pub(crate) use losses::Losses;
 pub use mending::{Mended, Mending};
 pub(crate) use replaced::{KeptRecords, OwnCopy};
 pub(crate) use report::{StoreState, TieringReport};

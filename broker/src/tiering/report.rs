@@ -5,9 +5,11 @@ use std::collections::BTreeMap;
 use thalweg_protocol::{TimestampMs, TopicPartition};
 
 use super::block_checks::SavedChecks;
+use super::losses::LossSearches;
 use super::sweep::Sweep;
 use super::uploads::Backlog;
 use crate::cluster::{CatalogName, StoreProblem};
+use crate::partition::Partition;
 
 /// The result of this broker's last check of the store.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -55,6 +57,7 @@ pub(crate) struct TieringReport {
     pub(crate) sweep: Option<(TimestampMs, Sweep)>,
     pub(crate) backlogs: BTreeMap<TopicPartition, Backlog>,
     pub(crate) remote_bytes: BTreeMap<TopicPartition, u64>,
+    pub(crate) loss_searches: LossSearches,
     pub(crate) block_checks: SavedChecks,
 }
 
@@ -63,4 +66,31 @@ impl TieringReport {
     pub(crate) fn write_error(&self) -> Option<&String> {
         self.catalog_error.as_ref().or(self.schemas_error.as_ref())
     }
+
+    /// The backlog of a partition that this broker leads. Its size is never 0 while records wait,
+    /// although the last measurement may be older than those records, or than the leadership.
+    pub(crate) fn backlog(&self, partition: &Partition) -> Backlog {
+        let mut backlog = self.backlogs.get(&partition.at()).cloned().unwrap_or_default();
+        let uploads = partition.settings().tiering.is_some_and(|tiering| tiering.uploads);
+        if uploads && backlog.bytes == 0 {
+            backlog.bytes = estimate_backlog_bytes(partition);
+        }
+        backlog
+    }
+}
+
+/// Assumes records of equal size, because a measurement may block on the disk.
+fn estimate_backlog_bytes(partition: &Partition) -> u64 {
+    let reader = partition.reader();
+    let local_start = reader.local_start();
+    let first_waiting =
+        partition.head().map_or(local_start, |head| head.remote_end.max(local_start));
+    let log_end = reader.log_end();
+    if first_waiting >= log_end {
+        return 0;
+    }
+    let local_records = log_end.since(local_start).unsigned_abs();
+    let waiting_records = log_end.since(first_waiting).unsigned_abs();
+    let record_bytes = (reader.bytes_on_disk() / local_records).max(1);
+    record_bytes * waiting_records
 }

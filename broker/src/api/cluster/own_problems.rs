@@ -1,7 +1,7 @@
 //! Finds the problems that only this broker knows of, for the check of the cluster. Never touches a
 //! disk.
 //!
-//! The result has at most one entry of each kind, or for each log directory, so its size is
+//! The result has at most one entry for each cause, or for each log directory, so its size is
 //! bounded.
 
 use std::collections::BTreeMap;
@@ -15,6 +15,7 @@ use crate::base::{ProblemKind, Readiness};
 use crate::cluster::{Image, OwnProblem};
 use crate::partition::{Directory, Partition, Table};
 use crate::replication::{leaders_without_log, lost_replicas};
+use crate::tiering::{Losses, led_partitions};
 
 pub(crate) fn own_problems(services: &Services, readiness: &Readiness) -> Vec<OwnProblem> {
     let image = services.metadata.image();
@@ -31,6 +32,7 @@ pub(crate) fn own_problems(services: &Services, readiness: &Readiness) -> Vec<Ow
     problems.extend(registry(services, &image));
     problems.extend(compaction(services));
     problems.extend(store(services, &image));
+    problems.extend(tiered_losses(services, &image));
     problems.extend(services.auth.reloader.failure().map(|reason| {
         let summary = format!("broker {me} cannot use a changed file");
         OwnProblem::new(ProblemKind::ReloadFails, summary, &reason)
@@ -212,6 +214,29 @@ fn store(services: &Services, image: &Image) -> Vec<OwnProblem> {
     {
         let summary = format!("the last sweep of broker {me} is incomplete");
         problems.push(OwnProblem::new(ProblemKind::SweepFails, summary, reason));
+    }
+    problems
+}
+
+/// The tiered partitions with records that neither a disk nor the store has.
+fn tiered_losses(services: &Services, image: &Image) -> Vec<OwnProblem> {
+    let me = services.table.me();
+    let led = led_partitions(&services.table, image);
+    let Losses { lost, unsearched } = Losses::of(&led, &services.tiering.locked().loss_searches);
+    let mut problems = Vec::new();
+    if !lost.is_empty() {
+        let summary = format!("broker {me} lacks records that were lost before their upload");
+        let problem = OwnProblem::new(ProblemKind::RecordsLost, summary, "");
+        let remedy = "consumers must skip the offsets, which a read or `thalweg remote verify` \
+                      names; send the records again if their source still has them; this entry \
+                      ends when retention or `thalweg topic delete-records` passes the offsets";
+        problems.push(OwnProblem { remedy: remedy.to_owned(), ..problem.with_partitions(lost) });
+    }
+    if !unsearched.is_empty() {
+        let summary = format!("broker {me} has not searched the store for lost records yet");
+        let problem = OwnProblem::new(ProblemKind::PartlyChecked, summary, "");
+        let remedy = "try again later, or run `thalweg remote verify`".to_owned();
+        problems.push(OwnProblem { remedy, ..problem.with_partitions(unsearched) });
     }
     problems
 }

@@ -17,10 +17,12 @@ use crate::api::{
 };
 use crate::cluster::{StoreProblem, Topic};
 use crate::partition::Partition;
-use crate::tiering::{StoreState, TieringReport};
+use crate::tiering::{Losses, StoreState, TieringReport, led_partitions};
 
 const DAMAGED: &str =
     "objects in the store are damaged or missing; `thalweg remote verify --records` names them";
+
+const LOST: &str = "records were lost before their upload; see `thalweg cluster check`";
 
 impl Call for DescribeRemoteRequest {
     type Response = DescribeRemoteResponse;
@@ -39,7 +41,9 @@ impl Call for DescribeRemoteRequest {
         let hidden_topics = native_fields::count(hidden.count());
         let damage = services.cache.as_ref().map(|cache| cache.objects().known_damage());
         let is_damaged = damage.is_some_and(|damage| !damage.partitions().is_empty());
+        let led = led_partitions(&services.table, &image);
         let report = services.tiering.locked();
+        let has_losses = !Losses::of(&led, &report.loss_searches).lost.is_empty();
         let url = services.config.tiering.url.as_ref().map(|url| url.0.clone());
         let state = if url.is_some() {
             report.state
@@ -57,7 +61,8 @@ impl Call for DescribeRemoteRequest {
                 .clone()
                 .or(explained)
                 .or_else(|| report.write_error().or(report.mending_error.as_ref()).cloned())
-                .or_else(|| is_damaged.then(|| DAMAGED.to_owned())),
+                .or_else(|| is_damaged.then(|| DAMAGED.to_owned()))
+                .or_else(|| has_losses.then(|| LOST.to_owned())),
             newest_catalog: report.newest_catalog.map(|name| name.to_string()),
             own_catalog: claim.written.map(described),
             awaiting_topics: native_fields::count(claim.awaiting.len()),
@@ -126,7 +131,7 @@ fn tiers(
     let at = partition.at();
     let head = partition.head();
     let reader = partition.reader();
-    let backlog = report.backlogs.get(&at).cloned().unwrap_or_default();
+    let backlog = report.backlog(partition);
     let open = reader.open_transactions().into_iter().next().filter(|_| head.is_some());
     TieredPartition {
         partition: at.partition,

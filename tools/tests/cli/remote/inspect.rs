@@ -4,7 +4,7 @@ use std::fs;
 
 use serde_json::{Value, json};
 use thalweg_harness::http::Http;
-use thalweg_harness::until_blocking;
+use thalweg_harness::{Broker, until_blocking};
 
 use super::{CREATE, Site, await_status, await_warning, check_fields, json, produce, run, store};
 use crate::cli::access::Secured;
@@ -181,6 +181,58 @@ fn known_damage_is_reported_until_it_is_repaired() {
     await_status(&broker, "are damaged or missing");
     fs::write(&object, intact).unwrap();
     until_blocking("all is in order", || json(&broker, "remote status")["problems"] == json!([]));
+}
+
+#[test]
+fn lost_range_fails_the_check_until_it_is_deleted() {
+    let site = Site::new();
+    let mut original = site.broker("original");
+    run(&original, CREATE).good();
+    store(&original, "one");
+    original.kill();
+    // The second attach brings offset 0 back, but no copy of offset 1 is left.
+    let mut drill = site.broker("drill");
+    run(&drill, "remote attach --yes").good();
+    produce(&drill, "deleted");
+    produce(&drill, "kept");
+    run(&drill, "topic delete-records history --before 2 --yes").good();
+    until_blocking("the records leave the disk", || {
+        json(&drill, "topic describe history")["partitions"][0]["local_start"] == 2
+    });
+    run(&drill, "remote attach --take-over --discard-local --yes").good();
+    await_status(&drill, "lost before their upload");
+    store(&drill, "later");
+
+    assert_eq!(drill.stop(), 0);
+    let drill = site.broker("drill");
+    await_status(&drill, "lost before their upload");
+    let check = run(&drill, "cluster check --output json").failed(1, &[]).json();
+    assert!(check["problems"].to_string().contains("records-lost"), "{check}");
+    run(&drill, "topic delete-records history --before 2 --yes").good();
+    until_blocking("the check passes", || run(&drill, "cluster check").code == 0);
+}
+
+#[test]
+fn backlog_is_never_empty_while_records_wait() {
+    let site = Site::new();
+    let url = format!("tiering.url=file://{}", site.path("store").display());
+    // By default, the backlog is measured once a second, and uploaded after five minutes.
+    let start = || Broker::start_set(&site.path("data"), &[url.as_str()], &[]);
+    let backlog = |broker: &Broker| {
+        json(broker, "remote status")["topics"][0]["backlog_bytes"].as_u64().unwrap()
+    };
+    let mut broker = start();
+    run(&broker, CREATE).good();
+    assert_eq!(backlog(&broker), 0);
+    produce(&broker, "one");
+    assert!(backlog(&broker) > 0);
+
+    assert_eq!(broker.stop(), 0);
+    let broker = start();
+    until_blocking("the partition has a leader", || {
+        json(&broker, "topic describe history")["partitions"][0]["local_start"] == 0
+    });
+    assert!(backlog(&broker) > 0);
 }
 
 #[test]

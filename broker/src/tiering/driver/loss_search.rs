@@ -1,0 +1,50 @@
+//! Advances the [`LossSearch`] of each tiered partition that this broker leads.
+
+use std::collections::BTreeSet;
+
+use futures_util::{StreamExt, stream};
+use thalweg_foundation::MutexExt;
+use thalweg_tiering::{Objects, RemoteError};
+use tokio::sync::watch;
+
+use super::options::TieringOptions;
+use super::survey::next_survey;
+use crate::tiering::led::Led;
+use crate::tiering::losses::LossSearch;
+
+/// A broker that has just started searches all its partitions, and must leave requests to readers.
+const PARTITIONS_AT_ONCE: usize = 8;
+
+/// Runs until it is cancelled.
+pub(crate) async fn search_losses(options: TieringOptions, mut surveys: watch::Receiver<Vec<Led>>) {
+    let Some(objects) = &options.objects else { return };
+    loop {
+        let all = next_survey(&mut surveys).await;
+        let partitions: BTreeSet<_> = all.iter().map(|led| led.partition.at()).collect();
+        options.report.locked().loss_searches.retain(|at, _| partitions.contains(at));
+        let mut searches = Vec::new();
+        for led in &all {
+            searches.push(advance(&options, objects, led));
+        }
+        let mut searches = stream::iter(searches).buffer_unordered(PARTITIONS_AT_ONCE);
+        let mut first_error = None;
+        while let Some(result) = searches.next().await {
+            first_error = first_error.or(result.err());
+        }
+        if let Some(error) = first_error {
+            tracing::warn!(%error, "cannot search the store for lost ranges; trying again");
+            tokio::time::sleep(options.config.tiering.interval_ms.duration()).await;
+        }
+    }
+}
+
+async fn advance(
+    options: &TieringOptions,
+    objects: &Objects,
+    led: &Led,
+) -> Result<(), RemoteError> {
+    let mut search = LossSearch::of(led, &options.report.locked().loss_searches);
+    let result = Box::pin(search.advance(objects, led)).await;
+    options.report.locked().loss_searches.insert(led.partition.at(), search);
+    result
+}
