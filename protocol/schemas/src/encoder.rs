@@ -3,6 +3,7 @@
 //! There are three inputs: plain JSON; a *line*, which is a printed record whose `Origin` names the
 //! types that it was decoded with; and the cells of a table's row.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::OnceLock;
 
@@ -11,12 +12,13 @@ use crate::budget::Budget;
 use crate::cells::{CellTypes, Column, Columns, Notation};
 use crate::compiler::on_compiler_thread;
 use crate::error::short;
-use crate::framing::{self, PAYLOAD_BYTES_MAX, SchemaId};
+use crate::framing::{self, PAYLOAD_BYTES_MAX, SchemaId, payload_of};
 use crate::json;
 use crate::json_schema::JsonSchema;
 use crate::origin::Origin;
-use crate::output::Output;
+use crate::output::{Annotations, Output};
 use crate::protobuf::{ProtobufEncoder, ProtobufSchema};
+use crate::read_back;
 use crate::source::{SchemaFormat, Source};
 use crate::times::{check_times, moved_time};
 use crate::value::Json;
@@ -85,17 +87,57 @@ impl Encoder {
             origin.check_bytes(json, &payload)?;
         }
         if !origin.raw_fields.is_empty() || !origin.times.is_empty() {
-            let mut output = Output::for_payload(&payload);
-            match &self.format {
-                Format::Avro(encoder) => encoder.0.decode(&payload, &mut output)?,
-                Format::Protobuf(encoder) => encoder.schema.decode(&payload, &mut output)?,
-                Format::Json { .. } => {}
-            }
-            let (_, encoded) = output.finish();
+            let (_, encoded) = self.format.decode(&payload)?;
             origin.check_raw_fields(&encoded)?;
             check_times(&origin.times, &encoded.times)?;
         }
         Ok(framing::join(id, &payload))
+    }
+
+    /// The JSON that this schema prints for a key or value.
+    pub fn text(&self, framed: &[u8]) -> Result<String, String> {
+        self.format.decode(payload_of(framed)).map(|(text, _)| text)
+    }
+
+    /// Fails if readers of `framed` do not get all values of `json`, from which it was encoded.
+    pub fn check_read_back(
+        &self,
+        json: &[u8],
+        framed: &[u8],
+        is_edited: bool,
+    ) -> Result<(), String> {
+        let text = self.text(framed)?;
+        if text.as_bytes() == json {
+            return Ok(());
+        }
+        let written = Json::parse_value(&String::from_utf8_lossy(json))?;
+        let allows_wrappers = is_edited && matches!(self.format, Format::Avro(_));
+        Ok(read_back::compare(&written, &Json::parse_value(&text)?, allows_wrappers)?)
+    }
+
+    /// Whether both have the same id, JSON and types. Their bytes may still differ, as in the order
+    /// of a map's entries.
+    pub fn reads_alike(&self, stored: &[u8], framed: &[u8]) -> bool {
+        let read = |bytes: &[u8]| {
+            let (id, payload) = framing::split(bytes)?;
+            let (text, annotations) = self.format.decode(payload).ok()?;
+            let Annotations { type_name, branches, raw_fields, .. } = annotations;
+            let branches: BTreeMap<_, _> =
+                branches.into_iter().map(|branch| (branch.path, branch.type_name)).collect();
+            let types = Origin { type_name, branches, raw_fields, ..Origin::default() };
+            Some((id, text.trim().to_owned(), types))
+        };
+        read(stored).is_some_and(|original| read(framed) == Some(original))
+    }
+
+    /// A number such as `NaN` in the stored JSON that has become a string in `framed`. Reading back
+    /// cannot show this change, because both print alike.
+    pub fn quoted_number(&self, origin: &Origin, framed: &[u8]) -> Option<&'static str> {
+        if !matches!(self.format, Format::Json { .. }) {
+            return None;
+        }
+        let stored = str::from_utf8(payload_of(&origin.stored)).ok()?;
+        json::quoted_number(stored, str::from_utf8(payload_of(framed)).ok()?)
     }
 
     /// The reason why edited JSON may mean other branches than those in `framed`, which is its
@@ -120,14 +162,11 @@ impl Encoder {
 
     /// The reason why an edit may have moved a time to a field of `framed` with another unit.
     pub fn unsure_time(&self, origin: &Origin, framed: &[u8]) -> Option<String> {
-        let Format::Avro(encoder) = &self.format else { return None };
         if origin.times.is_empty() {
             return None;
         }
-        let (_, payload) = framing::split(framed)?;
-        let mut output = Output::for_payload(payload);
-        encoder.0.decode(payload, &mut output).ok()?;
-        moved_time(&origin.times, &output.finish().1.times)
+        let (_, encoded) = self.format.decode(payload_of(framed)).ok()?;
+        moved_time(&origin.times, &encoded.times)
     }
 
     fn type_for(&self, origin: &Origin) -> Result<Option<&str>, String> {
@@ -188,6 +227,19 @@ impl Encoder {
 }
 
 impl Format {
+    fn decode(&self, payload: &[u8]) -> Result<(String, Annotations), String> {
+        let mut output = Output::for_payload(payload);
+        match self {
+            Self::Json { .. } => return Ok((json::one_line(payload)?, Annotations::default())),
+            _ if payload.len() > PAYLOAD_BYTES_MAX => {
+                return Err(format!("the value exceeds {PAYLOAD_BYTES_MAX} bytes"));
+            }
+            Self::Avro(encoder) => encoder.0.decode(payload, &mut output)?,
+            Self::Protobuf(encoder) => encoder.schema.decode(payload, &mut output)?,
+        }
+        Ok(output.finish())
+    }
+
     fn full_name(&self, name: &str) -> Result<&str, String> {
         match self {
             Self::Avro(encoder) => encoder.full_name(name),

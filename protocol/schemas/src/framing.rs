@@ -84,6 +84,11 @@ pub fn split(bytes: &[u8]) -> Option<(SchemaId, &[u8])> {
     Some((SchemaId::new(u32::from_be_bytes(*id))?, payload))
 }
 
+/// The bytes behind the schema id; all bytes if they have no id, as with a schema in a header.
+pub(crate) fn payload_of(bytes: &[u8]) -> &[u8] {
+    split(bytes).map_or(bytes, |(_, payload)| payload)
+}
+
 /// The schema that the value of a header names, and the bytes that belong before the payload.
 pub fn split_header(header: &[u8]) -> Option<(SchemaKey, &[u8])> {
     let Some(bytes) = header.strip_prefix(&[1]) else {

@@ -32,6 +32,16 @@ pub(crate) fn standard(text: &str) -> Result<Cow<'_, str>, String> {
     Ok(rewritten.into())
 }
 
+/// A number of `stored` that [`one_line`] prints as a string, if `copy` has gained that string.
+pub(crate) fn quoted_number(stored: &str, copy: &str) -> Option<&'static str> {
+    let printed = standard(stored).ok()?;
+    NON_FINITE.into_iter().find(|word| {
+        let string = quoted(word);
+        let count = |text: &str| text.matches(string.as_str()).count();
+        count(&printed).min(count(copy)) > count(stored)
+    })
+}
+
 /// Valid JSON without the white space between its tokens.
 pub(crate) fn compact(json: &str) -> String {
     let mut is_in_string = false;

@@ -30,6 +30,7 @@ mod origin;
 mod output;
 mod path;
 mod protobuf;
+mod read_back;
 mod schema;
 mod source;
 #[cfg(test)]

@@ -6,7 +6,7 @@ use super::writer::{Writer, find_type};
 use super::{AvroSchema, columns};
 use crate::budget::Budget;
 use crate::cells::CellTypes;
-use crate::framing::split;
+use crate::framing::payload_of;
 use crate::origin::Origin;
 use crate::output::Output;
 use crate::value::Json;
@@ -72,7 +72,7 @@ impl AvroEncoder {
     }
 
     fn original(&self, stored: &[u8]) -> Option<Json> {
-        let payload = split(stored).map_or(stored, |(_, payload)| payload);
+        let payload = payload_of(stored);
         let mut output = Output::for_payload(payload);
         self.0.decode(payload, &mut output).ok()?;
         Json::parse_value(&output.finish().0).ok()

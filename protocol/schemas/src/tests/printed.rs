@@ -262,6 +262,44 @@ fn time_of_debezium_keeps_its_unit() {
 }
 
 #[test]
+fn reading_back_shows_each_converted_value() {
+    let check = |schema: &Source, value: &str, is_edited: bool| {
+        let encoder = Encoder::new(schema, None).unwrap();
+        let json = format!(r#"{{"a":{value}}}"#);
+        let framed = encoder.encode(SchemaId::new(1).unwrap(), json.as_bytes()).unwrap();
+        encoder.check_read_back(json.as_bytes(), &framed, is_edited)
+    };
+    let of_avro = |kind: &str| avro(&record("M", &json!(["null", kind])));
+    let of_protobuf = |kind: &str| {
+        source(Protobuf, &format!("syntax = 'proto3'; message M {{ {kind} a = 1; }}"), &[])
+    };
+    for (schema, value, change) in [
+        (of_avro("double"), "9007199254740993", "at .a: 9007199254740993 becomes"),
+        (of_avro("int"), r#"{"int":1}"#, "an object becomes 1"),
+        (of_protobuf("repeated float"), "[1,0.123456789012]", "at .a[1]"),
+        (of_protobuf("int32"), "null", "null becomes 0"),
+        (of_protobuf("int32"), r#""007""#, "becomes 7"),
+    ] {
+        assert_contains(&check(&schema, value, false).unwrap_err(), change);
+    }
+    check(&of_avro("double"), "10", false).unwrap();
+    check(&of_avro("int"), r#"{"int":1}"#, true).unwrap();
+    check(&of_protobuf("optional int32"), "null", false).unwrap();
+}
+
+#[test]
+fn number_that_json_lacks_is_not_quoted_silently() {
+    let encoder = Encoder::new(&source(Json, "{}", &[]), None).unwrap();
+    let check = |stored: &str, copy: &str| {
+        let origin = Origin { stored: stored.into(), ..Origin::default() };
+        encoder.quoted_number(&origin, copy.as_bytes())
+    };
+    assert_eq!(check("[NaN,1]", r#"["NaN",2]"#), Some("NaN"));
+    assert_eq!(check("[NaN,1]", "[0,1]"), None);
+    assert_eq!(check(r#"["NaN",1]"#, r#"["NaN","NaN"]"#), None);
+}
+
+#[test]
 fn edit_with_two_readings_is_doubted() {
     let doubt = |kind: Value, path: &str, name: &str, json: &str| {
         let encoder = Encoder::new(&avro(&record("Event", &kind)), None).unwrap();

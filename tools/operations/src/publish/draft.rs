@@ -18,8 +18,8 @@ pub struct Draft<'a> {
     pub headers: Vec<Header<'a>>,
     /// The warning if a `_base64` field of the line overrides a text that differs from it.
     pub ignored_edit: Option<String>,
-    /// The warning if an edited copy may have got the wrong branch of a union or unit of time.
-    pub unsure_branch: Option<String>,
+    /// The ways in which a new encoding may have changed a copy.
+    pub doubts: Vec<String>,
     /// The meaning that copied bytes had at their source.
     pub meanings: Meanings,
 }

@@ -22,8 +22,8 @@ use thalweg_schemas::{
 use tokio::sync::Mutex;
 
 use super::draft::Draft;
+use super::reencoded::Reencoded;
 use crate::schemas::ambiguous_id;
-use crate::values::{printable, text_crc};
 use crate::{Failure, FailureKind};
 
 /// The most encoders that are kept for one client.
@@ -186,15 +186,18 @@ impl Encoders {
             let has_header = draft.headers.iter().any(|(name, _)| name == KEY_SCHEMA_HEADER);
             let encoded = encoder.encode_key(key, &spellings.key, has_header);
             let encoded = encoded.map_err(|cause| encoder.misfit("key", &cause))?;
-            draft.unsure_branch = encoder.unsure_branch("key", key, &spellings.key, &encoded);
+            if let Some(copy) = encoder.reencoded(key, &spellings.key, &encoded) {
+                draft.doubts.extend(copy.key_doubts());
+            }
             *key = Cow::Owned(encoded);
             draft.headers.retain(|(name, _)| name != KEY_SCHEMA_HEADER);
         }
         if let (Some(encoder), Some(value)) = (&self.value, &mut draft.value) {
             let encoded = encoder.encode(value, &spellings.value);
             let encoded = encoded.map_err(|cause| encoder.misfit("value", &cause))?;
-            let warning = encoder.unsure_branch("value", value, &spellings.value, &encoded);
-            draft.unsure_branch = draft.unsure_branch.take().or(warning);
+            if let Some(copy) = encoder.reencoded(value, &spellings.value, &encoded) {
+                draft.doubts.extend(copy.doubts("value"));
+            }
             *value = Cow::Owned(encoded);
             draft.headers.retain(|(name, _)| name != VALUE_SCHEMA_HEADER);
         }
@@ -224,32 +227,14 @@ impl VersionEncoder {
         ))
     }
 
-    fn unsure_branch(
-        &self,
-        part: &str,
-        input: &[u8],
-        spelling: &Spelling,
-        framed: &[u8],
-    ) -> Option<String> {
+    fn reencoded<'a>(
+        &'a self,
+        json: &'a [u8],
+        spelling: &'a Spelling,
+        framed: &'a [u8],
+    ) -> Option<Reencoded<'a>> {
         let Spelling::Printed(origin) = spelling else { return None };
-        if origin.text_crc == Some(u64::from(text_crc(str::from_utf8(input).ok()?))) {
-            return None;
-        }
-        let of_time = self.encoder.unsure_time(origin, framed).map(|cause| {
-            format!(
-                "the edited {part} may have a time in the wrong unit: {}; if the number has \
-                 moved, convert it",
-                printable(&cause)
-            )
-        });
-        let of_branch = self.encoder.unsure_branch(input, origin, framed).map(|cause| {
-            format!(
-                "the edited {part} keeps its types by position, which may be wrong: {}; choose \
-                 with a wrapper, as in {{\"TYPE\":VALUE}}",
-                printable(&cause)
-            )
-        });
-        of_time.into_iter().chain(of_branch).reduce(|time, branch| format!("{time}; {branch}"))
+        Some(Reencoded { encoder: &self.encoder, origin, json, framed })
     }
 
     fn misfit(&self, part: &str, cause: &str) -> String {
@@ -279,8 +264,13 @@ impl VersionEncoder {
         spelling: &Spelling,
         has_header: bool,
     ) -> Result<Vec<u8>, String> {
-        let had_schema =
-            has_header || schema_id(key).is_some() || matches!(spelling, Spelling::Printed(_));
+        if let Spelling::Printed(origin) = spelling {
+            // A key has many valid encodings, but only the stored bytes reach its earlier records.
+            let framed = self.encode(key, spelling)?;
+            let is_same_key = self.encoder.reads_alike(&origin.stored, &framed);
+            return Ok(if is_same_key { origin.stored.clone() } else { framed });
+        }
+        let had_schema = has_header || schema_id(key).is_some();
         self.encode(key, spelling).or_else(|first_cause| {
             let Some(text) = str::from_utf8(key).ok().filter(|_| !had_schema) else {
                 return Err(first_cause);

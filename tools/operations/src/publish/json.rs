@@ -211,7 +211,7 @@ pub(super) fn record<'a>(
         timestamp,
         headers: headers?,
         ignored_edit,
-        unsure_branch: None,
+        doubts: Vec::new(),
         meanings,
     };
     Ok((draft, spellings))

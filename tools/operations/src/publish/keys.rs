@@ -66,6 +66,13 @@ impl SearchTime {
     }
 }
 
+/// The warnings that an input has had.
+#[derive(Debug, Default)]
+struct NamedWarnings {
+    sample: bool,
+    tombstone: bool,
+}
+
 #[derive(Debug)]
 pub(super) struct KeyCheck {
     client: Client,
@@ -77,13 +84,14 @@ pub(super) struct KeyCheck {
     samples: KeySamples,
     /// Taken at the first key.
     sample: Option<Result<KeySample, String>>,
-    has_named_sample: bool,
-    has_named_tombstone: bool,
+    named: NamedWarnings,
     /// Hashes of partition and key of the input's values, which a search may not see yet.
     sent: HashSet<u64>,
     lookups: usize,
     time: SearchTime,
-    wait_max: Duration,
+    /// A service that names no key schema waits only briefly, and is not told with each value
+    /// that the sample is missing.
+    is_plain_service: bool,
 }
 
 impl KeyCheck {
@@ -104,19 +112,22 @@ impl KeyCheck {
                 .find_map(|(name, value)| (name == KEY_SCHEMA_HEADER).then(|| value.clone())),
             samples: KeySamples::default(),
             sample: None,
-            has_named_sample: false,
-            has_named_tombstone: false,
+            named: NamedWarnings::default(),
             sent: HashSet::new(),
             lookups: 0,
             time: SearchTime::default(),
-            wait_max: WAIT_MAX,
+            is_plain_service: false,
         })
     }
 
     /// Shares both with the client's other requests, so that a busy service is not slowed.
     pub(super) fn sharing(self, time: &SearchTime, samples: &KeySamples) -> Self {
-        let wait_max = if self.encodes_keys { WAIT_MAX } else { PLAIN_WAIT_MAX };
-        Self { time: time.clone(), samples: samples.clone(), wait_max, ..self }
+        let is_plain_service = !self.encodes_keys;
+        Self { time: time.clone(), samples: samples.clone(), is_plain_service, ..self }
+    }
+
+    const fn wait_max(&self) -> Duration {
+        if self.is_plain_service { PLAIN_WAIT_MAX } else { WAIT_MAX }
     }
 
     /// Warns once. `kept` is the partition that the record keeps from its source.
@@ -125,12 +136,11 @@ impl KeyCheck {
         draft: &Draft<'_>,
         kept: Option<i32>,
     ) -> Option<String> {
-        let key = draft.key.as_deref().filter(|_| !self.has_named_sample)?;
-        // Publishing values with plain keys needs only the right to write.
-        let is_optional = draft.value.is_some() && !self.encodes_keys;
+        let key = draft.key.as_deref().filter(|_| !self.named.sample)?;
+        let is_optional = draft.value.is_some() && self.is_plain_service;
         if self.sample.is_none() {
             let sampling = self.samples.get(&self.client, &self.topic, is_optional);
-            self.sample = Some(Box::pin(sampling.finish(self.wait_max)).await);
+            self.sample = Some(Box::pin(sampling.finish(self.wait_max())).await);
         }
         let has_schema = self.encodes_keys || draft.meanings.key.is_some();
         let has_header = self.common_header.is_some() || draft.header(KEY_SCHEMA_HEADER).is_some();
@@ -150,12 +160,12 @@ impl KeyCheck {
                      replace or delete; to reach such a key, {ADVICE}"
                 )
             }
-            Err(_) if is_optional || self.has_named_tombstone => return None,
+            Err(_) if is_optional || self.named.tombstone => return None,
             Err(cause) => {
                 format!("it was not checked how topic {topic} stores its keys: {cause}")
             }
         };
-        self.has_named_sample = true;
+        self.named.sample = true;
         Some(warning)
     }
 
@@ -165,7 +175,7 @@ impl KeyCheck {
         draft: &Draft<'_>,
         kept: Option<i32>,
     ) -> Option<String> {
-        let key = draft.key.as_deref().filter(|_| !self.has_named_tombstone)?;
+        let key = draft.key.as_deref().filter(|_| !self.named.tombstone)?;
         let by_key = || partition_for_key(key, self.topic.partitions).get();
         let partition = kept.or(self.partition).unwrap_or_else(by_key);
         let hash = self.sent.hasher().hash_one((partition, key));
@@ -180,7 +190,7 @@ impl KeyCheck {
         let warning = outcome.unwrap_or_else(|cause| {
             Some(format!("it was not checked whether topic {topic} has this key: {cause}"))
         });
-        self.has_named_tombstone = warning.is_some();
+        self.named.tombstone = warning.is_some();
         warning
     }
 
@@ -219,7 +229,7 @@ impl KeyCheck {
         &self,
         search: impl Future<Output = Result<Option<bool>, Failure>>,
     ) -> Result<Option<bool>, String> {
-        let left = self.wait_max.saturating_sub(self.time.add(Duration::ZERO));
+        let left = self.wait_max().saturating_sub(self.time.add(Duration::ZERO));
         if left.is_zero() {
             return Err(OUT_OF_TIME.to_owned());
         }

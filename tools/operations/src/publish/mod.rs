@@ -14,6 +14,7 @@ mod fields;
 mod json;
 mod keys;
 mod publisher;
+mod reencoded;
 mod republish;
 mod sample;
 mod schemas;

@@ -77,7 +77,8 @@ fn lacking<'a>(new: Option<&[u8]>, stored: impl Iterator<Item = &'a [u8]>) -> Op
 pub struct CopyCheck {
     decoder: Decoder,
     has_warned: bool,
-    has_named_branch: bool,
+    /// The most doubts about one record so far. A doubt about every key must not hide the others.
+    named_doubts: usize,
     /// Taken at the first record with a value.
     rules: Option<TopicRules>,
     keys: Option<KeyCheck>,
@@ -89,7 +90,7 @@ impl CopyCheck {
         Self {
             decoder,
             has_warned: false,
-            has_named_branch: false,
+            named_doubts: 0,
             rules: Some(rules),
             keys: KeyCheck::new(client, shape, rules),
         }
@@ -113,11 +114,9 @@ impl CopyCheck {
     pub async fn warnings(&mut self, draft: &Draft<'_>, kept: Option<i32>) -> Vec<String> {
         let mut warnings = Vec::new();
         warnings.extend(self.meaning_warning(draft).await);
-        if !self.has_named_branch
-            && let Some(warning) = &draft.unsure_branch
-        {
-            self.has_named_branch = true;
-            warnings.push(format!("{warning}; later cases are not named"));
+        if draft.doubts.len() > self.named_doubts {
+            self.named_doubts = draft.doubts.len();
+            warnings.push(format!("{}; later cases may not be named", draft.doubts.join("; ")));
         }
         if let Some(keys) = &mut self.keys {
             if let Some(warning) = keys.tombstone_warning(draft, kept).await {

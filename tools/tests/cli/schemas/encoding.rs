@@ -217,7 +217,7 @@ fn oldest_keys_of_another_partitioner_are_named() {
 }
 
 #[test]
-fn plain_values_need_no_sample_of_keys() {
+fn writer_is_told_that_keys_were_not_sampled() {
     let secured = Secured::start();
     secured.write("key.avsc", order(&[]));
     secured.write("line", r#"{"key":"{\"id\":7}","value":"x"}"#);
@@ -227,8 +227,47 @@ fn plain_values_need_no_sample_of_keys() {
     let plain = "produce table --file line --format json";
     let encoded = format!("{plain} --key-schema table-key");
     secured.run(&encoded).good();
-    assert!(!secured.run_as("ada", plain).good().stderr.contains("topic table"));
+    assert!(secured.run_as("ada", plain).good().stderr.contains("not checked how topic table"));
     assert!(secured.run_as("ada", &encoded).good().stderr.contains("not checked how topic table"));
+}
+
+#[test]
+fn untouched_key_keeps_its_bytes_or_is_named() {
+    // Schema 1, and the entries b=1 and a=1 in this order.
+    const KEY: &str = "AAAAAAEEAmICAmECAA==";
+    let site = Site::start();
+    site.run("topic create maps -p 1").good();
+    for kind in ["int", "long"] {
+        site.add(kind, &json!({"type": "map", "values": kind}).to_string()).good();
+    }
+    let produce = "produce maps --format json";
+    site.run_with(produce, &json!({"key_base64": KEY, "value": "x"}).to_string()).good();
+    let line = site.json("consume maps").to_string();
+    let warns = |subject: &str| {
+        let ran = site.run_with(&format!("{produce} --key-schema {subject}"), &line);
+        ran.good().stderr.contains("gets other bytes")
+    };
+    assert!(!warns("int"));
+    assert_eq!(site.json("consume maps --from 1")["key_base64"], KEY);
+    assert!(warns("long"));
+}
+
+#[test]
+fn untouched_field_that_changes_is_named() {
+    let site = Site::start();
+    site.run("topic create orders -p 1").good();
+    for kind in ["double", "float"] {
+        site.add(kind, &order(&[json!({"name": "total", "type": kind})])).good();
+    }
+    let value = |id: u8| format!(r#"{{"id":{id},"total":0.123456789012}}"#);
+    site.run_with("produce orders --value-schema double", &value(1)).good();
+    let mut line = site.json("consume orders");
+    for (id, subject, warns) in [(1, "float", true), (2, "float", true), (2, "double", false)] {
+        line["value"] = json!(value(id));
+        let produce = format!("produce orders --format json --value-schema {subject}");
+        let stderr = site.run_with(&produce, &line.to_string()).good().stderr;
+        assert_eq!(stderr.contains("changes the value: at .total"), warns, "{stderr}");
+    }
 }
 
 #[test]

@@ -21,7 +21,7 @@ use crate::route::Route;
 /// The names of the refusals that the user can override.
 const NEEDS_SCHEMA: &str = "needs_schema";
 const MAY_MISS_KEY: &str = "may_miss_key";
-const UNSURE_BRANCH: &str = "unsure_branch";
+const UNSURE_ENCODING: &str = "unsure_encoding";
 
 pub(super) fn routes() -> Vec<Route> {
     vec![
@@ -94,10 +94,10 @@ async fn publish(
                         "Publish it with this key"
                     }
                 }
-                @if error.error == UNSURE_BRANCH || fields.types_confirmed.is_some() {
+                @if error.error == UNSURE_ENCODING || fields.types_confirmed.is_some() {
                     label.check {
                         input #publish-types-confirmed type="checkbox" name="types_confirmed" checked[fields.types_confirmed.is_some()];
-                        "Publish it with these types and units"
+                        "Publish it with this encoding"
                     }
                 }
             };
@@ -120,11 +120,9 @@ async fn send(
         return Err(HttpError::invalid(format!("nothing was published: {warning}")));
     }
     let draft = fields.encoded(&encoders)?;
-    if fields.types_confirmed.is_none()
-        && let Some(warning) = &draft.unsure_branch
-    {
-        let message = format!("nothing was published: {warning}");
-        return Err(HttpError::new(StatusCode::CONFLICT, UNSURE_BRANCH, message));
+    if fields.types_confirmed.is_none() && !draft.doubts.is_empty() {
+        let message = format!("nothing was published: {}", draft.doubts.join("; "));
+        return Err(HttpError::new(StatusCode::CONFLICT, UNSURE_ENCODING, message));
     }
     let request = viewer.web.read_request(topic);
     if !fields.without_schema

@@ -1,0 +1,40 @@
+//! Compares the JSON that was encoded with the JSON that readers get from the result.
+//!
+//! This finds each conversion of a writer, whatever its cause: a rounded number, a null that has
+//! become a zero, a string that has become a number. Members that the schema adds do not count.
+
+use crate::error::Misfit;
+use crate::value::Json;
+
+/// Fails at the first part of `written` that `read` does not have. With `allows_wrappers`, an
+/// object such as `{"int":1}` may stand for its only member.
+pub(crate) fn compare(written: &Json, read: &Json, allows_wrappers: bool) -> Result<(), Misfit> {
+    if allows_wrappers && let Some(inner) = unwrapped(written, read) {
+        return compare(inner, read, allows_wrappers);
+    }
+    match (written, read) {
+        (Json::Array(old), Json::Array(new)) if old.len() == new.len() => {
+            old.iter().zip(new).enumerate().try_for_each(|(index, (old, new))| {
+                compare(old, new, allows_wrappers).map_err(|misfit| misfit.in_item(index))
+            })
+        }
+        (Json::Object(old), Json::Object(new)) => old.iter().try_for_each(|(name, member)| {
+            let compared = match (member, new.get(name)) {
+                (_, Some(found)) => compare(member, found, allows_wrappers),
+                (Json::Null, None) => Ok(()),
+                (_, None) => Err(Misfit::new("readers find no member with this name")),
+            };
+            compared.map_err(|misfit| misfit.in_member(name))
+        }),
+        _ if written.canonical() == read.canonical() => Ok(()),
+        _ => Err(Misfit::new(format!("{} becomes {}", written.describe(), read.describe()))),
+    }
+}
+
+/// The only member of `written`, unless `read` has that member too.
+fn unwrapped<'a>(written: &'a Json, read: &Json) -> Option<&'a Json> {
+    let Json::Object(members) = written else { return None };
+    let (name, inner) = members.first_key_value().filter(|_| members.len() == 1)?;
+    let is_member = matches!(read, Json::Object(found) if found.contains_key(name));
+    (!is_member).then_some(inner)
+}

@@ -1,0 +1,78 @@
+//! Names the ways in which a printed key or value may have changed when it was encoded anew.
+//!
+//! These are warnings, because only the user knows whether a conversion is intended.
+
+use thalweg_schemas::{Encoder, Origin};
+
+use crate::values::{printable, text_crc};
+
+const OTHER_KEY: &str = "the key was not edited, but gets other bytes, so it may get another \
+    partition, and does not replace or delete the original; to keep its bytes, copy it without \
+    naming a key schema";
+
+pub(super) struct Reencoded<'a> {
+    pub(super) encoder: &'a Encoder,
+    pub(super) origin: &'a Origin,
+    /// The printed JSON, with any edits.
+    pub(super) json: &'a [u8],
+    /// The new encoding.
+    pub(super) framed: &'a [u8],
+}
+
+impl Reencoded<'_> {
+    pub(super) fn key_doubts(&self) -> Vec<String> {
+        let mut doubts = self.doubts("key");
+        let stored = self.origin.stored.as_slice();
+        if !self.is_edited() && !stored.is_empty() && stored != self.framed {
+            doubts.push(OTHER_KEY.to_owned());
+        }
+        doubts
+    }
+
+    pub(super) fn doubts(&self, part: &str) -> Vec<String> {
+        let mut doubts = Vec::new();
+        if let Some(cause) = self.change() {
+            doubts.push(format!("encoding changes the {part}: {}", printable(&cause)));
+        }
+        if !self.is_edited() {
+            return doubts;
+        }
+        if let Some(cause) = self.encoder.unsure_time(self.origin, self.framed) {
+            doubts.push(format!(
+                "the edited {part} may have a time in the wrong unit: {}; if the number has \
+                 moved, convert it",
+                printable(&cause)
+            ));
+        }
+        if let Some(cause) = self.encoder.unsure_branch(self.json, self.origin, self.framed) {
+            doubts.push(format!(
+                "the edited {part} keeps its types by position, which may be wrong: {}; choose \
+                 with a wrapper, as in {{\"TYPE\":VALUE}}",
+                printable(&cause)
+            ));
+        }
+        doubts
+    }
+
+    fn change(&self) -> Option<String> {
+        if let Some(word) = self.encoder.quoted_number(self.origin, self.framed) {
+            return Some(format!("the number {word} becomes a string"));
+        }
+        let is_edited = self.is_edited();
+        let change = self.encoder.check_read_back(self.json, self.framed, is_edited).err()?;
+        // A schema that prints the original alike can hold all untouched fields. The difference is
+        // then in the spelling of an edit, such as `1.5s` for `1.500s`.
+        let original = self.encoder.text(&self.origin.stored);
+        let is_in_edit = is_edited && original.is_ok_and(|text| self.was_printed(&text));
+        (!is_in_edit).then_some(change)
+    }
+
+    /// A line without a checksum counts as edited.
+    fn is_edited(&self) -> bool {
+        !str::from_utf8(self.json).is_ok_and(|text| self.was_printed(text))
+    }
+
+    fn was_printed(&self, text: &str) -> bool {
+        self.origin.text_crc == Some(u64::from(text_crc(text)))
+    }
+}
