@@ -276,6 +276,11 @@ codes! {
     UnexpectedEnd = 172, Never, "unexpected log end";
     /// The group has another offset than the copied commit replaces, or has committed it here.
     OffsetConflict = 173, Never, "conflicting offset";
+
+    // Tiered storage
+    /// The checks before an attachment have advanced, and nothing was changed. A new call with a
+    /// new deadline continues them.
+    ChecksUnfinished = 180, Never, "checks unfinished";
 }
 
 impl ErrorCode {

@@ -11,7 +11,6 @@
 //! replicas of other brokers cannot be read here. Unless this replica is in sync, they count as
 //! having all records that they may have, and as deleting them.
 
-use std::collections::BTreeSet;
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -25,7 +24,7 @@ use tokio::time::Instant;
 use super::block_checks::BlockCheck;
 use super::hidden::{Continued, HiddenRange, Hiding};
 use crate::base::run_blocking;
-use crate::cluster::{Image, ReplacedRange};
+use crate::cluster::Image;
 use crate::partition::{Partition, Table};
 
 /// This cluster's copy of a partition that has objects after the attachment.
@@ -38,6 +37,9 @@ pub(crate) struct OwnCopy<'a> {
     replica: Option<Arc<Partition>>,
     /// This cluster's records below it were deleted or have expired, so they cannot be compared.
     deleted_end: Offset,
+    /// Whether the partition is open to clients. Consumers may then have passed any offset that it
+    /// has used, with or without a record.
+    is_served: bool,
     /// Whether `replica` is the only replica.
     is_sole: bool,
     /// Whether the next leader has the same committed records as `replica`.
@@ -62,11 +64,15 @@ impl<'a> OwnCopy<'a> {
         let chain = continued.chain()?;
         let check = |offsets| BlockCheck::new(continued.at, chain.seams, offsets);
         let blocks = check(chain.log_start..chain.log_start);
+        let is_served = !image.tiering().is_awaiting(continued.at.topic);
+        let disk_start = continued.disk_start(image, table);
+        // After an attachment that has left a gap, the head no longer shows the deletion.
+        let has_gap = is_served && head.is_some_and(|head| head.remote_end < disk_start);
         // Local retention and `--without-remote` leave out only records that the store has.
-        let deleted_end = if image.topic(continued.at.topic)?.is_tiered() {
+        let deleted_end = if image.topic(continued.at.topic)?.is_tiered() && !has_gap {
             head.map_or(Offset::ZERO, |head| head.log_start)
         } else {
-            continued.disk_start(image, table)
+            disk_start
         };
         let mut copy = Self {
             continued,
@@ -75,6 +81,7 @@ impl<'a> OwnCopy<'a> {
             head,
             replica,
             deleted_end,
+            is_served,
             is_sole,
             is_in_sync,
             blocks,
@@ -207,6 +214,16 @@ impl<'a> OwnCopy<'a> {
         Ok(is_comparable && self.contradicts_at(replica, offset).await? == Some(true))
     }
 
+    /// The offsets at which the next leader would keep other records than the store has. A leader
+    /// compares only epochs, which two drills or two copies of a disk may share.
+    pub(crate) async fn conflict(&self) -> Result<Option<HiddenRange>, StoreError> {
+        if !self.keeps_records() {
+            return Ok(None);
+        }
+        let Some(start) = self.first_difference().await? else { return Ok(None) };
+        Ok(self.continued.hides(start..self.chain.last.name.end, Hiding::Abandoned))
+    }
+
     /// The end of this cluster's objects, if the catalog continues all of them.
     async fn shared_end(&self) -> Result<Option<Offset>, StoreError> {
         let Some(last) = self.head.and_then(|head| head.last) else {
@@ -246,6 +263,9 @@ impl<'a> OwnCopy<'a> {
             } else {
                 equal_end = middle.next();
             }
+        }
+        if self.is_served {
+            return Ok(Some(first));
         }
         let reader = replica.reader().clone();
         Ok(run_blocking(move || has_records_from(&reader, first)).await.then_some(first))
@@ -301,14 +321,7 @@ pub(crate) struct KeptRecords {
 
 impl KeptRecords {
     /// Blocks on the disk.
-    pub(crate) fn find(
-        image: &Image,
-        catalog: &Image,
-        table: &Table,
-        replaced: &[ReplacedRange],
-    ) -> Self {
-        let replaced: BTreeSet<_> =
-            replaced.iter().map(|range| (&range.topic, range.partition)).collect();
+    pub(crate) fn find(image: &Image, catalog: &Image, table: &Table) -> Self {
         let mut kept = Self::default();
         for (topic, entry) in image.partitions() {
             let is_tiered =
@@ -317,13 +330,8 @@ impl KeptRecords {
                 continue;
             }
             let at = TopicPartition::new(topic.id, entry.index);
-            let stored_end = catalog.tiering().head(at).map_or(Offset::ZERO, |it| it.remote_end);
-            // A log that begins after the objects cannot contradict them, so it stays.
-            let is_beyond =
-                table.get(at).is_ok_and(|replica| stored_end <= replica.reader().local_start());
-            if !is_beyond && replaced.contains(&(&topic.name, entry.index)) {
-                continue;
-            }
+            let head = catalog.tiering().head(at).unwrap_or(Head::at(Offset::ZERO));
+            let stored_end = head.remote_end;
             // Without a leader, the logs still end where their brokers have reported.
             let is_covered = |broker: BrokerId| {
                 entry.reported_end(broker).is_some_and(|(_, end)| end <= stored_end)
@@ -336,7 +344,7 @@ impl KeptRecords {
                 continue;
             };
             let start = stored_end.max(replica.reader().local_start());
-            if has_records_from(replica.reader(), start) {
+            if !replica.starts_over_under(&head) && has_records_from(replica.reader(), start) {
                 kept.starts.push((topic.name.clone(), entry.index, start));
             } else if entry.replicas.len() > 1 && !entry.isr.contains(&table.me()) {
                 kept.unchecked += 1;

@@ -430,8 +430,8 @@ impl Admin {
                 .await
             {
                 // The broker has read further objects, and has changed nothing yet.
-                Err(AdminError::Refused { message, .. })
-                    if repeats < ATTACH_REPEATS_MAX && asks_for_repeat(&message) =>
+                Err(AdminError::Refused { code: ErrorCode::ChecksUnfinished, .. })
+                    if repeats < ATTACH_REPEATS_MAX =>
                 {
                     repeats += 1;
                 }
@@ -513,12 +513,6 @@ fn verification(answer: VerifyRemoteResponse) -> RemoteVerification {
         problem: object.problem,
     });
     RemoteVerification { next, objects, bytes, damaged: damaged.collect() }
-}
-
-/// Checks the beginning too, because other refusals quote the caller's input.
-fn asks_for_repeat(refusal: &str) -> bool {
-    refusal.starts_with("the store cannot be attached: its objects were not all read in time")
-        && refusal.contains("repeat the attach to continue")
 }
 
 fn attachment(answer: AttachRemoteResponse) -> RemoteAttachment {

@@ -42,6 +42,10 @@ use crate::metadata::tiering::{CatalogName, ERA_LENGTH, KnownCatalog, Ownership,
 /// The most partitions that a refusal names.
 const NAMED_MAX: usize = 10;
 
+/// The leader epochs that a cluster skips if it only reads the store. Another cluster may take over
+/// from the same catalog, and leaders tell the two histories apart only by their epochs.
+const READER_EPOCHS_SKIPPED: i32 = EPOCHS_SKIPPED + 10_000;
+
 fields! {
     #[derive(Default)]
     pub struct AttachOrder {
@@ -129,7 +133,11 @@ pub(crate) fn attach(
         let passed_over = order.newest.as_ref().filter(|_| order.chosen.is_some());
         let passed_over = passed_over.and_then(|(name, bytes)| Catalog::decode(*name, bytes).ok());
         let catalogs: Vec<_> = catalog.into_iter().chain(passed_over).collect();
-        plan.change_partitions(|_| true, |_, topic, draft| skip_epochs(topic, &catalogs, draft))?;
+        let skipped = if order.take_over { EPOCHS_SKIPPED } else { READER_EPOCHS_SKIPPED };
+        plan.change_partitions(
+            |_| true,
+            |_, topic, draft| skip_epochs(topic, &catalogs, skipped, draft),
+        )?;
         plan.add(mark_seams(plan.image(), order))?;
         let with_heads: Vec<_> = plan.image().tiering().heads().map(|(at, _)| at).collect();
         plan.add(heads::suspect(plan.image(), &with_heads, false))?;
@@ -274,7 +282,7 @@ fn replaced_in_words(replaced: &[ReplacedRange]) -> Option<String> {
 }
 
 /// Carries out step 2 for one partition.
-fn skip_epochs(topic: &Topic, catalogs: &[Catalog], draft: &mut PartitionDraft<'_>) {
+fn skip_epochs(topic: &Topic, catalogs: &[Catalog], skipped: i32, draft: &mut PartitionDraft<'_>) {
     if planted(Defect::AttachKeepsEpochs) {
         return draft.compare_again(1);
     }
@@ -284,7 +292,7 @@ fn skip_epochs(topic: &Topic, catalogs: &[Catalog], draft: &mut PartitionDraft<'
         draft.raise_above(epoch);
     }
     if topic.is_tiered() {
-        draft.compare_again(EPOCHS_SKIPPED);
+        draft.compare_again(skipped);
     }
 }
 

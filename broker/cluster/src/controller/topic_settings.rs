@@ -54,7 +54,8 @@ impl TopicSettings {
     }
 
     /// The settings of the catalog's topic `stored` once the cluster with this `image` has adopted
-    /// the catalog. The former retention applies where the topic sets nothing.
+    /// the catalog. The former retention applies where the topic sets nothing. A
+    /// `min.insync.replicas` that is derived from this cluster's replicas does not fall.
     pub fn adopted(
         catalog: &Catalog,
         stored: &Topic,
@@ -66,6 +67,12 @@ impl TopicSettings {
         own.extend(Configs::clone(&settings.sources.own));
         own.extend(catalog.safer_settings(stored, image));
         settings.sources.own = TopicOverrides::stored(own);
+        if let Some(topic) = image.topic(stored.id).filter(|topic| topic.is_automatic()) {
+            let current = Self::of(topic, topic_defaults);
+            if current.derives_minimum() && settings.derives_minimum() {
+                settings.raise_minimum(current.minimum());
+            }
+        }
         settings
     }
 

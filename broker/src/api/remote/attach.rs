@@ -26,8 +26,8 @@ use thalweg_tiering::{Cause, Chain, Objects, Part, Store, StoreError};
 use tokio::time::{Instant, timeout_at};
 
 use super::attach_messages::{
-    READERS_WARNING, SLOW_SEARCH, TAKES_WRITES, gaps_in_words, hidden_in_words, kept_in_words,
-    settings_warnings, unread_refusal, unread_warning,
+    READERS_WARNING, SLOW_SEARCH, TAKES_WRITES, conflicts_in_words, gaps_in_words, hidden_in_words,
+    kept_in_words, settings_warnings, unread_refusal, unread_warning,
 };
 use super::schemas::{Restoration, restore_schemas};
 use super::store::{catalog_name, described, in_time, objects, store_failed};
@@ -137,6 +137,8 @@ struct PartitionLosses {
     /// False if the start of `replaced` is an estimate.
     is_proven: bool,
     hidden: Vec<HiddenRange>,
+    /// Records that should be replaced, but would stay. No option accepts that.
+    conflict: Option<HiddenRange>,
 }
 
 struct Attach<'a> {
@@ -184,7 +186,7 @@ impl Attach<'_> {
             restoration
                 .warnings
                 .extend((!plan.replaced.is_empty()).then(|| READERS_WARNING.to_owned()));
-            restoration.warnings.extend(kept_in_words(&self.find_kept(catalog, &plan).await));
+            restoration.warnings.extend(kept_in_words(&self.find_kept(catalog).await));
             let keeps_markers = image.metadata_version() >= WITNESSES_SINCE;
             let is_needed = !(self.validate_only && keeps_markers);
             if catalog.image().metadata_version() < WITNESSES_SINCE && is_needed {
@@ -246,11 +248,16 @@ impl Attach<'_> {
         let mut checks = stream::iter(checks).buffered(PARTITIONS_AT_ONCE);
         let mut hidden = Vec::new();
         let mut replaced = Vec::new();
+        let mut conflicts = Vec::new();
         while let Some(found) = checks.next().await {
             let found = found.map_err(|error| store_failed(&error))?;
             replaced.extend(found.replaced.iter().map(|range| records_of(range, found.is_proven)));
             plan.replaced.extend(found.replaced);
             hidden.extend(found.hidden);
+            conflicts.extend(found.conflict);
+        }
+        if let Some(reason) = conflicts_in_words(&conflicts) {
+            return Err(Refusal::Attach { reason }.into());
         }
         replaced.extend(planned.values().map(|range| records_of(range, false)));
         plan.replaced.extend(planned.into_values());
@@ -295,7 +302,7 @@ impl Attach<'_> {
         }
         let unread: i64 = checks.iter().map(BlockCheck::unread_offsets).sum();
         if unread > 0 && !order.discard_local {
-            return Err(unread_refusal(unread, nears_end && unread < unread_before).into());
+            return Err(unread_refusal(unread, nears_end && unread < unread_before));
         }
         Ok(unread)
     }
@@ -315,7 +322,7 @@ impl Attach<'_> {
             hidden.extend(continued.own_records(&image, table, self.objects, now).await);
         }
         let Some(copy) = copy else {
-            return Ok(PartitionLosses { replaced, is_proven: false, hidden });
+            return Ok(PartitionLosses { replaced, is_proven: false, hidden, conflict: None });
         };
         hidden.extend(copy.dropped().await?);
         if is_adopted {
@@ -331,15 +338,15 @@ impl Attach<'_> {
             Some(range) => copy.is_replaced_at(range.start).await?,
             None => false,
         };
-        Ok(PartitionLosses { replaced, is_proven, hidden })
+        let conflict = if replaced.is_some() { copy.conflict().await? } else { None };
+        Ok(PartitionLosses { replaced, is_proven, hidden, conflict })
     }
 
-    async fn find_kept(&self, catalog: &Catalog, plan: &Attachment) -> KeptRecords {
+    async fn find_kept(&self, catalog: &Catalog) -> KeptRecords {
         let image = self.services.metadata.image();
         let catalog = Box::new(catalog.clone());
         let table = Arc::clone(&self.services.table);
-        let replaced = plan.replaced.clone();
-        run_blocking(move || KeptRecords::find(&image, catalog.image(), &table, &replaced)).await
+        run_blocking(move || KeptRecords::find(&image, catalog.image(), &table)).await
     }
 
     /// The end of the searches in the store. Reading blocks may take the first third of the time,

@@ -2,14 +2,15 @@
 
 use std::collections::BTreeMap;
 
+use thalweg_protocol::ErrorCode;
+
+use crate::api::Failure;
 use crate::cluster::{Catalog, Image, Refusal, TopicSettings};
 use crate::config::TopicOverrides;
 use crate::tiering::{HiddenRange, Hiding, KeptRecords};
 
 /// The most items that a message names.
 const NAMED_MAX: usize = 10;
-
-const MIN_INSYNC_REPLICAS: &str = "min.insync.replicas";
 
 const RETENTION_WARNING: &str = "the catalog does not tell the default retention of its cluster, so topics without their own \
     retention.ms keep all records; set it with `thalweg topic alter`";
@@ -49,16 +50,26 @@ pub(super) fn gaps_in_words(gaps: &[HiddenRange]) -> Option<String> {
     })
 }
 
-/// Clients repeat the request by themselves. They recognize the words before the number, and
-/// "repeat the attach to continue", so neither may change.
-pub(super) fn unread_refusal(offsets: i64, has_advanced: bool) -> Refusal {
+pub(super) fn conflicts_in_words(conflicts: &[HiddenRange]) -> Option<String> {
+    shorten(conflicts.iter().map(name_range), "").map(|named| {
+        format!(
+            "this cluster has other records than the store in the same leader epoch, and would go on serving them: {named}. \
+             Attach a new cluster instead. Or save these records, remove them with `thalweg topic delete-records`, and attach \
+             again; partitions without leaders first need an attach with only --ignore-catalog"
+        )
+    })
+}
+
+/// Clients repeat the request after `ChecksUnfinished`. Those of 0.3.0 show the message instead.
+pub(super) fn unread_refusal(offsets: i64, has_advanced: bool) -> Failure {
     let remedy =
         if has_advanced { "repeat the attach to continue" } else { "allow a longer --timeout" };
     let reason = format!(
         "its objects were not all read in time ({offsets} of the offsets are left), and the attach may delete the last good \
          copy of a damaged block; {remedy}. Or copy the data folders, and accept that with --discard-local"
     );
-    Refusal::Attach { reason }
+    let refusal = Failure::from(Refusal::Attach { reason });
+    if has_advanced { Failure { code: ErrorCode::ChecksUnfinished, ..refusal } } else { refusal }
 }
 
 /// Replaces the refusal if the order accepts losses.
@@ -88,19 +99,12 @@ pub(super) fn settings_warnings(
         }
         let current = TopicSettings::of(topic, defaults);
         let adopted = TopicSettings::adopted(catalog, stored, image, defaults);
-        // The controller raises a derived minimum again, to fit this cluster's replicas.
-        let keeps_minimum = topic.is_automatic()
-            && adopted.minimum() < current.minimum()
-            && [defaults, &current.sources.own, &adopted.sources.own]
-                .iter()
-                .all(|set| !set.contains_key(MIN_INSYNC_REPLICAS));
         let before = values_of(&current);
         let after = values_of(&adopted);
         for name in before.keys().chain(after.keys().filter(|name| !before.contains_key(*name))) {
             let old = before.get(name).map_or("unset", String::as_str);
             let new = after.get(name).map_or("unset", String::as_str);
-            let is_kept = keeps_minimum && name == MIN_INSYNC_REPLICAS;
-            if old != new && !is_kept {
+            if old != new {
                 let change = format!("{} from {old} to {new}", topic.name);
                 changes.entry(name.clone()).or_default().push(change);
             }
@@ -172,12 +176,10 @@ mod tests {
 
     #[test]
     fn unread_blocks_ask_for_a_repeat_only_after_progress() {
-        let repeat = "repeat the attach to continue";
-        assert!(unread_refusal(7, true).to_string().contains(repeat));
-        let stalled = unread_refusal(7, false).to_string();
-        let start = "the store cannot be attached: its objects were not all read in time";
-        assert!(stalled.starts_with(start), "{stalled}");
-        assert!(stalled.contains("--timeout") && !stalled.contains(repeat), "{stalled}");
+        assert_eq!(unread_refusal(7, true).code, ErrorCode::ChecksUnfinished);
+        let stalled = unread_refusal(7, false);
+        assert_eq!(stalled.code, ErrorCode::InvalidRequest);
+        assert!(stalled.message.contains("--timeout"), "{}", stalled.message);
         assert!(unread_warning(7).unwrap().contains("remote verify --records"));
         assert_eq!(unread_warning(0), None);
     }

@@ -294,7 +294,8 @@ fn general(code: ErrorCode) -> kafka::ErrorCode {
         | ErrorCode::HandshakeRequired
         | ErrorCode::NotMirror
         | ErrorCode::UnexpectedEnd
-        | ErrorCode::OffsetConflict => kafka::ErrorCode::INVALID_REQUEST,
+        | ErrorCode::OffsetConflict
+        | ErrorCode::ChecksUnfinished => kafka::ErrorCode::INVALID_REQUEST,
         ErrorCode::UnsupportedVersion => kafka::ErrorCode::UNSUPPORTED_VERSION,
         ErrorCode::AuthenticationFailed | ErrorCode::AuthenticationRequired => {
             kafka::ErrorCode::SASL_AUTHENTICATION_FAILED

@@ -215,6 +215,68 @@ fn gap_after_the_catalog_is_announced_and_fails_verify() {
     });
 }
 
+/// Returns a cluster that has stored offset 0, and a drill with its own record at offset 1.
+fn start_used_drill(site: &Site) -> (Broker, Broker) {
+    let original = site.broker("original");
+    run(&original, CREATE).good();
+    store(&original, "one");
+    let drill = site.broker("drill");
+    run(&drill, "remote attach --yes").good();
+    produce(&drill, "drill");
+    (original, drill)
+}
+
+#[test]
+fn drill_gets_the_records_of_a_new_owner() {
+    let site = Site::new();
+    let (_original, drill) = start_used_drill(&site);
+    let owner = site.broker("owner");
+    run(&owner, "remote attach --take-over --yes").good();
+    store(&owner, "two");
+    run(&drill, "remote attach --discard-local --yes").good();
+    assert_eq!(run(&drill, "consume history --timeout 1min").good().stdout, "one\ntwo\n");
+}
+
+#[test]
+fn other_records_in_the_same_epoch_are_refused() {
+    let site = Site::new();
+    let (_original, drill) = start_used_drill(&site);
+    let other = site.broker("other");
+    run(&other, "remote attach --yes").good();
+    produce(&other, "two");
+    run(&other, "remote attach --take-over --yes").good();
+    let refusal = ["same leader epoch", "history:0 from offset 1 to 1"];
+    await_refusal(&drill, &refusal);
+    run(&drill, "remote attach --discard-local --yes").failed(1, &refusal);
+    delete_before(&drill, 2);
+    run(&drill, "remote attach --discard-local --yes").good();
+    assert_eq!(run(&drill, "consume history --timeout 1min").good().stdout, "one\ntwo\n");
+}
+
+#[test]
+fn gap_that_the_store_fills_counts_as_replaced() {
+    let site = Site::new();
+    let (original, drill) = start_used_drill(&site);
+    delete_before(&drill, 2);
+    run(&drill, "remote attach --discard-local --yes").good();
+    store(&original, "two");
+    await_refusal(&drill, &["acknowledged, in history:0 from offset 1"]);
+}
+
+#[test]
+fn kept_records_are_named_if_the_objects_are_deleted() {
+    let site = Site::new();
+    let (original, drill) = start_used_drill(&site);
+    produce(&drill, "kept");
+    store(&original, "two");
+    let plan = || run(&drill, "remote attach --discard-local --dry-run").good().stderr;
+    assert!(!plan().contains("uploads them"));
+    delete_before(&original, 2);
+    until_blocking("the record is named", || {
+        plan().contains("uploads them: in history:0 from offset 2.")
+    });
+}
+
 #[test]
 fn replaced_range_begins_where_the_histories_part() {
     let site = Site::new();

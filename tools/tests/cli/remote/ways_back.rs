@@ -565,3 +565,23 @@ fn transaction_across_the_remote_end_stays_committed() {
     site.restore("plain", &["--without-tiering"]);
     assert_eq!(values(&Broker::start(&site.path("plain"))), "committed");
 }
+
+#[test]
+#[ignore = "slow: runs real processes"]
+fn group_beyond_the_markers_of_a_drill_goes_back() {
+    let (site, original) = Site::start();
+    let committed = OpenProduce::start(&original, "first", "committed");
+    let open = OpenProduce::start(&original, "second", "open");
+    committed.finish().good();
+    wait_for(&|line| run(&original, line), "saved_end", 1);
+    let drill = site.broker("drill", &[]);
+    run(&drill, "remote attach --yes").good();
+    until_blocking("the drill has written the marker", || {
+        json(&drill, "topic describe events")["partitions"][0]["high_watermark"].as_i64() > Some(1)
+    });
+    run(&drill, "group reset ahead --topic events --to-offset 2 --execute").good();
+    open.finish().good();
+    wait_for(&|line| run(&original, line), "saved_end", 4);
+    let attached = json(&drill, "remote attach --discard-local --yes");
+    assert_eq!(attached["moved_offsets"][0]["after"], 1, "{attached}");
+}

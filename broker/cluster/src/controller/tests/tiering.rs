@@ -248,6 +248,21 @@ fn attach_keeps_the_longer_retention() {
 }
 
 #[test]
+fn attach_keeps_a_derived_minimum_of_replicas() {
+    let automatic = |brokers| {
+        let mut cluster = Cluster::of(brokers);
+        cluster.rules.has_store = true;
+        let configs = vec![("remote.storage.enable".to_owned(), "true".to_owned())];
+        cluster.create(NewTopic { configs, replication_factor: None, ..new_topic("t", 1, 1) });
+        cluster
+    };
+    let (catalog, _) = automatic(1).take_catalog(1);
+    let mut cluster = automatic(3);
+    take_over(&mut cluster, Some(&catalog));
+    assert_eq!(cluster.image.topic_named("t").unwrap().insync_replicas_min(), 2);
+}
+
+#[test]
 fn other_default_for_retention_outdates_the_catalog() {
     let mut cluster = tiered();
     let catalog = cluster.begin_catalog(1);

@@ -84,8 +84,17 @@ impl Partition {
 
     /// Whether this log would keep its records if it won an unclean election with this head.
     pub fn keeps_records_under(&self, head: &Head) -> bool {
+        self.alignment_under(head) == Alignment::Keep
+    }
+
+    /// Whether such an election would also cost the log its records beyond the remote end.
+    pub fn starts_over_under(&self, head: &Head) -> bool {
+        self.alignment_under(head) == Alignment::StartOver
+    }
+
+    fn alignment_under(&self, head: &Head) -> Alignment {
         let offsets = self.reader.local_start()..self.reader.log_end();
-        align(head, self.elected_log(head, offsets, true)) == Alignment::Keep
+        align(head, self.elected_log(head, offsets, true))
     }
 
     /// The facts for `align`. A log `is_suspect` if an unclean election came after its last batch.

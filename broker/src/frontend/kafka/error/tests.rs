@@ -68,6 +68,7 @@ const NEVER_IN_FETCH: &[ErrorCode] = &[
     ErrorCode::NotMirror,
     ErrorCode::UnexpectedEnd,
     ErrorCode::OffsetConflict,
+    ErrorCode::ChecksUnfinished,
     ErrorCode::AuthenticationRequired,
     ErrorCode::TlsRequired,
     ErrorCode::TooManyConnections,
