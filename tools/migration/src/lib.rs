@@ -15,10 +15,10 @@
 //! again in each package that awaits it.
 
 mod audit;
+mod committed;
 mod context;
 mod copier;
 mod inventory;
-mod key_encodings;
 mod metrics;
 mod mirrors;
 mod notes;
@@ -34,7 +34,6 @@ mod rounds;
 mod rules;
 mod settings;
 pub mod source;
-mod survey;
 mod verify;
 mod way_back;
 

@@ -210,6 +210,10 @@ pub(crate) fn setting<'a>(topic: &'a DescribedTopic, name: &str) -> Option<&'a s
     topic.configs.iter().find(|it| it.key == name).map(|it| it.value.as_str())
 }
 
+pub(crate) fn has_policy(topic: &DescribedTopic, policy: &str) -> bool {
+    setting(topic, "cleanup.policy").is_some_and(|value| value.contains(policy))
+}
+
 /// In Redpanda, a negative time keeps tombstones for ever.
 fn tombstone_retention_ms(value: &str) -> Option<i64> {
     value.parse().ok().map(|ms: i64| if ms < 0 { i64::MAX } else { ms })

@@ -33,7 +33,7 @@ use thalweg_protocol::native::SCHEMAS_TOPIC;
 use thalweg_protocol::{TopicId, TopicPartition};
 
 use self::logs::{BothLogs, Matches};
-use crate::audit::find_hidden;
+use crate::audit::{find_hidden, reach};
 use crate::inventory::{Action, Inventory, Role, of_source};
 use crate::mirrors::partition;
 use crate::options::NamePattern;
@@ -161,8 +161,8 @@ struct Compared {
     returned: Returned,
     /// The offset at which the group continues in the source.
     position: Offset,
-    /// The foreign records, unless all may be copies of records that were removed here since.
-    foreign: Vec<Offset>,
+    /// The ways in which the group may skip or repeat records from that position.
+    hazards: Vec<String>,
 }
 
 /// The offset at which a group continues in the source.
@@ -412,6 +412,25 @@ impl<'a> WayBack<'a> {
         Box::pin(async move { Ok(self.compare_for(&returning, Offset::ZERO).await?.returned) })
     }
 
+    /// Fails while a record here, or its copy in the source, may still be aborted.
+    async fn require_stable(&self, logs: &BothLogs<'_>, place: &str) -> Result<(), Failure> {
+        if self.admin.last_stable_offset(logs.topic, logs.partition).await? < logs.ours.end {
+            return Err(conflict(format!(
+                "{place} has an open transaction; stop its producer, and wait for its end"
+            )));
+        }
+        if logs.place.is_none() {
+            return Ok(());
+        }
+        let stable = self.source.offset(logs.topic, logs.partition, Boundary::LastStable).await;
+        if stable.map_err(|error| of_source(&error))? < logs.theirs.end {
+            return Err(conflict(format!(
+                "{place} has an open transaction in the source; repeat this once it has ended"
+            )));
+        }
+        Ok(())
+    }
+
     /// Compares for a group that has read all records below `committed`.
     async fn compare_for(
         &self,
@@ -420,11 +439,7 @@ impl<'a> WayBack<'a> {
     ) -> Result<Compared, Failure> {
         let place = returning.place();
         let logs = self.open(returning).await?;
-        if self.admin.last_stable_offset(logs.topic, logs.partition).await? < logs.ours.end {
-            return Err(conflict(format!(
-                "{place} has an open transaction; stop its producer, and wait for its end"
-            )));
-        }
+        Box::pin(self.require_stable(&logs, &place)).await?;
         let described = self.admin.describe_topic_metadata(logs.topic).await?;
         let policy = setting(&described, "cleanup.policy").unwrap_or_default();
         let is_compacted = policy.contains("compact");
@@ -440,23 +455,29 @@ impl<'a> WayBack<'a> {
             warnings: self.offset_warnings(returning, &logs),
         };
         returned.warnings.extend(returning.name_warning());
-        if found.has_gaps && found.missing > 0 {
+        let may_be_removed = found.has_gaps && found.missing > 0;
+        if may_be_removed && !is_compacted {
+            returned.warnings.push(format!(
+                "the source has removed records of {place}; if it lacks only those, and nobody \
+                 needs them, remove them here with `thalweg topic delete-records`"
+            ));
+        } else if may_be_removed {
             // A match may be a later record with the same content. Each record that the group has
             // read takes at least one offset in the source, so this bound skips no unread copy.
             position = position.min(logs.source_start.plus(found.read));
-            returned.missing = Box::pin(logs.missing_values(is_compacted)).await?;
+            returned.missing = Box::pin(logs.missing_values()).await?;
             returned.warnings.push(format!(
                 "the source has removed records of {place}, so only the last values of the keys are compared, and groups may repeat records"
             ));
         }
         if returned.missing > 0 {
-            return Ok(Compared { returned, position, foreign: Vec::new() });
+            return Ok(Compared { returned, position, hazards: Vec::new() });
         }
         if is_compacted {
             returned.differing_keys =
                 Box::pin(logs.differing_keys(policy.contains("delete"))).await?;
         }
-        let mut foreign = Box::pin(logs.foreign(&found.surplus)).await?;
+        let foreign = Box::pin(logs.foreign(&found.surplus)).await?;
         let removed_max = if is_compacted {
             logs.ours.end.since(logs.start) - found.records
         } else {
@@ -464,14 +485,15 @@ impl<'a> WayBack<'a> {
         };
         let may_be_copies = i64::try_from(foreign.len()).is_ok_and(|count| count <= removed_max);
         warn_of_surplus(&mut returned, &found, &foreign, may_be_copies);
-        if may_be_copies {
-            foreign.clear();
+        let mut hazards = skipping_hazards(&place, position, &foreign, found.overflow);
+        if committed < logs.start && logs.source_start > logs.start {
+            hazards.push(format!("{place}: the group would read the rescued records twice"));
         }
-        Ok(Compared { returned, position, foreign })
+        Ok(Compared { returned, position, hazards })
     }
 
     /// The positions of a group, and warnings. Fails while the group runs, or the source lacks its
-    /// records; unless forced, also if the group would skip records.
+    /// records; unless forced, also if the group may skip or repeat records.
     pub fn positions<'b>(
         &'b self,
         group: &'b str,
@@ -488,14 +510,10 @@ impl<'a> WayBack<'a> {
                 .collect();
             let mut positions = Vec::new();
             let mut warnings = Vec::new();
-            if Box::pin(is_queue(self.admin, group)).await? {
-                warnings.push(format!(
-                    "{group} is a queue: these positions are its first unfinished jobs, so later \
-                     jobs that have finished run again"
-                ));
-            }
+            let mut hazards = Vec::new();
+            hazards.extend(Box::pin(self.queue_hazard(group)).await?);
             let theirs = Box::pin(self.source_offsets(group)).await.unwrap_or_else(|error| {
-                warnings.push(error.to_string());
+                hazards.push(error.to_string());
                 BTreeMap::new()
             });
             let offsets = self.admin.group_offsets(group).await?;
@@ -508,15 +526,13 @@ impl<'a> WayBack<'a> {
                 if let Some(returning) = partitions.remove(&key) {
                     let compared = Box::pin(self.compare_for(&returning, offset)).await?;
                     compared.returned.lack().map_or(Ok(()), |lack| Err(conflict(lack)))?;
-                    if !is_forced {
-                        refuse_skipping(group, &compared)?;
-                    }
+                    hazards.extend(compared.hazards);
                     offset = compared.position;
                     warnings.extend(compared.returned.warnings);
                 }
                 let log_start = self.source_bounds(&topic, committed.partition).await?.start;
                 let position = Position { topic, partition, offset: offset.get() };
-                warnings.extend(position_warnings(&position, log_start, theirs.get(&key).copied()));
+                hazards.extend(position_hazards(&position, log_start, theirs.get(&key).copied()));
                 positions.push(position);
             }
             for (key, returning) in &partitions {
@@ -528,8 +544,35 @@ impl<'a> WayBack<'a> {
                     ));
                 }
             }
-            Ok((positions, warnings))
+            let is_refused = !is_forced && !hazards.is_empty();
+            hazards.append(&mut warnings);
+            if is_refused {
+                return Err(conflict(format!(
+                    "group {group} gets no positions:\n  {}\n  hint: --force prints them anyway",
+                    hazards.join("\n  ")
+                )));
+            }
+            Ok((positions, hazards))
         })
+    }
+
+    /// `None` unless the group is a queue that may have finished jobs beyond its start offsets.
+    async fn queue_hazard(&self, group: &str) -> Result<Option<String>, Failure> {
+        if !Box::pin(is_queue(self.admin, group)).await? {
+            return Ok(None);
+        }
+        let is_settled = self.admin.export_queue(group).await.is_ok_and(|exported| {
+            exported.iter().all(|ours| {
+                let end = ours.entries.as_ref().and_then(|entries| reach(ours.start, entries));
+                end == Some(ours.start)
+            })
+        });
+        Ok((!is_settled).then(|| {
+            format!(
+                "{group} is a queue: its positions are its first unfinished jobs, so later jobs \
+                 that have finished run again; let its workers finish all jobs here"
+            )
+        }))
     }
 
     /// The offsets that a group has in the source, by topic and partition.
@@ -612,38 +655,50 @@ fn warn_of_surplus(
     }
 }
 
-fn refuse_skipping(group: &str, compared: &Compared) -> Result<(), Failure> {
-    let skipped: Vec<_> =
-        compared.foreign.iter().copied().filter(|offset| *offset < compared.position).collect();
-    let Some(records) = describe_records(&skipped) else { return Ok(()) };
-    Err(conflict(format!(
-        "group {group} would skip {records} that only the source has, in {}\n  hint: --force \
-         prints the positions anyway; then publish those records again in the source, or lower the \
-         position to the first of them, which repeats records",
-        compared.returned.partition.place()
-    )))
+/// The source's records from `overflow` on were not searched for `foreign` records.
+fn skipping_hazards(
+    place: &str,
+    position: Offset,
+    foreign: &[Offset],
+    overflow: Option<Offset>,
+) -> Vec<String> {
+    let mut hazards = Vec::new();
+    let skipped = foreign.partition_point(|offset| *offset < position);
+    if let Some(records) = describe_records(&foreign[..skipped]) {
+        hazards.push(format!(
+            "{place}: the group would skip {records} that only the source has; unless it has read \
+             them here, publish them again in the source, or lower the position to the first"
+        ));
+    }
+    if let Some(offset) = overflow.filter(|offset| *offset < position) {
+        hazards.push(format!(
+            "{place}: the source has too many additional records to compare those from offset \
+             {offset} on, so the group may skip records"
+        ));
+    }
+    hazards
 }
 
 /// `log_start` and `committed` are those of the source.
-fn position_warnings(
+fn position_hazards(
     position: &Position,
     log_start: Offset,
     committed: Option<Offset>,
 ) -> Vec<String> {
     let Position { topic, partition, offset } = position;
     let subject = format!("partition {partition} of topic {topic}: the position is {offset}");
-    let mut warnings = Vec::new();
+    let mut hazards = Vec::new();
     if log_start.get() > *offset {
-        warnings.push(format!(
+        hazards.push(format!(
             "{subject}, but the source begins at offset {log_start}; the group misses any unread records between"
         ));
     }
     if let Some(committed) = committed.filter(|committed| committed.get() > *offset) {
-        warnings.push(format!(
+        hazards.push(format!(
             "{subject}, but the group has reached offset {committed} in the source; a reset repeats records"
         ));
     }
-    warnings
+    hazards
 }
 
 /// Fails unless the user may read the migration's state, and the settings of the listed topics.

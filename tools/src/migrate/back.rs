@@ -68,8 +68,7 @@ struct Clusters {
     /// several
     #[arg(long = "exclude", value_name = "PATTERN", value_parser = NamePattern::parse)]
     excluded: Vec<NamePattern>,
-    /// Go on although a login may not see everything, or groups skip records that only the source
-    /// has
+    /// Go on although a login may not see everything, or groups may skip or repeat records
     #[arg(long)]
     force: bool,
     #[command(flatten)]

@@ -9,5 +9,5 @@ mod schemas;
 pub use all::{Verified, VerifyProgress, verify};
 pub(crate) use keys::{KEYS_MAX, compare_keys};
 pub(crate) use logs::{Cursor, Logs, Place};
-pub(crate) use records::{find_divergence, has_returned_records, require_copies, uncompared};
+pub(crate) use records::{find_divergence, require_copies, uncompared};
 pub(crate) use schemas::read_schemas;

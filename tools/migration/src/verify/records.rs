@@ -2,8 +2,7 @@
 //! by offset. A record that only the mirror has is no difference: the source may have removed it
 //! since.
 
-use std::collections::{HashSet, VecDeque};
-use std::hash::{DefaultHasher, Hash, Hasher};
+use std::collections::VecDeque;
 use std::ops::Range;
 
 use thalweg_operations::Failure;
@@ -15,9 +14,6 @@ use crate::plan::{Side, digests};
 
 /// The offsets in the first step of the backward search for a divergence.
 const SEARCH_OFFSETS_MIN: i64 = 64;
-
-/// The offsets that the search for returned records reads at each position.
-const SAMPLE_OFFSETS: i64 = 1_000;
 
 /// The records of one side that are not compared yet.
 struct Pending {
@@ -132,51 +128,6 @@ pub(crate) async fn find_divergence(
         require_copies(logs, place, common_start.min(common_end)).await?;
     }
     Ok(divergence)
-}
-
-/// Whether one of the source's first or last `late` records is in the promoted topic: at its start,
-/// at `copied_end`, or at its end. MirrorMaker keeps a record's time, key and value.
-pub(crate) async fn has_returned_records(
-    logs: &mut Logs<'_>,
-    place: &mut Place,
-    late: Range<Offset>,
-    copied_end: Offset,
-) -> Result<bool, Failure> {
-    let theirs = sample(logs, place, Side::Source, &[late.start], late.end).await?;
-    let start = logs.start(Side::Mirror, place).await?;
-    let end = logs.end(Side::Mirror, place).await?;
-    let ours = sample(logs, place, Side::Mirror, &[start, copied_end], end).await?;
-    Ok(!theirs.is_disjoint(&ours))
-}
-
-/// Hashes the records that follow each of the `starts`, and those just before `end`.
-async fn sample(
-    logs: &mut Logs<'_>,
-    place: &mut Place,
-    side: Side,
-    starts: &[Offset],
-    end: Offset,
-) -> Result<HashSet<u64>, Failure> {
-    let mut found = HashSet::new();
-    let mut read_end = Offset::ZERO;
-    let last = Offset::new((end.get() - SAMPLE_OFFSETS).max(0));
-    for start in starts.iter().copied().chain([last]) {
-        let offsets = start.max(read_end)..start.plus(SAMPLE_OFFSETS).min(end);
-        read_end = offsets.end.max(offsets.start);
-        let mut cursor = Cursor::new(side, offsets.start, read_end);
-        while let Some(batch) = logs.next(place, &mut cursor).await? {
-            let records = batch.records().map_err(Failure::from_error)?;
-            for record in &records {
-                let record = record.map_err(Failure::from_error)?;
-                if offsets.contains(&record.offset) && !batch.header.attributes.is_control() {
-                    let mut hasher = DefaultHasher::new();
-                    (record.timestamp.get(), record.key, record.value).hash(&mut hasher);
-                    found.insert(hasher.finish());
-                }
-            }
-        }
-    }
-    Ok(found)
 }
 
 /// Fails if the source has records below `deleted_end`, where the target has no copies to compare.

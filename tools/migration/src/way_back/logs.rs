@@ -1,8 +1,7 @@
 //! Reads the committed records of one partition here (`ours`) and in the source (`theirs`), and
 //! compares them by content, because MirrorMaker's copies have other offsets.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet, VecDeque};
-use std::hash::{DefaultHasher, Hash, Hasher};
+use std::collections::{BTreeSet, HashMap, HashSet, VecDeque};
 use std::ops::Range;
 use std::sync::atomic::AtomicU64;
 
@@ -10,13 +9,11 @@ use thalweg_client::{
     Admin, Client, ConsumedRecord, Consumer, Isolation, Offset, PartitionIndex, StartAt,
 };
 use thalweg_operations::Failure;
-use thalweg_protocol::ProducerId;
-use thalweg_protocol::batch::BatchHeader;
-use thalweg_protocol::batch::control::{ControlRecord, Marker};
 
+use crate::committed::{CommittedBatches, hash};
 use crate::plan::{KeySlice, Side};
 use crate::source::Source;
-use crate::verify::{Cursor, KEYS_MAX, Logs, Place};
+use crate::verify::{KEYS_MAX, Logs, Place};
 
 /// Limits the memory for the records in [`Matches::surplus`] to about 150 MiB.
 const SURPLUS_MAX: usize = 4_000_000;
@@ -36,11 +33,12 @@ struct Digest {
 
 impl Digest {
     fn new(offset: Offset, key: Option<&[u8]>, value: Option<&[u8]>) -> Self {
-        let mut hasher = DefaultHasher::new();
-        key.hash(&mut hasher);
-        let key = hasher.finish();
-        value.hash(&mut hasher);
-        Self { offset, key, content: hasher.finish(), is_tombstone: value.is_none() }
+        Self {
+            offset,
+            key: hash(&key),
+            content: hash(&(key, value)),
+            is_tombstone: value.is_none(),
+        }
     }
 
     fn of(record: &ConsumedRecord) -> Self {
@@ -58,6 +56,8 @@ pub(super) struct Matches {
     pub(super) position: Option<Offset>,
     /// The offsets and contents of the source's records that are no first copies.
     pub(super) surplus: Vec<(Offset, u64)>,
+    /// The first offset for which `surplus` had no room.
+    pub(super) overflow: Option<Offset>,
     /// Whether the source has removed records.
     pub(super) has_gaps: bool,
 }
@@ -66,6 +66,8 @@ impl Matches {
     fn add_surplus(&mut self, digest: Digest) {
         if self.surplus.len() < SURPLUS_MAX {
             self.surplus.push((digest.offset, digest.content));
+        } else {
+            self.overflow.get_or_insert(digest.offset);
         }
     }
 }
@@ -102,10 +104,11 @@ impl BothLogs<'_> {
         SourceRecords {
             logs: Logs::new(self.admin, self.source, self.read_bytes),
             place: self.place.clone(),
-            cursor: Cursor::new(Side::Source, from.max(self.theirs.start), self.theirs.end),
-            markers: None,
+            batches: CommittedBatches::new(
+                Side::Source,
+                from.max(self.theirs.start)..self.theirs.end,
+            ),
             unread: VecDeque::new(),
-            count: 0,
         }
     }
 
@@ -132,7 +135,7 @@ impl BothLogs<'_> {
         while let Some((digest, _)) = theirs.next().await? {
             found.add_surplus(digest);
         }
-        found.has_gaps = theirs.count < self.theirs.end.since(self.source_start);
+        found.has_gaps = theirs.batches.stored < self.theirs.end.since(self.source_start);
         Ok(found)
     }
 
@@ -154,24 +157,50 @@ impl BothLogs<'_> {
 
     /// The number of keys whose last value since the promotion is not the source's, and of records
     /// without a key.
-    pub(super) async fn missing_values(&self, is_compacted: bool) -> Result<i64, Failure> {
+    pub(super) async fn missing_values(&self) -> Result<i64, Failure> {
+        let mut missing = 0_usize;
+        let mut slices = vec![KeySlice::default()];
+        while let Some(slice) = slices.pop() {
+            missing += self.missing_in(slice, &mut slices).await?;
+        }
+        Ok(i64::try_from(missing).unwrap_or(i64::MAX))
+    }
+
+    /// Leaves the keys that do not fit into memory in `rest`.
+    async fn missing_in(
+        &self,
+        mut slice: KeySlice,
+        rest: &mut Vec<KeySlice>,
+    ) -> Result<usize, Failure> {
         let mut ours = self.read_ours(self.start).await?;
-        // For each key, its last content here, and whether the source ends with the same content.
-        let mut keys = HashMap::new();
-        let mut without_key = 0;
+        // For each key, its last content here, and the number of records that count as missing.
+        let mut keys: HashMap<u64, (u64, usize)> = HashMap::new();
         while let Some(record) = ours.next().await {
             let record = record?;
             let digest = Digest::of(&record);
-            without_key += usize::from(record.key.is_none());
-            // The copy of a tombstone may have expired; `differing_keys` finds a remaining value.
-            keys.insert(digest.key, (digest.content, is_compacted && digest.is_tombstone));
+            if !slice.contains(digest.key) {
+                continue;
+            }
+            if record.key.is_some() {
+                // A tombstone's copy may have expired; `differing_keys` finds a remaining value.
+                keys.insert(digest.key, (digest.content, usize::from(!digest.is_tombstone)));
+            } else {
+                keys.entry(digest.key).or_default().1 += 1;
+            }
+            if keys.len() > KEYS_MAX {
+                rest.push(slice.split_off());
+                keys.retain(|key, _| slice.contains(*key));
+            }
         }
         let mut theirs = self.read_theirs(self.source_start);
-        while let Some((digest, _)) = theirs.next().await? {
-            keys.entry(digest.key).and_modify(|(ours, is_same)| *is_same = *ours == digest.content);
+        while let Some((digest, key)) = theirs.next().await? {
+            if key.is_some()
+                && let Some((content, missing)) = keys.get_mut(&digest.key)
+            {
+                *missing = usize::from(*content != digest.content);
+            }
         }
-        let differing = keys.values().filter(|(_, is_same)| !is_same).count();
-        Ok(i64::try_from(differing + without_key).unwrap_or(i64::MAX))
+        Ok(keys.values().map(|(_, missing)| *missing).sum())
     }
 
     /// The keys whose last values differ. Reads both logs from their starts, because an expired
@@ -253,61 +282,25 @@ type DigestWithKey = (Digest, Option<Vec<u8>>);
 struct SourceRecords<'a> {
     logs: Logs<'a>,
     place: Option<Place>,
-    cursor: Cursor,
-    /// Read ahead at the first batch of a transaction.
-    markers: Option<BTreeMap<(ProducerId, Offset), Marker>>,
+    batches: CommittedBatches,
     /// The rest of the current batch.
     unread: VecDeque<DigestWithKey>,
-    /// The number of all records and markers that were read.
-    count: i64,
 }
 
 impl SourceRecords<'_> {
     async fn next(&mut self) -> Result<Option<DigestWithKey>, Failure> {
         while self.unread.is_empty() {
             let Some(place) = &mut self.place else { break };
-            let Some(batch) = Box::pin(self.logs.next(place, &mut self.cursor)).await? else {
-                break;
-            };
-            let is_hidden =
-                batch.header.attributes.is_control() || self.is_aborted(&batch.header).await?;
-            for record in &batch.records().map_err(Failure::from_error)? {
+            let Some(batch) = self.batches.next(&mut self.logs, place).await? else { break };
+            let records = batch.records().map_err(Failure::from_error)?;
+            for record in &records {
                 let record = record.map_err(Failure::from_error)?;
-                if record.offset < self.cursor.start {
-                    continue;
-                }
-                self.count += 1;
-                if !is_hidden {
+                if record.offset >= self.batches.cursor.start {
                     let digest = Digest::new(record.offset, record.key, record.value);
                     self.unread.push_back((digest, record.key.map(<[u8]>::to_vec)));
                 }
             }
         }
         Ok(self.unread.pop_front())
-    }
-
-    async fn is_aborted(&mut self, header: &BatchHeader) -> Result<bool, Failure> {
-        if !header.attributes.is_transactional() {
-            return Ok(false);
-        }
-        if self.markers.is_none()
-            && let Some(place) = &mut self.place
-        {
-            let mut markers = BTreeMap::new();
-            let mut cursor = Cursor::new(Side::Source, header.next_offset(), self.cursor.end);
-            while let Some(batch) = Box::pin(self.logs.next(place, &mut cursor)).await? {
-                if batch.header.attributes.is_control()
-                    && let Some(record) =
-                        ControlRecord::from_batch(&batch).map_err(Failure::from_error)?
-                {
-                    markers
-                        .insert((batch.header.producer, batch.header.base_offset), record.marker);
-                }
-            }
-            self.markers = Some(markers);
-        }
-        let later = (header.producer, header.base_offset)..(header.producer, self.cursor.end);
-        let next = self.markers.as_ref().and_then(|markers| markers.range(later).next());
-        Ok(next.is_some_and(|(_, marker)| *marker == Marker::Abort))
     }
 }

@@ -64,6 +64,22 @@ impl StoredVersion {
     }
 }
 
+/// The names of the target's versions, so that a late version is not compared with all of them.
+#[derive(Default)]
+struct LabelIndex {
+    by_id: BTreeMap<u32, BTreeSet<VersionName>>,
+    by_guid: BTreeMap<[u8; 16], BTreeSet<VersionName>>,
+}
+
+impl LabelIndex {
+    fn add(&mut self, name: &VersionName, stored: &StoredVersion) {
+        self.by_id.entry(stored.version.id).or_default().insert(name.clone());
+        if let Some(guid) = stored.guid() {
+            self.by_guid.entry(guid).or_default().insert(name.clone());
+        }
+    }
+}
+
 /// A schema of the source that the target does not have under the same label.
 #[derive(Clone, Debug)]
 pub struct SchemaMismatch {
@@ -189,6 +205,13 @@ impl SchemaLog {
         self.versions.range(names).map(|(_, stored)| stored)
     }
 
+    fn named<'a>(
+        &'a self,
+        names: Option<&'a BTreeSet<VersionName>>,
+    ) -> impl Iterator<Item = &'a Version> {
+        names.into_iter().flatten().filter_map(move |name| Some(&self.versions.get(name)?.version))
+    }
+
     fn of_subject(&self, subject: &str) -> Vec<&Version> {
         self.stored_in(subject).map(|stored| &stored.version).collect()
     }
@@ -213,12 +236,12 @@ impl SchemaLog {
         &self,
         theirs: &StoredVersion,
         target: &Self,
+        index: &LabelIndex,
     ) -> Result<Option<StoredVersion>, String> {
         let Version { subject, id, .. } = &theirs.version;
         let texts = self.texts(&theirs.version);
-        let is_taken = target.versions.values().map(|stored| &stored.version).any(|ours| {
-            ours.id == *id
-                && split_context(&ours.subject).0 == split_context(subject).0
+        let is_taken = target.named(index.by_id.get(id)).any(|ours| {
+            split_context(&ours.subject).0 == split_context(subject).0
                 && target.texts(ours) != texts
         });
         if is_taken {
@@ -229,9 +252,8 @@ impl SchemaLog {
             return Ok(None);
         }
         let mut copy = theirs.clone();
-        let has_rival = target.versions.values().any(|ours| {
-            ours.md5.is_some() && ours.md5 == theirs.md5 && target.texts(&ours.version) != texts
-        });
+        let namesakes = theirs.guid().and_then(|guid| index.by_guid.get(&guid));
+        let has_rival = target.named(namesakes).any(|ours| target.texts(ours) != texts);
         if has_rival {
             // The target's own records keep their meaning, and the registry chooses another guid.
             copy.md5 = None;
@@ -307,15 +329,20 @@ impl SchemaRescue {
         for StoredVersion { version, .. } in target.versions.values().filter(|it| !it.deleted) {
             plan.live.insert((version.subject.clone(), version.id), version.name());
         }
+        let mut index = LabelIndex::default();
+        for (name, stored) in &target.versions {
+            index.add(name, stored);
+        }
         for theirs in late {
             let schema = format!("the source's schema with {}", title(&theirs.version));
-            match source.adapt(theirs, &target) {
+            match source.adapt(theirs, &target, &index) {
                 Ok(None) => {}
                 Ok(Some(mut copy)) => {
                     copy.deleted |= source.is_withdrawn(&copy.version.subject, &target, start);
                     let name = copy.version.name();
                     let state = if copy.deleted { ", soft-deleted, for readers only" } else { "" };
                     plan.additions.push(format!("{schema} becomes {name}{state}"));
+                    index.add(&name, &copy);
                     target.versions.insert(name, copy.clone());
                     plan.versions.push(copy);
                 }
@@ -389,6 +416,15 @@ mod tests {
         SchemaLog {
             versions: all.into_iter().map(|stored| (stored.version.name(), stored)).collect(),
         }
+    }
+
+    #[test]
+    fn unfinished_rescue_matches_its_golden_file() {
+        let golden = include_str!("../../tests/golden/unfinished-rescue.jsonl");
+        let (key, value) = golden.trim_end().split_once('\n').unwrap();
+        let entry: Unfinished = serde_json::from_str(value).unwrap();
+        assert_eq!(Change::set("", "", &entry).encode().0, key);
+        assert_eq!(serde_json::to_string(&entry).unwrap(), value);
     }
 
     #[test]

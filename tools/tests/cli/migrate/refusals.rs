@@ -105,7 +105,7 @@ fn rescue_names_deleted_copies_that_it_cannot_compare() {
     run(&pair.target, "migrate promote orders --force --yes").good();
     produce(&pair.target, "orders", "new\n").good();
     run(&pair.target, "topic delete-records orders --before 3 --yes").good();
-    pair.migrate("rescue orders --yes").failed(0, &["has deleted those below offset 3"]);
+    pair.migrate("rescue orders --yes").failed(1, &["has deleted those below offset 3"]);
 }
 
 #[test]

@@ -207,3 +207,46 @@ fn skipped_records_count_as_handled() {
         run(&pair.target, "consume orders").good().stdout == "0\n1\n2\nopen\n"
     });
 }
+
+#[test]
+fn second_rescue_replaces_only_rescued_values() {
+    let pair = Pair::start();
+    run(&pair.source, "topic create orders -p 1 -c cleanup.policy=compact").good();
+    fail_over(&pair);
+    for value in ["first\n", "second\n"] {
+        produce(&pair.source, "orders --key a", value).good();
+        pair.migrate(RESCUE).good();
+    }
+    produce(&pair.target, "orders --key a --transaction shop", "own\n").good();
+    produce(&pair.source, "orders --key a", "third\n").good();
+    pair.migrate(RESCUE).failed(1, &[r#"1 key, such as "a""#]);
+}
+
+#[test]
+fn rescue_refuses_a_key_whose_tombstone_may_be_gone() {
+    let pair = Pair::start();
+    run(&pair.source, "topic create orders -p 1 -c cleanup.policy=compact,delete").good();
+    fail_over(&pair);
+    produce(&pair.source, "orders --key a", "old\n").good();
+    produce(&pair.target, "orders --format key", "a\n").good();
+    run(&pair.target, "topic delete-records orders --before end --yes").good();
+    pair.migrate(RESCUE).failed(1, &["comes back"]);
+    produce(&pair.target, "orders --key a", "old\n").good();
+    pair.migrate(RESCUE).good();
+}
+
+#[test]
+fn rescue_refuses_copies_without_their_times_or_originals() {
+    let pair = with_orders();
+    fail_over(&pair);
+    produce(&pair.source, "orders", "twice\n").good();
+    produce(&pair.target, "orders", "twice\n").good();
+    pair.migrate(RESCUE).failed(1, &["arrive twice"]);
+    run(&pair.source, "topic alter orders -c message.timestamp.type=LogAppendTime --yes").good();
+    let others = "other\n".repeat(1_100);
+    produce(&pair.source, "orders", &format!("{others}1\n{others}")).good();
+    pair.migrate(RESCUE).failed(1, &["the same key and value"]);
+    run(&pair.source, "topic create mm2-offsets.thalweg.internal").good();
+    run(&pair.target, "topic delete-records orders --before end --yes").good();
+    pair.migrate(RESCUE).failed(1, &["the originals may be removed"]);
+}

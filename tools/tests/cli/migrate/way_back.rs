@@ -1,6 +1,7 @@
 //! The offsets for the way back. A producer plays the part of MirrorMaker; `make migrate` runs the
 //! real program.
 
+use thalweg_client::{Client, Record};
 use thalweg_harness::until_blocking;
 
 use super::{Pair, check_fields, produce, records, reset, run, with_orders};
@@ -104,7 +105,8 @@ fn changes_in_the_source_are_named_on_the_way_back() {
         pair.migrate("back check").stderr.contains("leaves out 1 offset")
     });
     let texts = ["read them twice", "begins at offset 2", "has reached offset 3"];
-    pair.migrate("back group billing").failed(0, &texts);
+    pair.migrate("back group billing").failed(1, &texts);
+    pair.migrate("back group billing --force").failed(0, &texts);
     pair.migrate("back starts --force").failed(0, &["more partitions", "does not bring them back"]);
 }
 
@@ -119,7 +121,7 @@ fn way_back_of_topics_that_were_never_promoted() {
     reset(&pair.source, "billing", "orders", 1);
     pair.migrate("back group billing").failed(0, &["keeps its old offset 1"]);
     run(&pair.target, "queue create mail --topic jobs --no-dead-letters").good();
-    pair.migrate("back group mail").failed(0, &["mail is a queue"]);
+    pair.migrate("back group mail").good();
     run(&pair.target, "topic create _schemas -p 1 -c cleanup.policy=compact").good();
     assert_eq!(pair.migrate("back topics --topic jobs").good().stdout, "topics = _schemas, jobs\n");
 }
@@ -148,4 +150,35 @@ fn topic_that_mirror_maker_leaves_out_is_named() {
     let pair = with_orders();
     run(&pair.target, "topic create state-internal -p 1").good();
     pair.migrate("back topics").failed(0, &["may leave out topic state-internal"]);
+}
+
+#[test]
+fn removed_or_uncommitted_copies_do_not_count() {
+    let pair = with_orders();
+    promote(&pair);
+    produce(&pair.target, "orders --key a", "first\nlast\n").good();
+    produce(&pair.source, "orders --key a", "first\nlast\n").good();
+    run(&pair.source, "topic delete-records orders --before 4 --yes").good();
+    pair.migrate("back check").failed(1, &["lacks 2 records", "has removed records"]);
+    let runtime = thalweg_harness::runtime();
+    let _entered = runtime.enter();
+    let client = Client::builder().bootstrap(&pair.source.address).build().unwrap();
+    let mut producer = runtime.block_on(client.producer().transactional("copy")).unwrap();
+    let mut open = runtime.block_on(producer.begin()).unwrap();
+    runtime.block_on(open.send(Record::to("orders").value("first"))).unwrap();
+    runtime.block_on(open.flush()).unwrap();
+    pair.migrate("back check").failed(1, &["open transaction in the source"]);
+}
+
+#[test]
+fn group_skips_no_record_that_may_be_a_deleted_copy() {
+    let pair = with_orders();
+    promote(&pair);
+    produce(&pair.target, "orders", "gone\n").good();
+    run(&pair.target, "topic delete-records orders --before end --yes").good();
+    produce(&pair.target, "orders", "kept\n").good();
+    produce(&pair.source, "orders", "forgotten\nkept\n").good();
+    let offsets = run(&pair.target, "consume orders --format %o").good().stdout;
+    reset(&pair.target, "billing", "orders", offsets.trim().parse::<i64>().unwrap() + 1);
+    pair.migrate("back group billing").failed(1, &["would skip 1 record (offset 3)"]);
 }

@@ -20,7 +20,7 @@ enum Encoding {
 }
 
 #[derive(Default)]
-pub(crate) struct KeyEncodings {
+pub(super) struct KeyEncodings {
     /// The schemas of both clusters, by label.
     registered: BTreeMap<Vec<u8>, SchemaMismatch>,
     certain: BTreeSet<Encoding>,
@@ -30,12 +30,12 @@ pub(crate) struct KeyEncodings {
 }
 
 impl KeyEncodings {
-    pub(crate) fn new(schemas: &[SchemaLog; 2], topic: &str) -> Self {
+    pub(super) fn new(schemas: &[SchemaLog; 2], topic: &str) -> Self {
         let all = schemas.iter().flat_map(|log| log.mismatches(&SchemaLog::default(), topic));
         Self { registered: all.collect(), ..Self::default() }
     }
 
-    pub(crate) fn note(&mut self, key: Option<&[u8]>, label: Option<&[u8]>) {
+    pub(super) fn note(&mut self, key: Option<&[u8]>, label: Option<&[u8]>) {
         let Some(key) = key.filter(|_| self.certain.len() < ENCODINGS_MAX) else { return };
         let encoding = match label {
             None => Encoding::Plain,
@@ -55,7 +55,7 @@ impl KeyEncodings {
     }
 
     /// `None` if all keys have the same encoding.
-    pub(crate) fn hazard(&self) -> Option<String> {
+    pub(super) fn hazard(&self) -> Option<String> {
         let mut all: BTreeSet<&Encoding> = self.certain.iter().collect();
         if !self.certain.contains(&Encoding::Plain) {
             all.extend(self.possible.iter());

@@ -1,59 +1,37 @@
-//! `thalweg migrate rescue`: a producer may still write to the source after a mirror was promoted
-//! to a writable topic. This file appends those late records to the promoted topic.
-//!
-//! Each transaction of the rescue appends some records, and stores the source's offset after them.
-//! So a rescue that is killed, repeated or run twice at once appends each record once.
-//!
-//! A forced promotion aborts the mirror's open transactions, which the source may still commit.
-//! Their copied records are appended again, in the rescue's first transaction for a partition. The
-//! source has ended all of them by then, because its last stable offset has passed the promotion.
-//! They can be of any size, so their batches are read again while they are sent.
+//! Runs the two passes of a rescue over the partitions of a topic.
 //!
 //! A first pass only counts, and feeds a [`Survey`]. The second pass ends at the same offsets. For
 //! `_schemas` it stores only the progress, after the registry has imported the late versions.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::atomic::AtomicU64;
-use std::time::Duration;
 
 use futures_util::future::LocalBoxFuture;
 use schemars::JsonSchema;
 use serde::Serialize;
-use thalweg_client::{
-    Admin, Client, Compression, DescribedTopic, Offset, Record, Transaction, TransactionalProducer,
-};
+use thalweg_client::{Admin, Compression, DescribedTopic, Offset, Record, TransactionalProducer};
 use thalweg_operations::migration::{Change, MigrationState, STATE_TOPIC};
-use thalweg_operations::queues::RESCUED_HEADER;
 use thalweg_operations::schemas::{SchemaRescue, is_registry_topic};
-use thalweg_operations::{Failure, FailureKind, values};
-use thalweg_protocol::batch::control::{ControlRecord, Marker};
-use thalweg_protocol::batch::{Batch, BatchHeader};
+use thalweg_operations::{Failure, FailureKind};
+use thalweg_protocol::TopicId;
+use thalweg_protocol::batch::Batch;
 use thalweg_protocol::native::SCHEMAS_TOPIC;
-use thalweg_protocol::{ProducerId, Sequence, TopicId};
 
+use super::returned::ReturnSearch;
+use super::sending::{ProducerOptions, TRANSACTION_BYTES, Volume, open_producer, send};
+use super::survey::Survey;
+use super::transactions::{
+    Beginnings, Transactions, aborted_here, measure, read_transactions, repetition_warning,
+};
 use crate::audit::{find_hidden, refresh_findings, target_readers};
 use crate::inventory::{Inventory, MIRRORS_TARGET, of_source};
-use crate::mirrors::partition;
 use crate::plan::Side;
 use crate::promotions::PromotedTopic;
 use crate::source::{Boundary, Source, Topic};
-use crate::survey::Survey;
 use crate::verify::{
-    Cursor, Logs, Place, find_divergence, has_returned_records, read_schemas, require_copies,
-    uncompared,
+    Cursor, Logs, Place, find_divergence, read_schemas, require_copies, uncompared,
 };
-
-/// A transaction takes batches until they have this size.
-const TRANSACTION_BYTES: usize = 4 << 20;
-/// The timeout of a transaction grows by a minute for this many bytes.
-const BYTES_PER_MINUTE: usize = 32 << 20;
-/// The default of the brokers' `transactions.timeout_ms_max`.
-const TIMEOUT_MAX: Duration = Duration::from_hours(1);
-/// The most that a producer admits. The topic's own limit applies, too.
-const RECORD_BYTES_MAX: usize = 64 << 20;
-/// The offsets in the first step of the backward search for the beginnings of transactions.
-const SEARCH_OFFSETS_MIN: i64 = 1_024;
 
 const FOREIGN_REGISTRY: &str = "belongs to another registry, whose versions a rescue would overwrite\n  \
     hint: import the late schemas with that registry, and add --exclude _schemas to `verify`";
@@ -93,6 +71,7 @@ struct Rescue<'a> {
     logs: Logs<'a>,
     /// Only in the first pass, and not for `_schemas`.
     survey: Option<Survey>,
+    returns: ReturnSearch<'a>,
     /// The offset at which the first pass has ended, by partition.
     ends: BTreeMap<usize, Offset>,
     /// `None` in the first pass.
@@ -101,71 +80,8 @@ struct Rescue<'a> {
     /// The offset from which the source has replaced copied records, in the current partition.
     divergence: Option<Offset>,
     skips: BTreeMap<usize, Offset>,
-    /// The first pass's reasons to suspect that the source's records are here already.
+    /// The first pass's hazards, besides those of the survey.
     doubts: Vec<String>,
-}
-
-/// The options that depend on the batches of a transaction.
-#[derive(Clone, Copy, PartialEq, Eq)]
-struct ProducerOptions {
-    compression: Compression,
-    timeout: Duration,
-}
-
-impl ProducerOptions {
-    /// Only a large transaction gets a long timeout, because readers wait that long after a kill.
-    fn new(compression: Compression, bytes: usize) -> Self {
-        let minutes = 1 + (bytes / BYTES_PER_MINUTE) as u64;
-        Self { compression, timeout: Duration::from_mins(minutes).min(TIMEOUT_MAX) }
-    }
-}
-
-/// The sizes from which a transaction gets its [`ProducerOptions`].
-#[derive(Clone, Copy, Default)]
-struct Volume {
-    /// Includes the batches that the transaction reads and skips.
-    bytes: usize,
-    record_bytes_max: usize,
-    /// The codec of the largest record.
-    codec: Option<Compression>,
-}
-
-impl Volume {
-    fn include(&mut self, batch: &Batch) {
-        self.bytes += batch.bytes().len();
-        let record_bytes = largest_record_bytes(batch);
-        if record_bytes >= self.record_bytes_max {
-            self.record_bytes_max = record_bytes;
-            self.codec = batch.header.attributes.compression().ok();
-        }
-    }
-}
-
-/// The copied parts of the transactions that a failover has aborted, and the source has committed.
-struct Beginnings {
-    /// The base offset of each transaction's first batch.
-    starts: BTreeMap<ProducerId, Offset>,
-    /// Covers the offsets that are not sent yet, up to the end of the copied records.
-    cursor: Cursor,
-    volume: Volume,
-    records: u64,
-}
-
-impl Beginnings {
-    fn contains(&self, header: &BatchHeader) -> bool {
-        header.attributes.is_transactional()
-            && !header.attributes.is_control()
-            && header.next_offset() <= self.cursor.end
-            && self.starts.get(&header.producer).is_some_and(|start| *start <= header.base_offset)
-    }
-}
-
-/// The source's transactions from an offset on.
-#[derive(Default)]
-struct Transactions {
-    markers: Markers,
-    /// The producers whose first marker commits a transaction that may have begun earlier.
-    spanning: BTreeSet<ProducerId>,
 }
 
 /// Passes the plan to `confirm` before it appends anything, except in a dry run.
@@ -177,21 +93,6 @@ pub fn rescue<'a>(
     confirm: &'a mut dyn FnMut(&Rescued) -> Result<(), Failure>,
 ) -> LocalBoxFuture<'a, Result<Rescued, Failure>> {
     Box::pin(rescue_topic(admin, source, name, options, confirm))
-}
-
-/// Fences an earlier rescue, so read the progress only afterwards.
-async fn open_producer(
-    admin: &Admin,
-    topic: &str,
-    options: ProducerOptions,
-) -> Result<TransactionalProducer, Failure> {
-    let builder = Client::from(admin)
-        .producer()
-        .compression(options.compression)
-        .transaction_timeout(options.timeout)
-        .record_bytes_max(RECORD_BYTES_MAX)
-        .memory_bytes_max(2 * RECORD_BYTES_MAX);
-    Ok(Box::pin(builder.transactional(format!("thalweg-migrate-rescue-{topic}"))).await?)
 }
 
 async fn rescue_topic(
@@ -239,6 +140,7 @@ async fn rescue_topic(
         promoted,
         logs: Logs::new(admin, source, &read_bytes),
         survey: None,
+        returns: ReturnSearch::new(admin, &inventory, &ours),
         ends: BTreeMap::new(),
         producer: None,
         options,
@@ -371,12 +273,8 @@ impl Rescue<'_> {
         Box::pin(survey.end_partition(&mut self.logs, place, late.clone(), copied_end)).await?;
         let skipped_end = self.skipped_end(index, place, late.end)?;
         let taken = late.start.max(skipped_end)..late.end;
-        match Box::pin(has_returned_records(&mut self.logs, place, taken, copied_end)).await {
-            Ok(false) => {}
-            Ok(true) => self.doubts.push(format!(
-                "{place}: records with the same time, key and value are here already; if \
-                 MirrorMaker or a restore has brought them to the source, a rescue repeats them"
-            )),
+        match Box::pin(self.returns.hazard(&mut self.logs, place, taken)).await {
+            Ok(hazard) => self.doubts.extend(hazard),
             Err(failure) if failure.kind().is_retriable() => return Err(failure),
             Err(failure) => self.doubts.push(uncompared(place, failure)),
         }
@@ -417,15 +315,17 @@ impl Rescue<'_> {
             return Ok(());
         }
         let Transactions { markers, mut spanning } =
-            self.transactions(&mut place, start..high_watermark).await?;
+            read_transactions(&mut self.logs, &mut place, start..high_watermark).await?;
         // An earlier rescue has already appended the beginnings of these transactions.
         if start > self.promoted.copied.in_source(self.topic, index) {
             spanning.clear();
         }
         let log_start = self.logs.start(Side::Source, &place).await?;
-        let starts = self.aborted_here(&mut place, log_start..start, &mut spanning).await?;
+        let starts =
+            aborted_here(&mut self.logs, &mut place, log_start..start, &mut spanning).await?;
         let first = starts.values().copied().min().unwrap_or(start);
-        let mut beginnings = self.measure(&mut place, starts, first.max(log_start)..start).await?;
+        let mut beginnings =
+            measure(&mut self.logs, &mut place, starts, first.max(log_start)..start).await?;
         rescued.warnings.extend(repetition_warning(&place, beginnings.records));
         let mut cursor = Cursor::new(Side::Source, start, end);
         let mut deleted_end = log_start;
@@ -433,7 +333,7 @@ impl Rescue<'_> {
         let mut position = first;
         while position < end {
             let (mut batches, next) = self.next_batches(&mut place, &mut cursor).await?;
-            batches.retain(|batch| is_committed(&batch.header, &markers));
+            batches.retain(|batch| markers.is_committed(&batch.header));
             if cursor.start > start {
                 deleted_end = deleted_end.max(cursor.start);
             }
@@ -479,107 +379,22 @@ impl Rescue<'_> {
         if start > self.promoted.copied.in_source(self.topic, index) {
             return Ok(start);
         }
+        let notes = if self.producer.is_none() { &mut self.doubts } else { &mut rescued.warnings };
         match Box::pin(find_divergence(&mut self.logs, place, start)).await {
             Ok(divergence) => self.divergence = divergence,
             Err(failure) if failure.kind().is_retriable() => return Err(failure),
-            Err(failure) => rescued.warnings.push(uncompared(place, failure)),
+            Err(failure) => notes.push(uncompared(place, failure)),
         }
         let Some(offset) = self.divergence else { return Ok(start) };
-        let notes = if self.producer.is_none() { &mut self.doubts } else { &mut rescued.warnings };
         notes.push(format!(
             "{place}: the logs differ from offset {offset} on, so the rescue begins there; \
              records that were committed in both histories arrive twice"
         ));
         if offset <= self.logs.start(Side::Mirror, place).await? {
             let checked = Box::pin(require_copies(&self.logs, place, offset)).await;
-            rescued.warnings.extend(checked.err().map(|failure| uncompared(place, failure)));
+            notes.extend(checked.err().map(|failure| uncompared(place, failure)));
         }
         Ok(offset)
-    }
-
-    async fn transactions(
-        &mut self,
-        place: &mut Place,
-        range: Range<Offset>,
-    ) -> Result<Transactions, Failure> {
-        let mut cursor = Cursor::new(Side::Source, range.start, range.end);
-        let mut found = Transactions::default();
-        let mut decided = BTreeSet::new();
-        while let Some(batch) = self.logs.next(place, &mut cursor).await? {
-            let producer = batch.header.producer;
-            if let Some(marker) = marker_of(&batch)? {
-                found.markers.insert((producer, batch.header.base_offset), marker);
-                if decided.insert(producer) && marker == Marker::Commit {
-                    found.spanning.insert(producer);
-                }
-            } else if is_first_of_epoch(&batch.header) {
-                decided.insert(producer);
-            }
-        }
-        Ok(found)
-    }
-
-    /// The starts of the transactions that these producers had open at the end of `copied`.
-    /// Searches backwards, and removes each producer whose transaction is complete.
-    async fn aborted_here(
-        &mut self,
-        place: &mut Place,
-        copied: Range<Offset>,
-        producers: &mut BTreeSet<ProducerId>,
-    ) -> Result<BTreeMap<ProducerId, Offset>, Failure> {
-        let mut found = BTreeMap::new();
-        let mut end = copied.end;
-        while end > copied.start && !producers.is_empty() {
-            let length = copied.end.since(end).max(SEARCH_OFFSETS_MIN);
-            let start = end.plus(-length.min(end.since(copied.start)));
-            let mut cursor = Cursor::new(Side::Source, start, end);
-            let mut open: BTreeMap<ProducerId, Option<Offset>> =
-                producers.iter().map(|producer| (*producer, None)).collect();
-            end = start;
-            while let Some(batch) = self.logs.next(place, &mut cursor).await? {
-                let header = batch.header;
-                // The next step must not return this batch again.
-                end = end.min(header.base_offset);
-                let Some(first) = open.get_mut(&header.producer) else { continue };
-                if header.attributes.is_control() || is_first_of_epoch(&header) {
-                    producers.remove(&header.producer);
-                }
-                if header.attributes.is_control() {
-                    *first = None;
-                } else if header.attributes.is_transactional() && header.next_offset() <= copied.end
-                {
-                    first.get_or_insert(header.base_offset);
-                }
-            }
-            found.extend(open.into_iter().filter_map(|(producer, first)| Some((producer, first?))));
-        }
-        Ok(found)
-    }
-
-    /// Counts the records and bytes of these transactions in `offsets`, and keeps no batch.
-    async fn measure(
-        &mut self,
-        place: &mut Place,
-        starts: BTreeMap<ProducerId, Offset>,
-        offsets: Range<Offset>,
-    ) -> Result<Beginnings, Failure> {
-        let whole = || Cursor::new(Side::Source, offsets.start, offsets.end);
-        let mut found =
-            Beginnings { starts, cursor: whole(), volume: Volume::default(), records: 0 };
-        let mut cursor = whole();
-        while let Some(batch) = self.logs.next(place, &mut cursor).await? {
-            if !found.contains(&batch.header) {
-                found.volume.bytes += batch.bytes().len();
-                continue;
-            }
-            found.volume.include(&batch);
-            let records = batch.records().map_err(Failure::from_error)?;
-            for record in &records {
-                let offset = record.map_err(Failure::from_error)?.offset;
-                found.records += u64::from(offset >= cursor.start);
-            }
-        }
-        Ok(found)
     }
 
     /// Takes the codec of the largest record, which may fit into the topic only if compressed,
@@ -679,106 +494,5 @@ impl Rescue<'_> {
         transaction.send(Record::to(STATE_TOPIC).partition(0).key(&key).value(&value)).await?;
         transaction.commit().await?;
         Ok(count)
-    }
-}
-
-type Markers = BTreeMap<(ProducerId, Offset), Marker>;
-
-/// The warning about records of which the promoted topic has an aborted copy.
-fn repetition_warning(place: &Place, count: u64) -> Option<String> {
-    let records = values::count(count, "record");
-    (count > 0).then(|| {
-        format!(
-            "{place}: consumers with isolation.level=read_uncommitted, which is Java's default, \
-             get {records} twice, because they also read the copies that the failover has aborted"
-        )
-    })
-}
-
-fn marker_of(batch: &Batch) -> Result<Option<Marker>, Failure> {
-    if !batch.header.attributes.is_control() {
-        return Ok(None);
-    }
-    let record = ControlRecord::from_batch(batch).map_err(Failure::from_error)?;
-    Ok(record.map(|record| record.marker))
-}
-
-/// No transaction has records of two epochs of its producer.
-fn is_first_of_epoch(header: &BatchHeader) -> bool {
-    header.base_sequence == Sequence::FIRST
-}
-
-fn largest_record_bytes(batch: &Batch) -> usize {
-    let Ok(records) = batch.records() else { return 0 };
-    let mut bytes_max = 0;
-    for record in records.iter().map_while(Result::ok) {
-        let headers = record.headers.into_iter().map(|header| header.value);
-        let parts = headers.chain([record.key, record.value]).flatten();
-        bytes_max = bytes_max.max(parts.map(<[u8]>::len).sum::<usize>());
-    }
-    bytes_max
-}
-
-/// Whether the batch has data, and its producer's next marker is no abort. A batch without a marker
-/// counts as committed, because compaction removes aborted batches before their marker.
-fn is_committed(header: &BatchHeader, markers: &Markers) -> bool {
-    let next = markers.range((header.producer, header.base_offset)..).next();
-    let marker = next.filter(|((producer, _), _)| *producer == header.producer);
-    let is_aborted = marker.is_some_and(|(_, marker)| *marker == Marker::Abort);
-    !(header.attributes.is_control() || header.attributes.is_transactional() && is_aborted)
-}
-
-/// Sends the batch's records in `offsets`, and returns their number. Without a transaction, and in
-/// `_schemas`, only counts them.
-async fn send(
-    mut transaction: Option<&mut Transaction<'_>>,
-    topic: &str,
-    index: usize,
-    batch: &Batch,
-    offsets: &Range<Offset>,
-) -> Result<u64, Failure> {
-    let mut count = 0;
-    let records = batch.records().map_err(Failure::from_error)?;
-    for theirs in &records {
-        let theirs = theirs.map_err(Failure::from_error)?;
-        if !offsets.contains(&theirs.offset) {
-            continue;
-        }
-        count += 1;
-        let Some(transaction) = transaction.as_mut().filter(|_| topic != SCHEMAS_TOPIC) else {
-            continue;
-        };
-        let headers: Vec<_> =
-            theirs.headers.into_iter().map(|header| (header.key_text(), header.value)).collect();
-        let mut record = Record::to(topic).partition(partition(index)).timestamp(theirs.timestamp);
-        if let Some(key) = theirs.key {
-            record = record.key(key);
-        }
-        if let Some(value) = theirs.value {
-            record = record.value(value);
-        }
-        for (name, value) in &headers {
-            record = match value {
-                Some(value) => record.header(name, value),
-                None => record.header_null(name),
-            };
-        }
-        if headers.iter().any(|(name, _)| *name == "__dlq.errors.group") {
-            record = record.header(RESCUED_HEADER, b"true".as_slice());
-        }
-        transaction.send(record).await?;
-    }
-    Ok(count)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_large_transactions_get_long_timeouts() {
-        let seconds =
-            |bytes: usize| ProducerOptions::new(Compression::None, bytes).timeout.as_secs();
-        assert_eq!([2 * TRANSACTION_BYTES, 320 << 20, 3 << 30].map(seconds), [60, 660, 3_600]);
     }
 }

@@ -1,0 +1,113 @@
+//! Reads the committed data of either cluster, for comparisons by content instead of by offset.
+
+use std::collections::BTreeMap;
+use std::hash::{DefaultHasher, Hash, Hasher};
+use std::ops::Range;
+
+use thalweg_operations::Failure;
+use thalweg_protocol::batch::control::{ControlRecord, Marker};
+use thalweg_protocol::batch::{Batch, BatchHeader};
+use thalweg_protocol::{Offset, ProducerId};
+
+use crate::plan::Side;
+use crate::verify::{Cursor, Logs, Place};
+
+/// Stands for some parts of a record, within one process.
+pub(crate) fn hash(parts: &impl Hash) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    parts.hash(&mut hasher);
+    hasher.finish()
+}
+
+/// The ends of the transactions in a range of one log.
+#[derive(Default)]
+pub(crate) struct Markers(BTreeMap<(ProducerId, Offset), Marker>);
+
+impl Markers {
+    /// Keeps and returns the batch's marker.
+    pub(crate) fn note(&mut self, batch: &Batch) -> Result<Option<Marker>, Failure> {
+        if !batch.header.attributes.is_control() {
+            return Ok(None);
+        }
+        let record = ControlRecord::from_batch(batch).map_err(Failure::from_error)?;
+        let Some(record) = record else { return Ok(None) };
+        self.0.insert((batch.header.producer, batch.header.base_offset), record.marker);
+        Ok(Some(record.marker))
+    }
+
+    /// Whether the batch has data, and its producer's next marker is no abort. A batch without a
+    /// marker counts as committed, because compaction removes aborted batches before their marker.
+    pub(crate) fn is_committed(&self, header: &BatchHeader) -> bool {
+        let is_aborted =
+            header.attributes.is_transactional() && self.after(header) == Some(Marker::Abort);
+        !header.attributes.is_control() && !is_aborted
+    }
+
+    fn after(&self, header: &BatchHeader) -> Option<Marker> {
+        let ((producer, _), marker) =
+            self.0.range((header.producer, header.base_offset)..).next()?;
+        (*producer == header.producer).then_some(*marker)
+    }
+}
+
+/// A range of one log, without markers and aborted batches.
+pub(crate) struct CommittedBatches {
+    side: Side,
+    pub(crate) cursor: Cursor,
+    /// The search for markers, which begins at the first batch of a transaction.
+    ahead: Option<Cursor>,
+    markers: Markers,
+    /// The number of records that were passed, including markers and aborted records.
+    pub(crate) stored: i64,
+}
+
+impl CommittedBatches {
+    pub(crate) fn new(side: Side, offsets: Range<Offset>) -> Self {
+        let cursor = Cursor::new(side, offsets.start, offsets.end);
+        Self { side, cursor, ahead: None, markers: Markers::default(), stored: 0 }
+    }
+
+    /// The first and the last batch may have records outside the range.
+    pub(crate) async fn next(
+        &mut self,
+        logs: &mut Logs<'_>,
+        place: &mut Place,
+    ) -> Result<Option<Batch>, Failure> {
+        while let Some(batch) = Box::pin(logs.next(place, &mut self.cursor)).await? {
+            let header = batch.header;
+            let outside = self.cursor.start.max(header.base_offset).since(header.base_offset);
+            self.stored += (i64::from(header.record_count) - outside).max(0);
+            if !header.attributes.is_control() && self.may_be_open(&header) {
+                Box::pin(self.find_marker(logs, place, &header)).await?;
+            }
+            if self.markers.is_committed(&header) {
+                return Ok(Some(batch));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Whether a returned batch belongs to a transaction without a marker.
+    pub(crate) fn may_be_open(&self, header: &BatchHeader) -> bool {
+        header.attributes.is_transactional() && self.markers.after(header).is_none()
+    }
+
+    async fn find_marker(
+        &mut self,
+        logs: &mut Logs<'_>,
+        place: &mut Place,
+        header: &BatchHeader,
+    ) -> Result<(), Failure> {
+        if self.ahead.is_none() {
+            let end = logs.end(self.side, place).await?;
+            self.ahead = Some(Cursor::new(self.side, header.next_offset(), end));
+        }
+        while self.may_be_open(header)
+            && let Some(ahead) = &mut self.ahead
+            && let Some(batch) = logs.next(place, ahead).await?
+        {
+            self.markers.note(&batch)?;
+        }
+        Ok(())
+    }
+}

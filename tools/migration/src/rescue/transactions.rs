@@ -1,0 +1,147 @@
+//! Finds the transactions of the source that span the promotion.
+//!
+//! A forced promotion aborts the mirror's open transactions, which the source may still commit.
+//! Their copied records are appended again, in the rescue's first transaction for a partition. The
+//! source has ended all of them by then, because its last stable offset has passed the promotion.
+//! They can be of any size, so their batches are read again while they are sent.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+
+use thalweg_operations::{Failure, values};
+use thalweg_protocol::batch::BatchHeader;
+use thalweg_protocol::batch::control::Marker;
+use thalweg_protocol::{Offset, ProducerId, Sequence};
+
+use super::sending::Volume;
+use crate::committed::Markers;
+use crate::plan::Side;
+use crate::verify::{Cursor, Logs, Place};
+
+/// The offsets in the first step of the backward search for the beginnings of transactions.
+const SEARCH_OFFSETS_MIN: i64 = 1_024;
+
+/// The copied parts of the transactions that a failover has aborted, and the source has committed.
+pub(super) struct Beginnings {
+    /// The base offset of each transaction's first batch.
+    starts: BTreeMap<ProducerId, Offset>,
+    /// Covers the offsets that are not sent yet, up to the end of the copied records.
+    pub(super) cursor: Cursor,
+    pub(super) volume: Volume,
+    pub(super) records: u64,
+}
+
+impl Beginnings {
+    pub(super) fn contains(&self, header: &BatchHeader) -> bool {
+        header.attributes.is_transactional()
+            && !header.attributes.is_control()
+            && header.next_offset() <= self.cursor.end
+            && self.starts.get(&header.producer).is_some_and(|start| *start <= header.base_offset)
+    }
+}
+
+/// The source's transactions from an offset on.
+#[derive(Default)]
+pub(super) struct Transactions {
+    pub(super) markers: Markers,
+    /// The producers whose first marker commits a transaction that may have begun earlier.
+    pub(super) spanning: BTreeSet<ProducerId>,
+}
+
+pub(super) async fn read_transactions(
+    logs: &mut Logs<'_>,
+    place: &mut Place,
+    range: Range<Offset>,
+) -> Result<Transactions, Failure> {
+    let mut cursor = Cursor::new(Side::Source, range.start, range.end);
+    let mut found = Transactions::default();
+    let mut decided = BTreeSet::new();
+    while let Some(batch) = logs.next(place, &mut cursor).await? {
+        let producer = batch.header.producer;
+        if let Some(marker) = found.markers.note(&batch)? {
+            if decided.insert(producer) && marker == Marker::Commit {
+                found.spanning.insert(producer);
+            }
+        } else if is_first_of_epoch(&batch.header) {
+            decided.insert(producer);
+        }
+    }
+    Ok(found)
+}
+
+/// The starts of the transactions that these producers had open at the end of `copied`.
+/// Searches backwards, and removes each producer whose transaction is complete.
+pub(super) async fn aborted_here(
+    logs: &mut Logs<'_>,
+    place: &mut Place,
+    copied: Range<Offset>,
+    producers: &mut BTreeSet<ProducerId>,
+) -> Result<BTreeMap<ProducerId, Offset>, Failure> {
+    let mut found = BTreeMap::new();
+    let mut end = copied.end;
+    while end > copied.start && !producers.is_empty() {
+        let length = copied.end.since(end).max(SEARCH_OFFSETS_MIN);
+        let start = end.plus(-length.min(end.since(copied.start)));
+        let mut cursor = Cursor::new(Side::Source, start, end);
+        let mut open: BTreeMap<ProducerId, Option<Offset>> =
+            producers.iter().map(|producer| (*producer, None)).collect();
+        end = start;
+        while let Some(batch) = logs.next(place, &mut cursor).await? {
+            let header = batch.header;
+            // The next step must not return this batch again.
+            end = end.min(header.base_offset);
+            let Some(first) = open.get_mut(&header.producer) else { continue };
+            if header.attributes.is_control() || is_first_of_epoch(&header) {
+                producers.remove(&header.producer);
+            }
+            if header.attributes.is_control() {
+                *first = None;
+            } else if header.attributes.is_transactional() && header.next_offset() <= copied.end {
+                first.get_or_insert(header.base_offset);
+            }
+        }
+        found.extend(open.into_iter().filter_map(|(producer, first)| Some((producer, first?))));
+    }
+    Ok(found)
+}
+
+/// Counts the records and bytes of these transactions in `offsets`, and keeps no batch.
+pub(super) async fn measure(
+    logs: &mut Logs<'_>,
+    place: &mut Place,
+    starts: BTreeMap<ProducerId, Offset>,
+    offsets: Range<Offset>,
+) -> Result<Beginnings, Failure> {
+    let whole = || Cursor::new(Side::Source, offsets.start, offsets.end);
+    let mut found = Beginnings { starts, cursor: whole(), volume: Volume::default(), records: 0 };
+    let mut cursor = whole();
+    while let Some(batch) = logs.next(place, &mut cursor).await? {
+        if !found.contains(&batch.header) {
+            found.volume.bytes += batch.bytes().len();
+            continue;
+        }
+        found.volume.include(&batch);
+        let records = batch.records().map_err(Failure::from_error)?;
+        for record in &records {
+            let offset = record.map_err(Failure::from_error)?.offset;
+            found.records += u64::from(offset >= cursor.start);
+        }
+    }
+    Ok(found)
+}
+
+/// The warning about records of which the promoted topic has an aborted copy.
+pub(super) fn repetition_warning(place: &Place, count: u64) -> Option<String> {
+    let records = values::count(count, "record");
+    (count > 0).then(|| {
+        format!(
+            "{place}: consumers with isolation.level=read_uncommitted, which is Java's default, \
+             get {records} twice, because they also read the copies that the failover has aborted"
+        )
+    })
+}
+
+/// No transaction has records of two epochs of its producer.
+fn is_first_of_epoch(header: &BatchHeader) -> bool {
+    header.base_sequence == Sequence::FIRST
+}
