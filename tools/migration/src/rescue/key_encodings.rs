@@ -42,9 +42,7 @@ impl KeyEncodings {
             Some(label) if !key.starts_with(label) => Encoding::Header(label.to_vec()),
             Some(label) => match (self.registered.get(label), key.len()) {
                 (None, NUMBER_BYTES | UUID_BYTES) => Encoding::Plain,
-                (Some(schema), NUMBER_BYTES)
-                    if !schema.is_of_topic || schema.name.contains("-value@") =>
-                {
+                (Some(schema), NUMBER_BYTES) if !schema.is_of_topic || schema.is_of_values => {
                     self.possible.insert(Encoding::Prefix(label.to_vec()));
                     return;
                 }
@@ -90,8 +88,12 @@ mod tests {
         let is_hazard = |ids: [u8; 2]| {
             let mut encodings = KeyEncodings::default();
             for id in 1..=4_u8 {
-                let schema =
-                    SchemaMismatch { name: String::new(), is_taken: false, is_of_topic: id < 3 };
+                let schema = SchemaMismatch {
+                    name: String::new(),
+                    is_taken: false,
+                    is_of_topic: id < 3,
+                    is_of_values: false,
+                };
                 encodings.registered.insert(vec![0, 0, 0, 0, id], schema);
             }
             for id in ids {

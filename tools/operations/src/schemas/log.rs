@@ -89,6 +89,8 @@ pub struct SchemaMismatch {
     pub is_taken: bool,
     /// Whether the subject is named after the topic.
     pub is_of_topic: bool,
+    /// Whether the subject is named as a schema of values.
+    pub is_of_values: bool,
 }
 
 /// The versions in a topic `_schemas`, including those that are soft-deleted.
@@ -133,6 +135,7 @@ impl SchemaLog {
                     name: format!("{part}{}", title(theirs)),
                     is_taken: ours.is_some(),
                     is_of_topic: split_context(&theirs.subject).1.starts_with(&prefix),
+                    is_of_values: theirs.subject.ends_with("-value"),
                 };
                 found.insert(label, mismatch);
             }
