@@ -46,6 +46,10 @@ const NAMED_MAX: usize = 10;
 /// from the same catalog, and leaders tell the two histories apart only by their epochs.
 const READER_EPOCHS_SKIPPED: i32 = EPOCHS_SKIPPED + 10_000;
 
+/// The highest leader epoch after such an attachment, which a script may repeat without end. The
+/// remaining epochs are for a take-over and for elections.
+const READER_EPOCH_MAX: i32 = i32::MAX - 10 * EPOCHS_SKIPPED;
+
 fields! {
     #[derive(Default)]
     pub struct AttachOrder {
@@ -138,6 +142,9 @@ pub(crate) fn attach(
             |_| true,
             |_, topic, draft| skip_epochs(topic, &catalogs, skipped, draft),
         )?;
+        if !order.take_over {
+            check_epochs_remain(plan.image())?;
+        }
         plan.add(mark_seams(plan.image(), order))?;
         let with_heads: Vec<_> = plan.image().tiering().heads().map(|(at, _)| at).collect();
         plan.add(heads::suspect(plan.image(), &with_heads, false))?;
@@ -294,6 +301,19 @@ fn skip_epochs(topic: &Topic, catalogs: &[Catalog], skipped: i32, draft: &mut Pa
     if topic.is_tiered() {
         draft.compare_again(skipped);
     }
+}
+
+fn check_epochs_remain(image: &Image) -> Result<(), Refusal> {
+    let exhausted = image.tiered_topics().find(|topic| {
+        topic.partitions.iter().any(|partition| partition.leader_epoch.get() > READER_EPOCH_MAX)
+    });
+    let Some(topic) = exhausted else { return Ok(()) };
+    let reason = format!(
+        "topic {} would run out of leader epochs, which last for about 2,000 attachments; attach \
+         a new cluster instead",
+        topic.name
+    );
+    Err(Refusal::Attach { reason })
 }
 
 /// Carries out step 1: takes topics, deletions and heads from the catalog.

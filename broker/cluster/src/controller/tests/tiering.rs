@@ -314,6 +314,19 @@ fn take_over_does_not_go_to_another_empty_store() {
 }
 
 #[test]
+fn repeated_attachments_leave_epochs_for_a_take_over() {
+    let mut cluster = tiered();
+    let (foreign, _) = cluster.take_catalog(1);
+    let newest = Some((foreign.label().name, foreign.encode()));
+    let order = AttachOrder { newest, ..AttachOrder::default() };
+    let request = ControllerRequest::AttachStore { order, validate_only: false };
+    let accepted = (0..3_000).take_while(|_| cluster.accepts_change(&request)).count();
+    assert!((2_000..3_000).contains(&accepted), "{accepted}");
+    take_over(&mut cluster, Some(&foreign));
+    assert!(cluster.partition(0).leader_epoch.get() < i32::MAX - 1_000_000);
+}
+
+#[test]
 fn repeated_take_over_outnumbers_its_own_late_catalog() {
     let mut cluster = tiered();
     let (foreign, _) = cluster.take_catalog(1);
