@@ -140,11 +140,6 @@ fn store_new(request: &Request<'_>, id: i32, schema: Arc<Schema>) -> Result<Deci
 /// Takes text, id, version and guid as they are given, unless they have another schema.
 fn import(request: &Request<'_>, submitted: &Submitted<'_>, id: i32) -> Result<Decision, Error> {
     let Request { registry, subject, .. } = request;
-    let in_use = |what: String| {
-        Code::NotPermitted.because(format!(
-            "cannot import into {subject}: {what}; import into another context, or delete that version permanently"
-        ))
-    };
     let given = match submitted.number {
         Some(Wanted::Number(number)) => Some(VersionKey::new(subject, number)),
         Some(Wanted::Latest) | None => None,
@@ -157,29 +152,45 @@ fn import(request: &Request<'_>, submitted: &Submitted<'_>, id: i32) -> Result<D
         return show_registered(request, same).map(Decision::from);
     }
     let holder = registry.with_id(subject.context(), id).next();
-    if holder.is_some_and(|holder| {
-        registry.is_ambiguous(holder) || submitted.find_equal([holder]).is_none()
-    }) {
-        return Err(in_use(format!("the id {id} has another schema")));
+    let differs = |version: &Version| submitted.find_equal([version]).is_none();
+    if let Some(holder) = holder
+        && (registry.is_ambiguous(holder) || differs(holder))
+    {
+        let other = registry.with_id(subject.context(), id).find(|version| differs(version));
+        let conflict = format!("the id {id} has another schema");
+        return Err(in_use(request, &conflict, other.unwrap_or(holder)));
     }
-    if let Some(Version { key, id, .. }) = existing {
-        return Err(in_use(format!("version {} has the id {id}", key.number)));
+    if let Some(existing) = existing {
+        let conflict = format!("version {} has the id {}", existing.key.number, existing.id);
+        return Err(in_use(request, &conflict, existing));
     }
     let schema = match holder {
         Some(holder) => Schema::new(submitted.to_stored()?, holder.schema.guid),
         None => new_schema(request, submitted)?,
     };
-    let namesake = registry.with_guid(schema.guid).next();
-    if namesake.is_some_and(|namesake| namesake.schema.content.text != schema.content.text)
-        && submitted.find_equal(namesake).is_none()
+    if let Some(namesake) = registry.with_guid(schema.guid).next()
+        && namesake.schema.content.text != schema.content.text
+        && differs(namesake)
     {
-        return Err(in_use(format!("the guid {} has another schema", schema.guid)));
+        let conflict = format!("the guid {} has another schema", schema.guid);
+        return Err(in_use(request, &conflict, namesake));
     }
     let key = given.map_or_else(|| next_version(request), Ok)?;
     let version = Version { key, id, schema, is_deleted: false, user: None };
     // An administrator has set the mode, and no version may be left out, so no share applies.
     request.check_room([], version.bytes())?;
     store(request, &version, "import")
+}
+
+/// The refusal of an import whose id, version or guid belongs to `holder`.
+fn in_use(request: &Request<'_>, conflict: &str, holder: &Version) -> Error {
+    let is_named = request.may_read(&holder.key.subject);
+    let name = if is_named { holder.key.to_string() } else { "that version".to_owned() };
+    Code::NotPermitted.because(format!(
+        "cannot import into {}: {conflict}; delete {name} permanently only if no record uses it, \
+         because its records would be decoded with another schema, or not at all",
+        request.subject
+    ))
 }
 
 fn new_schema(request: &Request<'_>, submitted: &Submitted<'_>) -> Result<Arc<Schema>, Error> {

@@ -22,10 +22,10 @@ use std::mem;
 use schemars::JsonSchema;
 use serde::Serialize;
 use serde::de::IgnoredAny;
-use serde_json::json;
+use serde_json::{Value, json};
 use thalweg_schemas::{Registry, RegistryError, Version, VersionName, escaped, split_context};
 
-use super::change::{delete, setting_path, settings};
+use super::change::{GLOBAL, delete, setting_path, settings};
 use super::comparison::{is_descriptor, other_part, targets};
 use super::listing::{Versions, highest_id};
 use super::modes::TargetModes;
@@ -37,15 +37,19 @@ use crate::{Failure, FailureKind};
 const UNCHECKED_WARNING: &str = "the registry now has the source's level NONE, and checks no new version; \
     `thalweg schema set --compatibility backward` changes that";
 
+/// A registry reports this level also if nobody has set a level.
+const DEFAULT_LEVEL: &str = "BACKWARD";
+
 /// The most subjects that a warning names.
 const NAMED_MAX: usize = 20;
 
 /// A schema that decodes no record.
 const PLACEHOLDER: &str = r#"{"type":"enum","name":"Reserved","symbols":[]}"#;
 
-const REUSE: &str = "new schemas may get the ids of versions that the source has deleted";
+const REUSE: &str = "new schemas may get ids that the source has used";
 
-const REPLACE: &str = "delete it here permanently, and import again";
+const REPLACE: &str =
+    "if no record was written with it here, delete it permanently, and import again";
 
 #[derive(Clone, Debug, Default, Serialize, JsonSchema)]
 pub struct ImportReport {
@@ -66,8 +70,8 @@ pub struct ImportReport {
 #[derive(Debug, Default)]
 pub struct Import {
     source: Snapshot,
-    /// By context, the source's highest id if its version is gone. Records may still name it.
-    withdrawn_ids: BTreeMap<String, u32>,
+    /// By context, the source's highest id. Records may name it even if its version is gone.
+    highest_ids: BTreeMap<String, u32>,
     /// The ids that the target has, each with the prefix of its context.
     ids: BTreeSet<(String, u32)>,
     /// The versions whose texts are not compared, because the target may spell them differently:
@@ -75,6 +79,9 @@ pub struct Import {
     respelled: BTreeSet<VersionName>,
     /// The versions that have a conflict in the report.
     reported: BTreeSet<VersionName>,
+    /// Whether the target had another level than the default before the import. Later, its level
+    /// may be inherited from the copied scope `GLOBAL`.
+    had_chosen_level: bool,
     target_modes: TargetModes,
     report: ImportReport,
 }
@@ -84,21 +91,20 @@ impl Import {
     pub async fn read(source: &Registry, progress: impl Fn(usize, usize)) -> Result<Self, Failure> {
         let mut snapshot = Snapshot::of_source(source, progress).await?;
         let mut warnings = mem::take(&mut snapshot.warnings);
-        let mut listed = BTreeMap::<String, u32>::new();
+        let mut highest_ids = BTreeMap::<String, u32>::new();
         for (context, id) in snapshot.versions.values().map(id_in_context) {
-            let highest = listed.entry(context).or_default();
+            let highest = highest_ids.entry(context).or_default();
             *highest = id.max(*highest);
         }
-        let mut withdrawn_ids = BTreeMap::new();
-        for (context, known) in listed {
-            match highest_id(source, &context, known).await {
-                Ok(id) => withdrawn_ids.extend((id > known).then_some((context, id))),
+        for (context, highest) in &mut highest_ids {
+            match highest_id(source, context, *highest).await {
+                Ok(id) => *highest = id.max(*highest),
                 Err(error) => warnings.push(format!("{REUSE}: {error}")),
             }
         }
         let report =
             ImportReport { subjects: snapshot.subjects, warnings, ..ImportReport::default() };
-        Ok(Self { source: snapshot, withdrawn_ids, report, ..Self::default() })
+        Ok(Self { source: snapshot, highest_ids, report, ..Self::default() })
     }
 
     /// Tells `progress` how many versions are done, and how many there are. [`Self::finish`] must
@@ -110,6 +116,7 @@ impl Import {
     ) -> Result<(), Failure> {
         let before = Snapshot::of_target(target).await?;
         self.ids = before.versions.values().map(id_in_context).collect();
+        self.had_chosen_level = settings(target, None).await?.compatibility != DEFAULT_LEVEL;
         let versions = references_first(mem::take(&mut self.source.versions));
         let mut refused: BTreeSet<_> = self.source.unreadable.keys().cloned().collect();
         for (done, version) in (1..).zip(&versions) {
@@ -126,11 +133,6 @@ impl Import {
                 self.copy_deletion(target, &name).await?;
             }
             progress(done, versions.len());
-        }
-        for (context, id) in mem::take(&mut self.withdrawn_ids) {
-            if let Err(reason) = conflict(self.reserve(target, &context, id).await)? {
-                self.report.warnings.push(format!("{REUSE}: {reason}"));
-            }
         }
         for (scope, config) in mem::take(&mut self.source.configs) {
             self.copy_config(target, scope.as_deref(), config).await?;
@@ -152,9 +154,10 @@ impl Import {
         Ok(())
     }
 
-    /// Restores the modes that the target had before the import, except where a mode of the source
-    /// was copied.
+    /// Reserves the ids of the source. Then restores the modes that the target had before the
+    /// import, except where a mode of the source was copied.
     pub async fn finish(&mut self, target: &Registry) -> Result<(), Failure> {
+        let reserved = self.reserve_ids(target).await;
         let way_out = "`thalweg schema set --mode readwrite` lets producers register schemas";
         self.target_modes.restore(target).await.map_err(|failure| {
             failure
@@ -163,7 +166,8 @@ impl Import {
         if settings(target, None).await?.mode == "IMPORT" {
             self.report.warnings.push(format!("the registry stays in mode IMPORT; {way_out}"));
         }
-        Ok(())
+        reserved
+            .map_err(|failure| failure.map_text(|text| format!("{REUSE}, so import again: {text}")))
     }
 
     /// Compares the target with the present state of the source. `progress` is that of
@@ -210,12 +214,17 @@ impl Import {
         }
         if original.document.guid.is_some() && original.document.guid != copy.document.guid {
             self.report.warnings.push(format!(
-                "{name} has another guid here; if records name it in their headers, {REPLACE}"
+                "{name} has another guid here, which matters if the source's records name it in \
+                 their headers; {REPLACE}"
             ));
         }
         match (is_deleted, target.deleted.contains(&name)) {
             (true, false) => Err(format!("it is soft-deleted only at the source; {REPEAT}")),
-            (false, true) => Err(format!("it is soft-deleted only here; {REPLACE}")),
+            (false, true) => {
+                // The import brings the same schema back, so its records are safe.
+                let remedy = "delete it here permanently, and import again";
+                Err(format!("it is soft-deleted only here; {remedy}"))
+            }
             _ => Ok(()),
         }
     }
@@ -250,12 +259,23 @@ impl Import {
         Ok(())
     }
 
+    /// Keeps new schemas from the ids that were not copied: those of versions that the source has
+    /// deleted, that the target has refused, or that an interrupted import has not reached.
+    async fn reserve_ids(&mut self, target: &Registry) -> Result<(), Failure> {
+        for (context, id) in mem::take(&mut self.highest_ids) {
+            if let Err(reason) = conflict(self.reserve(target, &context, id).await)? {
+                self.report.warnings.push(format!("{REUSE}: {reason}"));
+            }
+        }
+        Ok(())
+    }
+
     /// Makes the target assign only higher ids. No route sets its counter, so this imports a
     /// placeholder and deletes it again. A later import can still use the id.
     async fn reserve(&mut self, target: &Registry, context: &str, id: u32) -> Result<(), Failure> {
         let known = self.ids.iter().rfind(|entry| entry.0 == context).map(|entry| entry.1);
         if let Some(known) = known
-            && highest_id(target, context, known).await? >= id
+            && (known >= id || highest_id(target, context, known).await? >= id)
         {
             return Ok(());
         }
@@ -294,6 +314,14 @@ impl Import {
         let known: Config = target.find(&path).await?.unwrap_or_default();
         config
             .retain(|key, value| !value.is_null() && *value != "" && known.get(key) != Some(value));
+        let has_chosen_level = match scope {
+            None => self.had_chosen_level,
+            Some(GLOBAL) => known.get(LEVEL).and_then(Value::as_str) != Some(DEFAULT_LEVEL),
+            Some(_) => true,
+        };
+        if scope.is_none() && has_chosen_level {
+            self.report.warnings.extend(keep_chosen_level(&mut config, &known));
+        }
         // One request for each setting, so that a setting which the target lacks does not take the
         // others with it.
         for (key, value) in config {
@@ -304,6 +332,12 @@ impl Import {
             let name = if is_level { "compatibility" } else { &key };
             let sent = target.send::<IgnoredAny>("PUT", &path, &json!({ name: value })).await;
             let ImportReport { conflicts, warnings, .. } = &mut self.report;
+            if sent.is_ok()
+                && (has_chosen_level || !is_level)
+                && let Some(former) = known.get(&key)
+            {
+                warnings.push(replacement_warning(name, owner, former, &value));
+            }
             match conflict(sent.map_err(Failure::from))? {
                 Err(reason) if is_level => {
                     conflicts.push(format!("the level of {owner}: {reason}"));
@@ -319,6 +353,26 @@ impl Import {
         }
         Ok(())
     }
+}
+
+/// Removes the default level from the settings to copy if it would end a check that the target has
+/// chosen. Returns the warning about that.
+fn keep_chosen_level(changes: &mut Config, known: &Config) -> Option<String> {
+    let chosen = known.get(LEVEL)?.as_str()?;
+    if changes.get(LEVEL)?.as_str()? != DEFAULT_LEVEL || chosen == "NONE" {
+        return None;
+    }
+    changes.remove(LEVEL);
+    Some(format!(
+        "the registry keeps its level {chosen}, although the source has the default, \
+         {DEFAULT_LEVEL}; `thalweg schema set --compatibility backward` changes that"
+    ))
+}
+
+fn replacement_warning(name: &str, owner: &str, former: &Value, value: &Value) -> String {
+    let warning = format!("the source has replaced the setting {name} of {owner}");
+    // Metadata and rules may be long or secret.
+    if former.is_object() { warning } else { format!("{warning}: {former} is now {value}") }
 }
 
 /// Names the live versions that only the target has. They stay, because they may have been

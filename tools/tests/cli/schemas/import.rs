@@ -98,6 +98,7 @@ fn conflict_is_reported_with_its_referrers() {
         "orders-value@1 with id 1",
         "z-customer@1 with id 3",
         "it refers to z-customer@1",
+        "delete z-customer@1 permanently only if no record uses it",
         "3 conflicts",
     ];
     assert_eq!(import(&source, &target).failed(1, &texts).json()["imported"], 2);
@@ -273,6 +274,44 @@ fn id_that_the_source_has_deleted_is_not_assigned() {
         let added = target.add(&format!("{subject} --output json"), r#""long""#).good().json();
         assert_eq!(added["id"], id);
     }
+}
+
+#[test]
+fn id_of_a_refused_version_is_not_assigned() {
+    let source = Site::with_orders();
+    let target = Site::with_orders();
+    source.run("schema delete orders-value --permanent --yes").good();
+    source.add("orders-value", CUSTOMER).good();
+    import(&source, &target).failed(1, &["version 1 has the id 1"]);
+    assert_eq!(target.add("fresh --output json", r#""long""#).good().json()["id"], 3);
+    target.run("schema delete orders-value --permanent --yes").good();
+    assert_eq!(import(&source, &target).good().json()["verified"], 1);
+}
+
+#[test]
+fn chosen_level_is_kept_or_its_replacement_is_named() {
+    let source = Site::with_orders();
+    let target = Site::start();
+    target.run("schema set --compatibility full").good();
+    import(&source, &target).failed(0, &["keeps its level FULL"]);
+    assert_eq!(target.json("schema set")["compatibility"], "FULL");
+
+    target.run("schema set orders-value --compatibility backward").good();
+    source.run("schema set orders-value --compatibility none").good();
+    source.run("schema set --compatibility forward").good();
+    let texts = [r#"registry: "FULL" is now "FORWARD""#, r#"value: "BACKWARD" is now "NONE""#];
+    import(&source, &target).failed(0, &texts);
+    assert_eq!(target.json("schema set")["compatibility"], "FORWARD");
+}
+
+#[test]
+fn default_level_is_copied_below_a_level_of_all_contexts() {
+    let source = Site::with_orders();
+    let target = Site::start();
+    source.run("schema set :.__GLOBAL: --compatibility full").good();
+    source.run("schema set --compatibility backward").good();
+    assert_eq!(import(&source, &target).good().json()["warnings"], json!([]));
+    assert_eq!(target.json("schema set")["compatibility"], "BACKWARD");
 }
 
 #[test]
