@@ -23,6 +23,10 @@ use crate::{text, timestamp};
 
 type ShownHeader<'a> = (Cow<'a, str>, Option<Cow<'a, str>>);
 
+/// Removing the field is no remedy: it would corrupt binary headers, such as the ids of schemas.
+const EDITED_HEADERS: &str = "its headers and headers_base64 disagree, and headers_base64 is \
+    published; make the same edit in that field, with the values in Base64";
+
 /// The fields of a record. The topic is accepted but ignored, and the partition is read only on
 /// request.
 #[derive(Deserialize)]
@@ -112,13 +116,13 @@ impl Printed<'_> {
     }
 
     fn check_headers(&self) -> Result<(), String> {
-        let Some(headers) = &self.headers else { return Ok(()) };
+        let headers = self.headers.as_deref().unwrap_or_default();
         let is_printed = self.offset.is_some() || !headers.is_empty();
         let Some(exact) = self.headers_base64.as_ref().filter(|_| is_printed) else {
             return Ok(());
         };
         if exact.len() != headers.len() {
-            return Err(disagreement("headers"));
+            return Err(EDITED_HEADERS.to_owned());
         }
         for ((name, value), (shown_name, shown)) in exact.iter().zip(headers) {
             let stored = value.as_deref().map(|value| bytes("header", value)).transpose()?;
@@ -126,7 +130,7 @@ impl Printed<'_> {
                 self.offset.is_none() && shown.as_deref().is_none_or(str::is_empty);
             let is_equal = stored.as_deref().map(String::from_utf8_lossy) == *shown;
             if name != shown_name || !(is_equal || is_placeholder) {
-                return Err(disagreement("headers"));
+                return Err(EDITED_HEADERS.to_owned());
             }
         }
         Ok(())
@@ -399,10 +403,11 @@ mod tests {
                 r#"{"value":"","headers":[["h","x"]],"headers_base64":[["h","/w=="]]}"#,
                 "headers_base64 disagree",
             ),
+            (r#"{"offset":1,"value":"","headers_base64":[["h","/w=="]]}"#, "make the same edit"),
         ] {
             assert!(warning(line).unwrap().contains(expected), "{line}");
         }
         check(r#"{"offset":1,"value":"","value_base64":"/w=="}"#, None, Some(b"\xFF"));
-        assert_eq!(warning(r#"{"offset":1,"value":"","headers_base64":[["h","/w=="]]}"#), None);
+        assert_eq!(warning(r#"{"value":"","headers_base64":[["h","/w=="]]}"#), None);
     }
 }
