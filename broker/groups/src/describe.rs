@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use thalweg_base::SavedProgress;
-use thalweg_protocol::{GroupEpoch, Offset, TopicPartition};
+use thalweg_protocol::{GroupEpoch, LeaderEpoch, Offset, TopicPartition};
 
 use crate::error::GroupError;
 use crate::group::Group;
@@ -38,6 +38,8 @@ pub struct GroupFigures {
     pub offsets: Vec<(TopicPartition, Offset)>,
     /// For a queue, its progress in each of those partitions.
     pub queue: Option<Vec<SavedProgress>>,
+    /// The partitions whose logs may have been replaced since that progress was stored.
+    pub outdated: BTreeSet<TopicPartition>,
 }
 
 /// Lists the groups in one of these states, by name. An empty list means all states.
@@ -104,6 +106,7 @@ pub(crate) fn figures(groups: &Groups, context: &GroupContext<'_>) -> Vec<GroupF
             commits: group.figures.commits,
             offsets: read.iter().map(committed).collect(),
             queue: group.is_queue().then(progress),
+            outdated: read.iter().filter(|at| group.is_outdated(*at, context.topics)).collect(),
         }
     };
     groups.table.iter().map(figures).collect()
@@ -133,7 +136,11 @@ impl Group {
     fn describe_commit(&self, at: TopicPartition) -> CommittedOffset {
         let mut committed = self.committed(at).cloned().unwrap_or(CommittedOffset::NONE);
         if !self.is_copied(at) {
-            committed.leader_epoch = own_epoch(committed.leader_epoch);
+            // Only its own save lets a queue notice every replacement of the log. An attachment of
+            // the store moves a queue back if its offset shows no epoch.
+            let is_unsaved = self.is_queue() && !self.has_own_save(at);
+            committed.leader_epoch =
+                if is_unsaved { LeaderEpoch::UNCHECKED } else { own_epoch(committed.leader_epoch) };
         }
         committed
     }
@@ -154,6 +161,7 @@ impl Group {
             lag_ms: -1,
             owner: owner(&at),
             progress: self.progress(at),
+            is_outdated: self.is_outdated(at, topics),
             figures: None,
         };
         self.read_partitions(&classic_owners, topics).iter().map(described).collect()

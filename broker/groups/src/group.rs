@@ -26,6 +26,7 @@ use crate::classic::Classic;
 use crate::figures::Figures;
 use crate::kind::GroupKind;
 use crate::member::Member;
+use crate::options::Topics;
 use crate::partitions::Partitions;
 use crate::queue::{Save, SaveChain, Spread};
 use crate::record::Name;
@@ -188,6 +189,22 @@ impl Group {
     pub(crate) fn is_copied(&self, at: TopicPartition) -> bool {
         self.committed(at).is_some_and(|committed| committed.leader_epoch == LeaderEpoch::COPIED)
             && !self.has_own_save(at)
+    }
+
+    /// Whether the stored state of a queue is *outdated*: it may count records as finished that
+    /// have replaced the scanned records. The next save of the partition's leader corrects it.
+    pub(crate) fn is_outdated(&self, at: TopicPartition, topics: &dyn Topics) -> bool {
+        let epoch = if self.has_own_save(at) {
+            self.newest_save(at).map(|save| save.leader_epoch)
+        } else if self.is_queue() && !topics.is_mirror(at.topic) {
+            let begun = self.committed(at).filter(|committed| committed.offset >= Offset::ZERO);
+            begun.map(|committed| committed.leader_epoch)
+        } else {
+            None
+        };
+        // Without an epoch, the leader has nothing to compare.
+        let epoch = epoch.filter(|epoch| *epoch >= LeaderEpoch::FIRST);
+        epoch.is_some_and(|epoch| topics.may_be_replaced_since(at, epoch))
     }
 
     /// The progress of a queue in a partition; `None` for other groups.

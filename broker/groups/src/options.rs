@@ -157,6 +157,12 @@ pub trait Topics: Sync {
 
     /// The leader epoch of a partition in the metadata; `None` if the partition is unknown.
     fn leader_epoch(&self, at: TopicPartition) -> Option<LeaderEpoch>;
+
+    /// Whether an unclean election or an attachment of the store may have replaced records of the
+    /// partition since this leader epoch, or may be about to.
+    fn may_be_replaced_since(&self, _: TopicPartition, _: LeaderEpoch) -> bool {
+        false
+    }
 }
 
 /// The context of a request: the time, the topics, and the sizes of other shards.

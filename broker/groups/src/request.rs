@@ -329,6 +329,8 @@ pub struct DescribedOffset {
     pub owner: String,
     /// The progress of a queue.
     pub progress: Option<SavedProgress>,
+    /// Whether the log may have been replaced since the queue's state was stored.
+    pub is_outdated: bool,
     /// The unfinished records of a queue, once its lag is known.
     pub figures: Option<QueueFigures>,
 }

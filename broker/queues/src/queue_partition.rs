@@ -26,7 +26,7 @@ use thalweg_foundation::invariants::Violation;
 use thalweg_groups::{Opened, QueueStep, Save};
 use thalweg_protocol::codec::DecodeError;
 use thalweg_protocol::native::ApiError;
-use thalweg_protocol::{Offset, TimestampMs};
+use thalweg_protocol::{LeaderEpoch, Offset, TimestampMs};
 
 use self::commands::Needs;
 use self::figures::EMPTY_SUMMARY;
@@ -199,6 +199,9 @@ impl QueuePartition {
             entry.since = since.unwrap_or(context.wall);
         }
         let scan = preamble.map_or(ScanState::of(end, context.settings), |it| it.scan);
+        // Lists and exports wait for the first save after an unclean election.
+        let is_outdated = log.unclean_epoch >= LeaderEpoch::FIRST
+            && newest.is_some_and(|save| save.leader_epoch < log.unclean_epoch);
         Ok(Self {
             id,
             log,
@@ -233,7 +236,7 @@ impl QueuePartition {
             saver: Saver::new(opened.basis),
             unsaved: Vec::new(),
             // Until a save has the first offset, the next leader would choose a later one.
-            is_urgent: newest.is_none(),
+            is_urgent: newest.is_none() || is_outdated,
             has_news: false,
             in_flight: None,
             confirmed_saves: 0,

@@ -6,7 +6,7 @@
 //! only the store has is that of its block, and is unknown until the object's trailer is loaded.
 //!
 //! The lag of a queue is the unfinished records in its saved state, plus the records that it had
-//! not scanned yet when it was saved.
+//! not scanned yet when it was saved. It is unknown while the log may have been replaced since.
 //!
 //! `broker/base/src/group_position.rs` derives the *findings* from a position, such as unread
 //! records that were deleted, or an offset beyond the end. They need more offsets of a log
@@ -104,7 +104,7 @@ impl Lag {
             let mut group = group;
             let wall = this.clock.wall();
             let settings = is_queue.then(|| this.settings(&group.group));
-            for offset in &mut group.offsets {
+            for offset in group.offsets.iter_mut().filter(|offset| !offset.is_outdated) {
                 let at = offset.partition;
                 let is_led = this.led(at).is_some();
                 let Some(mut position) = this.position(at, offset.committed.offset, &ends) else {
@@ -271,10 +271,12 @@ impl Lag {
                 GroupState::Stable => "stable",
             };
             let settings = group.queue.as_ref().map(|_| self.settings(&group.group));
+            wakes.extend(group.outdated.iter().map(|at| (Name::clone(&group.group), *at)));
             let mut figures = Vec::new();
             let lag = |(index, (at, committed)): (usize, &(TopicPartition, Offset))| {
                 let progress = group.queue.as_ref().and_then(|queue| queue.get(index));
-                let Some(mut position) = self.position(*at, *committed, elsewhere) else {
+                let position = self.position(*at, *committed, elsewhere);
+                let Some(mut position) = position.filter(|_| !group.outdated.contains(at)) else {
                     figures.extend(progress.map(SavedProgress::totals));
                     return None;
                 };

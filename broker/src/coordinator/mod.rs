@@ -23,6 +23,7 @@ mod load;
 mod load_failure;
 mod log_ends;
 mod messages;
+mod outdated;
 mod registry;
 mod restarts;
 mod restored;

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use thalweg_groups::{
     Answer, DescribedGroup, DescribedTransaction, GroupError, GroupOptions, GroupState,
-    ListedGroup, Request, TransactionError, TransactionFigures, TransactionFilter,
+    ListedGroup, Name, Request, TransactionError, TransactionFigures, TransactionFilter,
     TransactionOptions, check_group, check_queue_name, check_transactional_id,
 };
 use thalweg_protocol::{
@@ -27,6 +27,7 @@ use super::follow::{Shared, follow};
 use super::lag::Lag;
 use super::log_ends::AskLogEnds;
 use super::messages::{ShardCall, ShardReply};
+use super::outdated::refresh;
 use super::router::Router;
 use super::serving::Job;
 use super::shard::QUEUE_MAX;
@@ -170,6 +171,20 @@ impl Coordinator {
         timeout: Duration,
     ) -> impl Future<Output = Result<Answer, CoordinatorError>> + Send + use<> {
         self.router.ask(request, timeout)
+    }
+
+    /// Like [`Self::ask`], for the description or the export of `group`. Gives the leaders a short
+    /// time to correct the outdated partitions of a queue; the answer marks those that remain.
+    pub fn ask_current(
+        &self,
+        group: &str,
+        request: Request,
+        timeout: Duration,
+    ) -> impl Future<Output = Result<Answer, CoordinatorError>> + Send + use<> {
+        let first = self.router.ask(request.clone(), timeout);
+        let calls = self.calls.clone();
+        let group = Name::from(group);
+        async move { refresh(&calls, group, request, first.await?, timeout).await }
     }
 
     /// Adds the lag to the description of a group.

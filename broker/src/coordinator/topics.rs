@@ -7,7 +7,7 @@ use std::sync::Arc;
 use thalweg_protocol::access::{Operation, ResourceKind};
 use thalweg_protocol::{BrokerId, LeaderEpoch, Offset, TopicId, TopicPartition};
 
-use crate::cluster::{Image, Subject, Topic};
+use crate::cluster::{Image, Subject, Topic, WITNESSES_SINCE};
 use crate::partition::Table;
 use thalweg_groups::{TopicChanges, TopicFacts, Topics};
 
@@ -90,6 +90,13 @@ impl Topics for ImageTopics {
 
     fn leader_epoch(&self, at: TopicPartition) -> Option<LeaderEpoch> {
         self.image.partition(at).map(|entry| entry.leader_epoch)
+    }
+
+    fn may_be_replaced_since(&self, at: TopicPartition, epoch: LeaderEpoch) -> bool {
+        let Some(entry) = self.image.partition(at) else { return false };
+        // Leaders of earlier releases cannot be woken, so an idle queue would stay outdated.
+        self.image.metadata_version() >= WITNESSES_SINCE
+            && (entry.leader == BrokerId::NONE || epoch < entry.unclean_epoch)
     }
 
     fn log_end(&self, at: TopicPartition) -> Option<Offset> {

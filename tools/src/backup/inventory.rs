@@ -51,7 +51,7 @@ impl Inventory {
     /// records of the backup.
     pub(super) async fn take(admin: &Admin, names: &[TopicName]) -> Result<Self, Failure> {
         let described = describe_groups(admin).await?;
-        let mut exports = export_queues(admin, &described).await?;
+        let mut exports = export_queues(admin, &described, names).await?;
         let topics = describe_topics(admin, names).await?;
         let topics = topics.into_iter().map(|described| Ok((topic(&described)?, described)));
         let topics: Vec<_> = topics.collect::<Result<_, Failure>>()?;
@@ -199,12 +199,19 @@ async fn describe_groups(admin: &Admin) -> Result<Vec<GroupDetails>, Failure> {
     Ok(groups)
 }
 
+/// Leaves out the queues of other topics, whose exports may wait for a leader.
 async fn export_queues(
     admin: &Admin,
     groups: &[GroupDetails],
+    topics: &[TopicName],
 ) -> Result<BTreeMap<String, Exported>, Failure> {
     let mut exports = BTreeMap::new();
-    for name in groups.iter().filter(|it| it.queue.is_some()).map(|it| &it.group.group) {
+    let is_copied = |name: &str| topics.is_empty() || topics.iter().any(|it| it.as_str() == name);
+    for GroupDetails { group, queue, .. } in groups {
+        if queue.is_none() || !group.offsets.iter().any(|topic| is_copied(&topic.name)) {
+            continue;
+        }
+        let name = &group.group;
         let partitions = match admin.export_queue(name).await {
             // The broker's release has no exports, or the queue was deleted after it was described.
             Err(AdminError::Unreachable { last: CallError::Unsupported { .. }, .. }) => continue,
@@ -317,10 +324,8 @@ fn offsets(
         let Some(name) = topics.get(&of_topic.topic) else { continue };
         let committed = of_topic.partitions.into_iter().filter(|it| it.committed >= Offset::ZERO);
         for commit in committed {
-            // A queue may have advanced since its description, and its entries begin at the later
-            // offset.
+            // A queue may have advanced or gone back since its description.
             let export = exported.get(&(of_topic.topic, commit.partition));
-            let export = export.filter(|export| export.entries.is_some());
             let offset = export.map_or(commit.committed, |export| export.start);
             let entries = export.and_then(|export| export.entries.as_ref());
             let epoch = if offset == commit.committed { commit.leader_epoch.get() } else { -1 };

@@ -336,6 +336,7 @@ pub(crate) fn export_queue(
         at: *at,
         start: group.newest_save(*at).map_or(committed.offset, |save| save.start),
         saves: group.saves.get(at).map(|chain| chain.saves().to_vec()).unwrap_or_default(),
+        is_outdated: group.is_outdated(*at, context.topics),
     };
     let mut exported: Vec<_> = begun.map(export).collect();
     exported.sort_unstable_by_key(|it| it.at);

@@ -127,6 +127,8 @@ pub struct ExportedSaves {
     pub start: Offset,
     /// The newest snapshot and its deltas, in order.
     pub saves: Vec<Save>,
+    /// Whether the log may have been replaced since the queue's state was stored.
+    pub is_outdated: bool,
 }
 
 /// The meaning of the offsets with which a queue starts.

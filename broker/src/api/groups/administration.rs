@@ -75,7 +75,7 @@ impl Call for Describe {
         let all = for_each(self.0, move |name| {
             let question = coordinator::Request::Describe(name.clone());
             let groups = services.groups.clone();
-            let answer = groups.ask(question, context.timeout);
+            let answer = groups.ask_current(&name, question, context.timeout);
             async move {
                 let described = match answer.await {
                     Ok(Answer::Described(group)) => Ok(groups.with_lag(*group).await),

@@ -22,7 +22,11 @@ use crate::coordinator::{Answer, Request};
 const ENTRIES_BYTES_MAX: usize = 32 * 1024 * 1024;
 
 #[derive(Debug)]
-pub(crate) struct ExportQueue(pub(crate) String);
+pub(crate) struct ExportQueue {
+    pub(crate) group: String,
+    /// Whether the response can mark outdated partitions. Otherwise they fail the request.
+    pub(crate) marks_outdated: bool,
+}
 
 #[derive(Debug)]
 pub(crate) struct Exported {
@@ -30,6 +34,8 @@ pub(crate) struct Exported {
     pub(crate) start: Offset,
     /// `None` if they are left out.
     pub(crate) entries: Option<Bytes>,
+    /// Whether the log may have been replaced since the queue's state was stored.
+    pub(crate) is_outdated: bool,
 }
 
 impl Call for ExportQueue {
@@ -38,7 +44,7 @@ impl Call for ExportQueue {
 
     /// Entries have the hashes of keys, so they need the right to read.
     fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Self::Response> {
-        guard.require(Operation::Describe, Resource::Group(&self.0))?;
+        guard.require(Operation::Describe, Resource::Group(&self.group))?;
         let view = guard.view();
         Ok(Permit::whole().amended(move |partitions: &mut Self::Response| {
             partitions.retain_mut(|partition| {
@@ -52,7 +58,9 @@ impl Call for ExportQueue {
     }
 
     fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<Self::Response> {
-        let answer = services.groups.ask(Request::ExportQueue(self.0), context.timeout);
+        let Self { group, marks_outdated } = self;
+        let request = Request::ExportQueue(group.clone());
+        let answer = services.groups.ask_current(&group, request, context.timeout);
         // Until the cluster can no longer go back, its backups must stay readable for the earlier
         // release.
         let is_upgraded = services.metadata.image().metadata_version() >= WITNESSES_SINCE;
@@ -60,6 +68,9 @@ impl Call for ExportQueue {
         Started::pending(async move {
             match answer.await {
                 Ok(Answer::Exported(partitions)) => {
+                    if !marks_outdated && partitions.iter().any(|it| it.is_outdated) {
+                        return Err(outdated(&group));
+                    }
                     run_blocking(move || export(partitions, bytes_max)).await
                 }
                 other => Err(refused(other)),
@@ -68,9 +79,18 @@ impl Call for ExportQueue {
     }
 }
 
+/// Clients repeat the request after this failure.
+fn outdated(group: &str) -> Failure {
+    let message = format!(
+        "queue {group:?} has a partition without a leader, or its state is not yet compared with \
+         a log that may have been replaced; retry, and see `thalweg cluster check`"
+    );
+    Failure::new(ErrorCode::CoordinatorLoading, message)
+}
+
 fn export(partitions: Vec<ExportedSaves>, bytes_max: usize) -> Result<Vec<Exported>, Failure> {
     let mut bytes = 0;
-    let export = |ExportedSaves { at, start, saves }| {
+    let export = |ExportedSaves { at, start, saves, is_outdated }| {
         let entries = (bytes < bytes_max).then(|| export_saves(&saves)).transpose();
         let entries = entries.map_err(|error| {
             let message = format!(
@@ -79,7 +99,7 @@ fn export(partitions: Vec<ExportedSaves>, bytes_max: usize) -> Result<Vec<Export
             Failure::new(ErrorCode::Corrupt, message)
         })?;
         bytes += entries.as_ref().map_or(0, Bytes::len);
-        Ok(Exported { at, start, entries })
+        Ok(Exported { at, start, entries, is_outdated })
     };
     partitions.into_iter().map(export).collect()
 }

@@ -122,8 +122,8 @@ impl Translate for native::ChangeJobsRequest {
 
 impl Translate for native::ExportQueueRequest {
     fn translate(self, context: &RequestContext<'_, Self>) -> Decoded {
-        context.read(ExportQueue(self.group), |exported| {
-            let partition = |Exported { at, start, entries }| native::ExportedPartition {
+        context.read(ExportQueue { group: self.group, marks_outdated: false }, |exported| {
+            let partition = |Exported { at, start, entries, .. }| native::ExportedPartition {
                 topic: at.topic,
                 partition: at.partition,
                 start,

@@ -46,7 +46,7 @@ pub enum GroupKind {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct GroupOffsets {
     pub offsets: Vec<GroupOffset>,
-    /// The partitions whose offsets an open transaction is about to change.
+    /// The partitions whose offsets an open transaction or a replaced log is about to change.
     pub unstable: Vec<(String, PartitionIndex)>,
 }
 
@@ -235,6 +235,11 @@ fn start_offsets(
     let mut found = GroupOffsets::default();
     for topic in described.topics {
         for start in topic.partitions {
+            // The source has not yet compared the queue with a log that may have been replaced.
+            if start.error_code == ErrorCode::UNSTABLE_OFFSET_COMMIT {
+                found.unstable.push((topic.topic_name.clone(), start.partition_index));
+                continue;
+            }
             check(unless_deleted(start.error_code), &action, "Describe on its topics")?;
             if start.error_code == ErrorCode::NONE && start.start_offset >= Offset::ZERO {
                 found.offsets.push(GroupOffset {

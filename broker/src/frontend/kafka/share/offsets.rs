@@ -46,7 +46,8 @@ impl Translate for DescribeShareGroupOffsetsRequest {
             && self.with_entries
         {
             let group = group_id.clone();
-            return context.begin(ExportQueue(group.clone()), move |result| {
+            let call = ExportQueue { group: group.clone(), marks_outdated: true };
+            return context.begin(call, move |result| {
                 let codes = Vec::from_iter(result.as_ref().err().map(|failure| failure.code));
                 let groups = vec![export(group, result, &view)];
                 Reply::new(
@@ -120,6 +121,11 @@ fn export(
         partition_index: exported.at.partition,
         start_offset: exported.start,
         entries: exported.entries.clone(),
+        error_code: if exported.is_outdated {
+            kafka::ErrorCode::UNSTABLE_OFFSET_COMMIT
+        } else {
+            kafka::ErrorCode::NONE
+        },
         ..Default::default()
     };
     let topic = |partitions: &[Exported]| {
