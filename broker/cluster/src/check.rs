@@ -79,6 +79,8 @@ pub struct CheckResult {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Shortage {
     NoLeader,
+    /// The partition gets no leader until the store is attached.
+    AwaitsStore,
     BelowMinimum,
     /// Only the replica to stop may have the records that are damaged on the others.
     LastIntactCopy,
@@ -391,7 +393,7 @@ impl Check<'_> {
             for partition in &topic.partitions {
                 let shortage = match self.stop {
                     Some(stop) => self.shortage_after_stop(topic, partition, stop),
-                    None => present_shortage(topic, partition),
+                    None => present_shortage(self.image, topic, partition),
                 };
                 if let Some(shortage) = shortage {
                     self.add(found.entry(shortage).or_default(), topic, partition.index);
@@ -400,19 +402,23 @@ impl Check<'_> {
         }
         for (shortage, partitions) in found {
             let (kind, text) = shortage.describe(self.stop.is_some());
-            let problem = Problem::new(kind, format!("{text}: {partitions}"));
+            let mut problem = Problem::new(kind, format!("{text}: {partitions}"));
+            if shortage == Shortage::AwaitsStore {
+                problem = problem.with_remedy("they wait for `thalweg remote attach`");
+            }
             result.add(problem.with_topics(partitions.into_topics()));
         }
     }
 }
 
 /// The worst shortage that the partition has according to the metadata.
-fn present_shortage(topic: &Topic, partition: &Partition) -> Option<Shortage> {
+fn present_shortage(image: &Image, topic: &Topic, partition: &Partition) -> Option<Shortage> {
     let minimum = topic.insync_replicas_min().max(1);
     let factor = topic.factor.map_or(0, |it| usize::from(it.replicas));
     let in_sync = partition.isr.len();
     if partition.leader == BrokerId::NONE {
-        Some(Shortage::NoLeader)
+        let awaits_store = image.tiering().is_awaiting(topic.id);
+        Some(if awaits_store { Shortage::AwaitsStore } else { Shortage::NoLeader })
     } else if in_sync < minimum {
         Some(Shortage::BelowMinimum)
     } else if partition.is_under_replicated() {
@@ -432,7 +438,9 @@ pub(crate) fn is_well(broker: &Broker) -> bool {
 impl Shortage {
     const fn describe(self, is_after_stop: bool) -> (ProblemKind, &'static str) {
         match (self, is_after_stop) {
-            (Self::NoLeader, false) => (ProblemKind::NoLeader, "without a leader"),
+            (Self::NoLeader, false) | (Self::AwaitsStore, _) => {
+                (ProblemKind::NoLeader, "without a leader")
+            }
             (Self::NoLeader, true) => (ProblemKind::NoLeader, "no healthy replica could lead"),
             (Self::BelowMinimum, false) => (ProblemKind::BelowMinIsr, "below min.insync.replicas"),
             (Self::BelowMinimum, true) => (

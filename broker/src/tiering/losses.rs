@@ -4,12 +4,15 @@
 //! objects in the store record it, so each new leader searches those lists. A *gap* lies between
 //! the end of the store's records and the start of the disk's. It becomes a lost range once the
 //! leader can upload.
+//!
+//! A new leader also compares the lists with the names in the store. It thereby finds the damage
+//! again that an earlier leader, or this broker before its restart, has known.
 
 use std::collections::BTreeMap;
 
 use thalweg_protocol::{LeaderEpoch, Offset, TopicPartition};
 use thalweg_storage::object::ObjectRef;
-use thalweg_tiering::{Chain, Objects, RemoteError};
+use thalweg_tiering::{Chain, Objects, RemoteError, is_loss_mark, object_sizes};
 
 use super::led::Led;
 
@@ -23,6 +26,8 @@ pub(crate) struct LossSearch {
     loss_end: Option<Offset>,
     /// Whether the last attempt has reached the last object.
     is_complete: bool,
+    /// Whether the objects of earlier leaders were compared with the names in the store.
+    is_compared: bool,
 }
 
 pub(crate) type LossSearches = BTreeMap<TopicPartition, LossSearch>;
@@ -36,6 +41,7 @@ impl LossSearch {
             searched_end: Offset::ZERO,
             loss_end: None,
             is_complete: false,
+            is_compared: false,
         })
     }
 
@@ -52,17 +58,45 @@ impl LossSearch {
             while chain.contains(self.searched_end) {
                 let rest = Chain { log_start: self.searched_end, ..chain };
                 for object in objects.oldest(&rest).await?.objects {
-                    // A hole stands for missing objects, which may return. The sweep reports them.
+                    // A hole stands for missing objects, which may return.
                     if object.is_lost() && !object.is_hole() {
                         self.loss_end = Some(object.name.end);
                     }
                     self.searched_end = object.name.end;
                 }
             }
+            if !self.is_compared {
+                note_damage(&objects.uncached_view(), &chain).await?;
+            }
         }
+        self.is_compared = true;
         self.is_complete = true;
         Ok(())
     }
+}
+
+/// Notes the objects that are missing, have another size or have a loss mark, if a read confirms
+/// their damage.
+async fn note_damage(objects: &Objects, chain: &Chain) -> Result<(), RemoteError> {
+    let sizes = object_sizes(&**objects.store(), chain.partition).await?;
+    let mut suspects: Vec<_> = sizes.keys().copied().filter(is_loss_mark).collect();
+    for object in objects.all_with_holes(chain).await? {
+        if sizes.get(&object.name) != Some(&object.bytes) {
+            suspects.push(object.name);
+        }
+    }
+    for name in suspects {
+        let last = name.end.plus(-1);
+        if !chain.contains(last) {
+            continue;
+        }
+        match objects.block_with(chain, last).await {
+            Ok(_) => {}
+            Err(error @ RemoteError::Store(_)) => return Err(error),
+            Err(error) => objects.known_damage().note(chain.partition, &error),
+        }
+    }
+    Ok(())
 }
 
 /// The findings for the tiered partitions that this broker leads.

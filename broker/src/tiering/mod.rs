@@ -43,8 +43,8 @@ pub(crate) use block_checks::BlockCheck;
 pub use catalogs::{CatalogStep, CatalogWriter, newest_catalog, store_catalog};
 pub(crate) use catalogs::{names_in, read_catalog};
 pub(crate) use driver::{
-    SchemaSource, TieringOptions, confirm_expired, copy_schemas, mend_store, recheck_damage,
-    retain, search_losses, survey, sweep_store, upload, write_catalogs,
+    SchemaSource, TieringOptions, confirm_expired, copy_schemas, mend_store, recheck_catalog,
+    recheck_damage, retain, search_losses, survey, sweep_store, upload, write_catalogs,
 };
 pub(crate) use hidden::{Continued, HiddenRange, Hiding, abandoned_ranges};
 pub use led::{Led, led_partitions};

@@ -53,6 +53,8 @@ pub(crate) struct TieringReport {
     /// The end of the hold after the last take-over, while this broker is the controller.
     pub(crate) hold_end: Option<TimestampMs>,
     pub(crate) newest_catalog: Option<CatalogName>,
+    /// Whether that catalog or its copy of the schemas is damaged; `None` before the first check.
+    pub(crate) is_catalog_damaged: Option<bool>,
     /// The last sweep of this broker, with the time of its end.
     pub(crate) sweep: Option<(TimestampMs, Sweep)>,
     pub(crate) backlogs: BTreeMap<TopicPartition, Backlog>,
@@ -62,6 +64,11 @@ pub(crate) struct TieringReport {
 }
 
 impl TieringReport {
+    pub(crate) fn catalog_damage(&self) -> Option<&'static str> {
+        let text = "the newest catalog or its copy of the schemas is damaged or missing";
+        (self.is_catalog_damaged == Some(true)).then_some(text)
+    }
+
     /// Why the catalog or the schemas cannot be stored.
     pub(crate) fn write_error(&self) -> Option<&String> {
         self.catalog_error.as_ref().or(self.schemas_error.as_ref())

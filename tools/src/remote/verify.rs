@@ -65,8 +65,8 @@ impl VerifyArgs {
         ))?;
         if let Some(count) = verification.catalogs {
             let damaged = verification.catalog_problems.len();
-            console
-                .line(&format!("checked {}: {damaged} damaged", values::count(count, "catalog")))?;
+            let catalogs = values::count(count, "catalog");
+            console.line(&format!("checked any schemas and {catalogs}: {damaged} damaged"))?;
         }
         for finding in verification.findings() {
             console.line(&finding)?;

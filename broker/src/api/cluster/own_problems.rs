@@ -203,6 +203,13 @@ fn store(services: &Services, image: &Image) -> Vec<OwnProblem> {
             OwnProblem::new(ProblemKind::ObjectsMissing, summary, "").with_partitions(damaged),
         );
     }
+    if let Some(damage) = report.catalog_damage() {
+        let summary = format!("broker {me} has found that {damage}");
+        let problem = OwnProblem::new(ProblemKind::ObjectsMissing, summary, "");
+        let remedy = "`thalweg remote catalogs` names the objects; the store's owner writes them \
+                      again within tiering.sweep_delay_ms, so keep that cluster running";
+        problems.push(OwnProblem { remedy: remedy.to_owned(), ..problem });
+    }
     if let Some(missing @ 1..) = report.sweep.as_ref().map(|(_, sweep)| sweep.missing_objects) {
         let summary = format!(
             "the last sweep of broker {me} has missed at least {missing} of the store's objects"

@@ -26,8 +26,9 @@ use thalweg_tiering::{Cause, Chain, Objects, Part, Store, StoreError};
 use tokio::time::{Instant, timeout_at};
 
 use super::attach_messages::{
-    READERS_WARNING, SLOW_SEARCH, TAKES_WRITES, conflicts_in_words, gaps_in_words, hidden_in_words,
-    kept_in_words, settings_warnings, unread_refusal, unread_warning,
+    READERS_WARNING, SLOW_SEARCH, conflicts_in_words, gaps_in_words, hidden_in_words,
+    kept_in_words, partitions_warning, settings_warnings, unread_refusal, unread_warning,
+    writable_in_words,
 };
 use super::schemas::{Restoration, restore_schemas};
 use super::store::{catalog_name, described, in_time, objects, store_failed};
@@ -183,6 +184,7 @@ impl Attach<'_> {
             restoration = in_time(self.timeout, restore).await?;
             let defaults = self.services.defaults().topics();
             restoration.warnings.extend(settings_warnings(catalog, &image, &defaults));
+            restoration.warnings.extend(partitions_warning(catalog, &image));
             restoration
                 .warnings
                 .extend((!plan.replaced.is_empty()).then(|| READERS_WARNING.to_owned()));
@@ -235,7 +237,7 @@ impl Attach<'_> {
             copies.push(OwnCopy::of(partition, &image, &self.services.table, self.objects));
         }
         let unread_offsets = self.read_blocks(order, &mut copies).await?;
-        let needs_consent = !plan.replaced.is_empty();
+        let writable = writable_in_words(&plan.replaced);
         let mut planned: BTreeMap<_, _> = std::mem::take(&mut plan.replaced)
             .into_iter()
             .map(|range| ((range.topic.clone(), range.partition), range))
@@ -268,8 +270,8 @@ impl Attach<'_> {
             continued.iter().filter_map(|partition| partition.gap(&image, &self.services.table));
         let gaps = gaps_in_words(&gaps.collect::<Vec<_>>()).filter(|_| plan.is_adopted);
         losses.extend(gaps.clone());
-        if losses.is_empty() && needs_consent {
-            losses.push(TAKES_WRITES.to_owned());
+        if losses.is_empty() {
+            losses.extend(writable);
         }
         if order.discard_local || losses.is_empty() {
             let risks = gaps.into_iter().chain(unread_warning(unread_offsets)).collect();

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use thalweg_protocol::ErrorCode;
 
 use crate::api::Failure;
-use crate::cluster::{Catalog, Image, Refusal, TopicSettings};
+use crate::cluster::{Catalog, Image, Refusal, ReplacedRange, TopicSettings};
 use crate::config::TopicOverrides;
 use crate::tiering::{HiddenRange, Hiding, KeptRecords};
 
@@ -16,9 +16,6 @@ const RETENTION_WARNING: &str = "the catalog does not tell the default retention
     retention.ms keep all records; set it with `thalweg topic alter`";
 
 pub(super) const SLOW_SEARCH: &str = "the search for unfinished transactions in its last objects takes too long; allow a longer --timeout";
-
-pub(super) const TAKES_WRITES: &str = "this cluster has no records that the catalog replaces, but it accepts writes at the catalog's \
-    offsets. Stop its producers, and confirm that with --discard-local";
 
 pub(super) const READERS_WARNING: &str = "consumers that have read replaced records skip the new records at those offsets, unless \
     they are moved back. `thalweg remote attach` does that only for the committed offsets of groups and queues";
@@ -38,6 +35,34 @@ pub(super) fn hidden_in_words(hidden: &[HiddenRange]) -> Vec<String> {
         )
     });
     deleted.into_iter().chain(dropped).collect()
+}
+
+/// The refusal for partitions that lose no record now, but would lose a record that a producer
+/// writes before the attachment.
+pub(super) fn writable_in_words(planned: &[ReplacedRange]) -> Option<String> {
+    let partitions = planned.iter().map(|range| format!("{}:{}", range.topic, range.partition));
+    shorten(partitions, "").map(|named| {
+        format!(
+            "this cluster has no records that the catalog replaces, but it accepts writes at the catalog's offsets in \
+             {named}. That is usual in a drill, and for a topic that became tiered after the backup. The search for losses \
+             is complete: stop the producers of these partitions, and confirm that with --discard-local"
+        )
+    })
+}
+
+/// Names the topics that keep more partitions than they have in the catalog.
+pub(super) fn partitions_warning(catalog: &Catalog, image: &Image) -> Option<String> {
+    let grown = catalog.image().tiered_topics().filter_map(|stored| {
+        let own = image.topic(stored.id)?.partitions.len();
+        let listed = stored.partitions.len();
+        (own > listed).then(|| format!("{} has {own} instead of {listed}", stored.name))
+    });
+    shorten(grown, "").map(|named| {
+        format!(
+            "this cluster keeps more partitions than the catalog has, so keys may go to other partitions: {named}. If a \
+             drill has added them, attach a new cluster instead"
+        )
+    })
 }
 
 pub(super) fn gaps_in_words(gaps: &[HiddenRange]) -> Option<String> {

@@ -3,6 +3,7 @@
 //! A *catalog* is a copy of the metadata of the tiered topics. The list begins with the newest. The
 //! first response also checks the schemas that are stored for its newest intact catalog.
 
+use thalweg_foundation::MutexExt;
 use thalweg_protocol::native::{ListCatalogsRequest, ListCatalogsResponse, ListedCatalog};
 use thalweg_storage::object::CATALOG_FOLDER;
 use thalweg_tiering::{Store, StoreError};
@@ -26,7 +27,14 @@ impl Call for ListCatalogsRequest {
         Started::pending(in_time(timeout, async move {
             let before = self.before.as_deref().map(catalog_name).transpose()?;
             let store = &**objects(&services)?.store();
-            list(store, before, step_end(timeout)).await.map_err(|error| store_failed(&error))
+            let listed = list(store, before, step_end(timeout)).await;
+            let listed = listed.map_err(|error| store_failed(&error))?;
+            if before.is_none() && services.metadata.image().uses_store() {
+                let is_unreadable = listed.catalogs.first().is_some_and(|it| it.problem.is_some());
+                let is_damaged = is_unreadable || !listed.damaged_schemas.is_empty();
+                services.tiering.locked().is_catalog_damaged = Some(is_damaged);
+            }
+            Ok(listed)
         }))
     }
 }

@@ -62,7 +62,8 @@ impl Call for DescribeRemoteRequest {
                 .or(explained)
                 .or_else(|| report.write_error().or(report.mending_error.as_ref()).cloned())
                 .or_else(|| is_damaged.then(|| DAMAGED.to_owned()))
-                .or_else(|| has_losses.then(|| LOST.to_owned())),
+                .or_else(|| has_losses.then(|| LOST.to_owned()))
+                .or_else(|| report.catalog_damage().map(str::to_owned)),
             newest_catalog: report.newest_catalog.map(|name| name.to_string()),
             own_catalog: claim.written.map(described),
             awaiting_topics: native_fields::count(claim.awaiting.len()),

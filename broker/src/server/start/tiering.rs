@@ -11,8 +11,8 @@ use super::parts::Parts;
 use crate::config::Text;
 use crate::coordinator::SchemaRegistry;
 use crate::tiering::{
-    TieringOptions, TieringReport, confirm_expired, copy_schemas, mend_store, recheck_damage,
-    retain, search_losses, survey, sweep_store, upload, write_catalogs,
+    TieringOptions, TieringReport, confirm_expired, copy_schemas, mend_store, recheck_catalog,
+    recheck_damage, retain, search_losses, survey, sweep_store, upload, write_catalogs,
 };
 
 /// The store with its cache; `None` without `tiering.url`. Checks the settings and their files, and
@@ -71,6 +71,7 @@ impl Parts {
         self.spawn("mending of the store", mend_store(options.clone(), surveys.clone()));
         self.spawn("checks for local retention", confirm_expired(options.clone(), surveys.clone()));
         self.spawn("checks of damaged objects", recheck_damage(options.clone()));
+        self.spawn("checks of the newest catalog", recheck_catalog(options.clone()));
         self.spawn("search for lost ranges", search_losses(options.clone(), surveys.clone()));
         self.spawn("copies of the schemas", copy_schemas(options.clone(), registry));
         self.spawn("remote retention", retain(options.clone(), surveys));

@@ -18,7 +18,7 @@ mod uploader;
 pub(super) use backlog_sizes::BacklogSizes;
 pub(crate) use confirmation::confirm_expired;
 pub(crate) use controller::{sweep_store, write_catalogs};
-pub(crate) use damage::recheck_damage;
+pub(crate) use damage::{recheck_catalog, recheck_damage};
 pub(crate) use loss_search::search_losses;
 pub(crate) use mender::mend_store;
 pub(crate) use options::TieringOptions;

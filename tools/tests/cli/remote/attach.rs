@@ -3,10 +3,12 @@
 use std::process::Stdio;
 
 use serde_json::json;
+use thalweg_client::Verdict;
 use thalweg_harness::process::Process;
 use thalweg_harness::{Broker, copy_folder, thalweg, until_blocking};
 
 use super::{CREATE, Site, await_status, check_fields, children, json, produce, run, store};
+use crate::cli::groups::worker::Worker;
 
 /// Starts a new cluster from a data folder.
 fn recover(site: &Site, name: &str) -> Broker {
@@ -68,7 +70,7 @@ fn refusal_names_all_losses_of_a_recovered_drill() {
     let mut drill = site.broker("drill");
     run(&drill, "remote attach --yes").good();
     store(&original, "three");
-    await_refusal(&drill, &["has no records that the catalog replaces"]);
+    await_refusal(&drill, &["has no records that the catalog replaces", "in history:0."]);
 
     produce(&drill, "only in the drill");
     assert_eq!(drill.stop(), 0);
@@ -114,9 +116,11 @@ fn attach_names_settings_and_revives_no_consent() {
     run(&drill, "remote attach --yes").good();
     run(&drill, "topic alter history --reset remote.log.delete.on.disable").good();
     run(&drill, "topic alter history --config remote.log.copy.disable=true").good();
+    run(&drill, "topic alter history --partitions 3").good();
     for option in ["--dry-run", "--yes"] {
         let text = run(&drill, &format!("remote attach --discard-local {option}")).good().stderr;
         assert!(text.contains("copy.disable: history from true to false"), "{text}");
+        assert!(text.contains("history has 3 instead of 1"), "{text}");
         assert_eq!(text.matches("the catalog changes").count(), 1, "{text}");
         assert!(text.contains("history has remote.log.delete.on.disable=false"), "{text}");
     }
@@ -224,6 +228,39 @@ fn start_used_drill(site: &Site) -> (Broker, Broker) {
     run(&drill, "remote attach --yes").good();
     produce(&drill, "drill");
     (original, drill)
+}
+
+#[test]
+#[ignore = "slow: runs four brokers"]
+fn backups_around_an_attach_skip_no_replaced_job() {
+    let site = Site::new();
+    let (original, drill) = start_used_drill(&site);
+    let worker = Worker::create(&drill, "jobs", "history", &[]);
+    for receipt in worker.take(&["one", "drill"]) {
+        worker.decide(&receipt, Verdict::Accept);
+    }
+    let clone_drill = |name: &str, options: &[&str]| {
+        let backup = site.path(&format!("backup-{name}"));
+        run(&drill, &format!("backup create {}", backup.display())).good();
+        let mut restore = thalweg();
+        restore.args(["backup", "restore"]).arg(backup).arg("--data-dir").arg(site.path(name));
+        thalweg_harness::run(restore.args(options), b"").good();
+        site.broker(name)
+    };
+    // The log keeps its length, so only the epochs show the replacement.
+    store(&original, "two");
+    let before = clone_drill("before", &[]);
+    let check = run(&before, "cluster check").failed(1, &[]).stdout;
+    assert!(check.contains("they wait for `thalweg remote attach`"), "{check}");
+    until_blocking("the restored queue would go back", || {
+        let ran = run(&before, "remote attach --discard-local --dry-run");
+        ran.stdout.contains("jobs in history:0 from 2 to 1").then_some(()).ok_or(ran)
+    });
+
+    run(&drill, "remote attach --discard-local --yes").good();
+    let after = clone_drill("after", &["--without-tiering"]);
+    assert_eq!(json(&drill, "group describe jobs")["lag_records"], 1);
+    Worker::of(&after, "jobs").take(&["two"]);
 }
 
 #[test]

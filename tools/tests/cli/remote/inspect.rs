@@ -6,7 +6,9 @@ use serde_json::{Value, json};
 use thalweg_harness::http::Http;
 use thalweg_harness::{Broker, until_blocking};
 
-use super::{CREATE, Site, await_status, await_warning, check_fields, json, produce, run, store};
+use super::{
+    CREATE, Site, await_status, await_warning, check_fields, children, json, produce, run, store,
+};
 use crate::cli::access::Secured;
 
 #[test]
@@ -171,6 +173,9 @@ fn known_damage_is_reported_until_it_is_repaired() {
     });
 
     assert_eq!(broker.stop(), 0);
+    let mut broker = site.broker("data");
+    await_status(&broker, "are damaged or missing");
+    assert_eq!(broker.stop(), 0);
     let broker = site.broker_with("data", &[&url, "tiering.sweep_delay_ms=200ms"]);
     await_status(&broker, "lacks at least 1 object");
     // The command also fails while the partition has no leader.
@@ -180,6 +185,31 @@ fn known_damage_is_reported_until_it_is_repaired() {
     });
     await_status(&broker, "are damaged or missing");
     fs::write(&object, intact).unwrap();
+    until_blocking("all is in order", || json(&broker, "remote status")["problems"] == json!([]));
+}
+
+#[test]
+fn missing_object_is_reported_after_a_restart() {
+    let site = Site::new();
+    let mut broker = site.broker("data");
+    run(&broker, CREATE).good();
+    store(&broker, "one");
+    store(&broker, "two");
+    assert_eq!(broker.stop(), 0);
+    fs::remove_file(&site.objects()[0]).unwrap();
+    await_status(&site.broker("data"), "are damaged or missing");
+}
+
+#[test]
+fn damaged_catalog_is_reported_until_it_is_replaced() {
+    let site = Site::new();
+    let broker = site.broker("data");
+    run(&broker, CREATE).good();
+    store(&broker, "one");
+    fs::write(children(&site.path("store/catalog")).pop().unwrap(), b"damaged").unwrap();
+    run(&broker, "remote verify").failed(1, &[]);
+    await_warning(&broker, "objects-missing");
+    store(&broker, "two");
     until_blocking("all is in order", || json(&broker, "remote status")["problems"] == json!([]));
 }
 
