@@ -7,7 +7,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use thalweg_protocol::{Offset, PartitionIndex, TopicId, TopicPartition};
+use thalweg_protocol::{LeaderEpoch, Offset, PartitionIndex, TopicId, TopicPartition};
 
 use crate::group::Group;
 use crate::options::{GroupContext, TopicChanges, TopicFacts};
@@ -76,7 +76,7 @@ pub(crate) fn follow_topic_names(groups: &mut Groups, name: &Name, context: &Gro
 }
 
 /// A queue must not skip the records that arrive before a leader opens the new partitions, so
-/// they start at 0.
+/// they start at 0. In a mirror, that offset counts as copied, so that a copier may replace it.
 fn replace_topic(
     groups: &mut Groups,
     name: &Name,
@@ -88,10 +88,12 @@ fn replace_topic(
     let gone: BTreeSet<_> = queue.offsets.keys().filter(|at| at.topic == old).copied().collect();
     let partition = |index| TopicPartition::new(newer.id, PartitionIndex::new(index));
     let all = (0..).take(newer.partitions).map(partition);
+    let is_mirror = context.topics.is_mirror(newer.id);
+    let leader_epoch = if is_mirror { LeaderEpoch::COPIED } else { LeaderEpoch::UNCHECKED };
     for at in all.filter(|at| !queue.offsets.contains_key(at)).collect::<Vec<_>>() {
         let offset = Offset::ZERO;
         let commit_time = context.wall;
-        let first = CommittedOffset { offset, commit_time, ..CommittedOffset::NONE };
+        let first = CommittedOffset { offset, leader_epoch, commit_time, ..CommittedOffset::NONE };
         groups.write(Record::Offset(Arc::clone(name), at, Some(first)));
     }
     for at in gone {

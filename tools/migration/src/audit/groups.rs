@@ -8,12 +8,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
-use thalweg_client::{Admin, DescribedGroup, LeaderEpoch, Offset, PartitionIndex};
+use thalweg_client::{Admin, DescribedGroup, DescribedOffset, LeaderEpoch, Offset, PartitionIndex};
 use thalweg_operations::migration::{
     Change, Entry, Finding, MigrationState, PROGRESS_GROUP, Subject,
 };
 use thalweg_operations::{Failure, FailureKind};
 
+use super::first_copies::FirstCopies;
 use super::queues::{Reaches, compare_settings, doubt_letters, export_ours};
 use super::result::{Audit, Clusters};
 use crate::inventory::{Action, of_source, source_groups};
@@ -23,6 +24,10 @@ use crate::source::{Group, GroupKind, GroupOffset, GroupOffsets};
 
 /// The most groups in one description.
 const DESCRIBED_MAX: usize = 100;
+
+/// The advice for a group that has run in both clusters.
+pub(super) const REMEDY: &str = "to take the source's offsets, stop it here and run `thalweg group \
+    delete-offsets`; to keep its offsets, add --exclude-group";
 
 /// The stored offsets of a group in the source, by `TOPIC/PARTITION`. Each is from the last time
 /// that both clusters had the same offset, or else from the first audit after the move.
@@ -70,6 +75,16 @@ pub(crate) fn before_commit<'a>(
         }
     }
     Some(moved.change(source, group))
+}
+
+/// The target's commit in the partition of an offset of the source.
+pub(crate) fn commit_in<'a>(
+    ours: &'a DescribedGroup,
+    theirs: &GroupOffset,
+) -> Option<&'a DescribedOffset> {
+    let topic = ours.offsets.iter().find(|topic| topic.name == theirs.topic)?;
+    let found = topic.partitions.iter().find(|it| it.partition == theirs.partition);
+    found.filter(|it| it.committed != Offset::NONE)
 }
 
 /// Describes those of the source's `groups` that the target has, too. They must be sorted by name.
@@ -128,6 +143,7 @@ pub(super) async fn compare(clusters: &Clusters<'_>, audit: &mut Audit) -> Resul
     state.refresh(admin).await?;
     let actions: BTreeMap<_, _> = inventory.audited(scope).into_iter().collect();
     let cluster = source.cluster_id();
+    let mut first_copies = FirstCopies::new(&state, cluster, &actions);
     let mut queues = Vec::new();
     for (group, read) in groups.iter().zip(source.group_offsets(&groups).await) {
         let name = &group.name;
@@ -141,6 +157,7 @@ pub(super) async fn compare(clusters: &Clusters<'_>, audit: &mut Audit) -> Resul
                 continue;
             }
         };
+        audit.findings.extend(unknown_state(group, &theirs, &actions));
         let exported = export_ours(admin, ours, &theirs).await?;
         audit.findings.extend(doubt_letters(inventory, name, &theirs, &exported));
         let is_mirrored = theirs
@@ -163,6 +180,7 @@ pub(super) async fn compare(clusters: &Clusters<'_>, audit: &mut Audit) -> Resul
                 findings.extend(judge(name, theirs, reaches, action, ours, &mut moved, &mut equal));
             }
         }
+        findings.extend(ours.and_then(|ours| first_copies.judge(ours, &theirs, &exported)));
         // Judge every offset, but report only one: a difference rather than a remark.
         audit.findings.extend(findings.into_iter().min_by_key(|finding| !finding.is_difference));
         audit.changes.extend((moved != stored).then(|| moved.change(cluster, name)));
@@ -171,10 +189,26 @@ pub(super) async fn compare(clusters: &Clusters<'_>, audit: &mut Audit) -> Resul
             audit.equal_offsets.push(moved.change(cluster, name));
         }
     }
+    audit.changes.extend(first_copies.finish());
     for ours in unlisted.into_values() {
         audit.findings.extend(outdated(ours, &GroupOffsets::default(), &actions));
     }
     compare_settings(clusters, &queues, &ours, &state, audit).await
+}
+
+/// The finding about a queue whose state the source withholds, so that it cannot count as equal.
+fn unknown_state(
+    group: &Group,
+    theirs: &GroupOffsets,
+    actions: &BTreeMap<String, Action>,
+) -> Option<Finding> {
+    let (topic, partition) = theirs.unstable.iter().find(|it| actions.contains_key(&it.0))?;
+    let name = &group.name;
+    let message = format!(
+        "queue {name} is not compared: the source has not yet checked it against the log of \
+         {topic}:{partition}; try again"
+    );
+    (group.kind == GroupKind::Share).then(|| Finding::difference(Subject::Group, name, message))
 }
 
 /// The finding about copied offsets in a mirror that the source no longer lists. They are kept,
@@ -217,10 +251,7 @@ fn judge(
     equal: &mut BTreeMap<String, i64>,
 ) -> Option<Finding> {
     let GroupOffset { topic, partition, entries, .. } = theirs;
-    let topics = ours.iter().flat_map(|group| &group.offsets).filter(|it| it.name == *topic);
-    let mut partitions = topics.flat_map(|it| &it.partitions);
-    let found =
-        partitions.find(|ours| ours.partition == *partition && ours.committed != Offset::NONE);
+    let found = ours.and_then(|ours| commit_in(ours, theirs));
     let offset = reaches.map_or(theirs.offset, |it| it.theirs);
     let our_offset = found.map(|found| reaches.map_or(found.committed, |it| it.ours));
     let (key, subject) = if reaches.is_some() {
@@ -250,8 +281,8 @@ fn judge(
         Action::Follow(_) if has_moved => {
             let has_gone_on = *moved.0.entry(key).or_insert(offset.get()) != offset.get();
             let message = format!(
-                "group {name} has run in both clusters, so it would repeat or skip records: {offsets}; to take the source's \
-                 offsets, stop it here and run `thalweg group delete-offsets`; to keep its offsets, add --exclude-group"
+                "group {name} has run in both clusters, so it would repeat or skip records: \
+                 {offsets}; {REMEDY}"
             );
             return (is_behind || has_gone_on)
                 .then(|| Finding::difference(Subject::Group, name, message))

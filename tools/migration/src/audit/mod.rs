@@ -6,6 +6,7 @@
 
 mod acls;
 mod all;
+mod first_copies;
 mod groups;
 mod queues;
 mod result;
@@ -13,8 +14,9 @@ mod rights;
 mod topics;
 
 pub(crate) use all::{refresh_findings, run_audit, run_periodic_audit};
-pub(crate) use groups::{before_commit, target_groups, target_readers};
-pub(crate) use queues::reach;
+pub(crate) use first_copies::note_copies;
+pub(crate) use groups::{before_commit, commit_in, target_groups, target_readers};
+pub(crate) use queues::{export_ours, has_only_scanned, reach};
 pub(crate) use result::Audit;
 pub(crate) use rights::{RIGHTS, find_hidden};
 pub(crate) use topics::has_grown;

@@ -46,6 +46,18 @@ pub(crate) fn reach(start: Offset, entries: &Bytes) -> Option<Offset> {
     Some(start.max(preamble(entries)?.scan.touched_end))
 }
 
+/// Whether a leader has found new jobs between two exports, which show no sign of a worker or of a
+/// redrive. The retry of an earlier job leaves no such sign.
+pub(crate) fn has_only_scanned(start: Offset, earlier: &Bytes, later: &Bytes) -> bool {
+    let end = |entries: &Bytes| {
+        ExportHeader::read(&mut Reader::new(entries.clone())).map_or(start, |header| header.end)
+    };
+    let dead_jobs = |entries: &Bytes| preamble(entries).map_or(0, |it| it.summary.dead_jobs);
+    end(later) > end(earlier)
+        && reach(start, later) == reach(start, earlier)
+        && dead_jobs(later) == dead_jobs(earlier)
+}
+
 fn preamble(entries: &Bytes) -> Option<Preamble> {
     let mut reader = Reader::new(entries.clone());
     ExportHeader::read(&mut reader).ok()?;
@@ -79,7 +91,7 @@ pub(super) fn doubt_letters(
 }
 
 /// The entries in the target. Empty unless both clusters can export the group as a queue.
-pub(super) async fn export_ours(
+pub(crate) async fn export_ours(
     admin: &Admin,
     ours: Option<&DescribedGroup>,
     theirs: &GroupOffsets,
@@ -161,13 +173,19 @@ struct SettingsComparison<'a> {
 impl SettingsComparison<'_> {
     fn judge(&self, theirs: &Setting, audit: &mut Audit) {
         let Setting { name: key, value, .. } = theirs;
-        let Some(ours) = self.ours.iter().find(|ours| ours.key == *key) else { return };
+        let queue = self.queue;
+        let Some(ours) = self.ours.iter().find(|ours| ours.key == *key) else {
+            if theirs.is_own {
+                let message = format!("queue {queue}: its setting {key} is unknown here");
+                audit.findings.push(Finding::remark(Subject::Group, queue, message));
+            }
+            return;
+        };
         let here = &ours.value;
         let stored = GroupSettings::check(key, Some(value.as_str())).ok().flatten();
         if here == value || stored.as_ref() == Some(here) {
             return;
         }
-        let queue = self.queue;
         let there = format!("queue {queue}: {key} is {value:?} in the source");
         let is_own_pause = key == QUEUE_PAUSED && here == "true" && !self.is_pause_copied;
         if self.is_final || is_own_pause || stored.is_none() {

@@ -102,7 +102,7 @@ pub struct GroupRound {
     source: Option<BTreeMap<GroupKey, SourceOffset>>,
     ends: Option<SourceEnds>,
     high_watermarks: BTreeMap<TopicPartition, Offset>,
-    /// The queues whose entries must be copied even if their start offsets are equal.
+    /// The commits that must be copied even if their offsets are equal.
     changed: BTreeSet<GroupKey>,
 }
 
@@ -130,7 +130,7 @@ impl GroupRound {
         self.source = Some(offsets);
     }
 
-    /// Notes that the entries of a queue differ from those that were copied.
+    /// Notes that the entries of a queue, or the metadata of a commit, differ from their copy.
     pub fn entries_changed(&mut self, key: GroupKey) {
         self.changed.insert(key);
     }

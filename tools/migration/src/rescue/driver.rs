@@ -14,20 +14,19 @@ use thalweg_client::{Admin, Compression, DescribedTopic, Offset, Record, Transac
 use thalweg_operations::migration::{Change, MigrationState, STATE_TOPIC};
 use thalweg_operations::schemas::{SchemaRescue, is_registry_topic};
 use thalweg_operations::{Failure, FailureKind};
-use thalweg_protocol::TopicId;
 use thalweg_protocol::batch::Batch;
 use thalweg_protocol::native::SCHEMAS_TOPIC;
+use thalweg_protocol::{ProducerId, TopicId};
 
 use super::returned::ReturnSearch;
 use super::sending::{ProducerOptions, TRANSACTION_BYTES, Volume, open_producer, send};
 use super::survey::Survey;
-use super::transactions::{
-    Beginnings, Transactions, aborted_here, measure, read_transactions, repetition_warning,
-};
+use super::transactions::{Beginnings, Transactions, aborted_here, measure, read_transactions};
 use crate::audit::{find_hidden, refresh_findings, target_readers};
-use crate::inventory::{Inventory, MIRRORS_TARGET, of_source};
+use crate::inventory::{Action, Inventory, MIRRORS_TARGET, of_source};
 use crate::plan::Side;
 use crate::promotions::PromotedTopic;
+use crate::settings::has_policy;
 use crate::source::{Boundary, Source, Topic};
 use crate::verify::{
     Cursor, Logs, Place, find_divergence, read_schemas, require_copies, uncompared,
@@ -68,6 +67,7 @@ struct Rescue<'a> {
     source: &'a Source,
     topic: &'a Topic,
     promoted: PromotedTopic,
+    is_compacted: bool,
     logs: Logs<'a>,
     /// Only in the first pass, and not for `_schemas`.
     survey: Option<Survey>,
@@ -119,9 +119,7 @@ async fn rescue_topic(
         ));
     }
     let promoted = inventory.promoted.get(name).filter(|_| inventory.has_promoted_topic(name));
-    let unpromoted = "is no promoted topic of this source\n  hint: if only the source has it, copy \
-                      it with `thalweg migrate --once --topic NAME`, and promote it";
-    let promoted = promoted.ok_or_else(|| conflict(unpromoted))?.clone();
+    let promoted = promoted.ok_or_else(|| conflict(unpromoted(&inventory, name)))?.clone();
     let topic = inventory.sources.get(name).ok_or_else(|| conflict("is not in the source"))?;
     let ours = admin.describe_topic_metadata(name).await?;
     if ours.partitions.len() < topic.partitions.len() {
@@ -138,6 +136,7 @@ async fn rescue_topic(
         source,
         topic,
         promoted,
+        is_compacted: has_policy(&ours, "compact"),
         logs: Logs::new(admin, source, &read_bytes),
         survey: None,
         returns: ReturnSearch::new(admin, &inventory, &ours),
@@ -165,6 +164,17 @@ async fn rescue_topic(
     let refreshed = refresh_findings(admin, source).await;
     planned.warnings.extend(refreshed.err().map(Failure::into_text));
     Ok(Rescued { warnings: planned.warnings, ..rescued })
+}
+
+/// The cause for which a topic that is not promoted is refused, with the next step.
+fn unpromoted(inventory: &Inventory, name: &str) -> &'static str {
+    if matches!(inventory.action(name), Action::Follow(_)) {
+        "is no promoted topic, but still a mirror\n  hint: `thalweg migrate --once` copies its \
+         missing records"
+    } else {
+        "is no promoted topic of this source\n  hint: if only the source has it, copy it with \
+         `thalweg migrate --once --topic NAME`, and promote it"
+    }
 }
 
 impl Rescue<'_> {
@@ -325,8 +335,8 @@ impl Rescue<'_> {
             aborted_here(&mut self.logs, &mut place, log_start..start, &mut spanning).await?;
         let first = starts.values().copied().min().unwrap_or(start);
         let mut beginnings =
-            measure(&mut self.logs, &mut place, starts, first.max(log_start)..start).await?;
-        rescued.warnings.extend(repetition_warning(&place, beginnings.records));
+            self.beginnings(&mut place, starts, first.max(log_start)..start).await?;
+        rescued.warnings.extend(beginnings.warnings(&place));
         let mut cursor = Cursor::new(Side::Source, start, end);
         let mut deleted_end = log_start;
         let mut records = 0;
@@ -365,6 +375,20 @@ impl Rescue<'_> {
             });
         }
         Ok(())
+    }
+
+    /// Reads the `copied` parts of the transactions with these `starts`.
+    async fn beginnings(
+        &mut self,
+        place: &mut Place,
+        starts: BTreeMap<ProducerId, Offset>,
+        copied: Range<Offset>,
+    ) -> Result<Beginnings, Failure> {
+        let mut beginnings = measure(&mut self.logs, place, starts, copied).await?;
+        if self.is_compacted {
+            Box::pin(beginnings.find_superseded(&mut self.logs, place)).await?;
+        }
+        Ok(beginnings)
     }
 
     /// The offset from which only the source has the records of a partition.
@@ -465,21 +489,24 @@ impl Rescue<'_> {
             Some(producer) => Some(producer.begin().await?),
             None => None,
         };
+        let topic = &self.topic.name;
+        let superseded = &beginnings.superseded;
         let mut count = 0;
         while let Some(batch) = self.logs.next(place, &mut beginnings.cursor).await? {
             if beginnings.contains(&batch.header) {
                 let kept = offsets.start.max(beginnings.cursor.start)..offsets.end;
                 if let Some(survey) = &mut self.survey {
-                    survey.feed(place, &batch, &kept)?;
+                    survey.feed(place, &batch, &kept, superseded)?;
                 }
-                count += send(transaction.as_mut(), &self.topic.name, index, &batch, &kept).await?;
+                count +=
+                    send(transaction.as_mut(), topic, index, &batch, &kept, superseded).await?;
             }
         }
         for batch in batches {
             if let Some(survey) = &mut self.survey {
-                survey.feed(place, batch, &offsets)?;
+                survey.feed(place, batch, &offsets, superseded)?;
             }
-            count += send(transaction.as_mut(), &self.topic.name, index, batch, &offsets).await?;
+            count += send(transaction.as_mut(), topic, index, batch, &offsets, superseded).await?;
         }
         let Some(mut transaction) = transaction else { return Ok(count) };
         // Readers of the state topic wait from its record until the commit, so keep that short.

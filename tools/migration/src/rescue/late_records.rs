@@ -107,7 +107,7 @@ impl LateRecords {
             let keys: BTreeSet<_> = self.replaced.values().map(|ours| &ours.shown_key).collect();
             let shown = keys.iter().take(KEYS_SHOWN);
             hazards.push(format!(
-                "{place}: the source's values or tombstones replace those written here for {}, such \
+                "{place}: the source's values or tombstones replace those here for {}, such \
                  as {}; save the present values, and publish them again afterwards",
                 count(self.replaced.len(), "key"),
                 names(shown.map(|key| format!("\"{}\"", key.escape_ascii())))

@@ -1,5 +1,6 @@
 //! Sends the source's records to the promoted topic, with a producer that suits their sizes.
 
+use std::collections::BTreeSet;
 use std::ops::Range;
 use std::time::Duration;
 
@@ -84,20 +85,21 @@ fn largest_record_bytes(batch: &Batch) -> usize {
     bytes_max
 }
 
-/// Sends the batch's records in `offsets`, and returns their number. Without a transaction, and in
-/// `_schemas`, only counts them.
+/// Sends the batch's records in `offsets` that are not `superseded`, and returns their number.
+/// Without a transaction, and in `_schemas`, only counts them.
 pub(super) async fn send(
     mut transaction: Option<&mut Transaction<'_>>,
     topic: &str,
     index: usize,
     batch: &Batch,
     offsets: &Range<Offset>,
+    superseded: &BTreeSet<Offset>,
 ) -> Result<u64, Failure> {
     let mut count = 0;
     let records = batch.records().map_err(Failure::from_error)?;
     for theirs in &records {
         let theirs = theirs.map_err(Failure::from_error)?;
-        if !offsets.contains(&theirs.offset) {
+        if !offsets.contains(&theirs.offset) || superseded.contains(&theirs.offset) {
             continue;
         }
         count += 1;

@@ -1,5 +1,6 @@
 //! Finds the consequences of a rescue before it appends anything. Only reads, in both clusters.
 
+use std::collections::BTreeSet;
 use std::mem;
 use std::ops::Range;
 
@@ -79,12 +80,13 @@ impl Survey {
         self.late.stored += i64::from(batch.header.record_count);
     }
 
-    /// Takes the batch's records in `offsets`, which the rescue would append.
+    /// Takes the batch's records that the rescue would append: in `offsets`, and not `superseded`.
     pub(super) fn feed(
         &mut self,
         place: &Place,
         batch: &Batch,
         offsets: &Range<Offset>,
+        superseded: &BTreeSet<Offset>,
     ) -> Result<(), Failure> {
         let is_compacted = has_policy(&self.ours, "compact");
         self.late.bytes += batch.bytes().len();
@@ -95,7 +97,7 @@ impl Survey {
             if record.offset < offsets.start {
                 self.readers.note_skipped(place, record.offset);
             }
-            if !offsets.contains(&record.offset) {
+            if !offsets.contains(&record.offset) || superseded.contains(&record.offset) {
                 continue;
             }
             taken.push(record.offset);

@@ -5,7 +5,7 @@
 //! source has ended all of them by then, because its last stable offset has passed the promotion.
 //! They can be of any size, so their batches are read again while they are sent.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::ops::Range;
 
 use thalweg_operations::{Failure, values};
@@ -14,9 +14,9 @@ use thalweg_protocol::batch::control::Marker;
 use thalweg_protocol::{Offset, ProducerId, Sequence};
 
 use super::sending::Volume;
-use crate::committed::Markers;
+use crate::committed::{CommittedBatches, Markers};
 use crate::plan::Side;
-use crate::verify::{Cursor, Logs, Place};
+use crate::verify::{Cursor, KEYS_MAX, Logs, Place};
 
 /// The offsets in the first step of the backward search for the beginnings of transactions.
 const SEARCH_OFFSETS_MIN: i64 = 1_024;
@@ -28,7 +28,9 @@ pub(super) struct Beginnings {
     /// Covers the offsets that are not sent yet, up to the end of the copied records.
     pub(super) cursor: Cursor,
     pub(super) volume: Volume,
-    pub(super) records: u64,
+    records: u64,
+    /// The records to leave out, because they would replace a newer value of their key.
+    pub(super) superseded: BTreeSet<Offset>,
 }
 
 impl Beginnings {
@@ -37,6 +39,59 @@ impl Beginnings {
             && !header.attributes.is_control()
             && header.next_offset() <= self.cursor.end
             && self.starts.get(&header.producer).is_some_and(|start| *start <= header.base_offset)
+    }
+
+    /// For a compacted topic, finds the records whose key has a later, committed copy. Reads the
+    /// source, because compaction may have removed that copy here. The keys beyond the limit
+    /// remain a hazard of the survey.
+    pub(super) async fn find_superseded(
+        &mut self,
+        logs: &mut Logs<'_>,
+        place: &mut Place,
+    ) -> Result<(), Failure> {
+        if self.records == 0 {
+            return Ok(());
+        }
+        let copied = self.cursor.start..self.cursor.end;
+        let mut theirs = CommittedBatches::new(Side::Source, copied.clone());
+        let mut by_key: HashMap<Vec<u8>, Vec<Offset>> = HashMap::new();
+        while let Some(batch) = theirs.next(logs, place).await? {
+            let is_beginning = self.contains(&batch.header);
+            let records = batch.records().map_err(Failure::from_error)?;
+            for record in &records {
+                let record = record.map_err(Failure::from_error)?;
+                let Some(key) = record.key.filter(|_| copied.contains(&record.offset)) else {
+                    continue;
+                };
+                if !is_beginning {
+                    self.superseded.extend(by_key.remove(key).unwrap_or_default());
+                } else if by_key.len() < KEYS_MAX {
+                    by_key.entry(key.to_vec()).or_default().push(record.offset);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn warnings(&self, place: &Place) -> Vec<String> {
+        let mut warnings = Vec::new();
+        let superseded = self.superseded.len() as u64;
+        if superseded > 0 {
+            let records = values::count(superseded, "record");
+            warnings.push(format!(
+                "{place}: like compaction, the rescue leaves out {records} whose keys have newer \
+                 values or tombstones among the copied records"
+            ));
+        }
+        if self.records > superseded {
+            let records = values::count(self.records - superseded, "record");
+            warnings.push(format!(
+                "{place}: transactions that the failover has aborted land behind records that \
+                 follow them in the source; consumers with isolation.level=read_uncommitted, \
+                 which is Java's default, also read the aborted copies, and get {records} twice"
+            ));
+        }
+        warnings
     }
 }
 
@@ -113,7 +168,13 @@ pub(super) async fn measure(
     offsets: Range<Offset>,
 ) -> Result<Beginnings, Failure> {
     let whole = || Cursor::new(Side::Source, offsets.start, offsets.end);
-    let mut found = Beginnings { starts, cursor: whole(), volume: Volume::default(), records: 0 };
+    let mut found = Beginnings {
+        starts,
+        cursor: whole(),
+        volume: Volume::default(),
+        records: 0,
+        superseded: BTreeSet::new(),
+    };
     let mut cursor = whole();
     while let Some(batch) = logs.next(place, &mut cursor).await? {
         if !found.contains(&batch.header) {
@@ -128,17 +189,6 @@ pub(super) async fn measure(
         }
     }
     Ok(found)
-}
-
-/// The warning about records of which the promoted topic has an aborted copy.
-pub(super) fn repetition_warning(place: &Place, count: u64) -> Option<String> {
-    let records = values::count(count, "record");
-    (count > 0).then(|| {
-        format!(
-            "{place}: consumers with isolation.level=read_uncommitted, which is Java's default, \
-             get {records} twice, because they also read the copies that the failover has aborted"
-        )
-    })
 }
 
 /// No transaction has records of two epochs of its producer.

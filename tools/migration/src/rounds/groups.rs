@@ -29,7 +29,7 @@ use thalweg_protocol::TopicPartition;
 use tokio::time::sleep;
 
 use super::queues;
-use crate::audit::{before_commit, target_groups};
+use crate::audit::{before_commit, note_copies, target_groups};
 use crate::context::{Context, Figures, mirror_state};
 use crate::inventory::{REQUESTS_MAX, source_groups};
 use crate::mirrors::{Halt, Mirrors};
@@ -182,7 +182,7 @@ impl GroupCopy {
             round.wait_at_most(PROMOTION_WAIT_MS);
         }
         let result = pass.plan(&mut round).await?;
-        if let Err(failure) = self.forget_offsets(&pass, &result).await {
+        if let Err(failure) = self.announce_commits(&pass, &result).await {
             context.notes.warn(&failure.into_text());
         }
         pass.commit(&result, &round).await;
@@ -208,9 +208,9 @@ impl GroupCopy {
         Ok(CopiedGroups { exact, warnings: pass.inexact.into_values().flatten().collect() })
     }
 
-    /// Removes the offsets that earlier audits have stored, where the commits outdate them. The
-    /// next audit would otherwise report a group that runs in both clusters.
-    async fn forget_offsets(
+    /// Stores the partitions that get their first copy, and removes the stored offsets that the
+    /// commits outdate. The next audit would otherwise report a group that runs in both clusters.
+    async fn announce_commits(
         &mut self,
         pass: &Pass<'_>,
         result: &GroupCommits,
@@ -220,15 +220,16 @@ impl GroupCopy {
         }
         let Context { admin, source, .. } = pass.context;
         self.state.refresh(admin).await?;
-        let groups = result.commits.chunk_by(|one, other| one.group == other.group);
-        let changes = groups.filter_map(|commits| {
+        let cluster = source.cluster_id();
+        let mut changes = Vec::new();
+        for commits in result.commits.chunk_by(|one, other| one.group == other.group) {
             let offsets = commits.iter().filter_map(|commit| {
                 let topic = pass.partitions.names.get(&commit.partition)?;
                 Some((topic.as_str(), commit))
             });
-            before_commit(&self.state, source.cluster_id(), &commits[0].group, offsets)
-        });
-        let changes = changes.collect();
+            changes.extend(before_commit(&self.state, cluster, &commits[0].group, offsets));
+            changes.extend(note_copies(&self.state, cluster, commits));
+        }
         self.state.store(admin, changes).await
     }
 
@@ -354,7 +355,7 @@ impl<'a> Pass<'a> {
                     self.check_for_promotion(group, &read).await?;
                     self.check_stable(&group.name, &read);
                     for offset in read.offsets {
-                        theirs.extend(self.take_offset(&group.name, offset, round));
+                        theirs.extend(self.take_offset(group, offset, round));
                     }
                 }
                 Err(error) => {
@@ -407,7 +408,8 @@ impl<'a> Pass<'a> {
             .iter()
             .any(|(topic, index)| self.partitions.mirror_of(topic, *index).is_some());
         if is_unstable && self.demand.is_exact() && !self.running_there.contains(group) {
-            let cause = "a transaction with its offsets is open in the source";
+            let cause = "a transaction with its offsets is open in the source, or it is a queue \
+                         that the source has not yet checked against its log";
             self.failures.insert(group.to_owned(), cause.to_owned());
         }
     }
@@ -415,24 +417,25 @@ impl<'a> Pass<'a> {
     /// Returns the offset to copy, unless it has no running mirror, or the group runs here.
     fn take_offset(
         &mut self,
-        group: &str,
+        group: &Group,
         theirs: GroupOffset,
         round: &mut GroupRound,
     ) -> Option<(GroupKey, SourceOffset)> {
         let GroupOffset { topic, partition, offset, mut metadata, entries } = theirs;
-        let key = (group.to_owned(), self.partitions.mirror_of(&topic, partition)?);
-        if self.running_here.contains(group) {
+        let key = (group.name.clone(), self.partitions.mirror_of(&topic, partition)?);
+        if self.running_here.contains(&group.name) {
             self.moved.push((key, offset));
             return None;
         }
+        let has_metadata = entries.is_some() || group.kind != GroupKind::Share;
         if let Some(entries) = entries {
             metadata = queues::digest(&entries);
-            if self.digests.get(&key).map_or("", String::as_str) != metadata {
-                round.entries_changed(key.clone());
-            }
             self.entries.insert(key.clone(), entries);
         }
-        self.copied.insert(group.to_owned());
+        if has_metadata && self.digests.get(&key).map_or("", String::as_str) != metadata {
+            round.entries_changed(key.clone());
+        }
+        self.copied.insert(group.name.clone());
         Some((key, SourceOffset { offset, metadata }))
     }
 

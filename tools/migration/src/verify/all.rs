@@ -12,28 +12,29 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use futures_util::future::{LocalBoxFuture, try_join_all};
 use schemars::JsonSchema;
 use serde::Serialize;
-use thalweg_client::{Admin, ErrorCode, LeaderEpoch, Offset, TopicId};
+use thalweg_client::{Admin, TopicId};
 use thalweg_operations::migration::{Finding, Subject};
 use thalweg_operations::{Failure, values};
 
+use super::groups::GroupComparison;
 use super::keys::compare_keys;
 use super::logs::{Logs, Place};
 use super::records::{compare_records, find_divergence, uncompared};
 use super::schemas::clashing_ids;
 use crate::audit::run_audit;
-use crate::inventory::{Action, Inventory, Role, of_source, source_groups};
+use crate::inventory::{Action, Inventory, Role, of_source};
 use crate::mirrors::missing_beginning;
 use crate::options::Scope;
 use crate::patience::{Patience, patiently};
 use crate::plan::Side;
 use crate::settings::{Settings, setting, tombstone_retention};
-use crate::source::{Boundary, Group, GroupOffset, Source};
+use crate::source::{Boundary, Source};
 
 /// The partitions that are compared at a time.
 const READERS: usize = 3;
 
-/// The advice if the offsets of a group differ.
-const OFFSETS_FOLLOW: &str = "repeat this while the copier runs: it writes offsets after the records, and waits up to a minute for an open transaction";
+const NEVER_COMPARED: &str = "never compared: users, quotas, settings of consumer groups, topic \
+    settings that are not copied, and records, topics and groups that only the target has";
 
 /// The numbers of things that were found to be equal.
 #[derive(Clone, Debug, Default, Serialize, JsonSchema)]
@@ -56,11 +57,12 @@ pub struct Verified {
 }
 
 impl Verified {
-    /// Adds the result of some partitions.
+    /// Adds the result of some partitions or groups.
     fn add(&mut self, part: Self) {
         self.partitions += part.partitions;
         self.records += part.records;
         self.keys += part.keys;
+        self.groups += part.groups;
         self.lag_records += part.lag_records;
         self.notes.extend(part.notes);
     }
@@ -162,7 +164,9 @@ impl Verification<'_> {
             if matches!(action, Action::Follow(_)) {
                 compare_patiently(async || self.topic(&inventory, &name).await).await?;
             } else if inventory.has_promoted_topic(&name) {
-                self.result.notes.push(format!("topic {name} is promoted"));
+                self.result.notes.push(format!(
+                    "topic {name} is promoted, so at most the end of its copy is compared"
+                ));
             }
         }
         self.progress.partitions.store(self.comparisons.len() as u64, Ordering::Relaxed);
@@ -170,8 +174,9 @@ impl Verification<'_> {
         for part in try_join_all((0..READERS).map(|_| self.read(&next))).await? {
             self.result.add(part);
         }
+        self.note_omissions(&inventory);
         if !scope.skips_groups() {
-            compare_patiently(async || self.groups().await).await?;
+            self.groups().await?;
         }
         audit.pending_setting.map_or(Ok(()), |text| Err(End::Different(text)))
     }
@@ -288,74 +293,33 @@ impl Verification<'_> {
         Ok(part)
     }
 
-    /// The offsets of a group with members change all the time, so only other groups are compared.
     async fn groups(&mut self) -> Result<(), End> {
-        let mut groups = source_groups(self.source).await.map_err(|error| of_source(&error))?;
-        groups.retain(|group| !self.scope.excludes_group(&group.name));
-        self.result.groups = 0;
-        let has_members = self.source.has_members(&groups).await;
-        let offsets = self.source.group_offsets(&groups).await;
-        let mut running = 0;
-        for ((group, has_members), offsets) in groups.iter().zip(has_members).zip(offsets) {
-            let mut offsets = offsets.map_err(|error| of_source(&error))?.offsets;
-            offsets.retain(|offset| self.mirrors.contains_key(&offset.topic));
-            if offsets.is_empty() {
-                continue;
-            }
-            if has_members.map_err(|error| of_source(&error))? {
-                running += 1;
-            } else {
-                self.group(group, &offsets).await?;
-            }
-        }
-        if running > 0 {
-            let groups = values::count(running, "group");
-            self.result.notes.push(format!("not compared: {groups} with members in the source"));
-        }
-        Ok(())
+        let Self { admin, source, scope, .. } = *self;
+        let comparison =
+            GroupComparison { admin, mirrors: &self.mirrors, findings: &self.result.findings };
+        let mut part = patiently(async || comparison.run(source, scope).await).await?;
+        let difference = part.difference.take();
+        self.result.add(part);
+        difference.map_or(Ok(()), |text| Err(End::Different(text)))
     }
 
-    async fn group(&mut self, group: &Group, theirs: &[GroupOffset]) -> Result<(), End> {
-        let name = &group.name;
-        let ours = match self.admin.describe_group(name).await {
-            Err(error) if error.code() == Some(ErrorCode::UnknownGroup) => {
-                return Err(End::Different(format!(
-                    "group {name} has no offsets in the target; {OFFSETS_FOLLOW}"
-                )));
-            }
-            ours => ours?,
-        };
-        let mut has_moved = false;
-        for GroupOffset { topic, partition, offset, .. } in theirs {
-            let partitions =
-                ours.offsets.iter().filter(|it| it.name == *topic).flat_map(|it| &it.partitions);
-            let found = partitions.into_iter().find(|it| it.partition == *partition);
-            // An offset without the copier's mark was committed by a consumer in the target. The
-            // audit has compared such offsets already.
-            let is_committed_here = found.is_some_and(|ours| {
-                ours.committed != Offset::NONE && ours.leader_epoch != LeaderEpoch::COPIED
-            });
-            if is_committed_here || !ours.members.is_empty() {
-                has_moved = true;
-                continue;
-            }
-            // No copied offset exceeds the mirror's end.
-            if found.is_none_or(|ours| {
-                ours.committed != *offset && ours.committed != ours.high_watermark.min(*offset)
-            }) {
-                let here = found.map_or_else(|| "none".to_owned(), |it| it.committed.to_string());
-                return Err(End::Different(format!(
-                    "group {name}, topic {topic}, partition {partition}: the offset is {offset} in \
-                     the source, and {here} in the target; {OFFSETS_FOLLOW}"
-                )));
-            }
+    /// Names the things about which "equal" says nothing.
+    fn note_omissions(&mut self, inventory: &Inventory) {
+        let selected: BTreeMap<_, _> = inventory.actions(self.scope).into_iter().collect();
+        let others = inventory.actions_where(|name, _| !selected.contains_key(name));
+        let notes = &mut self.result.notes;
+        if !others.is_empty() {
+            let count = values::count(others.len(), "topic");
+            let names = values::names(others.into_iter().map(|(name, _)| name));
+            notes.push(format!("not compared: {count} that the options leave out: {names}"));
         }
-        if has_moved {
-            self.result.notes.push(format!("group {name} has moved, and is not behind the source"));
-        } else {
-            self.result.groups += 1;
+        if self.scope.skips_groups() {
+            notes.push("not compared: groups and queues, because of --skip".to_owned());
         }
-        Ok(())
+        if self.scope.skips_acls() {
+            notes.push("not compared: ACLs, because of --skip".to_owned());
+        }
+        notes.push(NEVER_COMPARED.to_owned());
     }
 }
 

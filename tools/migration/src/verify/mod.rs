@@ -1,6 +1,7 @@
 //! Compares the mirrors with their source. Only reads, in both clusters.
 
 mod all;
+mod groups;
 mod keys;
 mod logs;
 mod records;

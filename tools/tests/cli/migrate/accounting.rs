@@ -158,3 +158,34 @@ fn offsets_that_the_source_has_deleted_are_named() {
     }
     assert_eq!(committed(&pair.target, "billing"), Some(2));
 }
+
+#[test]
+fn group_that_began_without_a_copy_is_a_difference() {
+    let pair = with_orders();
+    pair.migrate("--once").good();
+    reset(&pair.target, "billing", "orders", 3);
+    reset(&pair.source, "billing", "orders", 1);
+    pair.migrate("--once").failed(1, &["group billing"]);
+    pair.migrate("verify").failed(1, &["has begun here without the source's offset"]);
+    run(&pair.target, "group delete-offsets billing --topic orders --yes").good();
+    pair.migrate("--once").good();
+    reset(&pair.target, "billing", "orders", 3);
+    assert!(pair.migrate("verify").good().stdout.contains("1 group with members or commits here"));
+}
+
+#[test]
+fn verify_names_what_it_has_not_compared() {
+    let pair = with_orders();
+    run(&pair.source, "topic create users -p 1").good();
+    for group in ["whole", "partial", "ahead"] {
+        reset(&pair.source, group, "orders", 3);
+    }
+    reset(&pair.source, "partial", "users", 0);
+    pair.migrate("--once").good();
+    produce(&pair.source, "orders", "3\n").good();
+    reset(&pair.source, "ahead", "orders", 4);
+    let verified = pair.migrate("verify --topic orders").good().stdout;
+    for text in ["; 1 group;", "topics: partial", "mirror: ahead", "leave out: users", "quotas"] {
+        assert!(verified.contains(text), "{verified}");
+    }
+}

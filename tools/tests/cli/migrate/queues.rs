@@ -160,3 +160,34 @@ fn letter_that_the_source_has_redriven_is_named() {
         pair.migrate("verify --output json").stdout.contains("redriven in the source")
     });
 }
+
+#[test]
+fn verify_compares_the_jobs_behind_the_start_offset() {
+    let (pair, theirs) = with_copied_job();
+    theirs.postpone(&theirs.take(&["a1"])[0]);
+    theirs.publish("jobs", &["b1"]);
+    let receipts = theirs.take(&["b1"]);
+    until_blocking("the queue is equal", || {
+        pair.migrate("--once").good();
+        pair.migrate("verify").stdout.contains("; 1 group;")
+    });
+    theirs.decide(&receipts[0], Verdict::Accept);
+    until_blocking("the finished job is a difference", || {
+        pair.migrate("verify").stderr.contains("the state of the jobs differs")
+    });
+}
+
+#[test]
+#[ignore = "slow: copies three times"]
+fn queue_follows_into_a_replaced_mirror() {
+    let (pair, theirs) = with_copied_job();
+    theirs.decide(&theirs.take(&["a1"])[0], Verdict::Accept);
+    run(&pair.target, "topic delete jobs --yes").good();
+    pair.migrate("--once --skip groups").good();
+    until_blocking("the queue has the new mirror", || {
+        super::committed(&pair.target, "mail") == Some(0)
+    });
+    pair.migrate("--once").good();
+    assert_eq!(super::committed(&pair.target, "mail"), Some(1));
+    pair.migrate("rescue jobs --dry-run").failed(1, &["still a mirror"]);
+}

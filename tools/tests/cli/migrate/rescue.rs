@@ -1,5 +1,7 @@
 //! A rescue that would repeat work, replace data or let records be misread needs `--force`.
 
+use std::time::Duration;
+
 use thalweg_client::{Client, Record, Verdict};
 use thalweg_harness::{Broker, until_blocking};
 use thalweg_operations::clock::wall_clock;
@@ -249,4 +251,35 @@ fn rescue_refuses_copies_without_their_times_or_originals() {
     run(&pair.source, "topic create mm2-offsets.thalweg.internal").good();
     run(&pair.target, "topic delete-records orders --before end --yes").good();
     pair.migrate(RESCUE).failed(1, &["the originals may be removed"]);
+}
+
+#[test]
+fn rescue_leaves_out_a_superseded_value() {
+    let pair = Pair::start();
+    run(&pair.source, "topic create orders -p 1 -c cleanup.policy=compact").good();
+    let runtime = thalweg_harness::runtime();
+    let _entered = runtime.enter();
+    let client = Client::builder().bootstrap(&pair.source.address).build().unwrap();
+    let builder = client.producer().transaction_timeout(Duration::from_mins(10));
+    let mut producer = runtime.block_on(builder.transactional("shop")).unwrap();
+    let mut open = runtime.block_on(producer.begin()).unwrap();
+    for (key, value) in [("a", "older"), ("b", "only")] {
+        runtime.block_on(open.send(Record::to("orders").key(key).value(value))).unwrap();
+    }
+    runtime.block_on(open.flush()).unwrap();
+    produce(&pair.source, "orders --key a", "newer\n").good();
+    let copier = pair.follow("");
+    until_blocking("the records are copied", || {
+        let ran = run(&pair.target, "topic describe orders --output json");
+        ran.code == 0 && ran.json()["partitions"][0]["high_watermark"] == 3
+    });
+    drop(copier);
+    run(&pair.target, "migrate promote --all --force --yes").good();
+    runtime.block_on(open.commit()).unwrap();
+    until_blocking("the older value is left out", || {
+        pair.migrate(RESCUE).good().stderr.contains("leaves out 1 record")
+    });
+    until_blocking("the other key is rescued", || {
+        run(&pair.target, "consume orders").good().stdout == "newer\nonly\n"
+    });
 }

@@ -1,0 +1,125 @@
+//! Finds the groups that have begun in a mirror without the source's offsets.
+//!
+//! A consumer's commit replaces the copied commit without a trace. So a copier stores the
+//! partitions of a group before its first commit in them. Copiers of release 0.3.0 do not, so the
+//! first audit of a mirror accepts the offsets that it finds.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
+use thalweg_client::{DescribedGroup, LeaderEpoch, QueueEntries};
+use thalweg_operations::migration::{Change, Entry, Finding, MigrationState, Subject};
+use thalweg_protocol::TopicPartition;
+
+use super::groups::{REMEDY, commit_in};
+use super::queues::Reaches;
+use crate::inventory::Action;
+use crate::plan::GroupCommit;
+use crate::source::{GroupOffset, GroupOffsets};
+
+/// The partitions in which a group has had an offset of the source, by the id of the mirror.
+#[derive(Default, Serialize, Deserialize)]
+struct CopiedPartitions(BTreeMap<String, BTreeSet<i32>>);
+
+impl Entry for CopiedPartitions {
+    const KIND: &'static str = "copied";
+}
+
+impl CopiedPartitions {
+    /// Returns whether the partition is new.
+    fn insert(&mut self, at: TopicPartition) -> bool {
+        self.0.entry(at.topic.to_string()).or_default().insert(at.partition.get())
+    }
+
+    fn contains(&self, at: TopicPartition) -> bool {
+        self.0.get(&at.topic.to_string()).is_some_and(|all| all.contains(&at.partition.get()))
+    }
+}
+
+/// Marks a mirror, by its id, whose groups have had their first audit.
+#[derive(Serialize, Deserialize)]
+struct AuditedMirror(bool);
+
+impl Entry for AuditedMirror {
+    const KIND: &'static str = "audited";
+}
+
+/// The change that a copier stores before these commits of one group.
+pub(crate) fn note_copies(
+    state: &MigrationState,
+    source: &str,
+    commits: &[GroupCommit],
+) -> Option<Change> {
+    let group = &commits.first()?.group;
+    let mut copied: CopiedPartitions = state.get(source, group).unwrap_or_default();
+    let mut has_grown = false;
+    for commit in commits {
+        has_grown |= copied.insert(commit.partition);
+    }
+    (has_grown && !state.is_hidden()).then(|| Change::set(source, group, &copied))
+}
+
+pub(super) struct FirstCopies<'a> {
+    state: &'a MigrationState,
+    source: &'a str,
+    actions: &'a BTreeMap<String, Action>,
+    changes: Vec<Change>,
+}
+
+impl<'a> FirstCopies<'a> {
+    pub(super) const fn new(
+        state: &'a MigrationState,
+        source: &'a str,
+        actions: &'a BTreeMap<String, Action>,
+    ) -> Self {
+        Self { state, source, actions, changes: Vec::new() }
+    }
+
+    /// The difference, if the group has a commit of its own that no copy has preceded.
+    pub(super) fn judge(
+        &mut self,
+        ours: &DescribedGroup,
+        theirs: &GroupOffsets,
+        exported: &[QueueEntries],
+    ) -> Option<Finding> {
+        let name = &ours.group;
+        let mut copied: CopiedPartitions = self.state.get(self.source, name).unwrap_or_default();
+        let mut has_grown = false;
+        let mut uncopied = None;
+        for there in &theirs.offsets {
+            let Some(Action::Follow(id)) = self.actions.get(&there.topic) else { continue };
+            let Some(here) = commit_in(ours, there) else { continue };
+            let at = TopicPartition::new(*id, there.partition);
+            let is_equal = here.committed == there.offset
+                && Reaches::of(there, ours, exported).is_none_or(|it| it.ours == it.theirs);
+            if is_equal || self.state.get::<AuditedMirror>(self.source, &id.to_string()).is_none() {
+                has_grown |= copied.insert(at);
+            } else if here.leader_epoch != LeaderEpoch::COPIED && !copied.contains(at) {
+                uncopied = Some(there);
+            }
+        }
+        if has_grown {
+            self.changes.push(Change::set(self.source, name, &copied));
+        }
+        let GroupOffset { topic, partition, offset, .. } = uncopied?;
+        let message = format!(
+            "group {name} has run in both clusters, so it would repeat or skip records: in \
+             partition {partition} of topic {topic}, it has begun here without the source's \
+             offset, which is {offset}; {REMEDY}"
+        );
+        Some(Finding::difference(Subject::Group, name, message))
+    }
+
+    /// The changes to store once all groups are judged.
+    pub(super) fn finish(mut self) -> Vec<Change> {
+        if self.state.is_hidden() {
+            return Vec::new();
+        }
+        for action in self.actions.values() {
+            if let Action::Follow(id) = action {
+                self.changes.push(Change::set(self.source, &id.to_string(), &AuditedMirror(true)));
+            }
+        }
+        self.changes
+    }
+}
