@@ -195,6 +195,10 @@ impl Medium for Bucket {
         FILE_BYTES_MAX
     }
 
+    fn buffers_files(&self) -> bool {
+        true
+    }
+
     fn size(&self, name: &str) -> Result<u64, FileError> {
         let found = self.requests.get(name, Part::Range(0..0));
         found.map(|it| it.object_bytes).map_err(|error| self.file_error(&error))

@@ -116,6 +116,10 @@ impl Source<'_> {
         segments.fold(self.bytes, |left, segment| left.saturating_sub(segment.bytes))
     }
 
+    pub(super) fn reads_store(&self) -> bool {
+        self.topic.is_tiered() && !self.is_without_remote
+    }
+
     pub(super) const fn at(&self) -> TopicPartition {
         TopicPartition::new(self.topic.id, self.described.partition)
     }

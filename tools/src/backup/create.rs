@@ -106,7 +106,10 @@ impl CreateArgs {
             sources.iter().map(|source| (source.at(), source.described.log_start.get())).collect();
         let journal = Journal::open(&folder, cluster, former, &log_starts)?;
         let number = journal.run;
-        let progress = Progress::new(sources.iter().map(Source::estimate).sum(), console);
+        let mut progress = Progress::new(sources.iter().map(Source::estimate).sum(), console);
+        if sources.iter().any(Source::reads_store) && !folder.medium().buffers_files() {
+            progress.add_threads_for_remote_reads();
+        }
         let run = Run {
             number,
             admin,

@@ -126,6 +126,10 @@ impl Medium for Disk {
         FILE_BYTES_MAX
     }
 
+    fn buffers_files(&self) -> bool {
+        false
+    }
+
     fn size(&self, name: &str) -> Result<u64, FileError> {
         let path = self.path.join(name);
         path.metadata().map(|it| it.len()).map_err(unreadable(&path))

@@ -35,6 +35,9 @@ pub(super) trait Medium: Sync {
     /// expire.
     fn file_bytes_max(&self) -> u64;
 
+    /// Whether a new file stays in memory until it is complete.
+    fn buffers_files(&self) -> bool;
+
     fn size(&self, name: &str) -> Result<u64, FileError>;
 
     /// Appends exactly this range of a file to `buffer`.

@@ -14,11 +14,16 @@ use crate::stderr;
 /// others copy.
 const THREADS: usize = 4;
 
+/// The number while records come from the store. A quiet partition has many small objects, so its
+/// copy mostly waits. With fewer threads, each update of a backup could take longer than the last.
+const REMOTE_THREADS: usize = 16;
+
 const TEMPLATE: &str =
     "{wide_bar} {percent:>3}%  {binary_bytes}  {binary_bytes_per_sec}  {eta} left";
 
 pub(super) struct Progress {
     bar: ProgressBar,
+    threads: usize,
     bytes: AtomicU64,
     /// The first failure, which ends all work.
     failure: OnceLock<String>,
@@ -32,7 +37,11 @@ impl Progress {
         if let Ok(style) = ProgressStyle::with_template(TEMPLATE) {
             bar.set_style(style);
         }
-        Self { bar, bytes: AtomicU64::new(0), failure: OnceLock::new() }
+        Self { bar, threads: THREADS, bytes: AtomicU64::new(0), failure: OnceLock::new() }
+    }
+
+    pub(super) const fn add_threads_for_remote_reads(&mut self) {
+        self.threads = REMOTE_THREADS;
     }
 
     /// Does the work for each item, and then removes the bar. Returns the results in order, or the
@@ -42,7 +51,7 @@ impl Progress {
         items: &[T],
         work: impl Fn(&T) -> Result<R, Failure> + Sync,
     ) -> Result<Vec<R>, Failure> {
-        let results = parallel_for_each(items, THREADS, |item| {
+        let results = parallel_for_each(items, self.threads, |item| {
             let result = self.check().and_then(|()| work(item));
             result.map_err(|failure| drop(self.failure.set(failure.into_text()))).ok()
         });
