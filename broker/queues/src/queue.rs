@@ -456,6 +456,8 @@ impl Queue {
         if let Stage::Open(partition) =
             std::mem::replace(&mut tracked.stage, Stage::Closed(reopens))
         {
+            // The next open may find a new copy, for which no earlier worker has asked.
+            tracked.may_begin = tracked.fetches.waiting > 0;
             self.tally.add(&partition.tally);
             for ticket in partition.into_tickets() {
                 self.requests.complete_part(ticket.request);

@@ -334,6 +334,23 @@ fn copy_repeats_no_finished_job_and_skips_none() {
 }
 
 #[test]
+fn earlier_worker_lets_no_command_take_over_a_copy() {
+    let mut script = stuck();
+    script.log.is_mirror = true;
+    script.work();
+    let exported = export_saves(&script.shard.export()).unwrap();
+    script.shard = Shard::of_standby(import_save(&exported, Offset::new(4)).unwrap());
+    // The first attempt meets the former state, whose save is refused.
+    for _ in 0..2 {
+        let action = JobAction::Discard;
+        let skip = ChangedJob { offset: Offset::ZERO, action, is_forced: false, letter: None };
+        assert!(!script.acknowledge([Acknowledgement::Change(skip)]));
+    }
+    script.wake();
+    assert!(script.shard.export()[0].is_copied());
+}
+
+#[test]
 fn damaged_export_is_refused_or_works() {
     let mut script = stuck();
     script.work();
