@@ -113,7 +113,7 @@ impl DecodedBatch {
         let mut records = Vec::new();
         while let Some(record) = walk.next() {
             let record = record?;
-            let hash = record.key.map(crc_fast::crc64_nvme);
+            let hash = record.key.map(key_hash);
             let end = walk.position();
             let due = due_time(&record).unwrap_or(TimestampMs::NONE);
             records.push(RecordFacts {
@@ -199,4 +199,9 @@ impl DecodedBatch {
 fn due_time(record: &RecordRef<'_>) -> Option<TimestampMs> {
     let text = str::from_utf8(record.headers.last(DELIVER_AT_HEADER)??).ok()?;
     text.parse().ok().map(TimestampMs::new)
+}
+
+/// The hash by which entries and saves name a key.
+pub(crate) fn key_hash(key: &[u8]) -> u64 {
+    crc_fast::crc64_nvme(key)
 }

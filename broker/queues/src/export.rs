@@ -5,7 +5,7 @@
 //!     version u16 | scanned end | waiting records u64 | the entries of a save
 //! ```
 
-use std::collections::HashSet;
+use std::collections::{BTreeSet, HashMap, HashSet};
 
 use bytes::Bytes;
 use thalweg_base::{ExportHeader, Monotonic};
@@ -14,6 +14,7 @@ use thalweg_protocol::codec::{DecodeError, Reader, Writer};
 use thalweg_protocol::{LeaderEpoch, Offset};
 
 use crate::backlog::Backlog;
+use crate::chunk::key_hash;
 use crate::entries::{ATTEMPTS_MAX, Entry, State};
 use crate::history::History;
 use crate::stored::{ENTRIES_MAX, Format, Preamble, Stored, begin_entries, put_entry};
@@ -74,6 +75,44 @@ pub fn import_save(exported: &Bytes, end_max: Offset) -> Result<Save, DecodeErro
         entries: encode(backlog.entries.by_offset().iter(), stored.preamble, &stored.history)
             .into(),
     })
+}
+
+/// The records of one partition that a queue has not finished.
+#[derive(Debug)]
+pub struct UnfinishedJobs {
+    /// All records from this offset on are unfinished.
+    end: Offset,
+    offsets: BTreeSet<Offset>,
+    /// By the hash of a key, the offset behind which all its records wait.
+    heads: HashMap<u64, Offset>,
+}
+
+impl UnfinishedJobs {
+    pub fn all_from(start: Offset) -> Self {
+        Self { end: start, offsets: BTreeSet::new(), heads: HashMap::new() }
+    }
+
+    /// `None` if the export is empty or cannot be read, so that only the start offset is known.
+    pub fn of_export(exported: &Bytes) -> Option<Self> {
+        let header = ExportHeader::read(&mut Reader::new(exported.clone())).ok()?;
+        let entries = exported.slice(ExportHeader::BYTES..);
+        let mut stored = Stored::default();
+        stored.replay(Offset::ZERO, &entries, Monotonic::ZERO).ok()?;
+        let mut jobs = Self::all_from(header.end);
+        for (offset, entry) in stored.entries {
+            jobs.heads.extend(entry.head_of().map(|hash| (hash, offset)));
+            if entry.state != State::Cursor {
+                jobs.offsets.insert(offset);
+            }
+        }
+        Some(jobs)
+    }
+
+    pub fn contains(&self, offset: Offset, key: Option<&[u8]>) -> bool {
+        let head = key.and_then(|key| self.heads.get(&key_hash(key)));
+        let is_waiting = head.is_some_and(|head| *head < offset);
+        offset >= self.end || self.offsets.contains(&offset) || is_waiting
+    }
 }
 
 /// The workers of the other cluster cannot acknowledge here, so their locks end.

@@ -41,7 +41,7 @@ mod tally;
 pub use chunk::Chunk;
 pub use context::{Limits, LogFacts, Logs, QueueContext};
 pub use effect::{Effect, QueuePartitionId, Read};
-pub use export::{export_saves, import_save};
+pub use export::{UnfinishedJobs, export_saves, import_save};
 pub use letter::{Letter, Letters};
 pub use memory::Memory;
 pub use queue::Queue;

@@ -13,7 +13,7 @@ use thalweg_migration::{
     promote,
 };
 use thalweg_operations::failure::Failure;
-use thalweg_operations::migration::MirrorStatus;
+use thalweg_operations::migration::{CopyState, MirrorStatus};
 use thalweg_operations::values::{self, count};
 
 use super::options::{SourceArgs, with_copiers};
@@ -103,7 +103,7 @@ impl PromoteArgs {
             Promoted { forced: true, ..Promoted::default() }
         } else {
             let mut promoted = fail_over(&admin, &mirrors).await?;
-            promoted.warnings.insert(0, loss(&mirrors));
+            promoted.warnings = [risks(&mirrors), promoted.warnings].concat();
             promoted
         };
         print(&promoted, console)?;
@@ -120,8 +120,31 @@ fn names(topics: &[String]) -> String {
 
 fn question(mirrors: &[MirrorStatus], is_forced: bool) -> String {
     let topics = names(&mirrors.iter().map(|it| it.topic.clone()).collect::<Vec<_>>());
-    let loss = if is_forced { format!("warning: {}\n", loss(mirrors)) } else { String::new() };
-    format!("{loss}The copying of {topics} ends for good, and producers can write here. Promote?")
+    let warnings = if is_forced { risks(mirrors) } else { Vec::new() };
+    let mut lines: Vec<_> = warnings.iter().map(|text| format!("warning: {text}")).collect();
+    lines.push(format!(
+        "The copying of {topics} ends for good, and producers can write here. Promote?"
+    ));
+    lines.join("\n")
+}
+
+/// The warnings of a failover from the copier's reports, which the promotion deletes.
+fn risks(mirrors: &[MirrorStatus]) -> Vec<String> {
+    let mut warnings = vec![loss(mirrors)];
+    for MirrorStatus { topic, state, problem, .. } in mirrors {
+        if let Some(problem) = problem {
+            // A report may advise deleting the mirror, which may now be the only copy.
+            warnings.push(format!(
+                "topic {topic} may differ from its source, but do not delete it after a failover; \
+                 the copier's last report was: {problem}"
+            ));
+        } else if *state == CopyState::Unverified {
+            warnings.push(format!(
+                "topic {topic} is unverified, so it may have keys that its source has deleted"
+            ));
+        }
+    }
+    warnings
 }
 
 /// The records that a failover leaves behind, as far as the target knows.

@@ -197,18 +197,23 @@ pub(super) async fn compare(clusters: &Clusters<'_>, audit: &mut Audit) -> Resul
 }
 
 /// The finding about a queue whose state the source withholds, so that it cannot count as equal.
+/// Like a known state, it is a difference only in a mirror.
 fn unknown_state(
     group: &Group,
     theirs: &GroupOffsets,
     actions: &BTreeMap<String, Action>,
 ) -> Option<Finding> {
-    let (topic, partition) = theirs.unstable.iter().find(|it| actions.contains_key(&it.0))?;
+    let is_mirror = |topic: &str| matches!(actions.get(topic), Some(Action::Follow(_)));
+    let audited = theirs.unstable.iter().filter(|(topic, _)| actions.contains_key(topic));
+    let (topic, partition) = audited.min_by_key(|(topic, _)| !is_mirror(topic))?;
     let name = &group.name;
     let message = format!(
         "queue {name} is not compared: the source has not yet checked it against the log of \
          {topic}:{partition}; try again"
     );
-    (group.kind == GroupKind::Share).then(|| Finding::difference(Subject::Group, name, message))
+    let is_difference = is_mirror(topic);
+    let finding = Finding { is_difference, ..Finding::remark(Subject::Group, name, message) };
+    (group.kind == GroupKind::Share).then_some(finding)
 }
 
 /// The finding about copied offsets in a mirror that the source no longer lists. They are kept,
@@ -312,4 +317,27 @@ fn judge(
     };
     moved.0.remove(&key);
     remark.map(|message| Finding::remark(Subject::Group, name, message))
+}
+
+#[cfg(test)]
+mod tests {
+    use thalweg_protocol::{BrokerId, TopicId};
+
+    use super::*;
+
+    #[test]
+    fn withheld_queue_is_a_difference_only_in_a_mirror() {
+        let name = "mail".to_owned();
+        let queue = Group { name, kind: GroupKind::Share, coordinator: BrokerId::NONE };
+        let actions = BTreeMap::from([
+            ("promoted".to_owned(), Action::Promoted),
+            ("mirror".to_owned(), Action::Follow(TopicId::from_bytes([1; 16]))),
+        ]);
+        let mut theirs = GroupOffsets::default();
+        for (topic, expected) in [("promoted", false), ("mirror", true)] {
+            theirs.unstable.push((topic.to_owned(), PartitionIndex::new(0)));
+            let finding = unknown_state(&queue, &theirs, &actions).unwrap();
+            assert_eq!(finding.is_difference, expected);
+        }
+    }
 }

@@ -6,6 +6,7 @@ use std::ops::Range;
 use thalweg_client::{Offset, PartitionIndex};
 use thalweg_operations::Failure;
 use thalweg_operations::values::count;
+use thalweg_queues::UnfinishedJobs;
 
 use crate::audit::reach;
 use crate::inventory::{of_source, source_groups};
@@ -17,8 +18,9 @@ struct Readership {
     name: String,
     is_queue: bool,
     partition: PartitionIndex,
-    /// The offset below which it has finished all records.
-    start: Offset,
+    unfinished: UnfinishedJobs,
+    /// The first and the last of its unfinished records that the rescue leaves out.
+    missed: Option<(Offset, Offset)>,
     /// The offset from which it has got no record.
     end: Offset,
 }
@@ -46,29 +48,40 @@ impl Readers {
         for (group, read) in groups.iter().zip(source.group_offsets(&groups).await) {
             let read = read.map_err(|error| of_source(&error))?;
             let is_queue = group.kind == GroupKind::Share;
-            let reader = |partition, start, end| Readership {
+            let reader = |partition, unfinished, end| Readership {
                 name: group.name.clone(),
                 is_queue,
                 partition,
-                start,
+                unfinished,
+                missed: None,
                 end,
             };
             for stored in read.offsets.iter().filter(|it| it.topic == topic) {
                 let end = stored.entries.as_ref().and_then(|entries| reach(stored.offset, entries));
                 // A queue that exports no entries may have finished any later job.
                 let assumed = if is_queue { Offset::new(i64::MAX) } else { stored.offset };
-                readers.push(reader(stored.partition, stored.offset, end.unwrap_or(assumed)));
+                let exported = stored.entries.as_ref().and_then(UnfinishedJobs::of_export);
+                let unfinished =
+                    exported.unwrap_or_else(|| UnfinishedJobs::all_from(stored.offset));
+                readers.push(reader(stored.partition, unfinished, end.unwrap_or(assumed)));
             }
             // An open transaction hides the offset, so the group may have read all or nothing.
             for (_, partition) in read.unstable.iter().filter(|(name, _)| name == topic) {
-                readers.push(reader(*partition, Offset::ZERO, Offset::new(i64::MAX)));
+                let unfinished = UnfinishedJobs::all_from(Offset::ZERO);
+                readers.push(reader(*partition, unfinished, Offset::new(i64::MAX)));
             }
         }
         Ok(Self { theirs: readers, ..Self::default() })
     }
 
-    pub(super) fn note_skipped(&mut self, place: &Place, offset: Offset) {
+    pub(super) fn note_skipped(&mut self, place: &Place, offset: Offset, key: Option<&[u8]>) {
         self.last_skipped.insert(place.at.partition, offset);
+        for reader in &mut self.theirs {
+            if reader.partition == place.at.partition && reader.unfinished.contains(offset, key) {
+                let first = reader.missed.map_or(offset, |(first, _)| first);
+                reader.missed = Some((first, offset));
+            }
+        }
     }
 
     /// Takes the ascending offsets of records that the rescue would append.
@@ -102,7 +115,9 @@ impl Readers {
                 .theirs
                 .iter()
                 .find(|reader| reader.name == name && reader.partition == partition);
-            let first = reader.map_or(skipped.start, |it| it.start.max(skipped.start));
+            let missed = reader.map_or(Some((skipped.start, last)), |reader| reader.missed);
+            let Some((first, last)) = missed else { continue };
+            let first = first.max(skipped.start);
             if first <= last {
                 hazards.push(format!(
                     "{place}: group or queue {name} has not finished all skipped records from \

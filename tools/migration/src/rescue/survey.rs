@@ -95,7 +95,7 @@ impl Survey {
         for record in &records {
             let record = record.map_err(Failure::from_error)?;
             if record.offset < offsets.start {
-                self.readers.note_skipped(place, record.offset);
+                self.readers.note_skipped(place, record.offset, record.key);
             }
             if !offsets.contains(&record.offset) || superseded.contains(&record.offset) {
                 continue;

@@ -182,4 +182,7 @@ fn expired_tombstone_is_found_by_its_key() {
     assert_eq!(json(&pair.target, "migrate status")["topics"][0]["state"], "unverified");
     pair.migrate("verify").failed(1, &["key \"ann\" at offset 0"]);
     pair.migrate("promote users --yes").failed(1, &["nothing was promoted", "key \"ann\""]);
+    pair.migrate("--once").failed(1, &["key \"ann\""]);
+    let warning = ["topic users may differ", "key \"ann\""];
+    run(&pair.target, "migrate promote users --force --yes").failed(0, &warning);
 }

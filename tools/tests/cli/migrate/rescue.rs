@@ -7,7 +7,7 @@ use thalweg_harness::{Broker, until_blocking};
 use thalweg_operations::clock::wall_clock;
 
 use super::{Pair, json, produce, reset, run, with_orders};
-use crate::cli::groups::worker::Worker;
+use crate::cli::groups::worker::{ORDERED, Worker};
 
 const RESCUE: &str = "rescue orders --yes";
 
@@ -46,6 +46,26 @@ fn rescue_names_the_readers_that_would_repeat_work() {
     pair.migrate("rescue orders --yes --skip-to 0/2").failed(1, &unfinished);
     assert_eq!(pair.target.records("orders"), 0);
     assert!(pair.migrate("rescue orders --yes --force").good().stdout.contains("rescued 2"));
+}
+
+#[test]
+fn rescue_skips_finished_jobs_behind_a_delayed_job() {
+    let pair = Pair::start();
+    run(&pair.source, "topic create orders -p 1 -c retention.ms=-1").good();
+    let worker = Worker::create(&pair.source, "mail", "orders", &[ORDERED]);
+    worker.publish("orders", &["a1"]);
+    worker.postpone(&worker.take(&["a1"])[0]);
+    fail_over(&pair);
+    worker.publish("orders", &["b1"]);
+    worker.decide(&worker.take(&["b1"])[0], Verdict::Accept);
+    pair.migrate("rescue orders --yes --skip-to 0/2").good();
+
+    // The job a2 waits behind its key, without an entry of its own.
+    worker.publish("orders", &["c1", "a2", "d1"]);
+    for receipt in worker.take(&["c1", "d1"]) {
+        worker.decide(&receipt, Verdict::Accept);
+    }
+    pair.migrate("rescue orders --yes --skip-to 0/5").failed(1, &["from offset 3 to 3"]);
 }
 
 #[test]

@@ -51,7 +51,10 @@ const ORDER: &[(&str, &[&str])] = &[
     ("tools/testing", &["sasl", "tls", "storage", "broker", "client", "harness"]),
     ("tools/registry-client", &["protocol", "tls", "download", "schema-formats", "client"]),
     ("tools/operations", &["protocol", "sasl", "tls", "base", "client", "schemas"]),
-    ("tools/migration", &["protocol", "sasl", "tls", "foundation", "base", "client", "operations"]),
+    (
+        "tools/migration",
+        &["protocol", "sasl", "tls", "foundation", "base", "queues", "client", "operations"],
+    ),
     ("tools/web", &["protocol", "sasl", "tls", "client", "schemas", "operations"]),
     (
         "tools",
