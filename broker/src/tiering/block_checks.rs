@@ -46,6 +46,9 @@ impl BlockCheck {
             let Ok(read) = timeout_at(deadline, self.read_object(objects, chain)).await else {
                 break;
             };
+            if let Err(error) = &read {
+                objects.known_damage().note(self.at, error);
+            }
             match read {
                 Ok(()) => {}
                 Err(RemoteError::Damaged { offsets, .. } | RemoteError::Lost { offsets, .. }) => {
@@ -100,7 +103,7 @@ impl SavedChecks {
     }
 
     /// Finished checks leave the earlier progress in place, so that an attach after its dry run
-    /// repeats only the last step. But damage is forgotten, because the operator may repair it.
+    /// repeats only the last step. But damage is read again, because the operator may repair it.
     ///
     /// Returns false if no fewer offsets are left than after the last request. Repeats might then
     /// never end: the store grows faster than it is read, or two attachments displace each other.

@@ -27,7 +27,7 @@ pub(crate) struct LossSearch {
     /// Whether the last attempt has reached the last object.
     is_complete: bool,
     /// Whether the objects of earlier leaders were compared with the names in the store.
-    is_compared: bool,
+    pub(super) is_compared: bool,
 }
 
 pub(crate) type LossSearches = BTreeMap<TopicPartition, LossSearch>;

@@ -12,6 +12,7 @@
 //! | is missing, and the disk has only its later records | those records, under its name, and a loss mark |
 //! | has a damaged block, and also records that the disk lacks | the same object, with that block from the disk |
 //! | has a damaged trailer, and also records that the disk lacks | nothing; the suspicion stays |
+//! | lacks only records that are lost on the disks, too | nothing |
 //! | has no known name, because its list is lost, too | new objects, once the suspicion has its own leader epoch |
 //!
 //! The records below the remote end never change, so a late or repeated write does no harm. The
@@ -64,14 +65,17 @@ impl<B: Fn(BuildOrder) -> F, F: Future<Output = Result<BuiltObject, String>>> Me
                 if object.is_hole() && !suspicion.is_some_and(|it| it.has_own_epoch) {
                     return Ok(Mended::AwaitsEpoch { stored_objects });
                 }
-                match self.objects.verify(chain.partition, from, &object, depth).await {
+                match self.objects.verify_repairable(chain.partition, from, &object, depth).await {
                     Ok(()) | Err(RemoteError::Lost { .. }) => {}
                     Err(RemoteError::Store(error)) => return Err(error.to_string()),
-                    Err(RemoteError::Damaged { .. }) => {
+                    Err(damage @ RemoteError::Damaged { .. }) => {
                         // The disk may have the only copy of later objects, too.
                         match self.store_again(&chain, &object).await {
                             Ok(stored) => stored_objects += stored,
-                            Err(error) => first_error = first_error.or(Some(error)),
+                            Err(error) => {
+                                self.objects.known_damage().note(chain.partition, &damage);
+                                first_error = first_error.or(Some(error));
+                            }
                         }
                     }
                 }

@@ -59,22 +59,26 @@ pub(super) fn contradicts(copied: &BatchHeader, current: &BatchHeader) -> bool {
 }
 
 /// Names the ranges from `log_start` on that `--skip-damaged` has left out of the partition `name`.
+/// Returns whether there are any.
 pub(super) fn warn_of_lost_ranges(
     name: &str,
     log_start: i64,
     batches: &Bytes,
     progress: &Progress,
-) {
+) -> bool {
+    let mut has_any = false;
     for header in headers(batches).filter(|header| header.attributes.is_lost()) {
         let first = header.base_offset.get().max(log_start);
         let last = header.last_offset().get();
         if first <= last {
+            has_any = true;
             progress.note(&format!(
                 "warning: {name}: the backup lacks offsets {first} to {last}, which were damaged in the cluster; \
                  if they are repaired there, back up into a new folder"
             ));
         }
     }
+    has_any
 }
 
 #[cfg(test)]

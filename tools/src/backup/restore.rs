@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -76,6 +77,7 @@ impl RestoreArgs {
         }
         let progress = Progress::new(manifest.bytes(), console);
         let partitions: Vec<_> = manifest.partitions().collect();
+        let has_lost_range = AtomicBool::new(false);
         let logs = progress.each(&partitions, |PartitionRef { at, partition, .. }| {
             let log_start = Offset::new(partition.log_start);
             let mut log = restoration
@@ -84,7 +86,9 @@ impl RestoreArgs {
             let name = format!("{}:{}", topics[&at.topic].name, at.partition);
             for segment in &partition.segments {
                 read_segment(&folder, *at, segment, &mut |batches| {
-                    warn_of_lost_ranges(&name, partition.log_start, batches, &progress);
+                    if warn_of_lost_ranges(&name, partition.log_start, batches, &progress) {
+                        has_lost_range.store(true, Ordering::Relaxed);
+                    }
                     log.append(batches).map_err(|error| failure(&error))?;
                     progress.advance(batches.len())
                 })?;
@@ -97,7 +101,7 @@ impl RestoreArgs {
         let cluster = restoration
             .finish(topics, logs, offsets, &access, &manifest.settings)
             .map_err(|error| nothing_restored(failure(&error)))?;
-        warn(&manifest, console);
+        warn(&manifest, has_lost_range.into_inner(), console);
 
         summary.new_cluster = Some(cluster.to_string());
         let is_secured = access.user_count() + access.acl_count() > 0;
@@ -115,7 +119,7 @@ impl RestoreArgs {
 }
 
 /// Says what the new cluster needs besides its start.
-fn warn(manifest: &Manifest, console: &mut Console) {
+fn warn(manifest: &Manifest, has_lost_range: bool, console: &mut Console) {
     if manifest.settings.get("balance").is_some_and(|mode| mode == "off") {
         console.note(
             "warning: the backup has the setting balance=off, so topics keep a single replica when brokers join; \
@@ -129,7 +133,7 @@ fn warn(manifest: &Manifest, console: &mut Console) {
              run `thalweg remote attach`, with --take-over only if the original is gone. If that store is lost, or for a \
              cluster without a store, restore with --without-tiering",
         );
-        if !lacks_records {
+        if !lacks_records && !has_lost_range {
             console.note(
                 "The backup has all their records, so an empty prefix as tiering.url will also do; attach it with \
                  --take-over --ignore-catalog",

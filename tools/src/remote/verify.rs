@@ -1,5 +1,7 @@
 //! `thalweg remote verify`: has the leaders check their objects, with a progress bar on a terminal.
 
+use std::collections::BTreeSet;
+
 use clap::Args;
 use clap_complete::ArgValueCandidates;
 use indicatif::{ProgressBar, ProgressStyle};
@@ -55,13 +57,15 @@ impl VerifyArgs {
         if console.is_json() {
             return console.json(verification);
         }
+        // An object may have several damaged ranges.
+        let keys: BTreeSet<_> = verification.damaged.iter().map(|range| &range.key).collect();
         let part = if self.records { "all bytes" } else { "the trailers" };
         console.line(&format!(
             "checked {part} of {} ({}) in {}: {} damaged or missing",
             values::count(verification.objects, "object"),
             values::size(verification.bytes),
             values::count(verification.partitions, "partition"),
-            values::grouped(verification.damaged.len()),
+            values::grouped(keys.len()),
         ))?;
         if let Some(count) = verification.catalogs {
             let damaged = verification.catalog_problems.len();

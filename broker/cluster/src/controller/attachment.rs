@@ -13,7 +13,8 @@
 //! 3. The cluster forgets its own catalogs, so it only reads the store. To take the store over, it
 //!    then writes a catalog of the next *era*, a range of numbers that the former owner cannot
 //!    reach; its partitions get leaders once that catalog is written.
-//! 4. The disks keep their records until the leaders have checked the objects.
+//! 4. The disks keep their records until the leaders have read them in the store. So no earlier
+//!    report of damage is lost with the heads that step 1 replaces.
 
 use std::sync::Arc;
 
@@ -147,7 +148,7 @@ pub(crate) fn attach(
         }
         plan.add(mark_seams(plan.image(), order))?;
         let with_heads: Vec<_> = plan.image().tiering().heads().map(|(at, _)| at).collect();
-        plan.add(heads::suspect(plan.image(), &with_heads, false))?;
+        plan.add(heads::suspect(plan.image(), &with_heads, true))?;
         let claim = StoreClaim {
             awaiting: if order.take_over { tiered_ids(plan.image()) } else { Vec::new() },
             take_over: order.take_over.then(|| first_number(image, newest)),

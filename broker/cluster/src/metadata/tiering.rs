@@ -183,8 +183,8 @@ impl fmt::Display for StoreProblem {
                  folder is mounted"
             }
             Self::UnknownCatalog => {
-                "the newest catalog in the store is unknown, so the cluster only reads the store; give each cluster its own \
-                 prefix, or after a loss of metadata run `thalweg remote attach --take-over`"
+                "the newest catalog in the store is unknown, so the cluster only reads the store; unless this is a drill, \
+                 give each cluster its own prefix, or after a loss of metadata run `thalweg remote attach --take-over`"
             }
         })
     }

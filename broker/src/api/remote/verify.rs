@@ -49,16 +49,18 @@ impl Call for VerifyRemoteRequest {
             };
             let mut lost = Vec::new();
             for object in oldest {
-                if let Err(error) = objects.verify(at, chain.log_start, &object, depth).await {
-                    objects.known_damage().note(at, &error);
-                    response = add_damage(response, error)?;
-                } else if object.is_lost() {
+                let errors = objects.find_errors(at, chain.log_start, &object, depth).await;
+                if errors.is_empty() && object.is_lost() {
                     lost.push(DamagedObject {
                         key: object.name.key(at),
                         start: object.name.first.max(chain.log_start),
                         end: object.name.end,
                         problem: LOST_RANGE.to_owned(),
                     });
+                }
+                for error in errors {
+                    objects.known_damage().note(at, &error);
+                    response = add_damage(response, error)?;
                 }
                 response.objects += 1;
                 response.bytes += object.bytes;

@@ -1,21 +1,24 @@
 //! Confirms that the store still has the objects of the records that local retention wants to
 //! delete.
 //!
-//! The trailer is the end of an object, so reading it shows a missing or truncated object. The
-//! partition then gets a *suspicion*, which makes its leader store the object again.
+//! The trailer is the end of an object, so reading it shows a missing or truncated object.
+//! `damage.rs` then has the object stored again. Nothing is confirmed while the disk has records
+//! that are known to be damaged in the store.
 
 use std::ops::Range;
 
 use futures_util::{StreamExt, stream};
+use thalweg_foundation::MutexExt;
 use thalweg_protocol::Offset;
-use thalweg_tiering::{Chain, Objects, RemoteError};
+use thalweg_tiering::{Chain, Depth, Objects, RemoteError};
 use tokio::sync::watch;
 
 use super::options::TieringOptions;
 use super::survey::next_survey;
-use crate::cluster::ControllerRequest;
+use crate::cluster::WITNESSES_SINCE;
 use crate::partition::Partition;
 use crate::tiering::led::Led;
+use crate::tiering::losses::LossSearch;
 
 const PARTITIONS_AT_ONCE: usize = 8;
 
@@ -30,7 +33,7 @@ pub(crate) async fn confirm_expired(
         let mut checks = Vec::new();
         for led in &all {
             if let Some(offsets) = led.partition.take_unconfirmed() {
-                checks.push(confirm(&options, objects, &led.partition, offsets));
+                checks.push(confirm(&options, objects, led, offsets));
             }
         }
         let mut checks = stream::iter(checks).buffer_unordered(PARTITIONS_AT_ONCE);
@@ -38,34 +41,40 @@ pub(crate) async fn confirm_expired(
     }
 }
 
-async fn confirm(
-    options: &TieringOptions,
-    objects: &Objects,
-    partition: &Partition,
-    offsets: Range<Offset>,
-) {
+async fn confirm(options: &TieringOptions, objects: &Objects, led: &Led, offsets: Range<Offset>) {
+    let partition = &*led.partition;
     let at = partition.at();
     let Some(chain) = partition.head().and_then(|head| Chain::of(at, &head)) else { return };
     let end = offsets.end.min(chain.last.name.end);
     let uncached = objects.uncached_view();
-    let Err(error) = confirm_each(&uncached, partition, &chain, offsets.start..end).await else {
-        partition.confirm_objects(end);
+    let depth = required_depth(options, led);
+    let checked = confirm_each(&uncached, partition, &chain, offsets.start..end, depth).await;
+    let Err(error) = checked else {
+        confirm_unless_damaged(objects, partition, end);
         return;
     };
     let Some(head) = options.metadata.image().tiering().head(at) else { return };
-    // After a rise of the log start, the object may have been swept. And a second report would
-    // keep the leader from clearing the first.
+    // After a rise of the log start, the object may have been swept. During a suspicion, the
+    // mender reports what it cannot repair.
     if head.log_start != chain.log_start || head.suspicion.is_some() {
         return;
     }
     tracing::warn!(%partition, %error, "local retention keeps records whose objects cannot be read");
-    if matches!(error, RemoteError::Damaged { .. }) {
-        objects.known_damage().note(at, &error);
-        let partitions = vec![at];
-        options
-            .submit(ControllerRequest::SuspectObjects { partitions, reads_records: false })
-            .await;
-    }
+    objects.known_damage().note(at, &error);
+}
+
+/// Trailers suffice once this leader knows the damage that earlier leaders have found, and if the
+/// metadata can keep the suspicion by which an attachment has all records read.
+fn required_depth(options: &TieringOptions, led: &Led) -> Depth {
+    let search = LossSearch::of(led, &options.report.locked().loss_searches);
+    let keeps_suspicions = options.metadata.image().metadata_version() >= WITNESSES_SINCE;
+    if search.is_compared && keeps_suspicions { Depth::Trailer } else { Depth::Records }
+}
+
+fn confirm_unless_damaged(objects: &Objects, partition: &Partition, end: Offset) {
+    let local_start = partition.reader().local_start();
+    let is_damaged = objects.known_damage().has_any_from(partition.at(), local_start);
+    partition.confirm_objects(if is_damaged { Offset::ZERO } else { end });
 }
 
 /// Confirms object by object, so that a failed request does not restart a long check.
@@ -74,6 +83,7 @@ async fn confirm_each(
     partition: &Partition,
     chain: &Chain,
     offsets: Range<Offset>,
+    depth: Depth,
 ) -> Result<(), RemoteError> {
     let mut from = offsets.start.max(chain.log_start);
     while from < offsets.end {
@@ -82,9 +92,13 @@ async fn confirm_each(
             if object.name.first >= offsets.end {
                 return Ok(());
             }
-            objects.stored_trailer(chain.partition, &object).await?;
+            match objects.verify_repairable(chain.partition, from, &object, depth).await {
+                // A damaged key index costs no records.
+                Err(RemoteError::Damaged { offsets, .. }) if offsets.is_empty() => {}
+                verified => verified?,
+            }
             from = object.name.end;
-            partition.confirm_objects(from.min(offsets.end));
+            confirm_unless_damaged(objects, partition, from.min(offsets.end));
         }
     }
     Ok(())

@@ -2,68 +2,197 @@
 //!
 //! The broker reports such damage until the records are readable again, or deleted. A damaged
 //! object also gets a *loss mark*, a small object beside it whose name has the damaged offsets. By
-//! that mark the next leader and the controller's sweeps find the damage after a restart.
+//! that mark the next leader and the controller's sweeps find the damage after a restart. Only the
+//! store's owner writes marks. If the disk still has the records, the partition gets a *suspicion*:
+//! the disks then keep their records until the leader has stored them again.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::ops::Range;
 
 use thalweg_foundation::MutexExt;
 use thalweg_protocol::{Offset, TopicPartition};
 use thalweg_storage::object::ObjectName;
+use thalweg_storage::{LogReader, ReadError};
 use thalweg_tiering::{
     Cause, Chain, Condition, Objects, Part, RemoteError, Store, StoreError, loss_mark,
 };
 use tokio::time::Instant;
 
 use super::options::TieringOptions;
-use crate::cluster::Ownership;
+use crate::base::run_blocking;
+use crate::cluster::{ControllerRequest, Ownership};
 use crate::tiering::catalogs::{find_ownership, newest_catalog, read_catalog};
+use crate::tiering::report::StoreState;
 use crate::tiering::schemas::StoredSchemas;
 
 const DAMAGE_NOTE: &str = "The object with the offsets of this name is damaged there.\n";
 
+/// The state of the loss mark for one damaged range.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Mark {
+    /// The store has failed, or the cluster does not own it yet.
+    Pending,
+    /// The object is missing, which a listing shows. It may return with damage.
+    Needless,
+    Stored,
+}
+
 /// Runs until it is cancelled.
 pub(crate) async fn recheck_damage(options: TieringOptions) {
     let Some(objects) = options.objects.as_ref().map(Objects::uncached_view) else { return };
-    let mut marked = BTreeSet::new();
-    let mut seen = BTreeSet::new();
+    let mut marks: BTreeMap<(TopicPartition, Offset), Mark> = BTreeMap::new();
+    let mut could_write = false;
     let mut next_check = Instant::now();
     let mut ticks = options.ticks();
     loop {
-        ticks.next().await;
-        let known = objects.known_damage().all();
-        // New damage does not wait for the interval, because a restart forgets it without a mark.
-        if known.is_subset(&seen) && Instant::now() < next_check {
-            continue;
+        // A restart forgets damage without a mark, so neither new damage nor a take-over waits for
+        // the interval.
+        tokio::select! {
+            _ = ticks.next() => {}
+            () = objects.known_damage().noted() => {}
         }
-        seen.clone_from(&known);
-        next_check = Instant::now() + options.config.tiering.interval_ms.duration();
-        marked.retain(|damage| known.contains(damage));
-        // One range that is still damaged is enough to report its partition.
+        let may_write = options.report.locked().state == StoreState::Ready;
+        let is_due = Instant::now() >= next_check || (may_write && !could_write);
+        could_write = may_write;
+        if is_due {
+            next_check = Instant::now() + options.config.tiering.interval_ms.duration();
+        }
+        let known = objects.known_damage().all();
+        // The last range that is still damaged is enough to report and to protect its partition.
         let mut confirmed = None;
-        for (at, offset) in known {
-            let is_marked = marked.contains(&(at, offset));
-            if is_marked && confirmed == Some(at) {
+        for (at, offset) in known.into_iter().rev() {
+            let is_new = !marks.contains_key(&(at, offset));
+            let mark = *marks.entry((at, offset)).or_insert(Mark::Pending);
+            let is_open = confirmed != Some(at) || (may_write && mark == Mark::Pending);
+            let needs_check = is_new || (is_due && is_open);
+            if !needs_check {
                 continue;
             }
-            let head = options.metadata.image().tiering().head(at);
-            let chain = head.and_then(|head| Chain::of(at, &head));
-            let error = match chain.filter(|chain| chain.contains(offset)) {
-                Some(chain) => objects.block_with(&chain, offset).await.err(),
-                None => None,
-            };
-            match error {
-                None | Some(RemoteError::Lost { .. }) => objects.known_damage().forget(at, offset),
-                Some(RemoteError::Store(_)) => {}
-                Some(RemoteError::Damaged { key, offsets, .. }) => {
+            let check = DamageCheck { options: &options, objects: &objects, at, offset, may_write };
+            match Box::pin(check.run(mark)).await {
+                Finding::Damaged(mark) => {
                     confirmed = Some(at);
-                    if !is_marked && mark(&options, &objects, at, &key, offsets).await.is_ok() {
-                        marked.insert((at, offset));
-                    }
+                    marks.insert((at, offset), mark);
                 }
+                Finding::BeyondRepair(mark) => {
+                    marks.insert((at, offset), mark);
+                }
+                Finding::Gone => {
+                    objects.known_damage().forget(at, offset);
+                    marks.remove(&(at, offset));
+                }
+                Finding::Unknown => {}
             }
         }
     }
+}
+
+enum Finding {
+    Damaged(Mark),
+    /// The disk has these offsets, but has lost their records, too.
+    BeyondRepair(Mark),
+    /// The records are readable again, deleted, or reported as a lost range.
+    Gone,
+    Unknown,
+}
+
+/// One check of a range that was found damaged.
+struct DamageCheck<'a> {
+    options: &'a TieringOptions,
+    objects: &'a Objects,
+    at: TopicPartition,
+    /// The last offset of the range.
+    offset: Offset,
+    /// Whether the cluster owned the store at the uploader's last check.
+    may_write: bool,
+}
+
+impl DamageCheck<'_> {
+    async fn run(&self, mut mark: Mark) -> Finding {
+        let image = self.options.metadata.image();
+        let head = image.tiering().head(self.at);
+        let chain = head.and_then(|head| Chain::of(self.at, &head));
+        let Some(chain) = chain.filter(|chain| chain.contains(self.offset)) else {
+            let is_deleted = image.partition(self.at).is_none()
+                || head.is_some_and(|head| self.offset < head.log_start);
+            // An attach finds damage before the cluster has the heads of those objects.
+            return if is_deleted || self.may_write { Finding::Gone } else { Finding::Unknown };
+        };
+        let replica = self.options.table.get(self.at).ok();
+        let copy = replica.filter(|replica| replica.reader().local_start() <= self.offset);
+        let known = self.objects.known_damage();
+        if let Some(replica) = &copy
+            && known.has_any_from(self.at, self.offset)
+        {
+            // Local retention may have got its confirmation before the damage was found.
+            replica.confirm_objects(Offset::ZERO);
+        }
+        let error = self.objects.block_with(&chain, self.offset).await.err();
+        match error {
+            None | Some(RemoteError::Lost { .. }) => Finding::Gone,
+            Some(RemoteError::Store(_)) => Finding::Unknown,
+            Some(RemoteError::Damaged { key, offsets, .. }) => {
+                if mark != Mark::Stored {
+                    mark = self.store_mark(&key, &offsets).await.unwrap_or(Mark::Pending);
+                }
+                let Some(replica) = copy else { return Finding::Damaged(mark) };
+                let range = offsets.clone();
+                let is_lost = run_blocking(move || has_lost_all(replica.reader(), &range)).await;
+                known.set_beyond_repair(self.at, &offsets, is_lost);
+                if is_lost {
+                    return Finding::BeyondRepair(mark);
+                }
+                self.suspect(&chain).await;
+                Finding::Damaged(mark)
+            }
+        }
+    }
+
+    /// Stores a loss mark for `offsets` of the object `key`.
+    async fn store_mark(&self, key: &str, offsets: &Range<Offset>) -> Result<Mark, StoreError> {
+        let name = key.rsplit('/').next().and_then(ObjectName::parse);
+        let Some(name) = name else { return Ok(Mark::Needless) };
+        let store = &**self.objects.store();
+        if let Err(error) = store.get(key, Part::Suffix(1)).await {
+            return if error.cause == Cause::Missing { Ok(Mark::Needless) } else { Err(error) };
+        }
+        let (_, ownership) = find_ownership(store, &|| self.options.metadata.image()).await?;
+        if ownership != Ownership::Owner {
+            return Ok(Mark::Pending);
+        }
+        let note = loss_mark(ObjectName { first: offsets.start, ..name }, offsets.end);
+        store.put(&note.key(self.at), DAMAGE_NOTE.into(), Condition::Always).await?;
+        Ok(Mark::Stored)
+    }
+
+    /// Gives the partition a suspicion whose check is thorough enough to find this damage.
+    async fn suspect(&self, chain: &Chain) {
+        let trailer = self.objects.find(chain, self.offset).await;
+        let reads_records = !matches!(trailer, Err(RemoteError::Damaged { .. }));
+        let head = self.options.metadata.image().tiering().head(self.at);
+        let suspicion = head.and_then(|head| head.suspicion);
+        // A repeated report would keep the leader from clearing the first report.
+        if suspicion.is_none_or(|suspicion| reads_records && !suspicion.reads_records) {
+            let partitions = vec![self.at];
+            let request = ControllerRequest::SuspectObjects { partitions, reads_records };
+            self.options.submit(request).await;
+        }
+    }
+}
+
+/// Whether the log has only lost ranges at these offsets, as after the restore of a backup that has
+/// skipped the damage. Blocks on the disk.
+fn has_lost_all(reader: &LogReader, offsets: &Range<Offset>) -> bool {
+    let mut from = offsets.start.max(reader.local_start());
+    while from < offsets.end {
+        match reader.read(from, 1, reader.log_end(), true) {
+            Err(ReadError::Corrupt { next_good, is_lost: true, .. }) if next_good > from => {
+                from = next_good;
+            }
+            _ => return false,
+        }
+    }
+    true
 }
 
 /// Checks the newest catalog and its schemas after the start, and while they are known to be
@@ -90,30 +219,4 @@ async fn is_catalog_damaged(store: &dyn Store) -> Result<bool, StoreError> {
     let Some(read) = read_catalog(store, name).await? else { return Ok(false) };
     let Ok(catalog) = read else { return Ok(true) };
     Ok(!StoredSchemas::read(store, &catalog).await?.damaged.is_empty())
-}
-
-/// Stores a loss mark for `offsets` of the object `key`. A missing object needs no mark, and
-/// neither do records that the disk can store again.
-async fn mark(
-    options: &TieringOptions,
-    objects: &Objects,
-    at: TopicPartition,
-    key: &str,
-    offsets: Range<Offset>,
-) -> Result<(), StoreError> {
-    let is_on_disk = options.table.get(at).is_ok_and(|partition| {
-        partition.reader().local_start() <= offsets.start && !partition.is_damaged()
-    });
-    let name = key.rsplit('/').next().and_then(ObjectName::parse);
-    let Some(name) = name.filter(|_| !is_on_disk) else { return Ok(()) };
-    let store = &**objects.store();
-    if let Err(error) = store.get(key, Part::Suffix(1)).await {
-        return if error.cause == Cause::Missing { Ok(()) } else { Err(error) };
-    }
-    let (_, ownership) = find_ownership(store, &|| options.metadata.image()).await?;
-    if ownership == Ownership::Owner {
-        let note = loss_mark(ObjectName { first: offsets.start, ..name }, offsets.end);
-        store.put(&note.key(at), DAMAGE_NOTE.into(), Condition::Always).await?;
-    }
-    Ok(())
 }

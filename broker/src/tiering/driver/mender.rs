@@ -9,8 +9,11 @@
 use std::sync::Arc;
 
 use thalweg_foundation::MutexExt;
+use thalweg_protocol::TopicPartition;
+use thalweg_storage::Suspicion;
 use thalweg_tiering::Objects;
 use tokio::sync::watch;
+use tokio::time::Instant;
 
 use super::options::TieringOptions;
 use super::survey::next_survey;
@@ -66,7 +69,14 @@ async fn mend(
     let mut checked = Vec::new();
     let mut result = Ok(());
     check_ownership(options, objects).await?;
+    let interval = options.config.tiering.interval_ms.duration();
+    let mut next_clearing = Instant::now() + interval;
     for led in suspected {
+        // Reading the records of all partitions may take hours, in which the disks fill.
+        if !checked.is_empty() && Instant::now() >= next_clearing {
+            clear_suspicions(options, objects, std::mem::take(&mut checked)).await?;
+            next_clearing = Instant::now() + interval;
+        }
         let rebuild = |order: BuildOrder| {
             let partition = Arc::clone(&led.partition);
             run_blocking(move || order.rebuild(&partition))
@@ -86,10 +96,19 @@ async fn mend(
             Err(error) => result = Err(format!("{}: {error}", led.partition)),
         }
     }
+    clear_suspicions(options, objects, checked).await?;
+    result
+}
+
+async fn clear_suspicions(
+    options: &TieringOptions,
+    objects: &Objects,
+    checked: Vec<(TopicPartition, Suspicion)>,
+) -> Result<(), String> {
     // The objects may have gone to a folder that is not mounted.
     check_ownership(options, objects).await?;
     options.submit(ControllerRequest::ClearSuspicions { checked }).await;
-    result
+    Ok(())
 }
 
 async fn check_ownership(options: &TieringOptions, objects: &Objects) -> Result<(), String> {

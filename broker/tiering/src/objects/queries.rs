@@ -7,7 +7,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use futures_util::future::BoxFuture;
+use futures_util::future::{BoxFuture, join_all};
 use thalweg_foundation::invariants::Violation;
 use thalweg_protocol::{Isolation, LeaderEpoch, Offset, TimestampMs, TopicPartition};
 use thalweg_storage::object::{
@@ -25,6 +25,9 @@ use crate::store::{Cause, Condition, Part, Store, StoreError};
 
 /// The most blocks that one step of the search for an epoch's end tries to read.
 const PROBES_MAX: usize = 16;
+
+/// The most blocks that the verification of one object reads at a time.
+const BLOCKS_AT_ONCE: usize = 4;
 
 /// The result of the search for an epoch's end.
 #[derive(Clone, Copy, Debug)]
@@ -218,7 +221,9 @@ impl Objects {
         let mut probe = last;
         let mut damage_end = None;
         for _ in 0..PROBES_MAX {
-            let offsets = match self.block_with(chain, probe).await {
+            let block = self.block_with(chain, probe).await;
+            let offsets = match block.inspect_err(|error| self.damage.note(chain.partition, error))
+            {
                 Ok(block) => return Ok((Some(block), damage_end)),
                 Err(RemoteError::Store(error)) => return Err(error),
                 Err(RemoteError::Damaged { offsets, .. } | RemoteError::Lost { offsets, .. }) => {
@@ -378,8 +383,7 @@ impl Objects {
         Box::pin(self.loader.block(trailer, entry))
     }
 
-    /// Reads the object from the store, never from a cache, and reports its first damage from the
-    /// offset `from` on.
+    /// Fails with the first error that [`find_errors`](Self::find_errors) returns.
     pub async fn verify(
         &self,
         partition: TopicPartition,
@@ -387,16 +391,58 @@ impl Objects {
         object: &ObjectRef,
         depth: Depth,
     ) -> Result<(), RemoteError> {
-        let trailer = self.stored_trailer(partition, object).await?;
-        let blocks = trailer.blocks_from(from).iter();
-        for entry in blocks.filter(|entry| depth == Depth::Records || entry.is_lost()) {
-            self.block(&trailer, entry).await?;
+        let errors = self.find_errors(partition, from, object, depth).await;
+        errors.into_iter().next().map_or(Ok(()), Err)
+    }
+
+    /// Like [`verify`](Self::verify), but ignores the damage that is known to be beyond repair.
+    pub async fn verify_repairable(
+        &self,
+        partition: TopicPartition,
+        from: Offset,
+        object: &ObjectRef,
+        depth: Depth,
+    ) -> Result<(), RemoteError> {
+        let mut errors = self.find_errors(partition, from, object, depth).await;
+        errors.retain(|error| !self.damage.is_beyond_repair(partition, error));
+        errors.into_iter().next().map_or(Ok(()), Err)
+    }
+
+    /// Reads the object from the store, never from a cache, and returns all its damage from the
+    /// offset `from` on. A failure of the store ends the search, and is among the errors.
+    pub async fn find_errors(
+        &self,
+        partition: TopicPartition,
+        from: Offset,
+        object: &ObjectRef,
+        depth: Depth,
+    ) -> Vec<RemoteError> {
+        let trailer = match self.stored_trailer(partition, object).await {
+            Ok(trailer) => trailer,
+            Err(error) => return vec![error],
+        };
+        let mut errors = Vec::new();
+        for entries in trailer.blocks_from(from).chunks(BLOCKS_AT_ONCE) {
+            let mut reads = Vec::new();
+            for entry in entries {
+                if depth == Depth::Records || entry.is_lost() {
+                    reads.push(self.block(&trailer, entry));
+                }
+            }
+            let blocks = join_all(reads).await;
+            errors.extend(blocks.into_iter().filter_map(Result::err));
+            if errors.iter().any(|error| matches!(error, RemoteError::Store(_))) {
+                return errors;
+            }
         }
-        let Some(keys) = trailer.keys.filter(|_| depth == Depth::Records) else { return Ok(()) };
+        let Some(keys) = trailer.keys.filter(|_| depth == Depth::Records) else { return errors };
         // A damaged index costs no offset, because searches then scan the object.
         let name = object.name;
         let check = |run: Bytes| keys.verify(&run);
-        load(&**self.store(), name.key(partition), keys.range(), name.end..name.end, check).await
+        let index =
+            load(&**self.store(), name.key(partition), keys.range(), name.end..name.end, check);
+        errors.extend(index.await.err());
+        errors
     }
 
     pub(crate) async fn offset_at_time<F: Future<Output = Result<Arc<Block>, ReadError>>>(

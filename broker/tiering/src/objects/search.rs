@@ -82,7 +82,8 @@ impl RemoteSearch<'_> {
     /// The steps for the object with the offset `last`, from there down.
     async fn plan(&self, objects: &Objects, last: Offset) -> Result<Vec<Step>, StoreError> {
         let damaged = |from: Offset| Ok(vec![Step::Known(RemotePiece::Damaged(from.min(last)))]);
-        let trailer = match objects.find(&self.chain, last).await {
+        let note = |error: &RemoteError| objects.known_damage().note(self.chain.partition, error);
+        let trailer = match objects.find(&self.chain, last).await.inspect_err(note) {
             Ok(trailer) if trailer.blocks.is_empty() => return damaged(trailer.object.name.first),
             Ok(trailer) => trailer,
             Err(RemoteError::Store(error)) => return Err(error),
@@ -112,7 +113,10 @@ impl RemoteSearch<'_> {
             Step::Load(trailer, entry) => match objects.block(&trailer, &entry).await {
                 Ok(block) => Ok(self.pieces_of(&block, &entry.offsets)),
                 Err(RemoteError::Store(error)) => Err(error),
-                Err(_) => Ok(vec![RemotePiece::Damaged(entry.offsets.start)]),
+                Err(error) => {
+                    objects.known_damage().note(self.chain.partition, &error);
+                    Ok(vec![RemotePiece::Damaged(entry.offsets.start)])
+                }
             },
         }
     }

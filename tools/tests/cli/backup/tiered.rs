@@ -185,6 +185,22 @@ fn other_history_in_the_store_is_noticed() {
 }
 
 #[test]
+#[ignore = "slow: runs real processes"]
+fn restore_with_skipped_damage_still_frees_the_disk() {
+    let mut site = started();
+    wait_for(&|it| site.run(it), "saved_end", 3);
+    damage(&mut site, "tiered", "two");
+    create(&site, "--skip-damaged");
+    assert_eq!(site.broker.stop(), 0);
+    let restore = site.run("backup restore backup --data-dir copy").good();
+    assert!(restore.stderr.contains("the backup lacks offsets"), "{restore:?}");
+    assert!(!restore.stderr.contains("has all their records"), "{restore:?}");
+    let copy = start(&site, "copy", "store");
+    line(&copy, "remote attach --take-over --yes").good();
+    move_to_store(&|it| line(&copy, it), 3);
+}
+
+#[test]
 fn without_remote_says_what_it_leaves_out() {
     let site = started();
     site.run("topic create plain").good();

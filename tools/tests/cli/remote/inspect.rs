@@ -189,15 +189,17 @@ fn known_damage_is_reported_until_it_is_repaired() {
 }
 
 #[test]
-fn missing_object_is_reported_after_a_restart() {
+fn missing_object_is_stored_again_after_a_restart() {
     let site = Site::new();
     let mut broker = site.broker("data");
     run(&broker, CREATE).good();
     store(&broker, "one");
     store(&broker, "two");
     assert_eq!(broker.stop(), 0);
-    fs::remove_file(&site.objects()[0]).unwrap();
-    await_status(&site.broker("data"), "are damaged or missing");
+    let object = site.objects().remove(0);
+    fs::remove_file(&object).unwrap();
+    let _broker = site.broker("data");
+    until_blocking("the object is back", || object.exists());
 }
 
 #[test]

@@ -3,6 +3,7 @@
 
 mod attach;
 mod bad_stores;
+mod damaged_blocks;
 mod inspect;
 mod refusals;
 mod ways_back;
