@@ -11,7 +11,7 @@ use thalweg_client::{DescribedGroup, LeaderEpoch, QueueEntries};
 use thalweg_operations::migration::{Change, Entry, Finding, MigrationState, Subject};
 use thalweg_protocol::TopicPartition;
 
-use super::groups::{REMEDY, commit_in};
+use super::commits::{REMEDY, commit_in};
 use super::queues::Reaches;
 use crate::inventory::Action;
 use crate::plan::GroupCommit;

@@ -8,12 +8,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
-use thalweg_client::{Admin, DescribedGroup, DescribedOffset, LeaderEpoch, Offset, PartitionIndex};
+use thalweg_client::{Admin, DescribedGroup, LeaderEpoch, Offset, PartitionIndex};
 use thalweg_operations::migration::{
     Change, Entry, Finding, MigrationState, PROGRESS_GROUP, Subject,
 };
 use thalweg_operations::{Failure, FailureKind};
 
+use super::commits::{REMEDY, commit_in};
 use super::first_copies::FirstCopies;
 use super::queues::{Reaches, compare_settings, doubt_letters, export_ours};
 use super::result::{Audit, Clusters};
@@ -24,10 +25,6 @@ use crate::source::{Group, GroupKind, GroupOffset, GroupOffsets};
 
 /// The most groups in one description.
 const DESCRIBED_MAX: usize = 100;
-
-/// The advice for a group that has run in both clusters.
-pub(super) const REMEDY: &str = "to take the source's offsets, stop it here and run `thalweg group \
-    delete-offsets`; to keep its offsets, add --exclude-group";
 
 /// The stored offsets of a group in the source, by `TOPIC/PARTITION`. Each is from the last time
 /// that both clusters had the same offset, or else from the first audit after the move.
@@ -75,16 +72,6 @@ pub(crate) fn before_commit<'a>(
         }
     }
     Some(moved.change(source, group))
-}
-
-/// The target's commit in the partition of an offset of the source.
-pub(crate) fn commit_in<'a>(
-    ours: &'a DescribedGroup,
-    theirs: &GroupOffset,
-) -> Option<&'a DescribedOffset> {
-    let topic = ours.offsets.iter().find(|topic| topic.name == theirs.topic)?;
-    let found = topic.partitions.iter().find(|it| it.partition == theirs.partition);
-    found.filter(|it| it.committed != Offset::NONE)
 }
 
 /// Describes those of the source's `groups` that the target has, too. They must be sorted by name.

@@ -6,6 +6,7 @@
 
 mod acls;
 mod all;
+mod commits;
 mod first_copies;
 mod groups;
 mod queues;
@@ -14,8 +15,9 @@ mod rights;
 mod topics;
 
 pub(crate) use all::{refresh_findings, run_audit, run_periodic_audit};
+pub(crate) use commits::commit_in;
 pub(crate) use first_copies::note_copies;
-pub(crate) use groups::{before_commit, commit_in, target_groups, target_readers};
+pub(crate) use groups::{before_commit, target_groups, target_readers};
 pub(crate) use queues::{export_ours, has_only_scanned, reach};
 pub(crate) use result::Audit;
 pub(crate) use rights::{RIGHTS, find_hidden};

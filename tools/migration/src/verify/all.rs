@@ -10,8 +10,6 @@ use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use futures_util::future::{LocalBoxFuture, try_join_all};
-use schemars::JsonSchema;
-use serde::Serialize;
 use thalweg_client::{Admin, TopicId};
 use thalweg_operations::migration::{Finding, Subject};
 use thalweg_operations::{Failure, values};
@@ -20,6 +18,7 @@ use super::groups::GroupComparison;
 use super::keys::compare_keys;
 use super::logs::{Logs, Place};
 use super::records::{compare_records, find_divergence, uncompared};
+use super::result::Verified;
 use super::schemas::clashing_ids;
 use crate::audit::run_audit;
 use crate::inventory::{Action, Inventory, Role, of_source};
@@ -35,38 +34,6 @@ const READERS: usize = 3;
 
 const NEVER_COMPARED: &str = "never compared: users, quotas, settings of consumer groups, topic \
     settings that are not copied, and records, topics and groups that only the target has";
-
-/// The numbers of things that were found to be equal.
-#[derive(Clone, Debug, Default, Serialize, JsonSchema)]
-pub struct Verified {
-    pub topics: usize,
-    pub partitions: usize,
-    /// With the markers of transactions.
-    pub records: u64,
-    pub keys: u64,
-    /// The offsets of the source that are not copied yet, and so not compared.
-    pub lag_records: i64,
-    pub groups: usize,
-    pub acls: usize,
-    /// The things that were left out, with the reasons.
-    pub notes: Vec<String>,
-    /// The first difference. The exit code is then 1.
-    pub difference: Option<String>,
-    /// The things that are neither copied nor excluded.
-    pub findings: Vec<Finding>,
-}
-
-impl Verified {
-    /// Adds the result of some partitions or groups.
-    fn add(&mut self, part: Self) {
-        self.partitions += part.partitions;
-        self.records += part.records;
-        self.keys += part.keys;
-        self.groups += part.groups;
-        self.lag_records += part.lag_records;
-        self.notes.extend(part.notes);
-    }
-}
 
 #[derive(Debug, Default)]
 pub struct VerifyProgress {

@@ -14,7 +14,7 @@ use thalweg_operations::groups::is_queue;
 use thalweg_operations::migration::{Finding, Subject};
 use thalweg_operations::{Failure, values};
 
-use super::all::Verified;
+use super::result::Verified;
 use crate::audit::{commit_in, export_ours, has_only_scanned};
 use crate::inventory::{of_source, source_groups};
 use crate::options::Scope;

@@ -5,10 +5,12 @@ mod groups;
 mod keys;
 mod logs;
 mod records;
+mod result;
 mod schemas;
 
-pub use all::{Verified, VerifyProgress, verify};
+pub use all::{VerifyProgress, verify};
 pub(crate) use keys::{KEYS_MAX, compare_keys};
 pub(crate) use logs::{Cursor, Logs, Place};
 pub(crate) use records::{find_divergence, require_copies, uncompared};
+pub use result::Verified;
 pub(crate) use schemas::read_schemas;
