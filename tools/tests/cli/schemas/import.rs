@@ -98,7 +98,7 @@ fn conflict_is_reported_with_its_referrers() {
         "orders-value@1 with id 1",
         "z-customer@1 with id 3",
         "it refers to z-customer@1",
-        "delete z-customer@1 permanently only if no record uses it",
+        "delete version 1 of subject \"z-customer\" permanently only if no record uses it",
         "3 conflicts",
     ];
     assert_eq!(import(&source, &target).failed(1, &texts).json()["imported"], 2);
