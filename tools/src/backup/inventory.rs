@@ -14,8 +14,8 @@ use thalweg_broker::cluster::{ClusterSettings, ExportedAccess, TopicSettings};
 use thalweg_broker::config::DEAD_LETTER_TOPIC;
 use thalweg_client::{
     Admin, AdminError, CallError, ConfigSource, DescribedConfig, DescribedGroup, DescribedTopic,
-    ErrorCode, GroupDetails, Offset, PartitionIndex, QueueEntries, QueuePartition, TopicId,
-    TopicName,
+    ErrorCode, GroupDetails, Offset, OffsetQuery, PartitionIndex, QueueEntries, QueuePartition,
+    TopicId, TopicName,
 };
 use thalweg_operations::failure::Failure;
 use thalweg_operations::groups::QueueSettings;
@@ -199,7 +199,7 @@ async fn describe_groups(admin: &Admin) -> Result<Vec<GroupDetails>, Failure> {
     Ok(groups)
 }
 
-/// Leaves out the queues of other topics, whose exports may wait for a leader.
+/// Leaves out the queues of other topics.
 async fn export_queues(
     admin: &Admin,
     groups: &[GroupDetails],
@@ -210,6 +210,10 @@ async fn export_queues(
     for GroupDetails { group, queue, .. } in groups {
         if queue.is_none() || !group.offsets.iter().any(|topic| is_copied(&topic.name)) {
             continue;
+        }
+        // A deleted topic has no name.
+        for topic in group.offsets.iter().filter(|it| !it.name.is_empty() && is_copied(&it.name)) {
+            await_leaders(admin, &topic.name).await?;
         }
         let name = &group.group;
         let partitions = match admin.export_queue(name).await {
@@ -223,6 +227,14 @@ async fn export_queues(
         exports.insert(name.clone(), by_partition.collect());
     }
     Ok(exports)
+}
+
+/// Only a leader can correct the state of a queue whose log was replaced.
+async fn await_leaders(admin: &Admin, topic: &str) -> Result<(), AdminError> {
+    match admin.list_offsets(topic, OffsetQuery::Latest).await {
+        Err(error) if error.code() == Some(ErrorCode::UnknownTopic) => Ok(()),
+        found => found.map(drop),
+    }
 }
 
 fn start_of(queue: &DescribedGroup, at: &QueuePartition) -> Offset {

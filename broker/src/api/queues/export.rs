@@ -6,7 +6,7 @@
 
 use bytes::Bytes;
 use thalweg_groups::ExportedSaves;
-use thalweg_protocol::{ErrorCode, Offset, TopicPartition};
+use thalweg_protocol::{BrokerId, ErrorCode, Offset, TopicPartition};
 use thalweg_queues::export_saves;
 
 use crate::api::groups::{led_shards, refused};
@@ -24,7 +24,8 @@ const ENTRIES_BYTES_MAX: usize = 32 * 1024 * 1024;
 #[derive(Debug)]
 pub(crate) struct ExportQueue {
     pub(crate) group: String,
-    /// Whether the response can mark outdated partitions. Otherwise they fail the request.
+    /// Whether the response can mark outdated partitions. Otherwise they fail the request, unless
+    /// they have no leader: the caller awaits the leaders of the topics that it needs.
     pub(crate) marks_outdated: bool,
 }
 
@@ -68,7 +69,12 @@ impl Call for ExportQueue {
         Started::pending(async move {
             match answer.await {
                 Ok(Answer::Exported(partitions)) => {
-                    if !marks_outdated && partitions.iter().any(|it| it.is_outdated) {
+                    let image = services.metadata.image();
+                    let is_led =
+                        |at| image.partition(at).is_some_and(|it| it.leader != BrokerId::NONE);
+                    if !marks_outdated
+                        && partitions.iter().any(|it| it.is_outdated && is_led(it.at))
+                    {
                         return Err(outdated(&group));
                     }
                     run_blocking(move || export(partitions, bytes_max)).await
@@ -82,8 +88,8 @@ impl Call for ExportQueue {
 /// Clients repeat the request after this failure.
 fn outdated(group: &str) -> Failure {
     let message = format!(
-        "queue {group:?} has a partition without a leader, or its state is not yet compared with \
-         a log that may have been replaced; retry, and see `thalweg cluster check`"
+        "queue {group:?} is not yet compared with a log that may have been replaced; retry, and \
+         see `thalweg cluster check`"
     );
     Failure::new(ErrorCode::CoordinatorLoading, message)
 }

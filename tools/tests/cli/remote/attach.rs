@@ -252,6 +252,9 @@ fn backups_around_an_attach_skip_no_replaced_job() {
     let before = clone_drill("before", &[]);
     let check = run(&before, "cluster check").failed(1, &[]).stdout;
     assert!(check.contains("they wait for `thalweg remote attach`"), "{check}");
+    // The topic without a leader does not hold up a backup of the queue's other topic.
+    run(&before, "queue alter jobs --topic plain --create-topics").good();
+    run(&before, &format!("backup create {} --topic plain", site.path("plain").display())).good();
     until_blocking("the restored queue would go back", || {
         let ran = run(&before, "remote attach --discard-local --dry-run");
         ran.stdout.contains("jobs in history:0 from 2 to 1").then_some(()).ok_or(ran)
