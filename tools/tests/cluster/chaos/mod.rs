@@ -157,6 +157,7 @@ fn start_cluster(disks: Option<&Disks>, bucket: &Bucket, keys: Option<Keys>) -> 
     settings.extend(keys.is_some().then_some("groups.offsets_partitions=6"));
     let secured: Vec<_> = keys.iter().flat_map(Keys::settings).collect();
     settings.extend(store::SETTINGS.into_iter().chain(secured.iter().map(String::as_str)));
+    settings.extend(keys.is_some().then_some(store::MEMORY_FOR_BACKUPS));
     let folders = disks.map(Disks::folders);
     let mut cluster = Cluster::start_with_shims(folders.as_deref(), &bucket.settings(&settings));
     if let Some(keys) = keys {

@@ -30,6 +30,11 @@ pub const SETTINGS: [&str; 5] = [
     "storage.retention_check_interval_ms=500ms",
 ];
 
+/// Replaces the size above if backups run, which read all tiered partitions at once. With the
+/// smaller cache, they cannot read ahead far enough to keep up with two new objects per second in
+/// each partition. This size is the default, and holds about 1,600 blocks.
+pub const MEMORY_FOR_BACKUPS: &str = "tiering.memory_bytes_max=256MiB";
+
 /// Short, because only closed segments leave the disks.
 pub const SEGMENT_MS: &str = "2000";
 
