@@ -106,10 +106,7 @@ impl CreateArgs {
             sources.iter().map(|source| (source.at(), source.described.log_start.get())).collect();
         let journal = Journal::open(&folder, cluster, former, &log_starts)?;
         let number = journal.run;
-        let mut progress = Progress::new(sources.iter().map(Source::estimate).sum(), console);
-        if sources.iter().any(Source::reads_store) && !folder.medium().buffers_files() {
-            progress.add_threads_for_remote_reads();
-        }
+        let progress = start_progress(&sources, &folder, console);
         let run = Run {
             number,
             admin,
@@ -189,6 +186,14 @@ impl CreateArgs {
         partitions.extend(copy(inventory, true)?);
         Ok(partitions)
     }
+}
+
+fn start_progress(sources: &[Source<'_>], folder: &Folder, console: &Console) -> Progress {
+    let mut progress = Progress::new(sources.iter().map(Source::estimate).sum(), console);
+    if sources.iter().any(Source::reads_store) && !folder.medium().buffers_files() {
+        progress.add_threads_for_remote_reads();
+    }
+    progress
 }
 
 fn check_cluster(
