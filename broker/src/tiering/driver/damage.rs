@@ -1,4 +1,4 @@
-//! Follows up the damage that reads and verifications have found in the store.
+//! Follows up the damage that reads and verifications have found in the objects with records.
 //!
 //! The broker reports such damage until the records are readable again, or deleted. A damaged
 //! object also gets a *loss mark*, a small object beside it whose name has the damaged offsets. By
@@ -13,17 +13,14 @@ use thalweg_foundation::MutexExt;
 use thalweg_protocol::{Offset, TopicPartition};
 use thalweg_storage::object::ObjectName;
 use thalweg_storage::{LogReader, ReadError};
-use thalweg_tiering::{
-    Cause, Chain, Condition, Objects, Part, RemoteError, Store, StoreError, loss_mark,
-};
+use thalweg_tiering::{Cause, Chain, Condition, Objects, Part, RemoteError, StoreError, loss_mark};
 use tokio::time::Instant;
 
 use super::options::TieringOptions;
 use crate::base::run_blocking;
 use crate::cluster::{ControllerRequest, Ownership};
-use crate::tiering::catalogs::{find_ownership, newest_catalog, read_catalog};
+use crate::tiering::catalogs::find_ownership;
 use crate::tiering::report::StoreState;
-use crate::tiering::schemas::StoredSchemas;
 
 const DAMAGE_NOTE: &str = "The object with the offsets of this name is damaged there.\n";
 
@@ -193,30 +190,4 @@ fn has_lost_all(reader: &LogReader, offsets: &Range<Offset>) -> bool {
         }
     }
     true
-}
-
-/// Checks the newest catalog and its schemas after the start, and while they are known to be
-/// damaged. Runs until it is cancelled.
-pub(crate) async fn recheck_catalog(options: TieringOptions) {
-    let Some(objects) = &options.objects else { return };
-    let mut ticks = options.ticks();
-    loop {
-        ticks.next().await;
-        if options.report.locked().is_catalog_damaged == Some(false) {
-            continue;
-        }
-        // The uploader reports a failing store.
-        if let Ok(is_damaged) = is_catalog_damaged(&**objects.store()).await {
-            options.report.locked().is_catalog_damaged = Some(is_damaged);
-        }
-        tokio::time::sleep(options.config.tiering.interval_ms.duration()).await;
-    }
-}
-
-/// The uploader reports a missing catalog.
-async fn is_catalog_damaged(store: &dyn Store) -> Result<bool, StoreError> {
-    let Some(name) = newest_catalog(store).await? else { return Ok(false) };
-    let Some(read) = read_catalog(store, name).await? else { return Ok(false) };
-    let Ok(catalog) = read else { return Ok(true) };
-    Ok(!StoredSchemas::read(store, &catalog).await?.damaged.is_empty())
 }

@@ -2,6 +2,7 @@
 //! tiered topic.
 
 mod backlog_sizes;
+mod catalog_damage;
 mod confirmation;
 mod controller;
 mod damage;
@@ -16,9 +17,10 @@ mod uploader;
 
 #[cfg(test)]
 pub(super) use backlog_sizes::BacklogSizes;
+pub(crate) use catalog_damage::recheck_catalog;
 pub(crate) use confirmation::confirm_expired;
 pub(crate) use controller::{sweep_store, write_catalogs};
-pub(crate) use damage::{recheck_catalog, recheck_damage};
+pub(crate) use damage::recheck_damage;
 pub(crate) use loss_search::search_losses;
 pub(crate) use mender::mend_store;
 pub(crate) use options::TieringOptions;
