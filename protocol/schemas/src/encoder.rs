@@ -20,7 +20,7 @@ use crate::output::{Annotations, Output};
 use crate::protobuf::{ProtobufEncoder, ProtobufSchema};
 use crate::read_back;
 use crate::source::{SchemaFormat, Source};
-use crate::times::{check_times, moved_time};
+use crate::times::{check_times, lost_time, moved_time};
 use crate::value::Json;
 
 /// The JSON of a payload is larger than the payload, by its names and by Base64.
@@ -99,20 +99,21 @@ impl Encoder {
         self.format.decode(payload_of(framed)).map(|(text, _)| text)
     }
 
-    /// Fails if readers of `framed` do not get all values of `json`, from which it was encoded.
-    pub fn check_read_back(
+    /// The ways in which readers of `framed` get other values than `json`, from which it was
+    /// encoded.
+    pub fn differences(
         &self,
         json: &[u8],
         framed: &[u8],
         is_edited: bool,
-    ) -> Result<(), String> {
+    ) -> Result<Vec<String>, String> {
         let text = self.text(framed)?;
         if text.as_bytes() == json {
-            return Ok(());
+            return Ok(Vec::new());
         }
         let written = Json::parse_value(&String::from_utf8_lossy(json))?;
         let allows_wrappers = is_edited && matches!(self.format, Format::Avro(_));
-        Ok(read_back::compare(&written, &Json::parse_value(&text)?, allows_wrappers)?)
+        Ok(read_back::differences(&written, &Json::parse_value(&text)?, allows_wrappers))
     }
 
     /// Whether both have the same id, JSON and types. Their bytes may still differ, as in the order
@@ -138,6 +139,15 @@ impl Encoder {
         }
         let stored = str::from_utf8(payload_of(&origin.stored)).ok()?;
         json::quoted_number(stored, str::from_utf8(payload_of(framed)).ok()?)
+    }
+
+    /// Names a time that has become a plain number in `framed`. These also print alike.
+    pub fn lost_time(&self, origin: &Origin, framed: &[u8]) -> Option<String> {
+        if origin.times.is_empty() {
+            return None;
+        }
+        let (text, encoded) = self.format.decode(payload_of(framed)).ok()?;
+        lost_time(&origin.times, &encoded.times, &text)
     }
 
     /// The reason why edited JSON may mean other branches than those in `framed`, which is its

@@ -10,6 +10,7 @@
 //! - an Avro decimal, UUID or duration with a wrong length in Base64;
 //! - a Protobuf `Timestamp`, `Duration` or `FieldMask` without a text form as its fields;
 //! - a Protobuf `Value` that is empty or not finite as `null`, or a string such as `"NaN"`;
+//! - a Protobuf map whose entries have unknown fields as only its keys and values;
 //! - an `Any` whose type the schema lacks as `@type`, and `value` in Base64;
 //! - a Protobuf field with another encoding, or with a type from a missing import, as a number or
 //!   in Base64. A field that the schema lacks is also named by its number.

@@ -1,14 +1,21 @@
 //! Compares the JSON that was encoded with the JSON that readers get from the result.
 //!
 //! This finds each conversion of a writer, whatever its cause: a rounded number, a null that has
-//! become a zero, a string that has become a number. Members that the schema adds do not count.
+//! become a zero, a string that has become a number, a member that the schema has added.
 
 use crate::error::Misfit;
 use crate::value::Json;
 
-/// Fails at the first part of `written` that `read` does not have. With `allows_wrappers`, an
-/// object such as `{"int":1}` may stand for its only member.
-pub(crate) fn compare(written: &Json, read: &Json, allows_wrappers: bool) -> Result<(), Misfit> {
+/// The first difference in each direction, so that a default in every record does not hide a loss.
+/// With `allows_wrappers`, an object such as `{"int":1}` may stand for its only member.
+pub(crate) fn differences(written: &Json, read: &Json, allows_wrappers: bool) -> Vec<String> {
+    let lost = compare(written, read, allows_wrappers).err();
+    let added = added_member(written, read, allows_wrappers);
+    lost.into_iter().chain(added).map(String::from).collect()
+}
+
+/// Fails at the first part of `written` that `read` does not have.
+fn compare(written: &Json, read: &Json, allows_wrappers: bool) -> Result<(), Misfit> {
     if allows_wrappers && let Some(inner) = unwrapped(written, read) {
         return compare(inner, read, allows_wrappers);
     }
@@ -28,6 +35,28 @@ pub(crate) fn compare(written: &Json, read: &Json, allows_wrappers: bool) -> Res
         }),
         _ if written.canonical() == read.canonical() => Ok(()),
         _ => Err(Misfit::new(format!("{} becomes {}", written.describe(), read.describe()))),
+    }
+}
+
+/// The first member of `read` that `written` does not have.
+fn added_member(written: &Json, read: &Json, allows_wrappers: bool) -> Option<Misfit> {
+    if allows_wrappers && let Some(inner) = unwrapped(written, read) {
+        return added_member(inner, read, allows_wrappers);
+    }
+    match (written, read) {
+        (Json::Array(old), Json::Array(new)) => {
+            old.iter().zip(new).enumerate().find_map(|(index, (old, new))| {
+                added_member(old, new, allows_wrappers).map(|misfit| misfit.in_item(index))
+            })
+        }
+        (Json::Object(old), Json::Object(new)) => new.iter().find_map(|(name, member)| {
+            let misfit = match old.get(name) {
+                Some(found) => added_member(found, member, allows_wrappers)?,
+                None => Misfit::new(format!("the schema adds {}", member.describe())),
+            };
+            Some(misfit.in_member(name))
+        }),
+        _ => None,
     }
 }
 

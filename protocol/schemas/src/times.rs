@@ -9,6 +9,8 @@
 use std::collections::BTreeMap;
 
 use crate::error::short;
+use crate::path::Path;
+use crate::value::Json;
 
 /// At this size, the list ends with the entry [`UNLISTED`].
 const BYTES_MAX: usize = 256 * 1024;
@@ -66,6 +68,41 @@ pub(crate) fn check_times(printed: &Types, encoded: &Types) -> Result<(), String
         }
     }
     Ok(())
+}
+
+/// Names a printed time that is a plain number in `text`, the JSON of the new encoding. A time that
+/// an edit has removed does not count.
+pub(crate) fn lost_time(printed: &Types, encoded: &Types, text: &str) -> Option<String> {
+    if printed.keys().all(|path| type_at(encoded, path).is_some()) {
+        return None;
+    }
+    find_number(&Json::parse_value(text).ok()?, &mut Path::default(), &|path: &str| {
+        let old = type_at(printed, path).filter(|_| type_at(encoded, path).is_none())?;
+        Some(format!("at {}: a {} becomes a plain number", short(path), short(old)))
+    })
+}
+
+/// The first result of `describe`, which gets the path of each number in `value`.
+fn find_number(
+    value: &Json,
+    path: &mut Path,
+    describe: &impl Fn(&str) -> Option<String>,
+) -> Option<String> {
+    let length = path.as_str().len();
+    match value {
+        Json::Number(_) => describe(path.as_str()),
+        Json::Array(items) => items.iter().enumerate().find_map(|(index, item)| {
+            path.truncate(length);
+            path.push_item(index);
+            find_number(item, path, describe)
+        }),
+        Json::Object(members) => members.iter().find_map(|(name, member)| {
+            path.truncate(length);
+            path.push_member(name);
+            find_number(member, path, describe)
+        }),
+        _ => None,
+    }
 }
 
 /// Names a printed time that no field uses any more, and a new time of another type.

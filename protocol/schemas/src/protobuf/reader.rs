@@ -108,8 +108,8 @@ impl Reader<'_> {
         let scalar = match field.kind {
             Kind::Scalar(scalar) => scalar,
             Kind::Enum(_) => Type::Enum,
-            Kind::Message(id) => match entries(&catalog[id], values) {
-                Some((kind, entries)) => return self.map(kind, &entries),
+            Kind::Message(id) => match collect_map(&catalog[id], values) {
+                Some(map) => return self.map(&map),
                 None => Type::Message,
             },
             Kind::Unknown => Type::Bytes,
@@ -133,11 +133,14 @@ impl Reader<'_> {
         self.output.close(']')
     }
 
-    fn map(&mut self, kind: Kind, entries: &Entries<'_>) -> Result<(), String> {
+    fn map(&mut self, map: &Map<'_>) -> Result<(), String> {
+        if map.has_unknown_fields {
+            self.output.mark_raw();
+        }
         self.output.open('{')?;
-        for (key, values) in entries {
+        for (key, values) in &map.entries {
             self.output.key(key)?;
-            self.single(kind, values)?;
+            self.single(map.value_kind, values)?;
         }
         self.output.close('}')
     }
@@ -233,16 +236,23 @@ fn last_bytes<'a>(fields: &Fields<'a>, number: u32) -> Option<&'a [u8]> {
     }
 }
 
-/// The values of a map by the text of their keys. Sorted, so that equal maps have equal text.
-type Entries<'a> = BTreeMap<Vec<u8>, Vec<Wire<'a>>>;
+struct Map<'a> {
+    value_kind: Kind,
+    /// The values by the text of their keys. Sorted, so that equal maps have equal text.
+    entries: BTreeMap<Vec<u8>, Vec<Wire<'a>>>,
+    /// Whether an entry has more than its key and value, for which the JSON has no place.
+    has_unknown_fields: bool,
+}
 
-/// The kind of a map's values, and its entries. `None` if the values are not the entries of a map.
-fn entries<'a>(entry: &Message, values: &[Wire<'a>]) -> Option<(Kind, Entries<'a>)> {
+/// `None` if the values are not the entries of a map.
+fn collect_map<'a>(entry: &Message, values: &[Wire<'a>]) -> Option<Map<'a>> {
     let key = entry.fields.get(&1).filter(|_| entry.is_map_entry)?;
     let Kind::Scalar(key_type) = key.kind else { return None };
-    let mut entries = Entries::new();
+    let mut entries = BTreeMap::new();
+    let mut has_unknown_fields = false;
     for value in values {
         let mut fields = collect(entry, &[*value]).ok()?;
+        has_unknown_fields |= fields.keys().any(|number| *number > 2);
         let key = fields.get(&1).and_then(|keys| keys.last().copied());
         let key = match (key_type, key.unwrap_or(Wire::zero(key_type))) {
             (Type::String, Wire::Bytes(text)) => text.to_vec(),
@@ -251,5 +261,5 @@ fn entries<'a>(entry: &Message, values: &[Wire<'a>]) -> Option<(Kind, Entries<'a
         };
         entries.insert(key, fields.remove(&2).unwrap_or_default());
     }
-    Some((entry.fields.get(&2)?.kind, entries))
+    Some(Map { value_kind: entry.fields.get(&2)?.kind, entries, has_unknown_fields })
 }

@@ -205,6 +205,14 @@ fn raw_field_keeps_its_bytes_or_is_refused() {
 }
 
 #[test]
+fn unknown_field_of_a_map_entry_is_not_dropped() {
+    let schema = source(Protobuf, "syntax = 'proto3'; message M { map<int32, int32> a = 1; }", &[]);
+    copy(&schema, b"\0\x0a\x04\x08\x01\x10\x02").unwrap();
+    let extended = copy(&schema, b"\0\x0a\x06\x08\x01\x10\x02\x18\x03");
+    assert_contains(&extended.unwrap_err(), "at .a: the field is shown raw");
+}
+
+#[test]
 fn field_does_not_turn_into_its_base64_or_back() {
     let of_avro = |kind| avro(&record("M", &json!(kind)));
     let of_protobuf =
@@ -267,7 +275,7 @@ fn reading_back_shows_each_converted_value() {
         let encoder = Encoder::new(schema, None).unwrap();
         let json = format!(r#"{{"a":{value}}}"#);
         let framed = encoder.encode(SchemaId::new(1).unwrap(), json.as_bytes()).unwrap();
-        encoder.check_read_back(json.as_bytes(), &framed, is_edited)
+        encoder.differences(json.as_bytes(), &framed, is_edited).unwrap().join("; ")
     };
     let of_avro = |kind: &str| avro(&record("M", &json!(["null", kind])));
     let of_protobuf = |kind: &str| {
@@ -279,12 +287,14 @@ fn reading_back_shows_each_converted_value() {
         (of_protobuf("repeated float"), "[1,0.123456789012]", "at .a[1]"),
         (of_protobuf("int32"), "null", "null becomes 0"),
         (of_protobuf("int32"), r#""007""#, "becomes 7"),
+        (of_protobuf("int32 b = 2; int32"), "null", "becomes 0; at .b: the schema adds 0"),
+        (of_protobuf("repeated M"), "[{}]", "at .a[0].a: the schema adds an array"),
     ] {
-        assert_contains(&check(&schema, value, false).unwrap_err(), change);
+        assert_contains(&check(&schema, value, false), change);
     }
-    check(&of_avro("double"), "10", false).unwrap();
-    check(&of_avro("int"), r#"{"int":1}"#, true).unwrap();
-    check(&of_protobuf("optional int32"), "null", false).unwrap();
+    assert_eq!(check(&of_avro("double"), "10", false), "");
+    assert_eq!(check(&of_avro("int"), r#"{"int":1}"#, true), "");
+    assert_eq!(check(&of_protobuf("optional int32"), "null", false), "");
 }
 
 #[test]

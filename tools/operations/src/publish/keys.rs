@@ -2,7 +2,7 @@
 //!
 //! Compaction compares bytes within one partition, and keys that print alike may differ in their
 //! schema id or spelling. So each key is compared with a sample of the topic's keys, and the key
-//! of a tombstone is also looked up.
+//! of a tombstone is also looked up. Where keys have schemas, an incomplete sample is named.
 
 use std::collections::HashSet;
 use std::hash::BuildHasher;
@@ -70,6 +70,7 @@ impl SearchTime {
 #[derive(Debug, Default)]
 struct NamedWarnings {
     sample: bool,
+    partial_sample: bool,
     tombstone: bool,
 }
 
@@ -84,13 +85,15 @@ pub(super) struct KeyCheck {
     samples: KeySamples,
     /// Taken at the first key.
     sample: Option<Result<KeySample, String>>,
+    /// Asked only if the sample is incomplete.
+    has_key_subject: bool,
     named: NamedWarnings,
     /// Hashes of partition and key of the input's values, which a search may not see yet.
     sent: HashSet<u64>,
     lookups: usize,
     time: SearchTime,
     /// A service that names no key schema waits only briefly, and is not told with each value
-    /// that the sample is missing.
+    /// that the sample is missing, unless the keys have schemas.
     is_plain_service: bool,
 }
 
@@ -112,6 +115,7 @@ impl KeyCheck {
                 .find_map(|(name, value)| (name == KEY_SCHEMA_HEADER).then(|| value.clone())),
             samples: KeySamples::default(),
             sample: None,
+            has_key_subject: false,
             named: NamedWarnings::default(),
             sent: HashSet::new(),
             lookups: 0,
@@ -130,6 +134,20 @@ impl KeyCheck {
         if self.is_plain_service { PLAIN_WAIT_MAX } else { WAIT_MAX }
     }
 
+    fn take_sample(&mut self, is_optional: bool) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            let wait_max = self.wait_max();
+            let sampling = self.samples.get(&self.client, &self.topic, is_optional);
+            let sample = sampling.finish(wait_max).await;
+            let is_complete = sample.as_ref().is_ok_and(|sample| !sample.is_partial);
+            if !is_complete && !self.encodes_keys {
+                self.has_key_subject =
+                    self.samples.has_key_subject(&self.client, &self.topic.name, wait_max).await;
+            }
+            self.sample = Some(sample);
+        })
+    }
+
     /// Warns once. `kept` is the partition that the record keeps from its source.
     pub(super) async fn sample_warning(
         &mut self,
@@ -139,17 +157,21 @@ impl KeyCheck {
         let key = draft.key.as_deref().filter(|_| !self.named.sample)?;
         let is_optional = draft.value.is_some() && self.is_plain_service;
         if self.sample.is_none() {
-            let sampling = self.samples.get(&self.client, &self.topic, is_optional);
-            self.sample = Some(Box::pin(sampling.finish(self.wait_max())).await);
+            self.take_sample(is_optional).await;
         }
         let has_schema = self.encodes_keys || draft.meanings.key.is_some();
         let has_header = self.common_header.is_some() || draft.header(KEY_SCHEMA_HEADER).is_some();
         let encoding = KeyEncoding::of(key, has_header, has_schema);
+        let uses_schemas = has_schema || encoding.shows_schema() || self.has_key_subject;
         let topic = &self.topic.name;
         let warning = match self.sample.as_ref()? {
             Ok(sample) => {
                 let is_misplaced = sample.has_misplaced_key && kept.or(self.partition).is_none();
                 let which = match (sample.has_only(encoding), is_misplaced) {
+                    // The key of a tombstone is looked up in the whole partition.
+                    (true, false) if sample.is_partial && uses_schemas && draft.value.is_some() => {
+                        return self.partial_warning();
+                    }
                     (true, false) => return None,
                     (true, true) => OTHER_PARTITION.to_owned(),
                     (false, false) => OTHER_ENCODING.to_owned(),
@@ -160,13 +182,26 @@ impl KeyCheck {
                      replace or delete; to reach such a key, {ADVICE}"
                 )
             }
-            Err(_) if is_optional || self.named.tombstone => return None,
+            Err(_) if (is_optional && !uses_schemas) || self.named.tombstone => return None,
             Err(cause) => {
                 format!("it was not checked how topic {topic} stores its keys: {cause}")
             }
         };
         self.named.sample = true;
         Some(warning)
+    }
+
+    /// Warns once. Later keys are still compared with the sample.
+    fn partial_warning(&mut self) -> Option<String> {
+        if self.named.partial_sample {
+            return None;
+        }
+        self.named.partial_sample = true;
+        Some(format!(
+            "only the oldest and newest keys of the compacted topic {} were checked; the others \
+             may be {OTHER_ENCODING}, which this record would not replace",
+            self.topic.name
+        ))
     }
 
     /// Warns once, and then looks up no more keys.

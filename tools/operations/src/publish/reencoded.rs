@@ -31,7 +31,8 @@ impl Reencoded<'_> {
 
     pub(super) fn doubts(&self, part: &str) -> Vec<String> {
         let mut doubts = Vec::new();
-        if let Some(cause) = self.change() {
+        let lost_time = self.encoder.lost_time(self.origin, self.framed);
+        for cause in self.changed_values().into_iter().chain(lost_time) {
             doubts.push(format!("encoding changes the {part}: {}", printable(&cause)));
         }
         if !self.is_edited() {
@@ -54,17 +55,21 @@ impl Reencoded<'_> {
         doubts
     }
 
-    fn change(&self) -> Option<String> {
+    fn changed_values(&self) -> Vec<String> {
         if let Some(word) = self.encoder.quoted_number(self.origin, self.framed) {
-            return Some(format!("the number {word} becomes a string"));
+            return vec![format!("the number {word} becomes a string")];
         }
         let is_edited = self.is_edited();
-        let change = self.encoder.check_read_back(self.json, self.framed, is_edited).err()?;
+        let changes = self.encoder.differences(self.json, self.framed, is_edited);
+        let changes = changes.unwrap_or_else(|cause| vec![cause]);
+        if changes.is_empty() || !is_edited {
+            return changes;
+        }
         // A schema that prints the original alike can hold all untouched fields. The difference is
         // then in the spelling of an edit, such as `1.5s` for `1.500s`.
         let original = self.encoder.text(&self.origin.stored);
-        let is_in_edit = is_edited && original.is_ok_and(|text| self.was_printed(&text));
-        (!is_in_edit).then_some(change)
+        let is_in_edit = original.is_ok_and(|text| self.was_printed(&text));
+        if is_in_edit { Vec::new() } else { changes }
     }
 
     /// A line without a checksum counts as edited.

@@ -4,17 +4,18 @@
 //! not slow a service. A key counts as live unless the sample also has a later tombstone for it.
 
 use std::collections::{HashMap, HashSet};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use thalweg_client::{Client, ErrorCode, TopicId};
 use thalweg_protocol::murmur2::partition_for_key;
-use thalweg_schemas::{KEY_SCHEMA_HEADER, SchemaId, schema_id};
+use thalweg_schemas::{KEY_SCHEMA_HEADER, Registry, SchemaId, schema_id};
 use tokio::sync::watch;
 use tokio::time::timeout;
 
 use crate::clock::Started;
-use crate::read::{Direction, ReadRequest, page};
+use crate::read::{Direction, Page, Positions, ReadRequest, Reason, page};
+use crate::schemas::subjects_of_topic;
 use crate::sorting::sort_by_key;
 use crate::{Failure, FailureKind};
 
@@ -56,6 +57,10 @@ impl KeyEncoding {
             may_be_integer: key.len() == size_of::<i64>() && !is_text && !has_header && !has_schema,
         }
     }
+
+    pub(super) fn shows_schema(self) -> bool {
+        self.framing != Framing::Plain && !self.may_be_integer
+    }
 }
 
 #[derive(Clone, Debug, Default)]
@@ -63,6 +68,8 @@ pub(super) struct KeySample {
     encodings: HashSet<KeyEncoding>,
     /// Whether a key is in another partition than our partitioner gives it.
     pub(super) has_misplaced_key: bool,
+    /// Whether the topic has records that were not read.
+    pub(super) is_partial: bool,
 }
 
 impl KeySample {
@@ -74,14 +81,17 @@ impl KeySample {
     async fn read(client: &Client, topic: &SampledTopic) -> Result<Self, Failure> {
         let request = ReadRequest::new(&topic.name);
         let oldest = page(client, &request, Direction::Newer, None, RECORDS).await?;
+        let mut is_partial = has_gap(&oldest);
         let mut records = oldest.records;
-        if oldest.next.is_some() {
+        if let Some(starts) = &oldest.next {
             let newest = page(client, &request, Direction::Older, None, RECORDS).await?;
+            is_partial |= has_gap(&newest);
+            is_partial |= newest.next.as_ref().is_some_and(|ends| has_offsets(starts, ends));
             records.extend(newest.records);
         }
         sort_by_key(&mut records, |record| record.offset);
         let mut seen = HashSet::new();
-        let mut sample = Self::default();
+        let mut sample = Self { is_partial, ..Self::default() };
         for record in records.iter().rev() {
             let Some(key) = record.key.as_deref() else { continue };
             if seen.insert((record.partition, key)) && record.value.is_some() {
@@ -93,6 +103,15 @@ impl KeySample {
         }
         Ok(sample)
     }
+}
+
+fn has_gap(read: &Page) -> bool {
+    read.gaps.iter().any(|gap| gap.reason != Reason::Deleted)
+}
+
+/// Whether a partition has offsets between the two cursors.
+fn has_offsets(starts: &Positions, ends: &Positions) -> bool {
+    starts.0.iter().any(|(partition, start)| ends.0.get(partition).is_some_and(|end| start < end))
 }
 
 /// A topic that was replaced or has grown gets another sample.
@@ -138,16 +157,46 @@ impl Sampling {
 
 /// The recent samples of one client.
 #[derive(Clone, Debug, Default)]
-pub(super) struct KeySamples(Arc<Mutex<HashMap<SampledTopic, Sampling>>>);
+pub(super) struct KeySamples {
+    samples: Arc<Mutex<HashMap<SampledTopic, Sampling>>>,
+    subjects: Arc<Mutex<KeySubjects>>,
+}
+
+/// For each topic, when the registry was asked, and whether it had a subject for the keys.
+type KeySubjects = HashMap<String, (Started, bool)>;
 
 impl KeySamples {
+    /// Whether the cluster's registry lists `TOPIC-key` in time. This needs no right to read.
+    pub(super) async fn has_key_subject(
+        &self,
+        client: &Client,
+        topic: &str,
+        wait_max: Duration,
+    ) -> bool {
+        let known = self.recent_subjects().get(topic).copied();
+        if let Some((_, exists)) = known {
+            return exists;
+        }
+        let registry = Registry::of_cluster(client.admin());
+        let listed = timeout(wait_max, subjects_of_topic(&registry, topic)).await;
+        let exists = listed.is_ok_and(|subjects| subjects.contains(&format!("{topic}-key")));
+        self.recent_subjects().insert(topic.to_owned(), (Started::now(), exists));
+        exists
+    }
+
+    fn recent_subjects(&self) -> MutexGuard<'_, KeySubjects> {
+        let mut subjects = self.subjects.lock().unwrap_or_else(PoisonError::into_inner);
+        subjects.retain(|_, (asked, _)| asked.elapsed() < AGE_MAX);
+        subjects
+    }
+
     /// An old denial stands only if the sample `is_optional`.
     pub(super) fn get(&self, client: &Client, topic: &SampledTopic, is_optional: bool) -> Sampling {
         let is_current = |known: &Sampling, keeps_denial: bool| {
             let age_max = if keeps_denial && known.is_denied() { DENIAL_AGE_MAX } else { AGE_MAX };
             known.started.elapsed() < age_max
         };
-        let mut samples = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut samples = self.samples.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(known) = samples.get(topic).filter(|known| is_current(known, is_optional)) {
             return known.clone();
         }
@@ -166,7 +215,7 @@ mod tests {
     fn eight_bytes_show_a_schema_only_beside_other_keys() {
         let stored = |key: &[u8]| KeyEncoding::of(key, false, false);
         let sample =
-            KeySample { encodings: [stored(b"\0\0\0\0\x07abc")].into(), has_misplaced_key: false };
+            KeySample { encodings: [stored(b"\0\0\0\0\x07abc")].into(), ..KeySample::default() };
         assert!(sample.has_only(stored(&1_i64.to_be_bytes())));
         assert!(sample.has_only(stored(&1_700_000_000_000_i64.to_be_bytes())));
         assert!(sample.has_only(stored(b"\0\0\0\0\x07a")));

@@ -222,13 +222,63 @@ fn writer_is_told_that_keys_were_not_sampled() {
     secured.write("key.avsc", order(&[]));
     secured.write("line", r#"{"key":"{\"id\":7}","value":"x"}"#);
     secured.run("topic create table -p 1 -c cleanup.policy=compact").good();
-    secured.add("ada", "--write table");
+    secured.add("ada", "--write table --write plain");
     secured.run("schema add table-key key.avsc").good();
     let plain = "produce table --file line --format json";
     let encoded = format!("{plain} --key-schema table-key");
     secured.run(&encoded).good();
     assert!(secured.run_as("ada", plain).good().stderr.contains("not checked how topic table"));
     assert!(secured.run_as("ada", &encoded).good().stderr.contains("not checked how topic table"));
+
+    secured.run("topic create plain -p 1 -c cleanup.policy=compact").good();
+    secured.run("produce plain --key a").good();
+    let password = std::fs::read_to_string(secured.path("ada.password")).unwrap();
+    let http = secured.https().basic("ada", password.trim());
+    for (topic, warns) in [("table", true), ("plain", false)] {
+        let path = format!("/v1/topics/{topic}/records?key=a");
+        let text = http.post(&path, "text/plain", "x").good().text();
+        assert_eq!(text.contains("not checked how topic"), warns, "{text}");
+    }
+}
+
+#[test]
+fn partial_sample_is_named_once_if_keys_have_schemas() {
+    let site = Site::start();
+    site.run("topic create table plain -p 1 -c cleanup.policy=compact").good();
+    site.add("number", r#""long""#).good();
+    let warnings = |options: &str| {
+        let ran = site.run_with(&format!("produce {options} --key 1"), &"x\n".repeat(150));
+        ran.good().stderr.matches("only the oldest and newest keys").count()
+    };
+    for expected in [0, 0, 1] {
+        assert_eq!(warnings("table --key-schema number"), expected);
+        assert_eq!(warnings("plain"), 0);
+    }
+    site.add("plain-key", r#""long""#).good();
+    assert_eq!(warnings("plain"), 1);
+}
+
+#[test]
+fn added_default_and_lost_time_are_named() {
+    const LOST: &str = "at .due: a date becomes a plain number";
+    let site = Site::start();
+    site.run("topic create orders -p 1").good();
+    let due = |kind: Value| json!({"name": "due", "type": ["null", kind]});
+    site.add("old", &order(&[due(json!({"type": "int", "logicalType": "date"}))])).good();
+    site.add("new", &order(&[due(json!("int")), optional_note()])).good();
+    site.run_with("produce orders --value-schema old", r#"{"id":1,"due":5}"#).good();
+    let mut line = site.json("consume orders");
+    for (day, is_lost) in [("5", true), ("6", true), ("null", false)] {
+        line["value"] = json!(format!(r#"{{"id":1,"due":{day}}}"#));
+        let copy = |subject: &str| {
+            let produce = format!("produce orders --format json --value-schema {subject}");
+            site.run_with(&produce, &line.to_string()).good().stderr
+        };
+        assert!(!copy("old").contains("encoding changes"));
+        let stderr = copy("new");
+        assert!(stderr.contains("at .note: the schema adds null"), "{stderr}");
+        assert_eq!(stderr.contains(LOST), is_lost, "{stderr}");
+    }
 }
 
 #[test]
