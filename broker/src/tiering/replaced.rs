@@ -214,6 +214,11 @@ impl<'a> OwnCopy<'a> {
         Ok(is_comparable && self.contradicts_at(replica, offset).await? == Some(true))
     }
 
+    /// Whether [`conflict`](Self::conflict) can compare the records of the next leader.
+    pub(crate) const fn can_find_conflict(&self) -> bool {
+        self.is_in_sync && self.replica.is_some()
+    }
+
     /// The offsets at which the next leader would keep other records than the store has. A leader
     /// compares only epochs, which two drills or two copies of a disk may share.
     pub(crate) async fn conflict(&self) -> Result<Option<HiddenRange>, StoreError> {

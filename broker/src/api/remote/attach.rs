@@ -27,8 +27,8 @@ use tokio::time::{Instant, timeout_at};
 
 use super::attach_messages::{
     READERS_WARNING, SLOW_SEARCH, conflicts_in_words, gaps_in_words, hidden_in_words,
-    kept_in_words, partitions_warning, settings_warnings, unread_refusal, unread_warning,
-    writable_in_words,
+    kept_in_words, partitions_warning, settings_warnings, uncompared_warning, unread_refusal,
+    unread_warning, writable_in_words,
 };
 use super::schemas::{Restoration, restore_schemas};
 use super::store::{catalog_name, described, in_time, objects, store_failed};
@@ -129,7 +129,7 @@ async fn read_bytes(store: &dyn Store, name: CatalogName) -> Result<(CatalogName
 struct Losses {
     replaced: Vec<ReplacedRecords>,
     hidden: Vec<HiddenRange>,
-    /// Warnings about unchecked blocks, and about offsets at which reads will fail.
+    /// Warnings about unchecked blocks and replicas, and about offsets at which reads will fail.
     risks: Vec<String>,
 }
 
@@ -140,6 +140,8 @@ struct PartitionLosses {
     hidden: Vec<HiddenRange>,
     /// Records that should be replaced, but would stay. No option accepts that.
     conflict: Option<HiddenRange>,
+    /// Whether a conflict may exist on other brokers, whose replicas cannot be compared.
+    is_uncompared: bool,
 }
 
 struct Attach<'a> {
@@ -251,9 +253,13 @@ impl Attach<'_> {
         let mut hidden = Vec::new();
         let mut replaced = Vec::new();
         let mut conflicts = Vec::new();
+        let mut uncompared = Vec::new();
         while let Some(found) = checks.next().await {
             let found = found.map_err(|error| store_failed(&error))?;
             replaced.extend(found.replaced.iter().map(|range| records_of(range, found.is_proven)));
+            if found.is_uncompared {
+                uncompared.extend(found.replaced.clone());
+            }
             plan.replaced.extend(found.replaced);
             hidden.extend(found.hidden);
             conflicts.extend(found.conflict);
@@ -274,7 +280,8 @@ impl Attach<'_> {
             losses.extend(writable);
         }
         if order.discard_local || losses.is_empty() {
-            let risks = gaps.into_iter().chain(unread_warning(unread_offsets)).collect();
+            let risks = [gaps, unread_warning(unread_offsets), uncompared_warning(&uncompared)];
+            let risks = risks.into_iter().flatten().collect();
             return Ok(Losses { replaced, hidden, risks });
         }
         Err(Refusal::Attach { reason: losses.join(". Also, ") }.into())
@@ -324,7 +331,13 @@ impl Attach<'_> {
             hidden.extend(continued.own_records(&image, table, self.objects, now).await);
         }
         let Some(copy) = copy else {
-            return Ok(PartitionLosses { replaced, is_proven: false, hidden, conflict: None });
+            return Ok(PartitionLosses {
+                replaced,
+                is_proven: false,
+                hidden,
+                conflict: None,
+                is_uncompared: false,
+            });
         };
         hidden.extend(copy.dropped().await?);
         if is_adopted {
@@ -341,7 +354,8 @@ impl Attach<'_> {
             None => false,
         };
         let conflict = if replaced.is_some() { copy.conflict().await? } else { None };
-        Ok(PartitionLosses { replaced, is_proven, hidden, conflict })
+        let is_uncompared = !copy.can_find_conflict();
+        Ok(PartitionLosses { replaced, is_proven, hidden, conflict, is_uncompared })
     }
 
     async fn find_kept(&self, catalog: &Catalog) -> KeptRecords {

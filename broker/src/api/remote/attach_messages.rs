@@ -40,8 +40,7 @@ pub(super) fn hidden_in_words(hidden: &[HiddenRange]) -> Vec<String> {
 /// The refusal for partitions that lose no record now, but would lose a record that a producer
 /// writes before the attachment.
 pub(super) fn writable_in_words(planned: &[ReplacedRange]) -> Option<String> {
-    let partitions = planned.iter().map(|range| format!("{}:{}", range.topic, range.partition));
-    shorten(partitions, "").map(|named| {
+    name_partitions(planned).map(|named| {
         format!(
             "this cluster has no records that the catalog replaces, but it accepts writes at the catalog's offsets in \
              {named}. That is usual in a drill, and for a topic that became tiered after the backup. The search for losses \
@@ -81,6 +80,17 @@ pub(super) fn conflicts_in_words(conflicts: &[HiddenRange]) -> Option<String> {
             "this cluster has other records than the store in the same leader epoch, and would go on serving them: {named}. \
              Attach a new cluster instead. Or save these records, remove them with `thalweg topic delete-records`, and attach \
              again; partitions without leaders first need an attach with only --ignore-catalog"
+        )
+    })
+}
+
+/// Names the partitions in which conflicts cannot be found.
+pub(super) fn uncompared_warning(replaced: &[ReplacedRange]) -> Option<String> {
+    name_partitions(replaced).map(|named| {
+        format!(
+            "{named} could not be checked for records that differ from the store's but would stay, because the answering \
+             broker has no in-sync replica. If a drill or an older copy of a disk has written to them, attach a new cluster \
+             instead"
         )
     })
 }
@@ -176,6 +186,10 @@ pub(super) fn kept_in_words(kept: &KeptRecords) -> Vec<String> {
     found.into_iter().chain(unchecked).collect()
 }
 
+fn name_partitions(ranges: &[ReplacedRange]) -> Option<String> {
+    shorten(ranges.iter().map(|range| format!("{}:{}", range.topic, range.partition)), "")
+}
+
 fn name_ranges(hidden: &[HiddenRange], cause: Hiding) -> Option<String> {
     let ranges = hidden.iter().filter(|range| range.cause == cause);
     shorten(ranges.map(name_range), ", which --discard-local --dry-run lists")
@@ -197,6 +211,8 @@ fn shorten(mut items: impl Iterator<Item = String>, hint: &str) -> Option<String
 
 #[cfg(test)]
 mod tests {
+    use thalweg_protocol::{Offset, PartitionIndex};
+
     use super::*;
 
     #[test]
@@ -213,6 +229,19 @@ mod tests {
     fn unchecked_partitions_claim_no_records() {
         let text = kept_in_words(&KeptRecords { starts: Vec::new(), unchecked: 2 }).concat();
         assert!(text.starts_with("2 of the partitions") && !text.contains("keeps"), "{text}");
+    }
+
+    #[test]
+    fn uncompared_partitions_are_named() {
+        let range = ReplacedRange {
+            topic: "history".parse().unwrap(),
+            partition: PartitionIndex::new(2),
+            start: Offset::ZERO,
+            end: Offset::new(5),
+        };
+        let text = uncompared_warning(&[range]).unwrap();
+        assert!(text.starts_with("history:2 could not be checked"), "{text}");
+        assert_eq!(uncompared_warning(&[]), None);
     }
 
     #[test]
