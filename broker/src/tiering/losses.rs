@@ -6,15 +6,22 @@
 //! leader can upload.
 //!
 //! A new leader also compares the lists with the names in the store. It thereby finds the damage
-//! again that an earlier leader, or this broker before its restart, has known.
+//! again that an earlier leader, or this broker before its restart, has known. The comparison is
+//! repeated before a report of damage ends.
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use thalweg_protocol::{LeaderEpoch, Offset, TopicPartition};
+use thalweg_storage::Head;
 use thalweg_storage::object::ObjectRef;
-use thalweg_tiering::{Chain, Objects, RemoteError, is_loss_mark, object_sizes};
+use thalweg_tiering::{Chain, Objects, RemoteError, StoreError, is_loss_mark, object_sizes};
 
 use super::led::Led;
+
+/// A repeated comparison stops after this many findings, because each finding costs requests. The
+/// comparison after their repair finds the others.
+const REPEATED_FINDINGS_MAX: usize = 16;
 
 /// The progress of a leader's search for lost ranges in one partition.
 #[derive(Clone, Copy, Debug)]
@@ -66,7 +73,7 @@ impl LossSearch {
                 }
             }
             if !self.is_compared {
-                note_damage(&objects.uncached_view(), &chain).await?;
+                note_damage(&objects.uncached_view(), &chain, usize::MAX).await?;
             }
         }
         self.is_compared = true;
@@ -75,9 +82,28 @@ impl LossSearch {
     }
 }
 
+/// Notes the damage that a repair has left, or that another broker has found.
+pub(super) async fn note_remaining_damage(
+    objects: &Objects,
+    at: TopicPartition,
+    head: Option<&Head>,
+) -> Result<(), StoreError> {
+    let Some(chain) = head.and_then(|head| Chain::of(at, head)) else { return Ok(()) };
+    match Box::pin(note_damage(&objects.uncached_view(), &chain, REPEATED_FINDINGS_MAX)).await {
+        Ok(()) => {}
+        Err(RemoteError::Store(error)) => return Err(error),
+        Err(error) => objects.known_damage().note(at, &error),
+    }
+    Ok(())
+}
+
 /// Notes the objects that are missing, have another size or have a loss mark, if a read confirms
-/// their damage.
-async fn note_damage(objects: &Objects, chain: &Chain) -> Result<(), RemoteError> {
+/// their damage. Begins with the newest objects, whose records the disks may still have.
+async fn note_damage(
+    objects: &Objects,
+    chain: &Chain,
+    findings_max: usize,
+) -> Result<(), RemoteError> {
     let sizes = object_sizes(&**objects.store(), chain.partition).await?;
     let mut suspects: Vec<_> = sizes.keys().copied().filter(is_loss_mark).collect();
     for object in objects.all_with_holes(chain).await? {
@@ -85,15 +111,23 @@ async fn note_damage(objects: &Objects, chain: &Chain) -> Result<(), RemoteError
             suspects.push(object.name);
         }
     }
+    suspects.sort_by_key(|name| Reverse(name.end));
+    let mut findings = 0;
     for name in suspects {
+        if findings == findings_max {
+            break;
+        }
         let last = name.end.plus(-1);
         if !chain.contains(last) {
             continue;
         }
         match objects.block_with(chain, last).await {
-            Ok(_) => {}
+            Ok(_) | Err(RemoteError::Lost { .. }) => {}
             Err(error @ RemoteError::Store(_)) => return Err(error),
-            Err(error) => objects.known_damage().note(chain.partition, &error),
+            Err(error) => {
+                objects.known_damage().note(chain.partition, &error);
+                findings += 1;
+            }
         }
     }
     Ok(())

@@ -8,7 +8,7 @@ use super::block_checks::SavedChecks;
 use super::losses::LossSearches;
 use super::sweep::Sweep;
 use super::uploads::Backlog;
-use crate::cluster::{CatalogName, StoreProblem};
+use crate::cluster::{CatalogName, Image, StoreProblem};
 use crate::partition::Partition;
 
 /// The result of this broker's last check of the store.
@@ -67,6 +67,14 @@ impl TieringReport {
     pub(crate) fn catalog_damage(&self) -> Option<&'static str> {
         let text = "the newest catalog or its copy of the schemas is damaged or missing";
         (self.is_catalog_damaged == Some(true)).then_some(text)
+    }
+
+    /// The addition to a report of damage, if the cluster may not mark that damage in the store.
+    pub(crate) fn damage_caveat(&self, image: &Image) -> Option<&'static str> {
+        let text = "this cluster only reads the store, so it repairs nothing, and a restart forgets \
+                    damaged blocks; run `thalweg remote verify --records` on the store's owner";
+        let is_fenced = self.state.problem() == Some(StoreProblem::UnknownCatalog);
+        (is_fenced || image.tiering().claim().written.is_none()).then_some(text)
     }
 
     /// Why the catalog or the schemas cannot be stored.

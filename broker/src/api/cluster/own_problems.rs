@@ -199,8 +199,9 @@ fn store(services: &Services, image: &Image) -> Vec<OwnProblem> {
     let damaged = services.cache.as_ref().map(|cache| cache.objects().known_damage().partitions());
     if let Some(damaged) = damaged.filter(|partitions| !partitions.is_empty()) {
         let summary = format!("broker {me} has found damaged or missing objects in the store");
+        let caveat = report.damage_caveat(image).unwrap_or_default();
         problems.push(
-            OwnProblem::new(ProblemKind::ObjectsMissing, summary, "").with_partitions(damaged),
+            OwnProblem::new(ProblemKind::ObjectsMissing, summary, caveat).with_partitions(damaged),
         );
     }
     if let Some(damage) = report.catalog_damage() {

@@ -4,6 +4,7 @@
 //! If the disk still has the records of a damaged object, the partition is reported to the
 //! controller. The leader then keeps these records, and uploads them again.
 
+use thalweg_foundation::MutexExt;
 use thalweg_protocol::native::{DamagedObject, VerifyRemoteRequest, VerifyRemoteResponse};
 use thalweg_protocol::{LeaderEpoch, TopicPartition};
 use thalweg_tiering::{Chain, Depth, RemoteError};
@@ -75,6 +76,10 @@ impl Call for VerifyRemoteRequest {
                 // The damage is reported anyway. A cluster that is not upgraded yet refuses the
                 // request.
                 drop(services.metadata.execute(request, timeout / 4).await);
+            }
+            let caveat = services.tiering.locked().damage_caveat(&services.metadata.image());
+            if let Some((last, caveat)) = response.damaged.last_mut().zip(caveat) {
+                last.problem = format!("{}; {caveat}", last.problem);
             }
             // Lost ranges raise no suspicion, because no disk can mend them.
             response.damaged.extend(lost);

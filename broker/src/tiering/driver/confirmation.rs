@@ -54,12 +54,13 @@ async fn confirm(options: &TieringOptions, objects: &Objects, led: &Led, offsets
         return;
     };
     let Some(head) = options.metadata.image().tiering().head(at) else { return };
-    // After a rise of the log start, the object may have been swept. During a suspicion, the
-    // mender reports what it cannot repair.
-    if head.log_start != chain.log_start || head.suspicion.is_some() {
+    // After a rise of the log start, the object may have been swept.
+    if head.log_start != chain.log_start {
         return;
     }
-    tracing::warn!(%partition, %error, "local retention keeps records whose objects cannot be read");
+    if head.suspicion.is_none() {
+        tracing::warn!(%partition, %error, "local retention keeps records whose objects cannot be read");
+    }
     objects.known_damage().note(at, &error);
 }
 

@@ -20,6 +20,7 @@ use super::options::TieringOptions;
 use crate::base::run_blocking;
 use crate::cluster::{ControllerRequest, Ownership};
 use crate::tiering::catalogs::find_ownership;
+use crate::tiering::losses::note_remaining_damage;
 use crate::tiering::report::StoreState;
 
 const DAMAGE_NOTE: &str = "The object with the offsets of this name is damaged there.\n";
@@ -55,9 +56,12 @@ pub(crate) async fn recheck_damage(options: TieringOptions) {
             next_check = Instant::now() + options.config.tiering.interval_ms.duration();
         }
         let known = objects.known_damage().all();
+        if known.iter().any(|range| !marks.contains_key(range)) {
+            warn_if_not_kept(&options);
+        }
         // The last range that is still damaged is enough to report and to protect its partition.
         let mut confirmed = None;
-        for (at, offset) in known.into_iter().rev() {
+        for (at, offset) in known.iter().copied().rev() {
             let is_new = !marks.contains_key(&(at, offset));
             let mark = *marks.entry((at, offset)).or_insert(Mark::Pending);
             let is_open = confirmed != Some(at) || (may_write && mark == Mark::Pending);
@@ -75,12 +79,25 @@ pub(crate) async fn recheck_damage(options: TieringOptions) {
                     marks.insert((at, offset), mark);
                 }
                 Finding::Gone => {
+                    // Only the last offset of each range was read, and a repair may be partial.
+                    let earlier = known.range(..(at, offset)).next_back();
+                    let has_earlier = earlier.is_some_and(|(partition, _)| *partition == at);
+                    if !has_earlier && check.note_remaining().await.is_err() {
+                        continue;
+                    }
                     objects.known_damage().forget(at, offset);
                     marks.remove(&(at, offset));
                 }
                 Finding::Unknown => {}
             }
         }
+    }
+}
+
+fn warn_if_not_kept(options: &TieringOptions) {
+    let caveat = options.report.locked().damage_caveat(&options.metadata.image());
+    if let Some(caveat) = caveat {
+        tracing::warn!("found damage in the store; {caveat}");
     }
 }
 
@@ -129,8 +146,12 @@ impl DamageCheck<'_> {
             None | Some(RemoteError::Lost { .. }) => Finding::Gone,
             Some(RemoteError::Store(_)) => Finding::Unknown,
             Some(RemoteError::Damaged { key, offsets, .. }) => {
+                let former = mark;
                 if mark != Mark::Stored {
                     mark = self.store_mark(&key, &offsets).await.unwrap_or(Mark::Pending);
+                }
+                if mark != former && mark != Mark::Pending {
+                    self.notify_leader().await;
                 }
                 let Some(replica) = copy else { return Finding::Damaged(mark) };
                 let range = offsets.clone();
@@ -142,6 +163,22 @@ impl DamageCheck<'_> {
                 self.suspect(&chain).await;
                 Finding::Damaged(mark)
             }
+        }
+    }
+
+    async fn note_remaining(&self) -> Result<(), StoreError> {
+        let head = self.options.metadata.image().tiering().head(self.at);
+        note_remaining_damage(self.objects, self.at, head.as_ref()).await
+    }
+
+    /// Makes another broker that leads the partition list its objects and marks. That broker may
+    /// have the records, and only leaders search for damage after a restart.
+    async fn notify_leader(&self) {
+        let leader = self.options.metadata.image().partition(self.at).map(|entry| entry.leader);
+        if leader != Some(self.options.table.me()) {
+            let partitions = vec![self.at];
+            let request = ControllerRequest::SuspectObjects { partitions, reads_records: false };
+            self.options.submit(request).await;
         }
     }
 

@@ -21,6 +21,7 @@ use crate::base::run_blocking;
 use crate::cluster::{ControllerRequest, Ownership, StoreProblem};
 use crate::tiering::catalogs::find_ownership;
 use crate::tiering::led::Led;
+use crate::tiering::losses::note_remaining_damage;
 use crate::tiering::mending::{Mended, Mending};
 use crate::tiering::report::StoreState;
 use crate::tiering::uploads::{BuildOrder, UploadOptions};
@@ -90,8 +91,14 @@ async fn mend(
             }
             Ok(Mended::Wholly { stored_objects }) => {
                 options.metrics.mended_objects.increment(stored_objects);
+                let at = led.partition.at();
+                let head = led.partition.head();
+                if let Err(error) = note_remaining_damage(objects, at, head.as_ref()).await {
+                    result = Err(format!("{}: {error}", led.partition));
+                    continue;
+                }
                 let suspicion = led.head.and_then(|head| head.suspicion);
-                checked.extend(suspicion.map(|suspicion| (led.partition.at(), suspicion)));
+                checked.extend(suspicion.map(|suspicion| (at, suspicion)));
             }
             Err(error) => result = Err(format!("{}: {error}", led.partition)),
         }

@@ -51,6 +51,18 @@ fn await_offset(broker: &Broker, field: &str, offset: i64) {
     });
 }
 
+/// A cluster whose three records are only in the store, each in an object of its own.
+fn without_local_copies(site: &Site, settings: &[&str]) -> Broker {
+    let broker = start(site, "data", settings);
+    run(&broker, CREATE).good();
+    for line in ["one", "two", "three"] {
+        store(&broker, line);
+    }
+    run(&broker, EXPIRE).good();
+    await_offset(&broker, "local_start", 3);
+    broker
+}
+
 fn check_damage_survives_a_restart(site: &Site, name: &str, mut broker: Broker) {
     until_blocking("the damage has a mark", || {
         site.objects().iter().any(|path| path.to_string_lossy().ends_with(&u64::MAX.to_string()))
@@ -78,8 +90,8 @@ fn damage_from_a_drill_is_marked_after_the_take_over() {
     damaged_original(&site, &[]).kill();
     let drill = site.broker("drill");
     run(&drill, "remote attach --yes").good();
-    until_blocking("the check names the object", || {
-        run(&drill, "remote verify --records").stdout.contains("cannot be read")
+    until_blocking("the check says that its finding is not kept", || {
+        run(&drill, "remote verify --records").stdout.contains("a restart forgets damaged blocks")
     });
     run(&drill, TAKE_OVER).good();
     check_damage_survives_a_restart(&site, "drill", drill);
@@ -96,6 +108,45 @@ fn damage_that_an_attach_has_found_stays_known() {
     run(&restored, TAKE_OVER).failed(1, &["last copy"]);
     run(&restored, &format!("{TAKE_OVER} --discard-local")).good();
     check_damage_survives_a_restart(&site, "restored", restored);
+}
+
+#[test]
+fn leader_learns_the_damage_that_a_sweep_has_found() {
+    let site = Site::new();
+    let broker = without_local_copies(&site, &["tiering.sweep_delay_ms=10ms"]);
+    fs::write(&site.objects()[1], "truncated").unwrap();
+    check_damage_survives_a_restart(&site, "data", broker);
+}
+
+#[test]
+fn partial_repair_does_not_end_the_report() {
+    let site = Site::new();
+    let broker = without_local_copies(&site, &[]);
+    let objects = site.objects();
+    fs::rename(&objects[1], site.path("copy")).unwrap();
+    run(&broker, "remote verify").failed(1, &[]);
+    fs::write(&objects[0], "truncated").unwrap();
+    fs::rename(site.path("copy"), &objects[1]).unwrap();
+    check_damage_survives_a_restart(&site, "data", broker);
+}
+
+#[test]
+fn drill_reports_the_damage_that_local_retention_finds() {
+    let site = Site::new();
+    let mut original = damaged_original(&site, &[]);
+    back_up(&site, &original);
+    original.kill();
+    let drill = restore(&site);
+    run(&drill, "remote attach --yes").good();
+    until_blocking("the leader has searched the store", || {
+        let is_led = run(&drill, "remote verify").code == 0;
+        is_led && !run(&drill, "cluster check").stdout.contains("has not searched")
+    });
+    fs::remove_file(&site.objects()[0]).unwrap();
+    run(&drill, EXPIRE).good();
+    until_blocking("the check reports the damage", || {
+        run(&drill, "cluster check --output json").stdout.contains("so it repairs nothing")
+    });
 }
 
 #[test]
