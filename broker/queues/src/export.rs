@@ -77,6 +77,30 @@ pub fn import_save(exported: &Bytes, end_max: Offset) -> Result<Save, DecodeErro
     })
 }
 
+/// The figures at the beginning of an export.
+#[derive(Clone, Copy, Debug)]
+pub struct ExportSummary {
+    /// The offset up to which the log is scanned.
+    pub scanned_end: Offset,
+    /// No job from this offset on was delivered or changed. `None` below metadata version 6.
+    pub touched_end: Option<Offset>,
+    pub dead_jobs: u64,
+}
+
+impl ExportSummary {
+    /// `None` if the export is empty or cannot be read.
+    pub fn of_export(exported: &Bytes) -> Option<Self> {
+        let mut reader = Reader::new(exported.clone());
+        let header = ExportHeader::read(&mut reader).ok()?;
+        let preamble = Preamble::read(&mut reader).ok();
+        Some(Self {
+            scanned_end: header.end,
+            touched_end: preamble.map(|it| it.scan.touched_end),
+            dead_jobs: preamble.map_or(0, |it| it.summary.dead_jobs),
+        })
+    }
+}
+
 /// The records of one partition that a queue has not finished.
 #[derive(Debug)]
 pub struct UnfinishedJobs {

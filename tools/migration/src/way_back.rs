@@ -25,7 +25,7 @@ use std::sync::atomic::AtomicU64;
 use futures_util::future::LocalBoxFuture;
 use schemars::JsonSchema;
 use serde::Serialize;
-use thalweg_client::{Admin, ErrorCode, Offset, OffsetQuery, PartitionIndex};
+use thalweg_client::{Admin, ErrorCode, Offset, OffsetQuery, PartitionIndex, QueueEntries};
 use thalweg_operations::groups::is_queue;
 use thalweg_operations::migration::STATE_TOPIC;
 use thalweg_operations::{Failure, FailureKind, values};
@@ -561,18 +561,8 @@ impl<'a> WayBack<'a> {
         if !Box::pin(is_queue(self.admin, group)).await? {
             return Ok(None);
         }
-        let is_settled = self.admin.export_queue(group).await.is_ok_and(|exported| {
-            exported.iter().all(|ours| {
-                let end = ours.entries.as_ref().and_then(|entries| reach(ours.start, entries));
-                end == Some(ours.start)
-            })
-        });
-        Ok((!is_settled).then(|| {
-            format!(
-                "{group} is a queue: its positions are its first unfinished jobs, so later jobs \
-                 that have finished run again; let its workers finish all jobs here"
-            )
-        }))
+        let exported = self.admin.export_queue(group).await.map_err(Failure::from);
+        Ok(export_hazard(group, exported))
     }
 
     /// The offsets that a group has in the source, by topic and partition.
@@ -655,6 +645,31 @@ fn warn_of_surplus(
     }
 }
 
+/// `None` if the export shows that the queue has delivered no job beyond its start offsets.
+fn export_hazard(queue: &str, exported: Result<Vec<QueueEntries>, Failure>) -> Option<String> {
+    let unknown = |cause: &str| {
+        format!("the jobs of queue {queue} cannot be read, so finished jobs may run again: {cause}")
+    };
+    let partitions = match exported {
+        Ok(partitions) => partitions,
+        Err(failure) => return Some(unknown(&failure.into_text())),
+    };
+    partitions.iter().find_map(|ours| {
+        let Some(entries) = &ours.entries else {
+            return Some(unknown("you may not read its topics, or its state exceeds 32 MiB"));
+        };
+        let Some(end) = reach(ours.start, entries) else {
+            return Some(unknown("its state has the format of another release"));
+        };
+        (end > ours.start).then(|| {
+            format!(
+                "{queue} is a queue: its positions are its first unfinished jobs, so later jobs \
+                 that have finished run again; let its workers finish all jobs here"
+            )
+        })
+    })
+}
+
 /// The source's records from `overflow` on were not searched for `foreign` records.
 fn skipping_hazards(
     place: &str,
@@ -730,6 +745,13 @@ async fn check_rights(
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn failed_export_is_not_taken_for_unfinished_jobs() {
+        assert_eq!(export_hazard("mail", Ok(Vec::new())), None);
+        let hazard = export_hazard("mail", Err(Failure::failed("no coordinator"))).unwrap();
+        assert!(hazard.ends_with("no coordinator") && !hazard.contains("unfinished"), "{hazard}");
+    }
 
     #[test]
     fn source_that_ends_before_the_promotion_is_named() {

@@ -2,13 +2,14 @@
 //!
 //! A consumer's commit replaces the copied commit without a trace. So a copier stores the
 //! partitions of a group before its first commit in them. Copiers of release 0.3.0 do not, so the
-//! first audit of a mirror accepts the offsets that it finds.
+//! first audit of a mirror accepts the offsets that it finds. Each audit also stores the copies
+//! that it sees, because a copier may lack the right to do so.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 use thalweg_client::{DescribedGroup, LeaderEpoch, QueueEntries};
-use thalweg_operations::migration::{Change, Entry, Finding, MigrationState, Subject};
+use thalweg_operations::migration::{Change, Entry, Finding, MigrationState, STATE_TOPIC, Subject};
 use thalweg_protocol::TopicPartition;
 
 use super::commits::{REMEDY, commit_in};
@@ -92,9 +93,11 @@ impl<'a> FirstCopies<'a> {
             let at = TopicPartition::new(*id, there.partition);
             let is_equal = here.committed == there.offset
                 && Reaches::of(there, ours, exported).is_none_or(|it| it.ours == it.theirs);
-            if is_equal || self.state.get::<AuditedMirror>(self.source, &id.to_string()).is_none() {
+            let is_audited =
+                self.state.get::<AuditedMirror>(self.source, &id.to_string()).is_some();
+            if is_equal || here.leader_epoch == LeaderEpoch::COPIED || !is_audited {
                 has_grown |= copied.insert(at);
-            } else if here.leader_epoch != LeaderEpoch::COPIED && !copied.contains(at) {
+            } else if !copied.contains(at) {
                 uncopied = Some(there);
             }
         }
@@ -105,7 +108,7 @@ impl<'a> FirstCopies<'a> {
         let message = format!(
             "group {name} has run in both clusters, so it would repeat or skip records: in \
              partition {partition} of topic {topic}, it has begun here without the source's \
-             offset, which is {offset}; {REMEDY}"
+             offset, which is {offset}, unless its copier may not use topic {STATE_TOPIC}; {REMEDY}"
         );
         Some(Finding::difference(Subject::Group, name, message))
     }
@@ -121,5 +124,37 @@ impl<'a> FirstCopies<'a> {
             }
         }
         self.changes
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use thalweg_protocol::{Offset, PartitionIndex, TopicId};
+
+    use super::*;
+
+    #[test]
+    fn copied_and_audited_match_their_golden_file() {
+        let golden: Vec<_> =
+            include_str!("../../tests/golden/first-copies.jsonl").lines().collect();
+        let id = TopicId::from_bytes([1; 16]);
+        let commits = [0, 2].map(|index| GroupCommit {
+            group: "billing".to_owned(),
+            partition: TopicPartition::new(id, PartitionIndex::new(index)),
+            offset: Offset::ZERO,
+            metadata: String::new(),
+            replaces: None,
+        });
+        let state = MigrationState::default();
+        let actions = BTreeMap::from([("orders".to_owned(), Action::Follow(id))]);
+        let mut changes = vec![note_copies(&state, "kafka", &commits).unwrap()];
+        changes.extend(FirstCopies::new(&state, "kafka", &actions).finish());
+        let records = changes.iter().map(Change::encode);
+        let lines: Vec<_> = records.flat_map(|(key, value)| [key, value.unwrap()]).collect();
+        assert_eq!(lines, golden);
+
+        let copied: CopiedPartitions = serde_json::from_str(golden[1]).unwrap();
+        assert!(commits.iter().all(|commit| copied.contains(commit.partition)));
+        assert!(serde_json::from_str::<AuditedMirror>(golden[3]).unwrap().0);
     }
 }

@@ -8,7 +8,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
-use thalweg_client::{Admin, DescribedGroup, LeaderEpoch, Offset, PartitionIndex};
+use thalweg_client::{Admin, DescribedGroup, LeaderEpoch, Offset, PartitionIndex, QueueEntries};
 use thalweg_operations::migration::{
     Change, Entry, Finding, MigrationState, PROGRESS_GROUP, Subject,
 };
@@ -64,6 +64,7 @@ pub(crate) fn before_commit<'a>(
     commits: impl Iterator<Item = (&'a str, &'a GroupCommit)>,
 ) -> Option<Change> {
     let mut moved: MovedGroup = state.get(source, group)?;
+    let stored = moved.0.len();
     for (topic, commit) in commits {
         moved.0.remove(&reach_key(topic, commit.partition.partition));
         let key = partition_key(topic, commit.partition.partition);
@@ -71,7 +72,7 @@ pub(crate) fn before_commit<'a>(
             moved.0.remove(&key);
         }
     }
-    Some(moved.change(source, group))
+    (moved.0.len() < stored).then(|| moved.change(source, group))
 }
 
 /// Describes those of the source's `groups` that the target has, too. They must be sorted by name.
@@ -158,6 +159,7 @@ pub(super) async fn compare(clusters: &Clusters<'_>, audit: &mut Audit) -> Resul
         let mut moved = stored.clone();
         let mut equal = BTreeMap::new();
         audit.findings.extend(ours.and_then(|ours| outdated(ours, &theirs, &actions)));
+        audit.findings.extend(ours.and_then(|ours| ahead(ours, &theirs, &exported, &actions)));
         let mut findings = Vec::new();
         for theirs in &theirs.offsets {
             let Some(action) = actions.get(&theirs.topic) else { continue };
@@ -228,6 +230,32 @@ fn outdated(
         topic.name
     );
     ours.members.is_empty().then(|| Finding::remark(Subject::Group, name, message))
+}
+
+/// The remark about a group that has read further in a mirror than in the source. A rehearsal after
+/// the group's last commit in the source leaves the same offsets as a move.
+fn ahead(
+    ours: &DescribedGroup,
+    theirs: &GroupOffsets,
+    exported: &[QueueEntries],
+    actions: &BTreeMap<String, Action>,
+) -> Option<Finding> {
+    let is_ahead = |there: &&GroupOffset| {
+        let Some(here) = commit_in(ours, there) else { return false };
+        let reaches = Reaches::of(there, ours, exported);
+        matches!(actions.get(&there.topic), Some(Action::Follow(_)))
+            && here.leader_epoch != LeaderEpoch::COPIED
+            && (here.committed > there.offset || reaches.is_some_and(|it| it.ours > it.theirs))
+    };
+    let GroupOffset { topic, partition, offset, .. } = theirs.offsets.iter().find(is_ahead)?;
+    let name = &ours.group;
+    let message = format!(
+        "group {name} is further here than in the source, which is right if it has moved; after a \
+         rehearsal it skips the rehearsed records, as in partition {partition} of topic {topic} \
+         from offset {offset} on: stop it, and run `thalweg group delete-offsets` for a new copy, \
+         or in a promoted topic `thalweg group reset` to the source's offsets"
+    );
+    Some(Finding::remark(Subject::Group, name, message))
 }
 
 /// The finding about one offset of the source's group. Updates `moved`, and adds the offset to

@@ -6,11 +6,10 @@
 
 use bytes::Bytes;
 use thalweg_base::config::{GroupSettings, QUEUE_PAUSED};
-use thalweg_base::{ExportHeader, Preamble};
 use thalweg_client::{Admin, DescribedGroup, GroupSetting, LeaderEpoch, Offset, QueueEntries};
 use thalweg_operations::Failure;
 use thalweg_operations::migration::{CopiedPause, Finding, MigrationState, Subject};
-use thalweg_protocol::codec::Reader;
+use thalweg_queues::ExportSummary;
 
 use super::result::{Audit, Clusters};
 use crate::inventory::{Inventory, of_source};
@@ -43,25 +42,21 @@ pub(crate) fn reach(start: Offset, entries: &Bytes) -> Option<Offset> {
     if entries.is_empty() {
         return Some(start);
     }
-    Some(start.max(preamble(entries)?.scan.touched_end))
+    Some(start.max(ExportSummary::of_export(entries)?.touched_end?))
 }
 
 /// Whether a leader has found new jobs between two exports, which show no sign of a worker or of a
 /// redrive. The retry of an earlier job leaves no such sign.
 pub(crate) fn has_only_scanned(start: Offset, earlier: &Bytes, later: &Bytes) -> bool {
-    let end = |entries: &Bytes| {
-        ExportHeader::read(&mut Reader::new(entries.clone())).map_or(start, |header| header.end)
-    };
-    let dead_jobs = |entries: &Bytes| preamble(entries).map_or(0, |it| it.summary.dead_jobs);
+    let end =
+        |entries: &Bytes| ExportSummary::of_export(entries).map_or(start, |it| it.scanned_end);
     end(later) > end(earlier)
         && reach(start, later) == reach(start, earlier)
         && dead_jobs(later) == dead_jobs(earlier)
 }
 
-fn preamble(entries: &Bytes) -> Option<Preamble> {
-    let mut reader = Reader::new(entries.clone());
-    ExportHeader::read(&mut reader).ok()?;
-    Preamble::read(&mut reader).ok()
+fn dead_jobs(entries: &Bytes) -> u64 {
+    ExportSummary::of_export(entries).map_or(0, |it| it.dead_jobs)
 }
 
 /// The remark about dead jobs in a promoted topic, unless the source has the same entries. A
@@ -78,8 +73,7 @@ pub(super) fn doubt_letters(
             .iter()
             .find(|here| Some(here.topic) == id && here.partition == there.partition);
         let differing = ours.filter(|it| it.entries != there.entries);
-        let found = differing.and_then(|it| preamble(it.entries.as_ref()?));
-        found.is_some_and(|it| it.summary.dead_jobs > 0)
+        differing.and_then(|it| it.entries.as_ref()).is_some_and(|entries| dead_jobs(entries) > 0)
             && inventory.has_promoted_topic(&there.topic)
             && !inventory.mirrors_target(&there.topic)
     };

@@ -18,6 +18,7 @@ use thalweg_protocol::batch::Batch;
 use thalweg_protocol::native::SCHEMAS_TOPIC;
 use thalweg_protocol::{ProducerId, TopicId};
 
+use super::new_keys::NewKeys;
 use super::returned::ReturnSearch;
 use super::sending::{ProducerOptions, TRANSACTION_BYTES, Volume, open_producer, send};
 use super::survey::Survey;
@@ -31,6 +32,9 @@ use crate::source::{Boundary, Source, Topic};
 use crate::verify::{
     Cursor, Logs, Place, find_divergence, read_schemas, require_copies, uncompared,
 };
+
+const GOING_BACK: &str = "has MirrorMaker's copies in the source, because the way back has begun; \
+    a rescue would repeat them";
 
 const FOREIGN_REGISTRY: &str = "belongs to another registry, whose versions a rescue would overwrite\n  \
     hint: import the late schemas with that registry, and add --exclude _schemas to `verify`";
@@ -74,6 +78,10 @@ struct Rescue<'a> {
     returns: ReturnSearch<'a>,
     /// The offset at which the first pass has ended, by partition.
     ends: BTreeMap<usize, Offset>,
+    /// The ends of a compacted topic here before the first pass has compared it, by partition.
+    compared_ends: BTreeMap<usize, Offset>,
+    /// Of the current partition, in the second pass.
+    new_keys: NewKeys,
     /// `None` in the first pass.
     producer: Option<TransactionalProducer>,
     options: ProducerOptions,
@@ -114,9 +122,7 @@ async fn rescue_topic(
     }
     let conflict = |cause| Failure::new(FailureKind::Conflict, format!("topic {name} {cause}"));
     if inventory.is_going_back(name) {
-        return Err(conflict(
-            "has MirrorMaker's copies in the source, because the way back has begun; a rescue would repeat them",
-        ));
+        return Err(conflict(GOING_BACK));
     }
     let promoted = inventory.promoted.get(name).filter(|_| inventory.has_promoted_topic(name));
     let promoted = promoted.ok_or_else(|| conflict(unpromoted(&inventory, name)))?.clone();
@@ -141,6 +147,8 @@ async fn rescue_topic(
         survey: None,
         returns: ReturnSearch::new(admin, &inventory, &ours),
         ends: BTreeMap::new(),
+        compared_ends: BTreeMap::new(),
+        new_keys: NewKeys::default(),
         producer: None,
         options,
         divergence: None,
@@ -295,6 +303,12 @@ impl Rescue<'_> {
         let topic = self.topic;
         let mut rescued = Rescued { topic: topic.name.clone(), ..Rescued::default() };
         for (index, place) in Place::all(topic, ours).enumerate() {
+            if let Some(end) = self.compared_ends.get(&index) {
+                self.new_keys = NewKeys::since(*end);
+            } else if self.is_compacted {
+                let end = self.logs.end(Side::Mirror, &place).await?;
+                self.compared_ends.insert(index, end);
+            }
             Box::pin(self.partition(index, place, &mut rescued)).await?;
         }
         Ok(rescued)
@@ -485,6 +499,8 @@ impl Rescue<'_> {
         offsets: Range<Offset>,
     ) -> Result<u64, Failure> {
         self.adapt_producer(std::mem::take(&mut beginnings.volume), batches).await?;
+        let new_keys = &mut self.new_keys;
+        Box::pin(new_keys.catch_up(&mut self.logs, place)).await?;
         let mut transaction = match &mut self.producer {
             Some(producer) => Some(producer.begin().await?),
             None => None,
@@ -499,18 +515,27 @@ impl Rescue<'_> {
                     survey.feed(place, &batch, &kept, superseded)?;
                 }
                 count +=
-                    send(transaction.as_mut(), topic, index, &batch, &kept, superseded).await?;
+                    send(transaction.as_mut(), topic, index, &batch, &kept, superseded, new_keys)
+                        .await?;
             }
         }
         for batch in batches {
             if let Some(survey) = &mut self.survey {
                 survey.feed(place, batch, &offsets, superseded)?;
             }
-            count += send(transaction.as_mut(), topic, index, batch, &offsets, superseded).await?;
+            count +=
+                send(transaction.as_mut(), topic, index, batch, &offsets, superseded, new_keys)
+                    .await?;
         }
         let Some(mut transaction) = transaction else { return Ok(count) };
         // Readers of the state topic wait from its record until the commit, so keep that short.
         transaction.flush().await?;
+        let checked = Box::pin(new_keys.check(&mut self.logs, place)).await;
+        if let Err(failure) = checked {
+            // Even after a failed abort, the transaction has no effect.
+            _ = transaction.abort().await;
+            return Err(failure);
+        }
         if let Some(offset) = self.divergence {
             self.promoted.note_divergence(index, offset);
         }

@@ -16,7 +16,7 @@ use crate::verify::{KEYS_MAX, Logs, Place};
 /// Producers repeat their records soon after a failover, so only this many records of a partition
 /// are searched for repetitions, in each cluster.
 const COMPARED_MAX: u32 = 100_000;
-const KEY_BYTES_SHOWN: usize = 60;
+pub(super) const KEY_BYTES_SHOWN: usize = 60;
 const KEYS_SHOWN: usize = 5;
 
 /// The last late record of a key.

@@ -10,6 +10,7 @@
 mod driver;
 mod key_encodings;
 mod late_records;
+mod new_keys;
 mod readers;
 mod returned;
 mod schemas;

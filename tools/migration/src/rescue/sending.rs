@@ -12,6 +12,7 @@ use thalweg_operations::queues::RESCUED_HEADER;
 use thalweg_protocol::batch::Batch;
 use thalweg_protocol::native::SCHEMAS_TOPIC;
 
+use super::new_keys::NewKeys;
 use crate::mirrors::partition;
 
 /// A transaction takes batches until they have this size.
@@ -94,6 +95,7 @@ pub(super) async fn send(
     batch: &Batch,
     offsets: &Range<Offset>,
     superseded: &BTreeSet<Offset>,
+    new_keys: &mut NewKeys,
 ) -> Result<u64, Failure> {
     let mut count = 0;
     let records = batch.records().map_err(Failure::from_error)?;
@@ -106,6 +108,9 @@ pub(super) async fn send(
         let Some(transaction) = transaction.as_mut().filter(|_| topic != SCHEMAS_TOPIC) else {
             continue;
         };
+        if !new_keys.admit(theirs.key) {
+            continue;
+        }
         let headers: Vec<_> =
             theirs.headers.into_iter().map(|header| (header.key_text(), header.value)).collect();
         let mut record = Record::to(topic).partition(partition(index)).timestamp(theirs.timestamp);
@@ -124,7 +129,7 @@ pub(super) async fn send(
         if headers.iter().any(|(name, _)| *name == "__dlq.errors.group") {
             record = record.header(RESCUED_HEADER, b"true".as_slice());
         }
-        transaction.send(record).await?;
+        new_keys.note_sent(transaction.send_with_receipt(record).await?);
     }
     Ok(count)
 }

@@ -23,8 +23,8 @@ use thalweg_client::{
 };
 use thalweg_foundation::MutexExt;
 use thalweg_operations::clock::wall_clock;
-use thalweg_operations::migration::MigrationState;
-use thalweg_operations::{Failure, values};
+use thalweg_operations::migration::{Change, MigrationState};
+use thalweg_operations::{Failure, FailureKind, values};
 use thalweg_protocol::TopicPartition;
 use tokio::time::sleep;
 
@@ -181,9 +181,13 @@ impl GroupCopy {
         if demand.is_promotion() {
             round.wait_at_most(PROMOTION_WAIT_MS);
         }
-        let result = pass.plan(&mut round).await?;
+        let mut result = pass.plan(&mut round).await?;
         if let Err(failure) = self.announce_commits(&pass, &result).await {
-            context.notes.warn(&failure.into_text());
+            let unannounced = self.announcements(&pass, &result).into_keys().collect();
+            let held = hold_back(&mut result, unannounced, failure.kind());
+            let cause = failure.into_text();
+            context.notes.warn(&cause);
+            pass.failures.extend(held.into_iter().map(|group| (group, cause.clone())));
         }
         pass.commit(&result, &round).await;
         pass.copy_idle_settings(&result).await;
@@ -218,19 +222,32 @@ impl GroupCopy {
         if result.commits.is_empty() {
             return Ok(());
         }
-        let Context { admin, source, .. } = pass.context;
+        let admin = &pass.context.admin;
         self.state.refresh(admin).await?;
-        let cluster = source.cluster_id();
-        let mut changes = Vec::new();
+        let changes = self.announcements(pass, result).into_values().flatten().collect();
+        self.state.store(admin, changes).await
+    }
+
+    /// The changes that the stored state lacks for these commits, by group.
+    fn announcements(
+        &self,
+        pass: &Pass<'_>,
+        result: &GroupCommits,
+    ) -> BTreeMap<String, Vec<Change>> {
+        let cluster = pass.context.source.cluster_id();
+        let mut changes: BTreeMap<String, Vec<Change>> = BTreeMap::new();
         for commits in result.commits.chunk_by(|one, other| one.group == other.group) {
             let offsets = commits.iter().filter_map(|commit| {
                 let topic = pass.partitions.names.get(&commit.partition)?;
                 Some((topic.as_str(), commit))
             });
-            changes.extend(before_commit(&self.state, cluster, &commits[0].group, offsets));
-            changes.extend(note_copies(&self.state, cluster, commits));
+            let group = &commits[0].group;
+            let outdated = before_commit(&self.state, cluster, group, offsets);
+            for change in outdated.into_iter().chain(note_copies(&self.state, cluster, commits)) {
+                changes.entry(group.clone()).or_default().push(change);
+            }
         }
-        self.state.store(admin, changes).await
+        changes
     }
 
     /// Finds the groups that have moved, and still commit in the source.
@@ -250,6 +267,20 @@ impl GroupCopy {
         }
         self.moved = moved;
     }
+}
+
+/// Leaves the commits of the `unannounced` groups to a later round, and returns those groups. A
+/// lasting refusal holds nothing back, because a copier needs no rights on the state.
+pub(super) fn hold_back(
+    result: &mut GroupCommits,
+    unannounced: BTreeSet<String>,
+    cause: FailureKind,
+) -> BTreeSet<String> {
+    let is_unknown = cause.status() == FailureKind::OutcomeUnknown.status();
+    let is_transient = cause.is_retriable() || is_unknown;
+    let held = if is_transient { unannounced } else { BTreeSet::new() };
+    result.commits.retain(|commit| !held.contains(&commit.group));
+    held
 }
 
 impl<'a> Pass<'a> {

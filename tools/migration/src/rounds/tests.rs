@@ -1,14 +1,18 @@
 //! The decisions of a copier at its start, and at the start of a round.
 
-use thalweg_client::{LeaderEpoch, TimestampMs, TopicId};
+use thalweg_client::{ErrorCode, LeaderEpoch, Offset, PartitionIndex, TimestampMs, TopicId};
 use thalweg_foundation::defects::Defect;
 use thalweg_harness::assert_caught;
+use thalweg_operations::FailureKind;
 use thalweg_operations::migration::Reported;
+use thalweg_protocol::TopicPartition;
 
+use super::groups::hold_back;
 use super::{Demand, adds_access};
 use crate::inventory::{Inventory, Origin, Role};
 use crate::mirrors::{MirrorPartition, Mirrors};
 use crate::options::CopyOptions;
+use crate::plan::{GroupCommit, GroupCommits};
 
 /// Whether a copier adds the source's ACLs if the target's only topic has this role.
 fn adds_access_beside(role: Role, follows_access: bool) -> bool {
@@ -52,4 +56,24 @@ fn round_of_a_promotion_leaves_out_no_refused_partition() {
     assert_eq!(count(promotion(&own), now.plus(60_000)).unwrap(), 2);
     assert_eq!(count(promotion(&other), now).unwrap(), 1);
     assert_eq!(count(Demand::Exact, now).unwrap(), 1);
+}
+
+#[test]
+fn unannounced_commit_waits_unless_the_state_is_denied() {
+    let commit = |group: &str| GroupCommit {
+        group: group.to_owned(),
+        partition: TopicPartition::new(TopicId::NONE, PartitionIndex::new(0)),
+        offset: Offset::ZERO,
+        metadata: String::new(),
+        replaces: None,
+    };
+    let committed_after = |cause: FailureKind| {
+        let commits = vec![commit("known"), commit("new")];
+        let mut result = GroupCommits { commits, ..GroupCommits::default() };
+        hold_back(&mut result, ["new".to_owned()].into(), cause);
+        result.commits
+    };
+    assert_eq!(committed_after(FailureKind::Unavailable), [commit("known")]);
+    assert_eq!(committed_after(FailureKind::OutcomeUnknown), [commit("known")]);
+    assert_eq!(committed_after(FailureKind::Refused(ErrorCode::NotAuthorized)).len(), 2);
 }

@@ -189,3 +189,16 @@ fn verify_names_what_it_has_not_compared() {
         assert!(verified.contains(text), "{verified}");
     }
 }
+
+#[test]
+#[ignore = "slow: a promotion watches the source for 3 s"]
+fn late_rehearsal_is_named_with_its_remedy() {
+    let pair = with_orders();
+    reset(&pair.source, "billing", "orders", 1);
+    pair.migrate("--once").good();
+    let texts = ["skips the rehearsed records", "from offset 1 on", "thalweg group reset"];
+    assert!(!pair.migrate("verify").good().stdout.contains(texts[0]));
+    reset(&pair.target, "billing", "orders", 3);
+    assert!(pair.migrate("verify --output json").good().stdout.contains(texts[0]));
+    pair.migrate("promote orders --yes").failed(0, &texts);
+}

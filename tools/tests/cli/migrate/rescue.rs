@@ -1,9 +1,13 @@
 //! A rescue that would repeat work, replace data or let records be misread needs `--force`.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use thalweg_client::{Client, Record, Verdict};
 use thalweg_harness::{Broker, until_blocking};
+use thalweg_migration::source::{Source, SourceOptions};
+use thalweg_migration::{RescueOptions, Rescued, rescue};
+use thalweg_operations::Failure;
 use thalweg_operations::clock::wall_clock;
 
 use super::{Pair, json, produce, reset, run, with_orders};
@@ -302,4 +306,28 @@ fn rescue_leaves_out_a_superseded_value() {
     until_blocking("the other key is rescued", || {
         run(&pair.target, "consume orders").good().stdout == "newer\nonly\n"
     });
+}
+
+#[test]
+fn rescue_spares_a_key_written_after_its_comparison() {
+    let pair = Pair::start();
+    run(&pair.source, "topic create orders -p 1 -c cleanup.policy=compact").good();
+    fail_over(&pair);
+    produce(&pair.source, "orders --key-separator :", "a:old\nb:only\n").good();
+    let runtime = thalweg_harness::runtime();
+    let _entered = runtime.enter();
+    let client = Client::builder().bootstrap(&pair.target.address).build().unwrap();
+    let admin = client.admin();
+    let from = SourceOptions::load(Some(&pair.source.address), None, None).unwrap();
+    let source = runtime.block_on(Source::connect(from)).unwrap();
+    let options = RescueOptions { is_dry_run: false, is_forced: false, skips: BTreeMap::new() };
+    let mut confirm = |_: &Rescued| {
+        produce(&pair.target, "orders --key a", "new\n").good();
+        Ok::<(), Failure>(())
+    };
+    let result = runtime.block_on(rescue(&admin, &source, "orders", options, &mut confirm));
+    let text = result.unwrap_err().into_text();
+    assert!(text.contains(r#""a" at offset"#), "{text}");
+    assert_eq!(run(&pair.target, "consume orders").good().stdout, "new\n");
+    assert!(pair.migrate("rescue orders --yes --force").good().stdout.contains("rescued 2"));
 }
