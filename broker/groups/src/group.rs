@@ -198,7 +198,9 @@ impl Group {
             self.newest_save(at).map(|save| save.leader_epoch)
         } else if self.is_queue() && !topics.is_mirror(at.topic) {
             let begun = self.committed(at).filter(|committed| committed.offset >= Offset::ZERO);
-            begun.map(|committed| committed.leader_epoch)
+            // A restored save has an epoch even if its commit has none.
+            let restored = self.newest_save(at).map(|save| save.end_epoch);
+            begun.map(|committed| committed.leader_epoch).max(restored)
         } else {
             None
         };

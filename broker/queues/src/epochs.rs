@@ -28,7 +28,8 @@
 //!    [`ScannedLog::has_record`].
 
 use thalweg_foundation::defects::{Defect, planted};
-use thalweg_groups::{Basis, Opened, ScannedEpoch};
+use thalweg_groups::{Basis, Opened, Save, ScannedEpoch};
+use thalweg_protocol::batch::BatchHeader;
 use thalweg_protocol::{LeaderEpoch, Offset, TopicPartition};
 
 use crate::context::{LogFacts, Logs};
@@ -58,6 +59,31 @@ fn last_epoch_below(logs: &dyn Logs, at: TopicPartition, end: Offset) -> Option<
     // An epoch starts where all earlier epochs end.
     let start = logs.epoch_end(at, LeaderEpoch::new(epoch.get() - 1))?;
     (start < end).then_some(ScannedEpoch { epoch, start })
+}
+
+/// The epochs of a log that is restored from a backup, the oldest first.
+#[derive(Debug, Default)]
+pub struct RestoredEpochs(Vec<ScannedEpoch>);
+
+impl RestoredEpochs {
+    /// Takes the next batches of the log. A lost range belongs to the epoch before it.
+    pub fn add(&mut self, headers: impl Iterator<Item = BatchHeader>) {
+        for header in headers.filter(|header| !header.attributes.is_lost()) {
+            let latest = self.0.last().map_or(LeaderEpoch::UNCHECKED, |last| last.epoch);
+            if header.leader_epoch > latest {
+                self.0.push(ScannedEpoch { epoch: header.leader_epoch, start: header.base_offset });
+            }
+        }
+    }
+
+    /// Gives an imported save the epochs of its scanned records, so that the queue notices if the
+    /// log is replaced before its first open.
+    pub fn record_in(&self, save: &mut Save) {
+        let end = save.progress.end;
+        let scanned = self.0.iter().rev().filter(|epoch| epoch.start < end);
+        save.epochs = scanned.take(EPOCHS_MAX).copied().collect();
+        save.end_epoch = save.epochs.first().map_or(LeaderEpoch::UNCHECKED, |last| last.epoch);
+    }
 }
 
 /// The log as it was when the queue scanned it, as far as the stored state tells.

@@ -290,7 +290,7 @@ impl Run<'_> {
 
     /// Whether a copied batch, which has this epoch and ends at `end`, may have been truncated in
     /// the log.
-    fn has_diverged(
+    pub(super) fn has_diverged(
         &self,
         source: &Source<'_>,
         epoch: i32,

@@ -176,7 +176,13 @@ impl CreateArgs {
         let copy = |inventory: &Inventory, of_schemas: bool| {
             let mut sources = sources(inventory, former, self.without_remote);
             sources.retain(|source| (source.topic.name.as_str() == SCHEMAS_TOPIC) == of_schemas);
-            run.progress.each(&sources, |source| run.copy(source))
+            run.progress.each(&sources, |source| {
+                let partition = run.copy(source)?;
+                if let Some(log) = inventory.queue_logs.get(&source.at()) {
+                    log.check(run, source, &partition)?;
+                }
+                Ok(partition)
+            })
         };
         let mut partitions = copy(inventory, false)?;
         // The first schema may have been registered meanwhile.

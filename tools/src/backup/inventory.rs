@@ -14,15 +14,17 @@ use thalweg_broker::cluster::{ClusterSettings, ExportedAccess, TopicSettings};
 use thalweg_broker::config::DEAD_LETTER_TOPIC;
 use thalweg_client::{
     Admin, AdminError, CallError, ConfigSource, DescribedConfig, DescribedGroup, DescribedTopic,
-    ErrorCode, GroupDetails, Offset, OffsetQuery, PartitionIndex, QueueEntries, QueuePartition,
-    TopicId, TopicName,
+    ErrorCode, GroupDetails, Offset, PartitionIndex, QueueEntries, QueuePartition, TopicId,
+    TopicName,
 };
 use thalweg_operations::failure::Failure;
 use thalweg_operations::groups::QueueSettings;
 use thalweg_operations::values::printable;
+use thalweg_protocol::TopicPartition;
 use thalweg_protocol::native::SCHEMAS_TOPIC;
 
 use super::manifest::{Group, GroupOffset, Queue, Topic};
+use super::queue_logs::{QueueLogs, note_logs};
 use super::schemas::RegistryTopic;
 
 /// The number of groups that are described at a time, which limits the size of responses.
@@ -38,6 +40,7 @@ pub(super) struct Inventory {
     /// size.
     pub(super) tiered_bytes: BTreeMap<(TopicId, PartitionIndex), u64>,
     pub(super) groups: Vec<Group>,
+    pub(super) queue_logs: QueueLogs,
     /// The queues of which the backup lacks entries, so that a restore repeats finished jobs.
     pub(super) inexact_queues: Vec<String>,
     /// The settings that were set for the whole cluster; `None` if this user may not read them.
@@ -51,6 +54,7 @@ impl Inventory {
     /// records of the backup.
     pub(super) async fn take(admin: &Admin, names: &[TopicName]) -> Result<Self, Failure> {
         let described = describe_groups(admin).await?;
+        let mut queue_logs = note_queue_logs(admin, &described, names).await?;
         let mut exports = export_queues(admin, &described, names).await?;
         let topics = describe_topics(admin, names).await?;
         let topics = topics.into_iter().map(|described| Ok((topic(&described)?, described)));
@@ -72,7 +76,8 @@ impl Inventory {
             if queue.iter().flatten().any(lacks_entries) {
                 inexact_queues.push(name.clone());
             }
-            let offsets = offsets(group, &exported, &copied);
+            let logs = queue.is_some().then_some(&mut queue_logs);
+            let offsets = offsets(group, &exported, &copied, logs);
             // A queue that has not begun still has its kind and its settings.
             if offsets.is_empty() && (queue.is_none() || !names.is_empty()) {
                 continue;
@@ -86,6 +91,7 @@ impl Inventory {
             topics,
             tiered_bytes,
             groups,
+            queue_logs,
             inexact_queues,
             settings: describe_settings(admin).await?,
         })
@@ -199,6 +205,29 @@ async fn describe_groups(admin: &Admin) -> Result<Vec<GroupDetails>, Failure> {
     Ok(groups)
 }
 
+fn is_copied(topics: &[TopicName], name: &str) -> bool {
+    topics.is_empty() || topics.iter().any(|it| it.as_str() == name)
+}
+
+/// Notes the logs of the copied topics that have queues.
+async fn note_queue_logs(
+    admin: &Admin,
+    groups: &[GroupDetails],
+    topics: &[TopicName],
+) -> Result<QueueLogs, AdminError> {
+    let queues = groups.iter().filter(|details| details.queue.is_some());
+    let offsets = queues.flat_map(|details| &details.group.offsets);
+    let names: BTreeMap<_, _> = offsets.map(|it| (it.topic, it.name.as_str())).collect();
+    let mut logs = QueueLogs::new();
+    for (id, name) in names {
+        // A deleted topic has no name.
+        if !name.is_empty() && is_copied(topics, name) {
+            logs.extend(note_logs(admin, id, name).await?);
+        }
+    }
+    Ok(logs)
+}
+
 /// Leaves out the queues of other topics.
 async fn export_queues(
     admin: &Admin,
@@ -206,14 +235,9 @@ async fn export_queues(
     topics: &[TopicName],
 ) -> Result<BTreeMap<String, Exported>, Failure> {
     let mut exports = BTreeMap::new();
-    let is_copied = |name: &str| topics.is_empty() || topics.iter().any(|it| it.as_str() == name);
     for GroupDetails { group, queue, .. } in groups {
-        if queue.is_none() || !group.offsets.iter().any(|topic| is_copied(&topic.name)) {
+        if queue.is_none() || !group.offsets.iter().any(|topic| is_copied(topics, &topic.name)) {
             continue;
-        }
-        // A deleted topic has no name.
-        for topic in group.offsets.iter().filter(|it| !it.name.is_empty() && is_copied(&it.name)) {
-            await_leaders(admin, &topic.name).await?;
         }
         let name = &group.group;
         let partitions = match admin.export_queue(name).await {
@@ -227,14 +251,6 @@ async fn export_queues(
         exports.insert(name.clone(), by_partition.collect());
     }
     Ok(exports)
-}
-
-/// Only a leader can correct the state of a queue whose log was replaced.
-async fn await_leaders(admin: &Admin, topic: &str) -> Result<(), AdminError> {
-    match admin.list_offsets(topic, OffsetQuery::Latest).await {
-        Err(error) if error.code() == Some(ErrorCode::UnknownTopic) => Ok(()),
-        found => found.map(drop),
-    }
 }
 
 fn start_of(queue: &DescribedGroup, at: &QueuePartition) -> Offset {
@@ -325,11 +341,12 @@ fn topic(described: &DescribedTopic) -> Result<Topic, Failure> {
     })
 }
 
-/// The group's offsets in the topics of the backup.
+/// The group's offsets in the topics of the backup. Only a queue has `logs`.
 fn offsets(
     described: DescribedGroup,
     exported: &Exported,
     topics: &BTreeMap<TopicId, &TopicName>,
+    mut logs: Option<&mut QueueLogs>,
 ) -> Vec<GroupOffset> {
     let mut offsets = Vec::new();
     for of_topic in described.offsets {
@@ -338,16 +355,26 @@ fn offsets(
         for commit in committed {
             // A queue may have advanced or gone back since its description.
             let export = exported.get(&(of_topic.topic, commit.partition));
-            let offset = export.map_or(commit.committed, |export| export.start);
-            let entries = export.and_then(|export| export.entries.as_ref());
-            let epoch = if offset == commit.committed { commit.leader_epoch.get() } else { -1 };
+            let mut offset = export.map_or(commit.committed, |export| export.start).get();
+            let mut entries = export.and_then(|export| export.entries.clone());
+            // An epoch below -1 marks an offset as copied from the source of a mirror. A restored
+            // offset no longer follows that source, and so loses the mark.
+            let epoch = commit.leader_epoch.get().max(-1);
+            let leader_epoch = if offset == commit.committed.get() { epoch } else { -1 };
+            let at = TopicPartition::new(of_topic.topic, commit.partition);
+            if let Some(log) = logs.as_mut().and_then(|logs| logs.get_mut(&at)) {
+                offset = log.limit_start(offset);
+                entries = entries.map(|entries| log.limit_entries(&entries));
+                // Below metadata version 6, an export has no entries, and waits for no comparison.
+                if entries.is_none() {
+                    log.add_uncompared(&described.group, offset, leader_epoch);
+                }
+            }
             offsets.push(GroupOffset {
                 topic: TopicName::clone(name),
                 partition: commit.partition.get(),
-                offset: offset.get(),
-                // An epoch below -1 marks an offset as copied from the source of a mirror. A
-                // restored offset no longer follows that source, and so loses the mark.
-                leader_epoch: epoch.max(-1),
+                offset,
+                leader_epoch,
                 metadata: commit.metadata,
                 commit_time: commit.commit_time.get(),
                 entries: entries.filter(|it| !it.is_empty()).map(|it| STANDARD.encode(it)),

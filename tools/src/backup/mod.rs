@@ -24,6 +24,7 @@ mod manifest;
 mod medium;
 mod merge;
 mod progress;
+mod queue_logs;
 mod restore;
 mod schemas;
 mod segment;

@@ -10,9 +10,9 @@ use clap::Args;
 use thalweg_broker::cluster::{Factor, RestoredTopic};
 use thalweg_broker::config::{Defaults, REMOTE_STORAGE_ENABLE};
 use thalweg_broker::coordinator::{CommittedOffset, Name, RestoredOffset, Save};
-use thalweg_broker::queues::import_save;
+use thalweg_broker::queues::{RestoredEpochs, import_save};
 use thalweg_broker::{Restoration, RestoreError};
-use thalweg_client::{BrokerId, LeaderEpoch, Offset, PartitionIndex, TimestampMs};
+use thalweg_client::{BrokerId, ClusterId, LeaderEpoch, Offset, PartitionIndex, TimestampMs};
 use thalweg_operations::failure::Failure;
 use thalweg_operations::values::{printable, shell_word};
 use thalweg_protocol::TopicPartition;
@@ -22,9 +22,11 @@ use super::batches::warn_of_lost_ranges;
 use super::location::Location;
 use super::manifest::{Group, Manifest, PartitionRef, Topic};
 use super::progress::Progress;
-use super::segment::read_segment;
+use super::segment::{headers, read_segment};
 use super::summary::Summary;
 use crate::console::Console;
+
+type Epochs = BTreeMap<TopicPartition, RestoredEpochs>;
 
 /// Options of `thalweg backup restore`.
 #[derive(Debug, Args)]
@@ -71,10 +73,6 @@ impl RestoreArgs {
 
         let mut restoration = Restoration::begin(&self.data_dir, BrokerId::new(self.node_id))
             .map_err(|error| failure(&error))?;
-        for (group, queue) in manifest.queues() {
-            restoration.add_queue(&group.name, saves(&manifest, group)?);
-            restoration.add_group_settings(&group.name, queue.settings.clone());
-        }
         let progress = Progress::new(manifest.bytes(), console);
         let partitions: Vec<_> = manifest.partitions().collect();
         let has_lost_range = AtomicBool::new(false);
@@ -84,18 +82,25 @@ impl RestoreArgs {
                 .create_log(&topics[&at.topic], at.partition, log_start)
                 .map_err(|error| failure(&error))?;
             let name = format!("{}:{}", topics[&at.topic].name, at.partition);
+            let mut epochs = RestoredEpochs::default();
             for segment in &partition.segments {
                 read_segment(&folder, *at, segment, &mut |batches| {
                     if warn_of_lost_ranges(&name, partition.log_start, batches, &progress) {
                         has_lost_range.store(true, Ordering::Relaxed);
                     }
+                    epochs.add(headers(batches));
                     log.append(batches).map_err(|error| failure(&error))?;
                     progress.advance(batches.len())
                 })?;
             }
-            log.close().map_err(|error| failure(&error))
+            let closed = log.close().map_err(|error| failure(&error))?;
+            Ok((closed, (*at, epochs)))
         });
-        let logs = logs.map_err(nothing_restored)?;
+        let (logs, epochs): (Vec<_>, Epochs) = logs.map_err(nothing_restored)?.into_iter().unzip();
+        for (group, queue) in manifest.queues() {
+            restoration.add_queue(&group.name, saves(&manifest, group, &epochs)?);
+            restoration.add_group_settings(&group.name, queue.settings.clone());
+        }
         let topics = topics.into_values().collect();
         let offsets = committed_offsets(&manifest);
         let cluster = restoration
@@ -105,7 +110,11 @@ impl RestoreArgs {
 
         summary.new_cluster = Some(cluster.to_string());
         let is_secured = access.user_count() + access.acl_count() > 0;
-        let result = format!(
+        summary.print(&self.instructions(cluster, is_secured), console)
+    }
+
+    fn instructions(&self, cluster: ClusterId, is_secured: bool) -> String {
+        format!(
             "restored as the new cluster {cluster}\n\n\
              Start its broker without `join` and `cluster_id`{}:\n  \
              thalweg serve --data-dir {} --listen HOST:PORT\n\
@@ -113,8 +122,7 @@ impl RestoreArgs {
              Further brokers start with empty folders and `--join HOST:PORT`.",
             if is_secured { ", and with settings for TLS and `access.mode`" } else { "" },
             shell_word(&self.data_dir.display().to_string())
-        );
-        summary.print(&result, console)
+        )
     }
 }
 
@@ -173,7 +181,11 @@ fn restored(topic: &Topic) -> RestoredTopic {
 
 /// The state of a queue's jobs in each partition, in the form in which a coordinator stores it.
 /// Leaves out the jobs beyond the ends of the logs in the backup.
-fn saves(manifest: &Manifest, queue: &Group) -> Result<Vec<(TopicPartition, Save)>, Failure> {
+fn saves(
+    manifest: &Manifest,
+    queue: &Group,
+    epochs: &Epochs,
+) -> Result<Vec<(TopicPartition, Save)>, Failure> {
     let mut saves = Vec::new();
     for offset in &queue.offsets {
         let Some(entries) = &offset.entries else { continue };
@@ -191,8 +203,10 @@ fn saves(manifest: &Manifest, queue: &Group) -> Result<Vec<(TopicPartition, Save
         };
         let entries = STANDARD.decode(entries).map_err(|error| unreadable(&error))?;
         let save = import_save(&entries.into(), Offset::new(partition.log_end));
+        let mut save = save.map_err(|error| unreadable(&error))?;
         let at = TopicPartition::new(topic.id, PartitionIndex::new(offset.partition));
-        saves.push((at, save.map_err(|error| unreadable(&error))?));
+        epochs[&at].record_in(&mut save);
+        saves.push((at, save));
     }
     Ok(saves)
 }

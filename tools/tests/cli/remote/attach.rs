@@ -239,6 +239,11 @@ fn backups_around_an_attach_skip_no_replaced_job() {
     for receipt in worker.take(&["one", "drill"]) {
         worker.decide(&receipt, Verdict::Accept);
     }
+    // This queue finishes the job that will be replaced, but not the job before it.
+    let delayed = Worker::create(&drill, "delayed", "history", &[]);
+    let receipts = delayed.take(&["one", "drill"]);
+    delayed.postpone(&receipts[0]);
+    delayed.decide(&receipts[1], Verdict::Accept);
     let clone_drill = |name: &str, options: &[&str]| {
         let backup = site.path(&format!("backup-{name}"));
         run(&drill, &format!("backup create {}", backup.display())).good();
@@ -259,6 +264,8 @@ fn backups_around_an_attach_skip_no_replaced_job() {
         let ran = run(&before, "remote attach --discard-local --dry-run");
         ran.stdout.contains("jobs in history:0 from 2 to 1").then_some(()).ok_or(ran)
     });
+    run(&before, "remote attach --discard-local --yes").good();
+    Worker::of(&before, "delayed").take(&["two"]);
 
     run(&drill, "remote attach --discard-local --yes").good();
     let after = clone_drill("after", &["--without-tiering"]);

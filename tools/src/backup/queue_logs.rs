@@ -1,0 +1,223 @@
+//! Checks that the state of each queue in a backup belongs to the copied records.
+//!
+//! That state names jobs by their offsets. An unclean election or an attachment of the store may
+//! put other records at those offsets, and a restored queue would skip them. So a run
+//!
+//! 1. notes the last committed record of each log, before it exports the queues;
+//! 2. counts all later jobs as unfinished;
+//! 3. requires that record in its copy of the log.
+//!
+//! Two logs with the same leader epoch at an offset are equal up to there. An ordinary change of
+//! the leader keeps all committed records, and so passes the check.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use futures_util::future::join_all;
+use thalweg_broker::base::ExportHeader;
+use thalweg_client::{
+    Admin, AdminError, BatchPosition, ErrorCode, LeaderEpoch, ListedOffset, Offset, OffsetQuery,
+    StoredBatches, TopicId,
+};
+use thalweg_operations::failure::Failure;
+use thalweg_operations::values::printable;
+use thalweg_protocol::TopicPartition;
+use thalweg_protocol::codec::{Reader, Writer};
+
+use super::copy::{Run, Source};
+use super::manifest::Partition;
+use super::segment::headers;
+
+/// The number of last batches that are read at a time.
+const READS_AT_ONCE: usize = 16;
+
+pub(super) type QueueLogs = BTreeMap<TopicPartition, QueueLog>;
+
+/// A log that queues read, as it was before their exports.
+pub(super) struct QueueLog {
+    last: Position,
+    /// Whether the last record was deleted or damaged, so that nothing can be compared with it.
+    lacks_last_record: bool,
+    /// By queue, the start offsets that no leader has compared with this log.
+    uncompared: BTreeMap<String, Position>,
+}
+
+/// The offset after a record, and the leader epoch of that record or -1.
+#[derive(Clone, Copy)]
+struct Position {
+    end: i64,
+    epoch: i32,
+}
+
+/// Notes the logs of a topic. Waits for their leaders, because only a leader can correct the state
+/// of a queue whose log was replaced earlier.
+pub(super) async fn note_logs(
+    admin: &Admin,
+    topic: TopicId,
+    name: &str,
+) -> Result<QueueLogs, AdminError> {
+    let ends = list_offsets(admin, name, OffsetQuery::Latest).await?;
+    let starts = list_offsets(admin, name, OffsetQuery::Earliest).await?;
+    let starts: BTreeMap<_, _> = starts.iter().map(|it| (it.partition, it.offset)).collect();
+    let mut logs = QueueLogs::new();
+    for chunk in ends.chunks(READS_AT_ONCE) {
+        let reads = chunk.iter().map(|end| {
+            let is_empty = starts.get(&end.partition).is_none_or(|start| *start >= end.offset);
+            async move {
+                let epoch = if is_empty { None } else { last_epoch(admin, topic, name, end).await };
+                (TopicPartition::new(topic, end.partition), QueueLog::new(end.offset, epoch))
+            }
+        });
+        logs.extend(join_all(reads).await);
+    }
+    Ok(logs)
+}
+
+async fn list_offsets(
+    admin: &Admin,
+    topic: &str,
+    query: OffsetQuery,
+) -> Result<Vec<ListedOffset>, AdminError> {
+    match admin.list_offsets(topic, query).await {
+        Err(error) if error.code() == Some(ErrorCode::UnknownTopic) => Ok(Vec::new()),
+        listed => listed,
+    }
+}
+
+/// The epoch of the record before `end`; `None` if that record is deleted or damaged.
+async fn last_epoch(
+    admin: &Admin,
+    topic: TopicId,
+    name: &str,
+    end: &ListedOffset,
+) -> Option<LeaderEpoch> {
+    // All records are in the store, where they never change.
+    if end.leader_epoch == LeaderEpoch::UNCHECKED {
+        return Some(LeaderEpoch::UNCHECKED);
+    }
+    // The listed epoch may belong to an uncommitted record, which any election may truncate.
+    let from = BatchPosition {
+        topic,
+        partition: end.partition,
+        offset: end.offset.plus(-1),
+        last_epoch: LeaderEpoch::UNCHECKED,
+    };
+    match admin.read_batches(name, from, 1).await {
+        Ok(StoredBatches::Read(batches)) => headers(&batches).next().map(|it| it.leader_epoch),
+        Ok(StoredBatches::Gone | StoredBatches::Damaged { .. }) => None,
+        // A batch that waits for its repair must not keep other records out of the backup.
+        Err(_) => Some(end.leader_epoch),
+    }
+}
+
+impl QueueLog {
+    fn new(end: Offset, last_epoch: Option<LeaderEpoch>) -> Self {
+        Self {
+            last: Position { end: end.get(), epoch: last_epoch.map_or(-1, LeaderEpoch::get) },
+            lacks_last_record: last_epoch.is_none(),
+            uncompared: BTreeMap::new(),
+        }
+    }
+
+    /// Lowers the start offset of a queue to the noted end.
+    pub(super) fn limit_start(&self, start: i64) -> i64 {
+        start.min(self.last.end)
+    }
+
+    /// Lowers the scanned end of an export to the noted end. An import ignores the later entries.
+    pub(super) fn limit_entries(&self, exported: &Bytes) -> Bytes {
+        let Ok(mut header) = ExportHeader::read(&mut Reader::new(exported.clone())) else {
+            return exported.clone();
+        };
+        header.end = header.end.min(Offset::new(self.last.end));
+        let mut writer = Writer::new();
+        header.write(&mut writer);
+        writer.put(&exported[ExportHeader::BYTES..]);
+        writer.into_bytes()
+    }
+
+    pub(super) fn add_uncompared(&mut self, queue: &str, start: i64, epoch: i32) {
+        self.uncompared.insert(queue.to_owned(), Position { end: start, epoch });
+    }
+
+    /// Fails if the log was replaced before `copy` was complete. Warns where that cannot be known.
+    pub(super) fn check(
+        &self,
+        run: &Run<'_>,
+        source: &Source<'_>,
+        copy: &Partition,
+    ) -> Result<(), Failure> {
+        let is_replaced = |position: Position| match position.is_replaced_in(copy) {
+            Some(known) => Ok(known),
+            None => run.has_diverged(source, position.epoch, position.end, copy.log_end),
+        };
+        if is_replaced(self.last)? {
+            return Err(Failure::failed(format!(
+                "{source}: the log was replaced during the run, so a restored queue would skip jobs\n  \
+                 hint: run the command again"
+            )));
+        }
+        if self.lacks_last_record && !self.last.is_deleted_in(copy) {
+            run.progress.note(&format!(
+                "warning: {source}: its queues may skip jobs after a restore, if an attach or an unclean election has \
+                 happened during this run: the last record was deleted or damaged. In that case, back up again"
+            ));
+        }
+        for (queue, start) in &self.uncompared {
+            // The commit has only one epoch, which does not tell where two logs diverge.
+            if is_replaced(*start).unwrap_or(true) {
+                run.progress.note(&format!(
+                    "warning: {source}: queue {} may skip jobs after a restore, if an attach or an unclean election has \
+                     happened since its last worker ran. In that case, run a worker, and back up again",
+                    printable(queue)
+                ));
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Position {
+    fn is_deleted_in(self, copy: &Partition) -> bool {
+        self.end <= copy.remote_start.unwrap_or(copy.log_start)
+    }
+
+    /// `None` if only the leader can tell.
+    fn is_replaced_in(self, copy: &Partition) -> Option<bool> {
+        if copy.log_end < self.end {
+            return Some(true);
+        }
+        (self.is_deleted_in(copy) || copy.last_epoch == self.epoch).then_some(false)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_another_last_epoch_needs_the_leader() {
+        let copy = Partition { log_end: 9, last_epoch: 3, ..Partition::empty(4, 3) };
+        let check = |end, epoch| Position { end, epoch }.is_replaced_in(&copy);
+        assert_eq!(check(9, 3), Some(false));
+        assert_eq!(check(4, 1), Some(false));
+        assert_eq!(check(10, 3), Some(true));
+        assert_eq!(check(7, 2), None);
+        assert_eq!(check(7, 5), None);
+    }
+
+    #[test]
+    fn jobs_after_the_noted_end_count_as_unfinished() {
+        let export = |end| {
+            let mut writer = Writer::new();
+            ExportHeader { end: Offset::new(end), waiting: 2 }.write(&mut writer);
+            writer.put(b"entries");
+            writer.into_bytes()
+        };
+        let log = QueueLog::new(Offset::new(5), Some(LeaderEpoch::FIRST));
+        assert_eq!(log.limit_start(7), 5);
+        assert_eq!(log.limit_entries(&export(7)), export(5));
+        assert_eq!(log.limit_entries(&export(3)), export(3));
+        assert!(log.limit_entries(&Bytes::new()).is_empty());
+    }
+}
