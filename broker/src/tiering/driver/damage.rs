@@ -61,6 +61,7 @@ pub(crate) async fn recheck_damage(options: TieringOptions) {
         }
         // The last range that is still damaged is enough to report and to protect its partition.
         let mut confirmed = None;
+        let mut newly_marked = Vec::new();
         for (at, offset) in known.iter().copied().rev() {
             let is_new = !marks.contains_key(&(at, offset));
             let mark = *marks.entry((at, offset)).or_insert(Mark::Pending);
@@ -90,7 +91,25 @@ pub(crate) async fn recheck_damage(options: TieringOptions) {
                 }
                 Finding::Unknown => {}
             }
+            if marks.get(&(at, offset)).is_some_and(|new| *new != mark && *new != Mark::Pending) {
+                newly_marked.push(at);
+            }
         }
+        notify_leaders(&options, newly_marked).await;
+    }
+}
+
+/// Makes the other brokers that lead these sorted partitions list their objects and marks. They may
+/// have the records, and only leaders search for damage after a restart. All ranges share one
+/// request, because each request makes a leader repeat its check.
+async fn notify_leaders(options: &TieringOptions, mut partitions: Vec<TopicPartition>) {
+    let image = options.metadata.image();
+    let me = options.table.me();
+    partitions.dedup();
+    partitions.retain(|at| image.partition(*at).is_some_and(|entry| entry.leader != me));
+    if !partitions.is_empty() {
+        let request = ControllerRequest::SuspectObjects { partitions, reads_records: false };
+        options.submit(request).await;
     }
 }
 
@@ -146,12 +165,8 @@ impl DamageCheck<'_> {
             None | Some(RemoteError::Lost { .. }) => Finding::Gone,
             Some(RemoteError::Store(_)) => Finding::Unknown,
             Some(RemoteError::Damaged { key, offsets, .. }) => {
-                let former = mark;
                 if mark != Mark::Stored {
                     mark = self.store_mark(&key, &offsets).await.unwrap_or(Mark::Pending);
-                }
-                if mark != former && mark != Mark::Pending {
-                    self.notify_leader().await;
                 }
                 let Some(replica) = copy else { return Finding::Damaged(mark) };
                 let range = offsets.clone();
@@ -169,17 +184,6 @@ impl DamageCheck<'_> {
     async fn note_remaining(&self) -> Result<(), StoreError> {
         let head = self.options.metadata.image().tiering().head(self.at);
         note_remaining_damage(self.objects, self.at, head.as_ref()).await
-    }
-
-    /// Makes another broker that leads the partition list its objects and marks. That broker may
-    /// have the records, and only leaders search for damage after a restart.
-    async fn notify_leader(&self) {
-        let leader = self.options.metadata.image().partition(self.at).map(|entry| entry.leader);
-        if leader != Some(self.options.table.me()) {
-            let partitions = vec![self.at];
-            let request = ControllerRequest::SuspectObjects { partitions, reads_records: false };
-            self.options.submit(request).await;
-        }
     }
 
     /// Stores a loss mark for `offsets` of the object `key`.
