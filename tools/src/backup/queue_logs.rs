@@ -91,8 +91,9 @@ async fn last_epoch(
     name: &str,
     end: &ListedOffset,
 ) -> Option<LeaderEpoch> {
-    // All records are in the store, where they never change.
-    if end.leader_epoch == LeaderEpoch::UNCHECKED {
+    // Records that only the store has never change, and `--without-remote` must not need the store.
+    let local_start = admin.local_start(name, end.partition).await;
+    if local_start.is_ok_and(|start| start >= end.offset) {
         return Some(LeaderEpoch::UNCHECKED);
     }
     // The listed epoch may belong to an uncommitted record, which any election may truncate.

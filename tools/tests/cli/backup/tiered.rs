@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 use thalweg_harness::{Broker, Ran, copy_folder, until_blocking};
 
 use super::{Site, describe, values};
+use crate::cli::groups::worker::Worker;
 use crate::cli::transactions::OpenProduce;
 
 pub const CREATE: &str = "topic create events --partitions 1 --config remote.storage.enable=true";
@@ -226,6 +227,17 @@ fn without_remote_says_what_it_leaves_out() {
         !updated.stderr.contains("before any run") && site.segments().is_empty(),
         "{updated:?}"
     );
+}
+
+#[test]
+fn idle_queue_needs_no_store_without_remote() {
+    let mut site = started();
+    Worker::create(&site.broker, "jobs", "events", &[]).take(&["one", "two", "three"]);
+    move_to_store(&|it| site.run(it), 3);
+    assert_eq!(site.broker.stop(), 0);
+    site.broker = Broker::start(&site.path("tiered"));
+    let created = site.run("backup create backup --without-remote").good();
+    assert!(!created.stderr.contains("may skip jobs"), "{created:?}");
 }
 
 #[test]

@@ -1,7 +1,8 @@
 //! `remote attach`, with two clusters that share a store.
 
-use std::process::Stdio;
+use std::process::{Command, Stdio};
 
+use rustix::fs::{Mode, OFlags};
 use serde_json::json;
 use thalweg_client::Verdict;
 use thalweg_harness::process::Process;
@@ -271,6 +272,38 @@ fn backups_around_an_attach_skip_no_replaced_job() {
     let after = clone_drill("after", &["--without-tiering"]);
     assert_eq!(json(&drill, "group describe jobs")["lag_records"], 1);
     Worker::of(&after, "jobs").take(&["two"]);
+}
+
+#[test]
+fn backup_fails_if_an_attach_replaces_its_jobs() {
+    let site = Site::new();
+    let (original, drill) = start_used_drill(&site);
+    let worker = Worker::create(&drill, "jobs", "history", &[]);
+    for receipt in worker.take(&["one", "drill"]) {
+        worker.decide(&receipt, Verdict::Accept);
+    }
+    store(&original, "two");
+
+    // A run reads its journal between the queues and the records. A named pipe holds it there.
+    let backup = site.path("backup");
+    let journal = backup.join("journal-000000");
+    std::fs::create_dir(&backup).unwrap();
+    std::fs::write(backup.join("backup.lock"), "").unwrap();
+    thalweg_harness::run(Command::new("mkfifo").arg(&journal), b"").good();
+    let words = ["backup", "create", backup.to_str().unwrap()];
+    let mut create = drill.command(&words);
+    let creating = std::thread::spawn(move || thalweg_harness::run(&mut create, b""));
+    let pipe = until_blocking("the run reads its journal", || {
+        let flags = OFlags::WRONLY | OFlags::NONBLOCK | OFlags::CLOEXEC;
+        rustix::fs::open(&journal, flags, Mode::empty())
+    });
+
+    run(&drill, "remote attach --discard-local --yes").good();
+    until_blocking("the job is replaced", || run(&drill, "consume history").stdout == "one\ntwo\n");
+    drop(pipe);
+    creating.join().unwrap().failed(1, &["history:0: the log was replaced during the run"]);
+    assert!(!backup.join("manifest.json").exists());
+    drill.run(&words).good();
 }
 
 #[test]
