@@ -119,7 +119,7 @@ impl Verification {
         let mut findings: Vec<_> = damaged.collect();
         if !findings.is_empty() {
             findings.push(
-                "The leaders store the records again that their disks still have; run this command again to see that. Put the \
+                "The store's owner uploads again what its local retention has kept; run this command again to see that. Put the \
                  other objects back from a copy or an earlier version, and remove any expiry rule of the bucket. Otherwise \
                  consumers must skip their offsets."
                     .to_owned(),
