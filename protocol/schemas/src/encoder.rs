@@ -20,7 +20,7 @@ use crate::output::{Annotations, Output};
 use crate::protobuf::{ProtobufEncoder, ProtobufSchema};
 use crate::read_back;
 use crate::source::{SchemaFormat, Source};
-use crate::times::{check_times, lost_time, moved_time};
+use crate::times::{check_times, moved_time};
 use crate::value::Json;
 
 /// The JSON of a payload is larger than the payload, by its names and by Base64.
@@ -147,7 +147,7 @@ impl Encoder {
             return None;
         }
         let (text, encoded) = self.format.decode(payload_of(framed)).ok()?;
-        lost_time(&origin.times, &encoded.times, &text)
+        read_back::lost_time(&origin.times, &encoded.times, &text)
     }
 
     /// The reason why edited JSON may mean other branches than those in `framed`, which is its

@@ -3,7 +3,9 @@
 //! This finds each conversion of a writer, whatever its cause: a rounded number, a null that has
 //! become a zero, a string that has become a number, a member that the schema has added.
 
-use crate::error::Misfit;
+use crate::error::{Misfit, short};
+use crate::path::Path;
+use crate::times::{Types, type_at};
 use crate::value::Json;
 
 /// The first difference in each direction, so that a default in every record does not hide a loss.
@@ -55,6 +57,41 @@ fn added_member(written: &Json, read: &Json, allows_wrappers: bool) -> Option<Mi
                 None => Misfit::new(format!("the schema adds {}", member.describe())),
             };
             Some(misfit.in_member(name))
+        }),
+        _ => None,
+    }
+}
+
+/// Names a printed time that is a plain number in `text`, the JSON of the new encoding. A time that
+/// an edit has removed does not count.
+pub(crate) fn lost_time(printed: &Types, encoded: &Types, text: &str) -> Option<String> {
+    if printed.keys().all(|path| type_at(encoded, path).is_some()) {
+        return None;
+    }
+    find_number(&Json::parse_value(text).ok()?, &mut Path::default(), &|path: &str| {
+        let old = type_at(printed, path).filter(|_| type_at(encoded, path).is_none())?;
+        Some(format!("at {}: a {} becomes a plain number", short(path), short(old)))
+    })
+}
+
+/// The first result of `describe`, which gets the path of each number in `value`.
+fn find_number(
+    value: &Json,
+    path: &mut Path,
+    describe: &impl Fn(&str) -> Option<String>,
+) -> Option<String> {
+    let length = path.as_str().len();
+    match value {
+        Json::Number(_) => describe(path.as_str()),
+        Json::Array(items) => items.iter().enumerate().find_map(|(index, item)| {
+            path.truncate(length);
+            path.push_item(index);
+            find_number(item, path, describe)
+        }),
+        Json::Object(members) => members.iter().find_map(|(name, member)| {
+            path.truncate(length);
+            path.push_member(name);
+            find_number(member, path, describe)
         }),
         _ => None,
     }

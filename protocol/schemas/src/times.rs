@@ -9,8 +9,6 @@
 use std::collections::BTreeMap;
 
 use crate::error::short;
-use crate::path::Path;
-use crate::value::Json;
 
 /// At this size, the list ends with the entry [`UNLISTED`].
 const BYTES_MAX: usize = 256 * 1024;
@@ -20,7 +18,7 @@ const UNLISTED: &str = "*";
 const SHORT_PATH_BYTES_MAX: usize = 256;
 
 /// The names of logical types by their paths.
-type Types = BTreeMap<String, String>;
+pub(crate) type Types = BTreeMap<String, String>;
 
 #[derive(Default)]
 pub(crate) struct Times {
@@ -70,41 +68,6 @@ pub(crate) fn check_times(printed: &Types, encoded: &Types) -> Result<(), String
     Ok(())
 }
 
-/// Names a printed time that is a plain number in `text`, the JSON of the new encoding. A time that
-/// an edit has removed does not count.
-pub(crate) fn lost_time(printed: &Types, encoded: &Types, text: &str) -> Option<String> {
-    if printed.keys().all(|path| type_at(encoded, path).is_some()) {
-        return None;
-    }
-    find_number(&Json::parse_value(text).ok()?, &mut Path::default(), &|path: &str| {
-        let old = type_at(printed, path).filter(|_| type_at(encoded, path).is_none())?;
-        Some(format!("at {}: a {} becomes a plain number", short(path), short(old)))
-    })
-}
-
-/// The first result of `describe`, which gets the path of each number in `value`.
-fn find_number(
-    value: &Json,
-    path: &mut Path,
-    describe: &impl Fn(&str) -> Option<String>,
-) -> Option<String> {
-    let length = path.as_str().len();
-    match value {
-        Json::Number(_) => describe(path.as_str()),
-        Json::Array(items) => items.iter().enumerate().find_map(|(index, item)| {
-            path.truncate(length);
-            path.push_item(index);
-            find_number(item, path, describe)
-        }),
-        Json::Object(members) => members.iter().find_map(|(name, member)| {
-            path.truncate(length);
-            path.push_member(name);
-            find_number(member, path, describe)
-        }),
-        _ => None,
-    }
-}
-
 /// Names a printed time that no field uses any more, and a new time of another type.
 pub(crate) fn moved_time(printed: &Types, encoded: &Types) -> Option<String> {
     let added = encoded.iter().filter(|(path, _)| type_at(printed, path).is_none());
@@ -117,7 +80,7 @@ pub(crate) fn moved_time(printed: &Types, encoded: &Types) -> Option<String> {
     })
 }
 
-fn type_at<'a>(types: &'a Types, path: &str) -> Option<&'a str> {
+pub(crate) fn type_at<'a>(types: &'a Types, path: &str) -> Option<&'a str> {
     types.get(path).or_else(|| types.get(&without_indexes(path))).map(String::as_str)
 }
 
