@@ -1,4 +1,4 @@
-//! Finds the groups that have begun in a mirror without the source's offsets.
+//! Finds the groups that may have begun in a mirror without the source's offsets.
 //!
 //! A consumer's commit replaces the copied commit without a trace. So a copier stores the
 //! partitions of a group before its first commit in them. Copiers of release 0.3.0 do not, so the
@@ -76,7 +76,7 @@ impl<'a> FirstCopies<'a> {
         Self { state, source, actions, changes: Vec::new() }
     }
 
-    /// The difference, if the group has a commit of its own that no copy has preceded.
+    /// The difference, if the group has a commit of its own without a recorded copy before it.
     pub(super) fn judge(
         &mut self,
         ours: &DescribedGroup,
@@ -106,9 +106,10 @@ impl<'a> FirstCopies<'a> {
         }
         let GroupOffset { topic, partition, offset, .. } = uncopied?;
         let message = format!(
-            "group {name} has run in both clusters, so it would repeat or skip records: in \
-             partition {partition} of topic {topic}, it has begun here without the source's \
-             offset, which is {offset}, unless its copier may not use topic {STATE_TOPIC}; {REMEDY}"
+            "group {name} has its own commit here in partition {partition} of topic {topic}, and \
+             no copy of the source's offset, which is {offset}, is recorded: either the group \
+             began here without that offset, and would repeat or skip records, or its copier \
+             lacked the rights to record the copy in topic {STATE_TOPIC}; {REMEDY}"
         );
         Some(Finding::difference(Subject::Group, name, message))
     }

@@ -166,7 +166,7 @@ fn group_that_began_without_a_copy_is_a_difference() {
     reset(&pair.target, "billing", "orders", 3);
     reset(&pair.source, "billing", "orders", 1);
     pair.migrate("--once").failed(1, &["group billing"]);
-    pair.migrate("verify").failed(1, &["has begun here without the source's offset"]);
+    pair.migrate("verify").failed(1, &["either the group began here", "or its copier lacked"]);
     run(&pair.target, "group delete-offsets billing --topic orders --yes").good();
     pair.migrate("--once").good();
     reset(&pair.target, "billing", "orders", 3);
