@@ -75,6 +75,8 @@ struct Rescue<'a> {
     logs: Logs<'a>,
     /// Only in the first pass, and not for `_schemas`.
     survey: Option<Survey>,
+    /// The survey after the first pass, which still takes the encodings of new keys.
+    finished_survey: Option<Box<Survey>>,
     returns: ReturnSearch<'a>,
     /// The offset at which the first pass has ended, by partition.
     ends: BTreeMap<usize, Offset>,
@@ -145,6 +147,7 @@ async fn rescue_topic(
         is_compacted: has_policy(&ours, "compact"),
         logs: Logs::new(admin, source, &read_bytes),
         survey: None,
+        finished_survey: None,
         returns: ReturnSearch::new(admin, &inventory, &ours),
         ends: BTreeMap::new(),
         compared_ends: BTreeMap::new(),
@@ -165,8 +168,7 @@ async fn rescue_topic(
     if let Some(schemas) = &schemas {
         Box::pin(schemas.write(admin)).await?;
     }
-    rescue.producer = producer;
-    let mut rescued = Box::pin(rescue.pass(id)).await?;
+    let mut rescued = Box::pin(rescue.execute(id, producer)).await?;
     rescued.warnings.retain(|warning| !planned.warnings.contains(warning));
     planned.warnings.append(&mut rescued.warnings);
     let refreshed = refresh_findings(admin, source).await;
@@ -215,6 +217,7 @@ impl Rescue<'_> {
             survey.finish(inventory, self.topic.partitions.len());
             hazards.append(&mut survey.hazards);
             planned.warnings.append(&mut survey.warnings);
+            self.finished_survey = Some(Box::new(survey));
         } else if let Some(range) = planned.partitions.first() {
             let [there, here] = Box::pin(read_schemas(&mut self.logs, inventory)).await?;
             let mut import = SchemaRescue::plan(&there, here, Offset::new(range.start));
@@ -238,6 +241,51 @@ impl Rescue<'_> {
             return Err(Failure::new(FailureKind::Conflict, text));
         }
         Ok((Rescued { warnings: hazards, ..planned }, schemas))
+    }
+
+    /// Runs the second pass. A key in another encoding may lie in any partition, so the encodings
+    /// are compared before and after the pass, instead of in each transaction.
+    async fn execute(
+        &mut self,
+        id: TopicId,
+        producer: Option<TransactionalProducer>,
+    ) -> Result<Rescued, Failure> {
+        if let Some(mixture) = Box::pin(self.find_new_mixture(id)).await? {
+            let text = format!(
+                "topic {} is not rescued: since the comparison, its keys have got several \
+                 encodings: {mixture}\n  hint: stop the topic's producers, and repeat the rescue",
+                self.topic.name
+            );
+            return Err(Failure::new(FailureKind::Conflict, text));
+        }
+        self.producer = producer;
+        let mut rescued = Box::pin(self.pass(id)).await?;
+        match Box::pin(self.find_new_mixture(id)).await {
+            Ok(None) => {}
+            Ok(Some(mixture)) => rescued.warnings.push(format!(
+                "deleted or replaced values may have come back, because the keys have got several \
+                 encodings during the rescue: {mixture}; check the keys that were written meanwhile"
+            )),
+            Err(failure) => rescued.warnings.push(format!(
+                "not compared: the encodings of the keys written during the rescue: {}",
+                failure.into_text()
+            )),
+        }
+        Ok(rescued)
+    }
+
+    /// The names of the keys' encodings, if the records since the first pass have mixed them.
+    async fn find_new_mixture(&mut self, id: TopicId) -> Result<Option<String>, Failure> {
+        let Some(survey) = &mut self.finished_survey else { return Ok(None) };
+        if survey.encodings.mixture().is_some() {
+            // The user has accepted this hazard with `--force`.
+            return Ok(None);
+        }
+        for (index, mut place) in Place::all(self.topic, id).enumerate() {
+            let Some(&start) = self.compared_ends.get(&index) else { continue };
+            Box::pin(survey.read_own_keys(&mut self.logs, &mut place, start)).await?;
+        }
+        Ok(survey.encodings.mixture())
     }
 
     /// Refuses the requests that no option can force.

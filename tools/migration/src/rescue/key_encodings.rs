@@ -52,18 +52,21 @@ impl KeyEncodings {
         self.certain.insert(encoding);
     }
 
-    /// `None` if all keys have the same encoding.
-    pub(super) fn hazard(&self) -> Option<String> {
+    /// The names of the encodings. `None` if all keys have the same encoding.
+    pub(super) fn mixture(&self) -> Option<String> {
         let mut all: BTreeSet<&Encoding> = self.certain.iter().collect();
         if !self.certain.contains(&Encoding::Plain) {
             all.extend(self.possible.iter());
         }
-        (all.len() > 1).then(|| {
+        (all.len() > 1).then(|| names(all.iter().map(|encoding| self.name(encoding))))
+    }
+
+    pub(super) fn hazard(&self) -> Option<String> {
+        self.mixture().map(|mixture| {
             format!(
                 "deleted or replaced values may come back, because the late keys and the keys \
-                 written here have several encodings: {}; instead, publish the wanted records with \
-                 this cluster's encoding",
-                names(all.iter().map(|encoding| self.name(encoding)))
+                 written here have several encodings: {mixture}; instead, publish the wanted \
+                 records with this cluster's encoding"
             )
         })
     }

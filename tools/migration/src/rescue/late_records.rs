@@ -16,7 +16,7 @@ use crate::verify::{KEYS_MAX, Logs, Place};
 /// Producers repeat their records soon after a failover, so only this many records of a partition
 /// are searched for repetitions, in each cluster.
 const COMPARED_MAX: u32 = 100_000;
-pub(super) const KEY_BYTES_SHOWN: usize = 60;
+const KEY_BYTES_SHOWN: usize = 60;
 const KEYS_SHOWN: usize = 5;
 
 /// The last late record of a key.
@@ -29,7 +29,7 @@ struct LateKey {
 
 /// A record here that a late record would replace with another value.
 struct Replaced {
-    shown_key: Vec<u8>,
+    shown_key: String,
     timed_hash: u64,
 }
 
@@ -110,7 +110,7 @@ impl LateRecords {
                 "{place}: the source's values or tombstones replace those here for {}, such \
                  as {}; save the present values, and publish them again afterwards",
                 count(self.replaced.len(), "key"),
-                names(shown.map(|key| format!("\"{}\"", key.escape_ascii())))
+                names(shown.copied().cloned())
             ));
         }
         if has_gaps && self.keys.values().any(|late| late.may_revive) {
@@ -156,8 +156,7 @@ impl LateRecords {
         }
         late.may_revive &= may_be_open;
         if value_hash(ours) != late.value_hash {
-            let key = ours.key.unwrap_or_default();
-            let shown_key = key.get(..KEY_BYTES_SHOWN).unwrap_or(key).to_vec();
+            let shown_key = show_key(ours.key);
             self.replaced.insert(key_hash, Replaced { shown_key, timed_hash: timed_hash(ours) });
         } else if !may_be_open {
             self.replaced.remove(&key_hash);
@@ -188,6 +187,13 @@ impl LateRecords {
         }
         Ok(())
     }
+}
+
+/// The beginning of a key, escaped and quoted for a message.
+pub(super) fn show_key(key: Option<&[u8]>) -> String {
+    let key = key.unwrap_or_default();
+    let beginning = key.get(..KEY_BYTES_SHOWN).unwrap_or(key);
+    format!("\"{}\"", beginning.escape_ascii())
 }
 
 pub(super) fn content_hash(record: &RecordRef<'_>) -> u64 {

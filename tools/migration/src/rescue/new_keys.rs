@@ -2,6 +2,8 @@
 //!
 //! The keys that are known before a transaction are not sent. Before the commit, the log is read up
 //! to the transaction's last record. A conflict of either kind aborts the transaction.
+//!
+//! Keys are compared as bytes. The survey looks for other encodings, in all partitions.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -10,7 +12,7 @@ use thalweg_operations::values::{count, names};
 use thalweg_operations::{Failure, FailureKind};
 use thalweg_protocol::ProducerId;
 
-use super::late_records::KEY_BYTES_SHOWN;
+use super::late_records::show_key;
 use crate::committed::{CommittedBatches, hash};
 use crate::plan::Side;
 use crate::verify::{Cursor, KEYS_MAX, Logs, Place};
@@ -49,9 +51,7 @@ impl NewKeys {
     /// Returns whether the rescue may write this key, and notes the conflict otherwise.
     pub(super) fn admit(&mut self, key: Option<&[u8]>) -> bool {
         let Some(offset) = self.written.get(&hash(&key)) else { return true };
-        let key = key.unwrap_or_default();
-        let shown = key.get(..KEY_BYTES_SHOWN).unwrap_or(key);
-        self.conflicts.insert(*offset, shown.escape_ascii().to_string());
+        self.conflicts.insert(*offset, show_key(key));
         false
     }
 
@@ -76,8 +76,7 @@ impl NewKeys {
         if self.conflicts.is_empty() {
             return Ok(());
         }
-        let keys =
-            self.conflicts.iter().map(|(offset, key)| format!("\"{key}\" at offset {offset}"));
+        let keys = self.conflicts.iter().map(|(offset, key)| format!("{key} at offset {offset}"));
         let cause = format!(
             "it would replace {} written here since its comparison: {}",
             count(self.conflicts.len(), "record"),

@@ -26,7 +26,7 @@ pub(super) struct Survey {
     ours: DescribedTopic,
     readers: Readers,
     schemas: UsedSchemas,
-    encodings: KeyEncodings,
+    pub(super) encodings: KeyEncodings,
     /// Of the current partition.
     late: LateRecords,
     /// The time before which records have outlived the topic's retention.

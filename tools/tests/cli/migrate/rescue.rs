@@ -308,12 +308,8 @@ fn rescue_leaves_out_a_superseded_value() {
     });
 }
 
-#[test]
-fn rescue_spares_a_key_written_after_its_comparison() {
-    let pair = Pair::start();
-    run(&pair.source, "topic create orders -p 1 -c cleanup.policy=compact").good();
-    fail_over(&pair);
-    produce(&pair.source, "orders --key-separator :", "a:old\nb:only\n").good();
+/// The failure of a rescue during whose confirmation these lines are produced in the target.
+fn overtaken_rescue(pair: &Pair, arguments: &str, lines: &str) -> String {
     let runtime = thalweg_harness::runtime();
     let _entered = runtime.enter();
     let client = Client::builder().bootstrap(&pair.target.address).build().unwrap();
@@ -322,11 +318,33 @@ fn rescue_spares_a_key_written_after_its_comparison() {
     let source = runtime.block_on(Source::connect(from)).unwrap();
     let options = RescueOptions { is_dry_run: false, is_forced: false, skips: BTreeMap::new() };
     let mut confirm = |_: &Rescued| {
-        produce(&pair.target, "orders --key a", "new\n").good();
+        produce(&pair.target, arguments, lines).good();
         Ok::<(), Failure>(())
     };
     let result = runtime.block_on(rescue(&admin, &source, "orders", options, &mut confirm));
-    let text = result.unwrap_err().into_text();
+    result.unwrap_err().into_text()
+}
+
+#[test]
+fn rescue_refuses_an_encoding_that_follows_its_comparison() {
+    let pair = Pair::start();
+    run(&pair.source, "topic create orders -p 2 -c cleanup.policy=compact").good();
+    fail_over(&pair);
+    let keyed = |partition: u8| format!("orders --key-separator : --partition {partition}");
+    produce(&pair.source, &keyed(0), "\0\0\0\0\x01a:old\n").good();
+    let text = overtaken_rescue(&pair, &keyed(1), "\0\0\0\0\x02a:new\n");
+    assert!(text.contains("its keys have got several encodings"), "{text}");
+    assert_eq!(pair.target.records("orders"), 1);
+    assert!(pair.migrate("rescue orders --yes --force").good().stdout.contains("rescued 1"));
+}
+
+#[test]
+fn rescue_spares_a_key_written_after_its_comparison() {
+    let pair = Pair::start();
+    run(&pair.source, "topic create orders -p 1 -c cleanup.policy=compact").good();
+    fail_over(&pair);
+    produce(&pair.source, "orders --key-separator :", "a:old\nb:only\n").good();
+    let text = overtaken_rescue(&pair, "orders --key a", "new\n");
     assert!(text.contains(r#""a" at offset"#), "{text}");
     assert_eq!(run(&pair.target, "consume orders").good().stdout, "new\n");
     assert!(pair.migrate("rescue orders --yes --force").good().stdout.contains("rescued 2"));
