@@ -37,6 +37,19 @@ pub fn export_saves(saves: &[Save]) -> Result<Bytes, DecodeError> {
     Ok(writer.into_bytes())
 }
 
+/// Lowers the scanned end of an export to `end_max`, so that an import ignores the later entries.
+/// An export that is empty or cannot be read stays as it is.
+pub fn truncate_export(exported: &Bytes, end_max: Offset) -> Bytes {
+    let Ok(mut header) = ExportHeader::read(&mut Reader::new(exported.clone())) else {
+        return exported.clone();
+    };
+    header.end = header.end.min(end_max);
+    let mut writer = Writer::new();
+    header.write(&mut writer);
+    writer.put(&exported[ExportHeader::BYTES..]);
+    writer.into_bytes()
+}
+
 /// The first save of a queue that continues from an export. The log has the exported records only
 /// below `end_max`.
 pub fn import_save(exported: &Bytes, end_max: Offset) -> Result<Save, DecodeError> {

@@ -42,7 +42,7 @@ pub use chunk::Chunk;
 pub use context::{Limits, LogFacts, Logs, QueueContext};
 pub use effect::{Effect, QueuePartitionId, Read};
 pub use epochs::RestoredEpochs;
-pub use export::{ExportSummary, UnfinishedJobs, export_saves, import_save};
+pub use export::{ExportSummary, UnfinishedJobs, export_saves, import_save, truncate_export};
 pub use letter::{Letter, Letters};
 pub use memory::Memory;
 pub use queue::Queue;

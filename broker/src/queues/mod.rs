@@ -16,4 +16,4 @@ mod worker;
 pub(crate) use effects::QueueOptions;
 pub(crate) use handle::{Acquired, Queues};
 pub use logs::{LedLogs, QueueRead, read_for_queue};
-pub use thalweg_queues::{RestoredEpochs, import_save};
+pub use thalweg_queues::{RestoredEpochs, import_save, truncate_export};

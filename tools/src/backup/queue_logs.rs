@@ -14,15 +14,15 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use futures_util::future::join_all;
-use thalweg_broker::base::ExportHeader;
+use thalweg_broker::queues::truncate_export;
 use thalweg_client::{
     Admin, AdminError, BatchPosition, ErrorCode, LeaderEpoch, ListedOffset, Offset, OffsetQuery,
     StoredBatches, TopicId,
 };
 use thalweg_operations::failure::Failure;
+use thalweg_operations::remote::is_tiered;
 use thalweg_operations::values::printable;
 use thalweg_protocol::TopicPartition;
-use thalweg_protocol::codec::{Reader, Writer};
 
 use super::copy::{Run, Source};
 use super::manifest::Partition;
@@ -59,12 +59,21 @@ pub(super) async fn note_logs(
     let ends = list_offsets(admin, name, OffsetQuery::Latest).await?;
     let starts = list_offsets(admin, name, OffsetQuery::Earliest).await?;
     let starts: BTreeMap<_, _> = starts.iter().map(|it| (it.partition, it.offset)).collect();
+    let described = admin.describe_topic_metadata(name).await.ok();
+    let may_be_tiered = described.as_ref().is_none_or(is_tiered);
     let mut logs = QueueLogs::new();
     for chunk in ends.chunks(READS_AT_ONCE) {
         let reads = chunk.iter().map(|end| {
             let is_empty = starts.get(&end.partition).is_none_or(|start| *start >= end.offset);
             async move {
-                let epoch = if is_empty { None } else { last_epoch(admin, topic, name, end).await };
+                let epoch = if is_empty {
+                    None
+                } else if may_be_tiered && is_only_in_store(admin, name, end).await {
+                    // Such records never change, and `--without-remote` must not need the store.
+                    Some(LeaderEpoch::UNCHECKED)
+                } else {
+                    last_epoch(admin, topic, name, end).await
+                };
                 (TopicPartition::new(topic, end.partition), QueueLog::new(end.offset, epoch))
             }
         });
@@ -84,6 +93,11 @@ async fn list_offsets(
     }
 }
 
+/// Whether the record before `end` has left the leader's disk.
+async fn is_only_in_store(admin: &Admin, topic: &str, end: &ListedOffset) -> bool {
+    admin.local_start(topic, end.partition).await.is_ok_and(|start| start >= end.offset)
+}
+
 /// The epoch of the record before `end`; `None` if that record is deleted or damaged.
 async fn last_epoch(
     admin: &Admin,
@@ -91,11 +105,6 @@ async fn last_epoch(
     name: &str,
     end: &ListedOffset,
 ) -> Option<LeaderEpoch> {
-    // Records that only the store has never change, and `--without-remote` must not need the store.
-    let local_start = admin.local_start(name, end.partition).await;
-    if local_start.is_ok_and(|start| start >= end.offset) {
-        return Some(LeaderEpoch::UNCHECKED);
-    }
     // The listed epoch may belong to an uncommitted record, which any election may truncate.
     let from = BatchPosition {
         topic,
@@ -125,16 +134,9 @@ impl QueueLog {
         start.min(self.last.end)
     }
 
-    /// Lowers the scanned end of an export to the noted end. An import ignores the later entries.
+    /// Lowers the scanned end of an export to the noted end.
     pub(super) fn limit_entries(&self, exported: &Bytes) -> Bytes {
-        let Ok(mut header) = ExportHeader::read(&mut Reader::new(exported.clone())) else {
-            return exported.clone();
-        };
-        header.end = header.end.min(Offset::new(self.last.end));
-        let mut writer = Writer::new();
-        header.write(&mut writer);
-        writer.put(&exported[ExportHeader::BYTES..]);
-        writer.into_bytes()
+        truncate_export(exported, Offset::new(self.last.end))
     }
 
     pub(super) fn add_uncompared(&mut self, queue: &str, start: i64, epoch: i32) {
@@ -194,6 +196,9 @@ impl Position {
 
 #[cfg(test)]
 mod tests {
+    use thalweg_broker::base::ExportHeader;
+    use thalweg_protocol::codec::Writer;
+
     use super::*;
 
     #[test]
