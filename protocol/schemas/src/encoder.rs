@@ -146,8 +146,10 @@ impl Encoder {
         if origin.times.is_empty() {
             return None;
         }
-        let (text, encoded) = self.format.decode(payload_of(framed)).ok()?;
-        read_back::lost_time(&origin.times, &encoded.times, &text)
+        let payload = payload_of(framed);
+        let output = Output::for_payload(payload).hiding_times();
+        let (text, encoded) = self.format.decode_into(payload, output).ok()?;
+        read_back::lost_time(&origin.times, &encoded, &text)
     }
 
     /// The reason why edited JSON may mean other branches than those in `framed`, which is its
@@ -238,7 +240,14 @@ impl Encoder {
 
 impl Format {
     fn decode(&self, payload: &[u8]) -> Result<(String, Annotations), String> {
-        let mut output = Output::for_payload(payload);
+        self.decode_into(payload, Output::for_payload(payload))
+    }
+
+    fn decode_into(
+        &self,
+        payload: &[u8],
+        mut output: Output,
+    ) -> Result<(String, Annotations), String> {
         match self {
             Self::Json { .. } => return Ok((json::one_line(payload)?, Annotations::default())),
             _ if payload.len() > PAYLOAD_BYTES_MAX => {

@@ -87,6 +87,7 @@ pub(crate) struct Output {
     levels: Vec<usize>,
     annotations: Annotations,
     times: Times,
+    hides_times: bool,
     branch_bytes: usize,
     raw_field_bytes: usize,
 }
@@ -95,6 +96,11 @@ impl Output {
     pub(crate) fn for_payload(payload: &[u8]) -> Self {
         let bytes_max = payload.len().saturating_mul(GROWTH_MAX).saturating_add(BYTES_BASE);
         Self { bytes_max: bytes_max.min(BYTES_MAX), ..Self::default() }
+    }
+
+    /// Writes each date or time as `null`, so that only plain numbers remain.
+    pub(crate) fn hiding_times(self) -> Self {
+        Self { hides_times: true, ..self }
     }
 
     pub(crate) fn finish(self) -> (String, Annotations) {
@@ -232,9 +238,10 @@ impl Output {
         }
     }
 
-    /// Notes the logical type of the next value, which is a date or a time.
-    pub(crate) fn name_time(&mut self, name: &str) {
+    /// Writes a date or a time, and notes its logical type.
+    pub(crate) fn time(&mut self, name: &str, number: i64) -> Result<(), String> {
         self.times.note(self.path.as_str(), name);
+        if self.hides_times { self.literal("null") } else { self.literal(number) }
     }
 
     pub(crate) fn note_other_reading(&mut self, json: Option<String>) {

@@ -4,73 +4,70 @@
 //! become a zero, a string that has become a number, a member that the schema has added.
 
 use crate::error::{Misfit, short};
+use crate::output::Annotations;
 use crate::path::Path;
 use crate::times::{Types, type_at};
 use crate::value::Json;
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Change {
+    Lost,
+    Added,
+}
+
 /// The first difference in each direction, so that a default in every record does not hide a loss.
 /// With `allows_wrappers`, an object such as `{"int":1}` may stand for its only member.
 pub(crate) fn differences(written: &Json, read: &Json, allows_wrappers: bool) -> Vec<String> {
-    let lost = compare(written, read, allows_wrappers).err();
-    let added = added_member(written, read, allows_wrappers);
-    lost.into_iter().chain(added).map(String::from).collect()
+    let find = |change| find_change(written, read, change, allows_wrappers);
+    [Change::Lost, Change::Added].into_iter().filter_map(find).map(String::from).collect()
 }
 
-/// Fails at the first part of `written` that `read` does not have.
-fn compare(written: &Json, read: &Json, allows_wrappers: bool) -> Result<(), Misfit> {
+/// The first part of `written` that `read` has lost, or the first member that `read` has added.
+fn find_change(
+    written: &Json,
+    read: &Json,
+    change: Change,
+    allows_wrappers: bool,
+) -> Option<Misfit> {
+    let find = |old: &Json, new: &Json| find_change(old, new, change, allows_wrappers);
     if allows_wrappers && let Some(inner) = unwrapped(written, read) {
-        return compare(inner, read, allows_wrappers);
+        return find(inner, read);
     }
+    let seeks_added = change == Change::Added;
     match (written, read) {
-        (Json::Array(old), Json::Array(new)) if old.len() == new.len() => {
-            old.iter().zip(new).enumerate().try_for_each(|(index, (old, new))| {
-                compare(old, new, allows_wrappers).map_err(|misfit| misfit.in_item(index))
+        (Json::Array(old), Json::Array(new)) if seeks_added || old.len() == new.len() => {
+            let mut items = old.iter().zip(new).enumerate();
+            items.find_map(|(index, (old, new))| Some(find(old, new)?.in_item(index)))
+        }
+        (Json::Object(old), Json::Object(new)) => {
+            let members = if seeks_added { new } else { old };
+            members.keys().find_map(|name| {
+                let misfit = match (old.get(name), new.get(name)) {
+                    (Some(old), Some(new)) => find(old, new)?,
+                    (None, Some(new)) => Misfit::new(format!("the schema adds {}", new.describe())),
+                    (None | Some(Json::Null), None) => return None,
+                    (Some(_), None) => Misfit::new("readers find no member with this name"),
+                };
+                Some(misfit.in_member(name))
             })
         }
-        (Json::Object(old), Json::Object(new)) => old.iter().try_for_each(|(name, member)| {
-            let compared = match (member, new.get(name)) {
-                (_, Some(found)) => compare(member, found, allows_wrappers),
-                (Json::Null, None) => Ok(()),
-                (_, None) => Err(Misfit::new("readers find no member with this name")),
-            };
-            compared.map_err(|misfit| misfit.in_member(name))
-        }),
-        _ if written.canonical() == read.canonical() => Ok(()),
-        _ => Err(Misfit::new(format!("{} becomes {}", written.describe(), read.describe()))),
+        _ if seeks_added || written.canonical() == read.canonical() => None,
+        _ => Some(Misfit::new(format!("{} becomes {}", written.describe(), read.describe()))),
     }
 }
 
-/// The first member of `read` that `written` does not have.
-fn added_member(written: &Json, read: &Json, allows_wrappers: bool) -> Option<Misfit> {
-    if allows_wrappers && let Some(inner) = unwrapped(written, read) {
-        return added_member(inner, read, allows_wrappers);
-    }
-    match (written, read) {
-        (Json::Array(old), Json::Array(new)) => {
-            old.iter().zip(new).enumerate().find_map(|(index, (old, new))| {
-                added_member(old, new, allows_wrappers).map(|misfit| misfit.in_item(index))
-            })
-        }
-        (Json::Object(old), Json::Object(new)) => new.iter().find_map(|(name, member)| {
-            let misfit = match old.get(name) {
-                Some(found) => added_member(found, member, allows_wrappers)?,
-                None => Misfit::new(format!("the schema adds {}", member.describe())),
-            };
-            Some(misfit.in_member(name))
-        }),
-        _ => None,
-    }
-}
-
-/// Names a printed time that is a plain number in `text`, the JSON of the new encoding. A time that
-/// an edit has removed does not count.
-pub(crate) fn lost_time(printed: &Types, encoded: &Types, text: &str) -> Option<String> {
-    if printed.keys().all(|path| type_at(encoded, path).is_some()) {
+/// Names a printed time that is a number in `text`, the JSON of the new encoding with its times
+/// hidden. A time that an edit has removed does not count.
+pub(crate) fn lost_time(printed: &Types, encoded: &Annotations, text: &str) -> Option<String> {
+    let is_listed = |path: &str| type_at(&encoded.times, path).is_some();
+    if encoded.branches.is_empty() && printed.keys().all(|path| is_listed(path)) {
         return None;
     }
     find_number(&Json::parse_value(text).ok()?, &mut Path::default(), &|path: &str| {
-        let old = type_at(printed, path).filter(|_| type_at(encoded, path).is_none())?;
-        Some(format!("at {}: a {} becomes a plain number", short(path), short(old)))
+        let old = type_at(printed, path)?;
+        // The entry that an array's items share may have been meant only for another branch.
+        let verb = if is_listed(path) { "may have become" } else { "becomes" };
+        Some(format!("at {}: a {} {verb} a plain number", short(path), short(old)))
     })
 }
 

@@ -46,7 +46,7 @@ impl Reader<'_> {
 
     fn integer(&mut self, id: TypeId) -> Result<(), String> {
         if let Some(name) = self.layout.time_names.get(&id).copied() {
-            self.output.name_time(name);
+            return self.output.time(name, self.input.long()?);
         }
         self.output.literal(self.input.long()?)
     }

@@ -260,6 +260,28 @@ fn time_keeps_its_logical_type() {
 }
 
 #[test]
+fn time_lost_in_one_branch_of_an_array_is_named() {
+    let date = json!({"type": "int", "logicalType": "date"});
+    let origin = Origin { times: [(".[*].a".into(), "date".into())].into(), ..Origin::default() };
+    let check = |kind: &Value, json: &str| {
+        let list = json!({"type": "array", "items": [record("A", &date), record("B", kind)]});
+        let encoder = Encoder::new(&avro(&list), None).unwrap();
+        let framed = encoder.encode(SchemaId::new(1).unwrap(), json.as_bytes()).unwrap();
+        encoder.lost_time(&origin, &framed)
+    };
+    for (json, path) in [
+        (r#"[{"A":{"a":4}},{"B":{"a":4}}]"#, ".[1].a"),
+        (r#"[{"B":{"a":4}},{"A":{"a":4}}]"#, ".[0].a"),
+    ] {
+        assert_eq!(check(&date, json), None);
+        for kind in ["int", "double"] {
+            let warning = check(&json!(kind), json).unwrap();
+            assert_eq!(warning, format!("at {path}: a date may have become a plain number"));
+        }
+    }
+}
+
+#[test]
 fn time_of_debezium_keeps_its_unit() {
     let time = |name: &str| avro(&json!({"type": "long", "logicalType": name}));
     let marked = avro(&json!({"type": "long", "connect.name": "io.debezium.time.Timestamp"}));
