@@ -145,9 +145,20 @@ impl Registry {
         if !self.is_of_cluster() {
             return true;
         }
-        let subjects = self.get::<Vec<String>>("/subjects?deleted=true&limit=1&subjectPrefix=:*:");
-        match timeout(PROBE_MAX, subjects).await {
-            Ok(Ok(subjects)) => !subjects.is_empty(),
+        self.may_list("/subjects?deleted=true&limit=1&subjectPrefix=:*:", |_| true).await
+    }
+
+    /// False if no context has the subject `TOPIC-key`. True also if the lookup fails.
+    pub async fn may_have_key_subject(&self, topic: &str) -> bool {
+        let subject = Part::Key.subject(topic);
+        let path = format!("/subjects?subjectPrefix=:*:{}", escaped(&subject));
+        self.may_list(&path, |name| split_context(name).1 == subject).await
+    }
+
+    /// False only if the list has no wanted subject, or the cluster has no registry.
+    async fn may_list(&self, path: &str, is_wanted: impl Fn(&str) -> bool + Send) -> bool {
+        match timeout(PROBE_MAX, self.get::<Vec<String>>(path)).await {
+            Ok(Ok(subjects)) => subjects.iter().any(|name| is_wanted(name)),
             Ok(Err(error)) => !error.shows_no_registry(),
             Err(_elapsed) => true,
         }

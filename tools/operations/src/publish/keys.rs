@@ -2,7 +2,7 @@
 //!
 //! Compaction compares bytes within one partition, and keys that print alike may differ in their
 //! schema id or spelling. So each key is compared with a sample of the topic's keys, and the key
-//! of a tombstone is also looked up. Where keys have schemas, an incomplete sample is named.
+//! of a tombstone is also looked up. Where keys may have schemas, an incomplete sample is named.
 
 use std::collections::HashSet;
 use std::hash::BuildHasher;
@@ -86,14 +86,14 @@ pub(super) struct KeyCheck {
     /// Taken at the first key.
     sample: Option<Result<KeySample, String>>,
     /// Asked only if the sample is incomplete.
-    has_key_subject: bool,
+    may_have_key_subject: bool,
     named: NamedWarnings,
     /// Hashes of partition and key of the input's values, which a search may not see yet.
     sent: HashSet<u64>,
     lookups: usize,
     time: SearchTime,
     /// A service that names no key schema waits only briefly, and is not told with each value
-    /// that the sample is missing, unless the keys have schemas.
+    /// that the sample is missing, unless the keys may have schemas.
     is_plain_service: bool,
 }
 
@@ -115,7 +115,7 @@ impl KeyCheck {
                 .find_map(|(name, value)| (name == KEY_SCHEMA_HEADER).then(|| value.clone())),
             samples: KeySamples::default(),
             sample: None,
-            has_key_subject: false,
+            may_have_key_subject: false,
             named: NamedWarnings::default(),
             sent: HashSet::new(),
             lookups: 0,
@@ -141,8 +141,10 @@ impl KeyCheck {
             let sample = sampling.finish(wait_max).await;
             let is_complete = sample.as_ref().is_ok_and(|sample| !sample.is_partial);
             if !is_complete && !self.encodes_keys {
-                self.has_key_subject =
-                    self.samples.has_key_subject(&self.client, &self.topic.name, wait_max).await;
+                self.may_have_key_subject = self
+                    .samples
+                    .may_have_key_subject(&self.client, &self.topic.name, wait_max)
+                    .await;
             }
             self.sample = Some(sample);
         })
@@ -162,14 +164,16 @@ impl KeyCheck {
         let has_schema = self.encodes_keys || draft.meanings.key.is_some();
         let has_header = self.common_header.is_some() || draft.header(KEY_SCHEMA_HEADER).is_some();
         let encoding = KeyEncoding::of(key, has_header, has_schema);
-        let uses_schemas = has_schema || encoding.shows_schema() || self.has_key_subject;
+        let may_use_schemas = has_schema || encoding.shows_schema() || self.may_have_key_subject;
         let topic = &self.topic.name;
         let warning = match self.sample.as_ref()? {
             Ok(sample) => {
                 let is_misplaced = sample.has_misplaced_key && kept.or(self.partition).is_none();
                 let which = match (sample.has_only(encoding), is_misplaced) {
                     // The key of a tombstone is looked up in the whole partition.
-                    (true, false) if sample.is_partial && uses_schemas && draft.value.is_some() => {
+                    (true, false)
+                        if sample.is_partial && may_use_schemas && draft.value.is_some() =>
+                    {
                         return self.partial_warning();
                     }
                     (true, false) => return None,
@@ -182,7 +186,7 @@ impl KeyCheck {
                      replace or delete; to reach such a key, {ADVICE}"
                 )
             }
-            Err(_) if (is_optional && !uses_schemas) || self.named.tombstone => return None,
+            Err(_) if (is_optional && !may_use_schemas) || self.named.tombstone => return None,
             Err(cause) => {
                 format!("it was not checked how topic {topic} stores its keys: {cause}")
             }

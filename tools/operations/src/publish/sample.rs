@@ -15,7 +15,6 @@ use tokio::time::timeout;
 
 use crate::clock::Started;
 use crate::read::{Direction, Page, Positions, ReadRequest, Reason, page};
-use crate::schemas::subjects_of_topic;
 use crate::sorting::sort_by_key;
 use crate::{Failure, FailureKind};
 
@@ -91,17 +90,20 @@ impl KeySample {
         }
         sort_by_key(&mut records, |record| record.offset);
         let mut seen = HashSet::new();
-        let mut sample = Self { is_partial, ..Self::default() };
+        let mut live = Self { is_partial, ..Self::default() };
+        let mut deleted = live.clone();
         for record in records.iter().rev() {
             let Some(key) = record.key.as_deref() else { continue };
-            if seen.insert((record.partition, key)) && record.value.is_some() {
+            if seen.insert((record.partition, key)) {
+                let sample = if record.value.is_some() { &mut live } else { &mut deleted };
                 let has_header = record.headers.last(KEY_SCHEMA_HEADER).flatten().is_some();
                 sample.encodings.insert(KeyEncoding::of(key, has_header, false));
                 sample.has_misplaced_key |=
                     partition_for_key(key, topic.partitions) != record.partition;
             }
         }
-        Ok(sample)
+        // Without a live key, only the deleted keys show how the unread keys are stored.
+        Ok(if is_partial && live.encodings.is_empty() { deleted } else { live })
     }
 }
 
@@ -162,26 +164,31 @@ pub(super) struct KeySamples {
     subjects: Arc<Mutex<KeySubjects>>,
 }
 
-/// For each topic, when the registry was asked, and whether it had a subject for the keys.
+/// For each topic, when the registry was asked, and whether it may have a subject for the keys.
 type KeySubjects = HashMap<String, (Started, bool)>;
 
 impl KeySamples {
-    /// Whether the cluster's registry lists `TOPIC-key` in time. This needs no right to read.
-    pub(super) async fn has_key_subject(
+    /// True unless the cluster's registry rules out `TOPIC-key` in time. This needs no right to
+    /// read. A late response still counts for later requests.
+    pub(super) async fn may_have_key_subject(
         &self,
         client: &Client,
         topic: &str,
         wait_max: Duration,
     ) -> bool {
         let known = self.recent_subjects().get(topic).copied();
-        if let Some((_, exists)) = known {
-            return exists;
+        if let Some((_, may_exist)) = known {
+            return may_exist;
         }
         let registry = Registry::of_cluster(client.admin());
-        let listed = timeout(wait_max, subjects_of_topic(&registry, topic)).await;
-        let exists = listed.is_ok_and(|subjects| subjects.contains(&format!("{topic}-key")));
-        self.recent_subjects().insert(topic.to_owned(), (Started::now(), exists));
-        exists
+        let shared = self.clone();
+        let name = topic.to_owned();
+        let lookup = tokio::spawn(async move {
+            let may_exist = registry.may_have_key_subject(&name).await;
+            shared.recent_subjects().insert(name, (Started::now(), may_exist));
+        });
+        drop(timeout(wait_max, lookup).await);
+        self.recent_subjects().entry(topic.to_owned()).or_insert_with(|| (Started::now(), true)).1
     }
 
     fn recent_subjects(&self) -> MutexGuard<'_, KeySubjects> {

@@ -1,10 +1,10 @@
-//! Keys that only resemble the framing.
+//! Keys that only resemble the framing, and the lookup of key subjects.
 
 use thalweg_harness::schemas::{avro_bytes, avro_long, framed};
 use thalweg_protocol::batch::HeadersRef;
 use thalweg_schemas::DecodeError;
 
-use crate::support::Setup;
+use crate::support::{Setup, options};
 
 const ORDER: &str = r#"{"type": "record", "name": "O", "fields": [{"name": "id", "type": "int"}]}"#;
 
@@ -82,4 +82,15 @@ async fn search_decodes_a_key_or_reports_it() {
         }
     }
     panic!("no key was reported as not tried");
+}
+
+#[tokio::test]
+async fn failed_lookup_does_not_rule_out_a_key_subject() {
+    let server = Setup::new("AVRO", &[]).registry;
+    let registry = thalweg_schemas::Registry::remote(&options(&server.url())).unwrap();
+    assert!(registry.may_have_key_subject("table").await);
+    for (subject, expected) in [("table-keys-value", false), (":.other:table-key", true)] {
+        server.add_document("/subjects?subjectPrefix=:*:table-key", &vec![subject].into());
+        assert_eq!(registry.may_have_key_subject("table").await, expected);
+    }
 }

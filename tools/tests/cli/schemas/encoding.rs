@@ -256,6 +256,22 @@ fn partial_sample_is_named_once_if_keys_have_schemas() {
     }
     site.add("plain-key", r#""long""#).good();
     assert_eq!(warnings("plain"), 1);
+    site.run("topic alter _schemas --config schema.registry=false").good();
+    assert_eq!(warnings("plain"), 0);
+}
+
+#[test]
+fn deleted_keys_stand_for_unsampled_keys() {
+    let site = Site::start();
+    site.run("topic create table plain -p 1 -c cleanup.policy=compact").good();
+    // The first key has schema 1, and the second is the text `b`.
+    for (topic, key, warns) in [("table", "AAAAAAEC", true), ("plain", "Yg==", false)] {
+        let tombstone = json!({"key_base64": key, "value": null});
+        let lines = format!("{tombstone}\n").repeat(300);
+        site.run_with(&format!("produce {topic} --format json"), &lines).good();
+        let stderr = site.run_with(&format!("produce {topic} --key a"), "x").good().stderr;
+        assert_eq!(stderr.contains("in another encoding"), warns, "{stderr}");
+    }
 }
 
 #[test]
