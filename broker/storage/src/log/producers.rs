@@ -31,7 +31,7 @@ use super::snapshots::{SNAPSHOTS_KEPT, Snapshots};
 use crate::error::LogError;
 use crate::fs::is_full;
 use crate::producer::{AfterTruncation, ProducerTable, TransactionChange};
-use crate::read::{Replay, Shared};
+use crate::read::{Replay, Replayed, Shared};
 use crate::segment::{AbortedIndex, Segment, Segments, total_bytes};
 use crate::state::{CompactionProgress, FileKind};
 
@@ -240,7 +240,7 @@ impl Producers {
 
     /// Whether a snapshot of this log would have any content.
     pub(super) fn has_state(&self) -> bool {
-        !self.table.is_empty() || self.table.has_origin_or_seal()
+        !self.table.is_empty() || self.table.has_origin_or_seal() || self.table.has_transactions()
     }
 
     /// The producers with batches below `end`, where the log begins or will begin.
@@ -269,7 +269,7 @@ impl Producers {
                 end..end,
                 options.tracks_origin,
             )?;
-            replayed.producers
+            self.without_doubted_transactions(replayed, end)
         };
         // The table in memory lacks all producers below a later seal, but that seal may still be
         // truncated.
@@ -279,6 +279,19 @@ impl Producers {
         let mut producers = self.table.below(self.whole_batches_end(end));
         producers.merge(found);
         Ok(producers)
+    }
+
+    /// The producers of a replay up to `end`. A transaction whose marker may be damaged stays open
+    /// only if a later marker ends it. The table in memory supplies those that are still open.
+    fn without_doubted_transactions(&self, replayed: Replayed, end: Offset) -> ProducerTable {
+        let Replayed { mut producers, doubts, .. } = replayed;
+        let ends_later = |id| self.table.last_marker(id).is_some_and(|last| last.offset >= end);
+        let unended = doubts.iter().filter(|doubt| !ends_later(doubt.producer));
+        let unended: BTreeSet<_> = unended.map(|doubt| doubt.from).collect();
+        if !unended.is_empty() {
+            producers.forget_open_transactions(|open| unended.contains(&open.first_offset));
+        }
+        producers
     }
 
     /// The end of the batches that lie wholly below `end`, if that matters. A replica that starts

@@ -477,8 +477,8 @@ impl ProducerTable {
         self.finished = Finished::of(&self.producers);
     }
 
-    /// Forgets the open transactions that `picks` selects, for a state from which compaction may
-    /// have removed the markers that followed. Any open transaction may have been aborted.
+    /// Forgets the open transactions that `picks` selects, because their markers may be compacted
+    /// or damaged. Any open transaction may have been aborted.
     pub(crate) fn forget_open_transactions(&mut self, picks: impl Fn(OpenTransaction) -> bool) {
         if let Some(oldest) = self.oldest_open() {
             self.lower_first_aborted(oldest);
@@ -501,9 +501,10 @@ impl ProducerTable {
         self.reindex();
     }
 
-    /// Removes the producers that `others` does not have.
-    pub(crate) fn retain_known(&mut self, others: &Self) {
-        self.producers.retain(|id, _| others.producers.contains_key(id));
+    /// Removes the producers that the `later` state has discarded, except those with an open
+    /// transaction: the marker that has allowed their removal may still be truncated.
+    pub(crate) fn retain_known(&mut self, later: &Self) {
+        self.producers.retain(|id, known| known.open.is_some() || later.producers.contains_key(id));
         self.reindex();
     }
 

@@ -23,7 +23,7 @@ pub use log_slice::LogSlice;
 pub use read::Read;
 pub use reader::LogReader;
 pub(crate) use reader::Shared;
-pub(crate) use replay::Replay;
+pub(crate) use replay::{Replay, Replayed};
 pub(crate) use replica::is_as_written;
 pub use scrub::{ScrubPosition, ScrubResult};
 pub use segment_pin::SegmentPin;

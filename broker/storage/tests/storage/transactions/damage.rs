@@ -72,6 +72,27 @@ fn marker_that_a_start_has_skipped_counts_after_repair() {
     assert_eq!(bench.committed(0).unwrap(), [0, 3]);
 }
 
+/// Deleted records are never repaired, so the transaction would stay open for good.
+#[test]
+fn damaged_deleted_marker_reopens_no_transaction() {
+    for has_expired in [false, true] {
+        let mut bench = Bench::new();
+        bench.store(&permitted(pair(1, 0), 0, 1));
+        bench.mark(pair(1, 0), 1, Abort);
+        let in_marker = usize::try_from(bench.reader().bytes_on_disk()).unwrap() - 1;
+        bench.store(&plain(pair(2, 0), 0));
+        bench.store(&plain(pair(2, 0), 1));
+        bench.checkpoint();
+        bench.disk.flip_bit(&bench.path(0, FileKind::Log), in_marker, 0).unwrap();
+        if has_expired {
+            let later = NOW.plus(bench.options.producer_expiration_ms);
+            assert_eq!(bench.log().expire_producers(later), 2);
+        }
+        bench.log().delete_below(Offset::new(3)).unwrap();
+        assert!(bench.started_over().reader().open_transactions().is_empty());
+    }
+}
+
 /// Another leader may still replace the abort marker. The later transaction keeps its hold.
 #[test]
 fn repaired_abort_holds_readers_back_until_it_is_committed() {

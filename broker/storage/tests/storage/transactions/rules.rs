@@ -162,6 +162,29 @@ fn full_table_takes_markers_and_keeps_transactions() {
     assert_eq!(known, [1, 3, 4], "the idle producer has made room, and the marker needs none");
 }
 
+/// A mirror copies old markers, so their producers can expire before the markers are committed.
+#[test]
+fn deleted_transaction_outlives_its_expired_producer() {
+    let open_transactions = |starts_over: bool| {
+        let options = LogOptions { producer_expiration_ms: 1, ..LogOptions::default() };
+        let mut bench = Bench::with(options);
+        bench.store(&permitted(pair(1, 0), 0, 1));
+        bench.store(&plain(pair(2, 0), 0));
+        bench.mark(pair(1, 0), 1, Abort);
+        assert_eq!(bench.log().expire_producers(NOW.plus(PRODUCER_KEPT_MS)), 2);
+        bench.log().delete_below(Offset::new(1)).unwrap();
+        if starts_over {
+            let mut follower = bench.started_over();
+            follower.catch_up_with(&bench);
+            bench = follower;
+        }
+        assert!(bench.reader().open_transactions().is_empty());
+        bench.log().truncate(Offset::new(2), NOW).unwrap();
+        bench.reader().open_transactions().len()
+    };
+    assert_eq!([false, true].map(open_transactions), [1, 1]);
+}
+
 #[test]
 fn truncated_marker_of_an_expired_producer_reopens() {
     let mut bench = Bench::with(LogOptions { producer_expiration_ms: 1, ..LogOptions::default() });
