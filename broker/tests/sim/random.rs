@@ -210,6 +210,16 @@ fn few_mixed_histories() {
     assert!(totals.transactions.commits > 0, "vacuous: {}", totals.transactions);
 }
 
+/// With seed 2168, a broker that is switched off gets a new replica. With seed 2632, a mirror gets
+/// a new replica after a producer has expired whose marker is uncommitted.
+#[test]
+#[ignore = "slow: runs two long histories"]
+fn rare_mixed_histories() {
+    for seed in [2168, 2632] {
+        run(seed..seed + 1, Setup::mixed());
+    }
+}
+
 /// The test of `make sim-cluster`, which passes its variables on.
 #[test]
 #[ignore = "slow: tries many cases"]

@@ -19,7 +19,7 @@ use crate::faults::{Fault, Plan};
 use crate::history::History;
 use crate::invariants::{CheckResult, Invariants};
 use crate::lagging::LagRemovals;
-use crate::machine::{Armed, Machine, Presence};
+use crate::machine::{Armed, Machine, Presence, index_of};
 use crate::messages::{Address, Envelope, Message, Node, Outgoing};
 use crate::mirrors::Migration;
 use crate::moves::{MovePlan, Stalls};
@@ -491,7 +491,9 @@ impl World {
             return Ok(());
         }
         let replicas = self.machines[index].process.as_ref().and_then(|it| it.replicas.as_ref());
-        let lagging = replicas.map(|it| it.proposals.take_lagging()).unwrap_or_default();
+        let mut lagging = replicas.map(|it| it.proposals.take_lagging()).unwrap_or_default();
+        // A drained broker that is switched off may get new replicas if its drain is cancelled.
+        lagging.retain(|(_, broker)| self.machines[index_of(*broker)].presence != Presence::Gone);
         if !self.is_disturbed {
             self.lag_removals.check(&lagging, self.invariants.image())?;
         }
