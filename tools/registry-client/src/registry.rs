@@ -145,7 +145,8 @@ impl Registry {
         if !self.is_of_cluster() {
             return true;
         }
-        self.may_list("/subjects?deleted=true&limit=1&subjectPrefix=:*:", |_| true).await
+        let probe = self.may_list("/subjects?deleted=true&limit=1&subjectPrefix=:*:", |_| true);
+        timeout(PROBE_MAX, probe).await.unwrap_or(true)
     }
 
     /// False if no context has the subject `TOPIC-key`. True also if the lookup fails.
@@ -157,10 +158,9 @@ impl Registry {
 
     /// False only if the list has no wanted subject, or the cluster has no registry.
     async fn may_list(&self, path: &str, is_wanted: impl Fn(&str) -> bool + Send) -> bool {
-        match timeout(PROBE_MAX, self.get::<Vec<String>>(path)).await {
-            Ok(Ok(subjects)) => subjects.iter().any(|name| is_wanted(name)),
-            Ok(Err(error)) => !error.shows_no_registry(),
-            Err(_elapsed) => true,
+        match self.get::<Vec<String>>(path).await {
+            Ok(subjects) => subjects.iter().any(|name| is_wanted(name)),
+            Err(error) => !error.shows_no_registry(),
         }
     }
 

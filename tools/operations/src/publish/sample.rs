@@ -168,8 +168,9 @@ pub(super) struct KeySamples {
 type KeySubjects = HashMap<String, (Started, bool)>;
 
 impl KeySamples {
-    /// True unless the cluster's registry rules out `TOPIC-key` in time. This needs no right to
-    /// read. A late response still counts for later requests.
+    /// Whether the cluster's registry lists `TOPIC-key`, or the lookup fails. This needs no right
+    /// to read. A late result counts only for later requests, so that a busy moment causes no
+    /// warning about plain keys.
     pub(super) async fn may_have_key_subject(
         &self,
         client: &Client,
@@ -188,7 +189,7 @@ impl KeySamples {
             shared.recent_subjects().insert(name, (Started::now(), may_exist));
         });
         drop(timeout(wait_max, lookup).await);
-        self.recent_subjects().entry(topic.to_owned()).or_insert_with(|| (Started::now(), true)).1
+        self.recent_subjects().entry(topic.to_owned()).or_insert_with(|| (Started::now(), false)).1
     }
 
     fn recent_subjects(&self) -> MutexGuard<'_, KeySubjects> {
