@@ -333,7 +333,9 @@ fn deadlines_and_full_queue() {
         loop {
             match handle.register_broker(registration(), timeout).await {
                 Err(MetadataError::OutcomeUnknown { .. }) => break,
-                Err(MetadataError::TimedOut { .. } | MetadataError::Overloaded { .. }) => {}
+                Err(MetadataError::TimedOut { .. }) => {}
+                // Abandoned requests fill the queue until the worker gets a core.
+                Err(MetadataError::Overloaded { .. }) => tokio::time::sleep(timeout).await,
                 other => panic!("{other:?}"),
             }
             timeout *= 2;
