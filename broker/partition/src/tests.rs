@@ -13,6 +13,7 @@ mod idle;
 mod mirror;
 mod missing;
 mod node;
+mod overruled;
 mod tiering;
 mod transactions;
 

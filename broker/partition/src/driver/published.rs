@@ -27,6 +27,9 @@ pub(crate) struct PublishedRole {
     /// Whether this replica is outside the ISR. It joins with a synced log, even in a `replicated`
     /// topic.
     is_joining: AtomicBool,
+    /// The last epoch in which this replica may have been in the ISR; `i32::MAX` before its first
+    /// role. Written under the `log` lock.
+    in_sync_epoch: AtomicI32,
     /// Whether this follower had all committed records after its last fetch.
     has_caught_up: AtomicBool,
     /// The last epoch in which this leader has sent a consumer to a follower, or this follower has
@@ -43,6 +46,7 @@ impl PublishedRole {
             has_followers: AtomicBool::new(false),
             had_followers: AtomicBool::new(false),
             is_joining: AtomicBool::new(false),
+            in_sync_epoch: AtomicI32::new(i32::MAX),
             has_caught_up: AtomicBool::new(false),
             follower_read_epoch: AtomicI32::new(i32::MIN),
         }
@@ -102,6 +106,26 @@ impl PublishedRole {
 
     pub(crate) fn set_joining(&self, is_joining: bool) {
         self.is_joining.store(is_joining, Ordering::Release);
+    }
+
+    /// Notes that this replica has a role in `epoch`. It may have been in the ISR in any epoch
+    /// before its first role. Call it under the `log` lock.
+    pub(crate) fn note_epoch(&self, epoch: LeaderEpoch) {
+        if !self.is_joining() {
+            self.note_in_sync(epoch);
+        } else if self.in_sync_epoch.load(Ordering::Acquire) == i32::MAX {
+            self.in_sync_epoch.store(epoch.get() - 1, Ordering::Release);
+        }
+    }
+
+    /// Call it under the `log` lock.
+    pub(crate) fn note_in_sync(&self, epoch: LeaderEpoch) {
+        self.in_sync_epoch.store(epoch.get(), Ordering::Release);
+    }
+
+    /// Whether this replica has been outside the ISR ever since `epoch` began.
+    pub(crate) fn is_joining_since(&self, epoch: LeaderEpoch) -> bool {
+        self.is_joining() && self.in_sync_epoch.load(Ordering::Acquire) < epoch.get()
     }
 
     pub(crate) fn set_caught_up(&self, has_caught_up: bool) {

@@ -42,6 +42,7 @@ impl Partition {
         now: Monotonic,
     ) -> Result<(), PartitionError> {
         let mut log = self.lock_log_for_role()?;
+        self.role.note_epoch(leadership.epoch);
         self.unclean_epoch.fetch_max(leadership.unclean_epoch.get(), Ordering::AcqRel);
         if let Some(head) = self.head()
             && !self.leads_in(leadership.epoch)
@@ -165,7 +166,7 @@ impl Partition {
     }
 
     /// Sets whether this replica is outside the ISR. It then syncs its log as soon as it has caught
-    /// up.
+    /// up. Call it before the replica takes the role from the same image.
     pub fn set_joining(&self, is_joining: bool) {
         self.role.set_joining(is_joining);
     }
@@ -181,6 +182,7 @@ impl Partition {
             self.repair_state.forbid_join();
         }
         let log = self.lock_log_for_role()?;
+        self.role.note_epoch(following.epoch);
         let state = self.log_state();
         let high_watermark = self.high_watermark();
         let input = Input::Follow { following: *following, log: state, high_watermark };
@@ -561,6 +563,10 @@ impl Partition {
         self.step(&Input::Fetched { log: self.log_state(), leaders }, |replica| {
             let has_caught_up = replica.follower().is_some_and(FollowerState::has_caught_up);
             self.role.set_caught_up(has_caught_up);
+            // The replica may join the ISR and leave it again between two images.
+            if has_caught_up {
+                self.role.note_in_sync(epoch);
+            }
         })?;
         drop(guard);
         // Records from before a restart may be unsynced, too.
@@ -623,15 +629,16 @@ impl Partition {
         Ok(self.position())
     }
 
-    /// The divergence that drops this whole log, if an operator has chosen the leader's bytes: its
-    /// epoch began with an unclean election, and this replica has not joined the ISR since.
+    /// The divergence that drops this whole log, if an unclean election followed its last batch,
+    /// and this replica has not joined the ISR since. The leadership may have moved on. A replica
+    /// that has started only after that move cannot tell whether it had joined, so it halts.
     pub fn overruled(self: &Arc<Self>, epoch: LeaderEpoch) -> Option<Divergence> {
         let replica = self.replica.lock().ok()?;
-        let follower =
-            replica.follower().filter(|follower| follower.following().unclean_epoch == epoch)?;
+        let follower = replica.follower().filter(|follower| follower.following().epoch == epoch)?;
+        let has_not_joined = self.role.is_joining_since(follower.following().unclean_epoch);
         let leaders = EpochEnd { epoch: follower.log().last_epoch, end: self.reader.local_start() };
         let divergence = Divergence { partition: Arc::clone(self), epoch, leaders };
-        (follower.may_follow_loss() && self.role.is_joining()).then_some(divergence)
+        (follower.may_follow_loss() && has_not_joined).then_some(divergence)
     }
 
     /// Stops following in this epoch, because the leader has other bytes at the same offsets and
