@@ -81,10 +81,15 @@ fn damage_listed(cluster: &Cluster, place: usize, change: impl FnOnce(&mut Vec<u
     fs::write(segment, bytes).unwrap();
 }
 
-/// Replaces the topic's only batch on one disk, and lists the new batch as if the log had written
-/// it.
-fn forge(cluster: &Cluster, place: usize, change: impl FnOnce(&mut Vec<u8>)) {
-    damage_listed(cluster, place, change);
+/// Replaces the topic's only batch on one disk with the batch of the topic `source`, in the same
+/// leader epoch. Lists the new batch as if the log had written it.
+fn forge(cluster: &Cluster, place: usize, source: &str) {
+    let source = folder_of(cluster.data(place), source).join(format!("{:020}.log", 0));
+    let mut other = fs::read(source).unwrap();
+    damage_listed(cluster, place, |bytes| {
+        other[LEADER_EPOCH].copy_from_slice(&bytes[LEADER_EPOCH]);
+        *bytes = other;
+    });
     let folder = folder_of(cluster.data(place), TOPIC);
     let name = FolderName::parse(folder.file_name().unwrap().to_str().unwrap()).unwrap();
     // The tag covers the topic id, the partition and the base offset. Both numbers are 0.
@@ -314,8 +319,7 @@ async fn others_follow_an_elected_replica_with_other_bytes() {
         produce(&mut cluster, topic, line);
     }
     cluster.stop_one(DIFFERENT);
-    let source = folder_of(cluster.data(DIFFERENT), "source").join(format!("{:020}.log", 0));
-    forge(&cluster, DIFFERENT, |bytes| *bytes = fs::read(source).unwrap());
+    forge(&cluster, DIFFERENT, "source");
     cluster.start_one(DIFFERENT);
     run_printed_command(&cluster, DIFFERENT, "different bytes").await;
     lead(&admin, &[TOPIC], VICTIM).await;
@@ -334,12 +338,7 @@ async fn shorter_halted_replica_gets_no_advice_to_lead() {
     produce(&mut cluster, "source", "new\n");
     cluster.stop_one(DIFFERENT);
     produce(&mut cluster, TOPIC, "later\n");
-    let source = folder_of(cluster.data(DIFFERENT), "source").join(format!("{:020}.log", 0));
-    let mut other = fs::read(source).unwrap();
-    forge(&cluster, DIFFERENT, |bytes| {
-        other[LEADER_EPOCH].copy_from_slice(&bytes[LEADER_EPOCH]);
-        *bytes = other;
-    });
+    forge(&cluster, DIFFERENT, "source");
     cluster.start_one(DIFFERENT);
     let has_stopped = |line: &&str| line.contains("stopped replication");
     let line = || cluster.log(DIFFERENT).lines().find(has_stopped).map(str::to_owned);
