@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use thalweg_protocol::{BrokerId, TopicPartition};
+use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use super::service::ControllerService;
@@ -19,7 +20,7 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 /// The pause before a request is repeated.
 const PAUSE: Duration = Duration::from_millis(50);
 
-/// The pause after a change of the voters that failed.
+/// The shortest pause after a change of the voters that failed.
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
 /// The interval in which the choice of voters is reviewed although the metadata has not changed.
@@ -99,6 +100,7 @@ pub fn choose_voters<'a>(
 
 async fn tend_voters(service: &ControllerService) {
     let mut choice = VoterSelection::default();
+    let mut failures = 0;
     let mut newest = service.metadata().subscribe();
     loop {
         let image = Arc::clone(&newest.borrow_and_update());
@@ -116,12 +118,24 @@ async fn tend_voters(service: &ControllerService) {
         }
         if let Err(problem) = changed {
             tracing::warn!(problem, "cannot change the voters yet");
-            tokio::time::sleep(RETRY_PAUSE).await;
+            failures += 1;
+        } else {
+            failures = 0;
         }
-        // A voter may have to be replaced although nothing changes. The channel closes only when
-        // the broker shuts down.
-        drop(tokio::time::timeout(CHOICE_INTERVAL, newest.changed()).await);
+        wait_for_review(&mut newest, failures).await;
     }
+}
+
+/// Waits until the choice of voters is due again, after this many failed changes in a row. It
+/// becomes due without new metadata, too: a voter may have to be replaced, or a link may return.
+async fn wait_for_review<T: Send + Sync>(newest: &mut watch::Receiver<T>, failures: u32) {
+    let mut wait_max = CHOICE_INTERVAL;
+    if failures > 0 {
+        tokio::time::sleep(RETRY_PAUSE).await;
+        wait_max = wait_max.min(RETRY_PAUSE * (failures - 1));
+    }
+    // The channel closes only when the broker shuts down.
+    drop(tokio::time::timeout(wait_max, newest.changed()).await);
 }
 
 /// Elects the preferred leaders of `__consumer_offsets`, so that the controller gets its share.
@@ -174,4 +188,21 @@ async fn change_voters(
     let brokers = wanted.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
     tracing::info!(brokers, "these brokers keep the metadata together now");
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::time::Instant;
+
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn failed_change_is_repeated_soon_without_new_metadata() {
+        let (_sender, mut newest) = watch::channel(());
+        for (failures, seconds) in [(0, 30), (1, 1), (2, 2), (1_000, 31)] {
+            let began = Instant::now();
+            wait_for_review(&mut newest, failures).await;
+            assert_eq!(began.elapsed().as_secs(), seconds, "after {failures} failures");
+        }
+    }
 }
