@@ -4,9 +4,12 @@ use std::cmp::Ordering;
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
 use serde_json::Value;
+use thalweg_broker::queues::import_save;
 use thalweg_client::{
-    Admin, AdminError, Client, ConsumedRecord, Consumer, Isolation, OffsetQuery, StartAt,
+    Admin, AdminError, Client, ConsumedRecord, Consumer, Isolation, Offset, OffsetQuery, StartAt,
 };
 use thalweg_harness::{DEADLINE, run, thalweg};
 use tokio::time::timeout;
@@ -110,15 +113,24 @@ impl Manifest {
                 let topic = it.topic.as_str();
                 let partition = it.partition.get();
                 let is_same = |it: &&Value| it["topic"] == topic && it["partition"] == partition;
-                assert_eq!(
-                    named.iter().find(is_same).unwrap()["offset"],
-                    it.offset.get(),
-                    "{group}"
-                );
+                let saved = named.iter().find(is_same).unwrap();
+                assert!(continues_at(saved, it.offset), "{name}: {it:?} instead of {saved}");
                 assert!(it.offset.get() <= self.log_end(topic, partition), "{name}: {it:?}");
             }
         }
     }
+}
+
+/// Whether a group may be at `restored` with this offset of the manifest. A restored queue passes
+/// its dead jobs without a worker, because it writes their letters.
+fn continues_at(saved: &Value, restored: Offset) -> bool {
+    if saved["offset"] == restored.get() {
+        return true;
+    }
+    let Some(entries) = saved["entries"].as_str() else { return false };
+    let entries = STANDARD.decode(entries).unwrap().into();
+    let passed = import_save(&entries, restored).unwrap().progress;
+    passed.end == restored && passed.dead > 0 && passed.available + passed.delayed == 0
 }
 
 #[derive(Clone, Copy)]
@@ -198,4 +210,21 @@ async fn next(consumer: &mut Consumer) -> Option<ConsumedRecord> {
 /// The end of a log comes after all records.
 fn offset(record: Option<&ConsumedRecord>) -> i64 {
     record.map_or(i64::MAX, |it| it.offset.get())
+}
+
+#[test]
+fn restored_queue_may_pass_only_dead_jobs() {
+    const AVAILABLE: u8 = 1;
+    const DEAD: u8 = 4;
+    // An export of version 1 that is scanned up to offset 9, with no waiting records.
+    let mut export = [&1_u16.to_be_bytes()[..], &9_i64.to_be_bytes(), &[0; 8]].concat();
+    for (offset, state) in [(3_i64, DEAD), (5, AVAILABLE)] {
+        let attempts = 1_u16;
+        export.extend(offset.to_be_bytes());
+        export.push(state);
+        export.extend(attempts.to_be_bytes());
+    }
+    let saved = serde_json::json!({ "offset": 3, "entries": STANDARD.encode(export) });
+    let allowed: Vec<_> = (0..12).filter(|at| continues_at(&saved, Offset::new(*at))).collect();
+    assert_eq!(allowed, [3, 4, 5]);
 }
