@@ -44,7 +44,7 @@ async fn backup_under_load_is_restored_beside_the_original() {
     let clusters = Clusters { copy: &restored, original: &client };
     assert!(manifest.check_records(&floors, clusters, &[]).await > 0);
     stored::check_below(&restored, &journal, |at| manifest.log_end(at.topic, at.partition)).await;
-    manifest.check_offsets(&restored.admin(), &["readers"]).await;
+    manifest.check_offsets(&restored, &["readers"]).await;
     grows(&copy, &folder).await;
 
     stored::check(&client, &journal).await;

@@ -6,12 +6,13 @@ use std::path::Path;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use bytes::Bytes;
 use serde_json::Value;
-use thalweg_broker::queues::import_save;
 use thalweg_client::{
     Admin, AdminError, Client, ConsumedRecord, Consumer, Isolation, Offset, OffsetQuery, StartAt,
 };
 use thalweg_harness::{DEADLINE, run, thalweg};
+use thalweg_queues::{UnfinishedJobs, import_save};
 use tokio::time::timeout;
 
 use super::brokers::all_topics;
@@ -101,12 +102,12 @@ impl Manifest {
 
     /// Checks that the copy has these groups and queues with the offsets of the manifest, none of
     /// which skips a record.
-    pub async fn check_offsets(&self, copy: &Admin, groups: &[&str]) {
+    pub async fn check_offsets(&self, copy: &Client, groups: &[&str]) {
         for name in groups {
             let group = self.0["groups"].as_array().unwrap().iter().find(|it| it["name"] == *name);
             let group = group.unwrap_or_else(|| panic!("the backup lacks group {name}"));
             let named = group["offsets"].as_array().unwrap();
-            let restored = copy.group_offsets(name).await.unwrap();
+            let restored = copy.admin().group_offsets(name).await.unwrap();
             assert_eq!(restored.len(), named.len(), "{restored:?}: {group}");
             assert!(restored.iter().any(|it| it.offset.get() > 0), "vacuous: {group}");
             for it in restored {
@@ -114,23 +115,40 @@ impl Manifest {
                 let partition = it.partition.get();
                 let is_same = |it: &&Value| it["topic"] == topic && it["partition"] == partition;
                 let saved = named.iter().find(is_same).unwrap();
-                assert!(continues_at(saved, it.offset), "{name}: {it:?} instead of {saved}");
+                if saved["offset"] != it.offset.get() {
+                    check_passed_jobs(copy, &group["queue"], saved, it.offset).await;
+                }
                 assert!(it.offset.get() <= self.log_end(topic, partition), "{name}: {it:?}");
             }
         }
     }
 }
 
-/// Whether a group may be at `restored` with this offset of the manifest. A restored queue passes
-/// its dead jobs without a worker, because it writes their letters.
-fn continues_at(saved: &Value, restored: Offset) -> bool {
-    if saved["offset"] == restored.get() {
-        return true;
+/// Checks a queue that has left its `saved` offset of the manifest. It needs no worker for that,
+/// because it writes the letters of its dead jobs.
+async fn check_passed_jobs(copy: &Client, queue: &Value, saved: &Value, restored: Offset) {
+    let start = Offset::new(saved["offset"].as_i64().unwrap());
+    let entries = saved["entries"].as_str().filter(|_| start < restored);
+    let entries = entries.unwrap_or_else(|| panic!("{restored} instead of {saved}"));
+    let export = Bytes::from(STANDARD.decode(entries).unwrap());
+    let isolation = match queue["settings"]["share.isolation.level"].as_str() {
+        Some("read_committed") => Isolation::ReadCommitted,
+        _ => Isolation::ReadUncommitted,
+    };
+    let topic = saved["topic"].as_str().unwrap();
+    let partition = i32::try_from(saved["partition"].as_i64().unwrap()).unwrap();
+    let consumer = copy.consumer().assign([(topic, partition, StartAt::Offset(start))]);
+    let mut consumer = consumer.isolation(isolation).stop_at_end().build().await.unwrap();
+    while let Some(job) = next(&mut consumer).await.filter(|job| job.offset < restored) {
+        assert!(!must_run(&export, job.offset, job.key.as_deref()), "{job:?} is skipped: {saved}");
     }
-    let Some(entries) = saved["entries"].as_str() else { return false };
-    let entries = STANDARD.decode(entries).unwrap().into();
-    let passed = import_save(&entries, restored).unwrap().progress;
-    passed.end == restored && passed.dead > 0 && passed.available + passed.delayed == 0
+}
+
+/// Whether a job is neither finished nor dead in the export of its queue.
+fn must_run(export: &Bytes, job: Offset, key: Option<&[u8]>) -> bool {
+    let dead_below = |end| import_save(export, end).unwrap().progress.dead;
+    let is_dead = dead_below(job.plus(1)) > dead_below(job);
+    UnfinishedJobs::of_export(export).unwrap().contains(job, key) && !is_dead
 }
 
 #[derive(Clone, Copy)]
@@ -213,7 +231,7 @@ fn offset(record: Option<&ConsumedRecord>) -> i64 {
 }
 
 #[test]
-fn restored_queue_may_pass_only_dead_jobs() {
+fn restored_queue_may_pass_only_dead_and_finished_jobs() {
     const AVAILABLE: u8 = 1;
     const DEAD: u8 = 4;
     // An export of version 1 that is scanned up to offset 9, with no waiting records.
@@ -224,7 +242,7 @@ fn restored_queue_may_pass_only_dead_jobs() {
         export.push(state);
         export.extend(attempts.to_be_bytes());
     }
-    let saved = serde_json::json!({ "offset": 3, "entries": STANDARD.encode(export) });
-    let allowed: Vec<_> = (0..12).filter(|at| continues_at(&saved, Offset::new(*at))).collect();
-    assert_eq!(allowed, [3, 4, 5]);
+    let export = Bytes::from(export);
+    let jobs: Vec<_> = (0..11).filter(|at| must_run(&export, Offset::new(*at), None)).collect();
+    assert_eq!(jobs, [5, 9, 10]);
 }

@@ -128,7 +128,7 @@ impl Backup {
         let clusters = Clusters { copy: &copy, original: &original };
         let equal = manifest.check_records(&self.floors, clusters, &[COPIES, JOBS, LEDGER]).await;
         stored::check_below(&copy, compacted, |at| manifest.log_end(at.topic, at.partition)).await;
-        manifest.check_offsets(&copy.admin(), &GROUPS).await;
+        manifest.check_offsets(&copy, &GROUPS).await;
         let jobs = decode_all(&users.application(&broker.address).build().unwrap()).await.len();
         let visit = visitors::read(&users.visitor(&broker.address), 0).await;
         assert!(visit.is_err_and(is_refusal), "the restored broker answers the visitor: {visit:?}");
