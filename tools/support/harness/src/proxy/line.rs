@@ -166,8 +166,8 @@ impl Line {
             let pids: Vec<u32> = state.brokers.iter().flatten().map(|it| it.pid).collect();
             let from = self.from.port();
             let to = self.port.reserved.socket_address().port();
-            // The lookup can take 100 ms, and must not hold up the connections between healthy
-            // brokers.
+            // With `lsof`, the lookup can take 100 ms. It must not hold up the connections between
+            // healthy brokers.
             let pid = block_in_place(|| process_of_connection(from, to, &pids));
             let index = state
                 .brokers
