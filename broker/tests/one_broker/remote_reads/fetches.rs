@@ -132,12 +132,13 @@ async fn aborts_cost_no_requests_for_later_objects() {
     }
     site.evict(24).await;
     drop(producer);
-    site.restart(|_| {}).await;
-    let before = site.mock().requests("GET");
+    site.restart(|site| drop(site.mock().take_read_paths())).await;
     assert_eq!(committed(&site.fetch(0).await, 0), (Vec::new(), 2));
-    // The list in the last object, the trailer and the block. Retention may read the list, too.
-    let requests = site.mock().requests("GET") - before;
-    assert!((2..=6).contains(&requests), "{requests}");
+    let paths = site.mock().take_read_paths();
+    let is_read = |first: &i64| paths.iter().any(|path| path.contains(&format!("/0/{first:020}-")));
+    // Read-ahead may have reached the objects at offsets 2 and 4. The last object has the list.
+    let first_offsets: Vec<_> = (0..2).chain(6..22).filter(is_read).collect();
+    assert_eq!(first_offsets, [0], "{paths:?}");
 }
 
 #[tokio::test]

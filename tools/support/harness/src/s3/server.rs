@@ -1,6 +1,6 @@
 //! The connections and the faults of the mock.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, BufReader, Read};
 use std::net::TcpStream;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
@@ -59,6 +59,7 @@ struct State {
     uplink_free: Option<Instant>,
     /// By method.
     requests: BTreeMap<String, u64>,
+    read_paths: BTreeSet<String>,
     connections: u64,
     is_stopped: bool,
 }
@@ -89,6 +90,11 @@ impl S3Mock {
     /// one. `BYTES` counts the received bytes.
     pub fn requests(&self, method: &str) -> u64 {
         self.shared.state().requests.get(method).copied().unwrap_or(0)
+    }
+
+    /// The paths of the objects that were asked for since the last call, in ascending order.
+    pub fn take_read_paths(&self) -> BTreeSet<String> {
+        std::mem::take(&mut self.shared.state().read_paths)
     }
 
     /// The number of connections so far.
@@ -137,6 +143,9 @@ impl Shared {
         let mut state = self.state();
         let method = if request.query.contains_key("list-type") { "LIST" } else { &request.method };
         *state.requests.entry(method.to_owned()).or_default() += 1;
+        if method == "GET" {
+            state.read_paths.insert(request.path.clone());
+        }
         if begins_listing_of_partition(&request) {
             *state.requests.entry("LIST_PARTITION".to_owned()).or_default() += 1;
         }
