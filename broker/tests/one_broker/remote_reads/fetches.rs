@@ -132,13 +132,17 @@ async fn aborts_cost_no_requests_for_later_objects() {
     }
     site.evict(24).await;
     drop(producer);
-    site.restart(|site| drop(site.mock().take_read_paths())).await;
+    site.restart(|site| drop(site.mock().take_reads())).await;
     assert_eq!(committed(&site.fetch(0).await, 0), (Vec::new(), 2));
-    let paths = site.mock().take_read_paths();
-    let is_read = |first: &i64| paths.iter().any(|path| path.contains(&format!("/0/{first:020}-")));
+    let reads = site.mock().take_reads();
+    let reads_of = |first_offset: i64| -> u64 {
+        let name = format!("/0/{first_offset:020}-");
+        reads.iter().filter(|(path, _)| path.contains(&name)).map(|(_, count)| count).sum()
+    };
+    // The trailer and the block.
+    assert!((1..=2).contains(&reads_of(0)), "{reads:?}");
     // Read-ahead may have reached the objects at offsets 2 and 4. The last object has the list.
-    let first_offsets: Vec<_> = (0..2).chain(6..22).filter(is_read).collect();
-    assert_eq!(first_offsets, [0], "{paths:?}");
+    assert_eq!((6..22).map(reads_of).sum::<u64>(), 0, "{reads:?}");
 }
 
 #[tokio::test]

@@ -1,6 +1,6 @@
 //! The connections and the faults of the mock.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::io::{self, BufReader, Read};
 use std::net::TcpStream;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
@@ -59,7 +59,8 @@ struct State {
     uplink_free: Option<Instant>,
     /// By method.
     requests: BTreeMap<String, u64>,
-    read_paths: BTreeSet<String>,
+    /// By path.
+    reads: BTreeMap<String, u64>,
     connections: u64,
     is_stopped: bool,
 }
@@ -92,9 +93,9 @@ impl S3Mock {
         self.shared.state().requests.get(method).copied().unwrap_or(0)
     }
 
-    /// The paths of the objects that were asked for since the last call, in ascending order.
-    pub fn take_read_paths(&self) -> BTreeSet<String> {
-        std::mem::take(&mut self.shared.state().read_paths)
+    /// The number of reads of each object since the last call, by the object's path.
+    pub fn take_reads(&self) -> BTreeMap<String, u64> {
+        std::mem::take(&mut self.shared.state().reads)
     }
 
     /// The number of connections so far.
@@ -144,7 +145,7 @@ impl Shared {
         let method = if request.query.contains_key("list-type") { "LIST" } else { &request.method };
         *state.requests.entry(method.to_owned()).or_default() += 1;
         if method == "GET" {
-            state.read_paths.insert(request.path.clone());
+            *state.reads.entry(request.path.clone()).or_default() += 1;
         }
         if begins_listing_of_partition(&request) {
             *state.requests.entry("LIST_PARTITION".to_owned()).or_default() += 1;
