@@ -32,7 +32,7 @@ pub(super) struct Nodes {
 impl Nodes {
     /// Starts a broker, and two more that join it.
     pub(super) async fn start(folder: &Path) -> Result<Self, Failure> {
-        let failed = |error| Failure::failed(format!("cannot listen on 127.0.0.1: {error}"));
+        let failed = |error| Failure::failed(format!("cannot start proxies on 127.0.0.1: {error}"));
         // One more broker joins at the end.
         let network = Network::new(BROKERS + 1).map_err(failed)?;
         let brokers = (0..=BROKERS).map(|_| None).collect();

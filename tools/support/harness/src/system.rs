@@ -3,11 +3,23 @@
 #[cfg(target_os = "linux")]
 mod sock_diag;
 
+use std::io;
 use std::process::Command;
 
 /// Whether a bound socket that does not listen refuses connections, and lets another socket listen
 /// on its port. On macOS it does neither.
 pub(crate) const CAN_RESERVE_PORTS: bool = cfg!(target_os = "linux");
+
+/// Fails if [`process_of_connection`] cannot work. A cut between brokers would then do nothing.
+pub(crate) fn check_tracing() -> io::Result<()> {
+    #[cfg(target_os = "linux")]
+    if sock_diag::is_available() {
+        return Ok(());
+    }
+    Command::new("lsof").arg("-v").output().map(drop).map_err(|error| {
+        io::Error::other(format!("cannot run lsof to trace connections: {error}; install lsof"))
+    })
+}
 
 /// The process among `candidates` whose socket has local port `port` and is connected to `to`. The
 /// proxies need it to isolate a broker in both directions.

@@ -14,6 +14,7 @@ use tokio::sync::watch;
 use super::line::{Line, Port};
 use super::state::{Backend, Direction, Peer, State};
 use crate::port::ClosedPort;
+use crate::system::check_tracing;
 
 /// Maximum number of connections that wait to be accepted.
 const BACKLOG: u32 = 1024;
@@ -32,6 +33,7 @@ pub struct Network {
 impl Network {
     /// Reserves a port for each broker. None of the brokers runs yet.
     pub fn new(brokers: usize) -> io::Result<Self> {
+        check_tracing()?;
         let ports = (0..brokers).map(|index| {
             Ok(Arc::new(Port { index, reserved: ClosedPort::bind(0)?, held: AtomicU64::new(0) }))
         });
