@@ -101,13 +101,15 @@ impl Rewind {
             for entry in &topic.partitions {
                 let at = (topic.name.clone(), entry.partition);
                 let Some(&start) = starts.get(&at) else { continue };
-                // A queue goes back by itself, unless its offset lacks an epoch, as after a reset.
-                let needs_move = start < entry.committed
-                    && (!is_queue || entry.leader_epoch == LeaderEpoch::UNCHECKED);
+                let is_proven = self.proven.contains(&at);
+                // A queue compares the epochs in its save. It has no save after a reset, and an
+                // estimate may cover deleted records, whose epochs the save lacks.
+                let has_save = is_queue && entry.leader_epoch != LeaderEpoch::UNCHECKED;
+                let goes_back_itself = has_save && is_proven;
+                let needs_move = start < entry.committed && !goes_back_itself;
                 // A member may have read more than it has committed.
                 let end = entry.high_watermark;
                 let may_be_ahead = is_active && !is_queue && (start < end || end == Offset::NONE);
-                let is_proven = self.proven.contains(&at);
                 if needs_move && is_proven && !is_active {
                     self.moves.push(MovedOffset {
                         group: group.group.clone(),

@@ -198,6 +198,27 @@ fn deleted_records_of_a_drill_count_as_replaced() {
     assert_eq!(plan["hidden"], json!([]));
 }
 
+/// A save has no epochs of deleted records, so the queue cannot notice their replacement.
+#[test]
+fn attach_names_a_saved_queue_beyond_deleted_records() {
+    let site = Site::new();
+    let original = site.broker("original");
+    run(&original, CREATE).good();
+    store(&original, "one");
+    let drill = site.broker("drill");
+    run(&drill, "remote attach --yes").good();
+    for line in ["two", "three"] {
+        produce(&drill, "drill");
+        store(&original, line);
+    }
+    delete_before(&drill, 2);
+    run(&drill, "queue create jobs --topic history").good();
+    assert_eq!(run(&drill, "work jobs --count 1 -- cat").good().stdout, "drill");
+    await_refusal(&drill, &["acknowledged, in history:0 from offset 1"]);
+    let plan = run(&drill, "remote attach --discard-local --dry-run").good();
+    assert!(plan.stderr.contains("reset jobs --topic history:0 --to-offset 1 "), "{plan:?}");
+}
+
 #[test]
 fn gap_after_the_catalog_is_announced_and_fails_verify() {
     let site = Site::new();
