@@ -1,12 +1,18 @@
 //! A queue whose partition, shard and dead letters have different leaders, which change.
 
+use std::pin::pin;
 use std::time::Duration;
 
 use thalweg_client::{
-    Acknowledgement, BrokerId, Delivery, LeaderChoice, NewQueue, NewTopic, Record, Verdict,
+    Acknowledgement, BrokerId, Client, CommitOffset, Delivery, LeaderChoice, NewQueue, NewTopic,
+    Offset, Record, StartAt, Verdict,
 };
-use thalweg_harness::until;
-use thalweg_test::internal::cluster::{Cluster, number, read_values, voters_until, within};
+use thalweg_harness::{Gate, copy_folder, until, until_async};
+use thalweg_storage::fs::sim::SimDisk;
+use thalweg_test::internal::cluster::{
+    Cluster, number, partition_until, publish_value, read_values, topic_on, voters_until, within,
+};
+use tokio::time::timeout;
 
 #[tokio::test]
 async fn locks_and_key_order_survive_their_leader() {
@@ -65,4 +71,134 @@ async fn locks_and_key_order_survive_their_leader() {
     cluster.stop_broker(number(coordinator));
     decide(a2, Verdict::Accept).await;
     take("a3").await;
+}
+
+/// A name of a queue that this broker coordinates.
+async fn queue_on(client: &Client, broker: u16) -> String {
+    for index in 0..1_000 {
+        let name = format!("mail-{index}");
+        let coordinator = within(client.admin().find_coordinator(&name)).await.unwrap();
+        if number(coordinator.broker) == broker {
+            return name;
+        }
+    }
+    panic!("broker {broker} coordinates no queue");
+}
+
+async fn first_job(client: &Client, queue: &str) -> String {
+    let queue = client.queue(queue);
+    let delivery = within(queue.receive(1, Duration::from_secs(20))).await.unwrap().remove(0);
+    String::from_utf8(delivery.record.value.unwrap().to_vec()).unwrap()
+}
+
+#[tokio::test]
+async fn new_queue_delivers_what_an_unclean_election_replaces() {
+    let mut cluster = Cluster::start_with_sole_controller(1);
+    let client = cluster.client_of(1);
+    // The shards of the groups are created before the second broker joins.
+    let queue = queue_on(&client, 1).await;
+    cluster.start_broker(2);
+    let topic = topic_on(&client, &[2], &[]).await;
+    publish_value(&client, &topic, "kept").await;
+    let folder = cluster.config(2).data_dirs[0].clone();
+    let backup = folder.with_extension("backup");
+    assert!(cluster.stop_broker(2));
+    copy_folder(&folder, &backup);
+    cluster.start_broker(2);
+    publish_value(&client, &topic, "lost").await;
+    let new = NewQueue::new(&queue).topic(&topic).start_at(StartAt::Latest);
+    within(client.admin().create_queue(new)).await.unwrap();
+
+    assert!(cluster.stop_broker(2));
+    std::fs::remove_dir_all(&folder).unwrap();
+    copy_folder(&backup, &folder);
+    cluster.start_broker(2);
+    partition_until(&client, &topic, "without an in-sync replica", |it| it.isr.is_empty()).await;
+    until_async("the older copy is elected", async || {
+        let choice = LeaderChoice::Unclean(BrokerId::new(2));
+        client.admin().elect_leader(&topic, 0, choice).await.is_ok()
+    })
+    .await;
+    for value in ["replacement", "later"] {
+        publish_value(&client, &topic, value).await;
+    }
+    assert_eq!(first_job(&client, &queue).await, "replacement");
+}
+
+#[tokio::test]
+#[ignore = "slow: takes seconds"]
+async fn reset_holds_if_its_coordinator_learns_of_a_leader_late() {
+    let mut cluster = Cluster::start_with_sole_controller(1);
+    let disk = SimDisk::new(2);
+    cluster.start_on(2, &disk);
+    cluster.start_broker(3);
+    let client = cluster.client_of(1);
+    let admin = client.admin();
+    let topic = topic_on(&client, &[1, 3], &[]).await;
+    let before = partition_until(&client, &topic, "in sync on both", |it| it.isr.len() == 2).await;
+    let queue = queue_on(&client, 2).await;
+    within(admin.create_queue(NewQueue::new(&queue).topic(&topic))).await.unwrap();
+
+    let gate = Gate::before_writes_of("metadata", &disk);
+    gate.close();
+    let successor = *before.isr.iter().find(|broker| **broker != before.leader).unwrap();
+    within(admin.elect_leader(&topic, 0, LeaderChoice::Broker(successor))).await.unwrap();
+    publish_value(&cluster.client_of(1), &topic, "skipped").await;
+    assert_ne!(cluster.image(2).topic_named(&topic).unwrap().partitions[0].leader, successor);
+    let mut reset = pin!(admin.reset_queue(&queue, [CommitOffset::new(&topic, 0, Offset::new(1))]));
+    // A coordinator that does not wait for the metadata responds within this time.
+    let early = timeout(Duration::from_millis(200), &mut reset).await;
+    drop(gate);
+    match early {
+        Ok(result) => result.unwrap(),
+        Err(_) => within(reset).await.unwrap(),
+    }
+
+    publish_value(&client, &topic, "wanted").await;
+    assert_eq!(first_job(&client, &queue).await, "wanted");
+}
+
+#[tokio::test]
+#[ignore = "slow: takes seconds"]
+async fn reset_succeeds_without_a_controller() {
+    let mut cluster = Cluster::start_with_sole_controller(3);
+    let client = cluster.client_of(2);
+    let admin = client.admin();
+    let topic = topic_on(&client, &[2], &[]).await;
+    let queue = queue_on(&client, 2).await;
+    within(admin.create_queue(NewQueue::new(&queue).topic(&topic))).await.unwrap();
+    for value in ["skipped", "wanted"] {
+        publish_value(&client, &topic, value).await;
+    }
+
+    assert!(cluster.stop_broker(1));
+    let start = CommitOffset::new(&topic, 0, Offset::new(1));
+    within(admin.reset_queue(&queue, [start])).await.unwrap();
+    cluster.start_broker(1);
+    assert_eq!(first_job(&client, &queue).await, "wanted");
+}
+
+/// A backup compares this epoch with the epoch of the record before the start.
+#[tokio::test]
+async fn first_save_corrects_the_epoch_of_the_start() {
+    let mut cluster = Cluster::start(1);
+    let client = cluster.client();
+    let admin = client.admin();
+    let topic = topic_on(&client, &[1], &[]).await;
+    for value in ["skipped", "wanted"] {
+        publish_value(&client, &topic, value).await;
+    }
+    let epoch_in = |cluster: &Cluster| {
+        cluster.image(1).topic_named(&topic).unwrap().partitions[0].leader_epoch
+    };
+    let written_in = epoch_in(&cluster);
+    assert!(cluster.stop_broker(1));
+    cluster.start_broker(1);
+    until("the leader has a new epoch", || epoch_in(&cluster) > written_in).await;
+
+    let new = NewQueue::new("mail").topic(&topic).start_at(StartAt::Offset(Offset::new(1)));
+    within(admin.create_queue(new)).await.unwrap();
+    assert_eq!(first_job(&client, "mail").await, "wanted");
+    let described = within(admin.describe_queue("mail")).await.unwrap();
+    assert_eq!(described.group.offsets[0].partitions[0].leader_epoch, written_in);
 }

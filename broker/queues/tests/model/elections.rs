@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use thalweg_protocol::LeaderEpoch;
+use thalweg_protocol::{LeaderEpoch, Offset};
 use thalweg_queues::Queue;
 
 use crate::driver::Script;
@@ -48,6 +48,24 @@ fn unclean_elections_deliver_exactly_the_replaced_records() {
         }
     }
     assert!(revivals > 100, "{revivals}");
+}
+
+/// Clients send no epoch with a reset, and the election precedes the first save.
+#[test]
+fn unsaved_queue_delivers_replacements_below_its_start() {
+    for start in 0..=4 {
+        for (lost_batches, kept_end) in [(0, 4), (1, 2), (2, 0)] {
+            let mut script = Script::new();
+            script.append(2);
+            script.append(2);
+            script.shard.reset(Offset::new(start), LeaderEpoch::UNCHECKED, script.log.epoch);
+            script.log.lose_tail(lost_batches);
+            script.replace_leader();
+            script.append(5);
+            let expected: Vec<_> = (start.min(kept_end)..kept_end + 5).collect();
+            assert_eq!(script.work(), expected, "start {start}, log kept up to {kept_end}");
+        }
+    }
 }
 
 #[test]

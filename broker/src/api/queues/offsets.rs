@@ -1,6 +1,9 @@
 //! Creates queues, and resets and deletes their start offsets.
 
-use thalweg_protocol::ErrorCode;
+use std::time::Duration;
+
+use thalweg_protocol::{ErrorCode, Offset};
+use tokio::time::timeout;
 
 use super::copies::check_start;
 use crate::api::audit::{AuditedChanges, Effect, Intent};
@@ -12,6 +15,9 @@ use crate::api::{
 use crate::coordinator::{
     Answer, Commit, DeleteOffsets, GroupError, GroupKind, QueueStart, Request,
 };
+
+/// The longest wait for the newest metadata. A reset succeeds without a controller, too.
+const REFRESH_MAX: Duration = Duration::from_secs(2);
 
 /// Sets start offsets, by a commit without a member.
 #[derive(Debug)]
@@ -38,12 +44,29 @@ impl Call for StartQueue {
     fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<Self::Response> {
         Started::pending(async move {
             check_start(&services, &context, &self.0, self.1).await?;
+            self.await_leader_epochs(&services, &context).await;
             self.carry_out(&services, &context).response().await
         })
     }
 }
 
 impl StartQueue {
+    /// The coordinator stores the partition's leader epoch with a start offset. With an outdated
+    /// epoch, the queue would deliver the newest records below its start.
+    async fn await_leader_epochs(&self, services: &Services, context: &Context) {
+        if self.0.items.iter().all(|item| item.offset <= Offset::ZERO) {
+            return;
+        }
+        let wait_max = REFRESH_MAX.min(context.timeout / 2);
+        if timeout(wait_max, services.lease.refreshed()).await.is_err() {
+            tracing::warn!(
+                queue = self.0.group,
+                "a queue may deliver jobs below its start, because the metadata may be outdated; \
+                 reset the queue to the same offsets once the controller responds"
+            );
+        }
+    }
+
     fn carry_out(self, services: &Services, context: &Context) -> Started<EachPartition<()>> {
         let Self(commit, start) = self;
         let begin = |commit| ask(services, Request::StartQueue(commit, start), context, done);
