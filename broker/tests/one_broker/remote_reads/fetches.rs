@@ -141,6 +141,7 @@ async fn aborts_cost_no_requests_for_later_objects() {
     };
     // The trailer and the block.
     assert!((1..=2).contains(&reads_of(0)), "{reads:?}");
+    assert_eq!(reads_of(1), 0, "{reads:?}");
     // Read-ahead may have reached the objects at offsets 2 and 4. The last object has the list.
     assert_eq!((6..22).map(reads_of).sum::<u64>(), 0, "{reads:?}");
 }
