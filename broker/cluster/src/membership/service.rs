@@ -146,7 +146,7 @@ impl ControllerService {
             if id == self.image().controller() {
                 self.quorum().controller_ended();
             }
-            tracing::info!(broker = %id, "broker has stopped: its port refuses connections or belongs to another process");
+            tracing::info!(broker = %id, probes = ?found, "broker has stopped: its port refuses connections, belongs to another process, or has been silent for a whole session");
         }
         verdict
     }
