@@ -1,4 +1,4 @@
-//! The questions about logs that other brokers lead, which are needed to compute the lag of groups.
+//! The questions about logs that other brokers lead, for the lag of groups and the start of queues.
 
 use std::fmt::Debug;
 use std::future::ready;
@@ -36,11 +36,12 @@ pub struct BatchRead {
 
 /// Asks the leaders of logs. The implementation must limit the duration of each call.
 pub trait AskLogEnds: Debug + Send + Sync + 'static {
-    /// Returns this end of those logs that `leader` leads.
+    /// Returns this end of those logs that `leader` leads in the given epoch, which may be
+    /// [`LeaderEpoch::UNCHECKED`].
     fn log_ends(
         &self,
         leader: BrokerId,
-        partitions: Vec<TopicPartition>,
+        partitions: Vec<(TopicPartition, LeaderEpoch)>,
         end: LogEnd,
     ) -> BoxFuture<'_, Result<Vec<(TopicPartition, Offset)>, PeerError>>;
 
@@ -57,7 +58,7 @@ impl AskLogEnds for NoPeers {
     fn log_ends(
         &self,
         _: BrokerId,
-        _: Vec<TopicPartition>,
+        _: Vec<(TopicPartition, LeaderEpoch)>,
         _: LogEnd,
     ) -> BoxFuture<'_, Result<Vec<(TopicPartition, Offset)>, PeerError>> {
         Box::pin(ready(Ok(Vec::new())))

@@ -33,6 +33,7 @@ mod serving;
 mod shard;
 mod shard_options;
 mod shares;
+mod start_epochs;
 mod topics;
 mod transactions;
 mod wakes;

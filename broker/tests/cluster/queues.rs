@@ -1,18 +1,16 @@
 //! A queue whose partition, shard and dead letters have different leaders, which change.
 
-use std::pin::pin;
 use std::time::Duration;
 
 use thalweg_client::{
-    Acknowledgement, BrokerId, Client, CommitOffset, Delivery, LeaderChoice, NewQueue, NewTopic,
-    Offset, Record, StartAt, Verdict,
+    Acknowledgement, BrokerId, Client, CommitError, CommitOffset, Delivery, LeaderChoice, NewQueue,
+    NewTopic, Offset, Record, StartAt, Verdict,
 };
 use thalweg_harness::{Gate, copy_folder, until, until_async};
 use thalweg_storage::fs::sim::SimDisk;
 use thalweg_test::internal::cluster::{
     Cluster, number, partition_until, publish_value, read_values, topic_on, voters_until, within,
 };
-use tokio::time::timeout;
 
 #[tokio::test]
 async fn locks_and_key_order_survive_their_leader() {
@@ -125,9 +123,27 @@ async fn new_queue_delivers_what_an_unclean_election_replaces() {
     assert_eq!(first_job(&client, &queue).await, "replacement");
 }
 
+/// Resets a queue, and gives up after a few seconds.
+async fn try_reset(address: &str, queue: &str, topic: &str, to: i64) -> Result<(), CommitError> {
+    let builder = Client::builder().bootstrap(address).api_timeout(Duration::from_secs(3));
+    let start = CommitOffset::new(topic, 0, Offset::new(to));
+    builder.build().unwrap().admin().reset_queue(queue, [start]).await
+}
+
 #[tokio::test]
 #[ignore = "slow: takes seconds"]
-async fn reset_holds_if_its_coordinator_learns_of_a_leader_late() {
+async fn reset_holds_if_its_coordinator_misses_an_election() {
+    reset_after_missed_elections(1).await;
+}
+
+/// The coordinator knows the right leader, but not its epoch.
+#[tokio::test]
+#[ignore = "slow: takes seconds"]
+async fn reset_holds_if_its_coordinator_misses_a_leaders_return() {
+    reset_after_missed_elections(2).await;
+}
+
+async fn reset_after_missed_elections(elections: usize) {
     let mut cluster = Cluster::start_with_sole_controller(1);
     let disk = SimDisk::new(2);
     cluster.start_on(2, &disk);
@@ -142,40 +158,68 @@ async fn reset_holds_if_its_coordinator_learns_of_a_leader_late() {
     let gate = Gate::before_writes_of("metadata", &disk);
     gate.close();
     let successor = *before.isr.iter().find(|broker| **broker != before.leader).unwrap();
-    within(admin.elect_leader(&topic, 0, LeaderChoice::Broker(successor))).await.unwrap();
+    for leader in [successor, before.leader].into_iter().take(elections) {
+        within(admin.elect_leader(&topic, 0, LeaderChoice::Broker(leader))).await.unwrap();
+    }
     publish_value(&cluster.client_of(1), &topic, "skipped").await;
-    assert_ne!(cluster.image(2).topic_named(&topic).unwrap().partitions[0].leader, successor);
-    let mut reset = pin!(admin.reset_queue(&queue, [CommitOffset::new(&topic, 0, Offset::new(1))]));
-    // A coordinator that does not wait for the metadata responds within this time.
-    let early = timeout(Duration::from_millis(200), &mut reset).await;
+    let epoch_on =
+        |broker| cluster.image(broker).topic_named(&topic).unwrap().partitions[0].leader_epoch;
+    assert!(epoch_on(2) < epoch_on(1));
+    // This attempt may succeed if another broker becomes the coordinator.
+    let early = try_reset(&cluster.address(1).to_string(), &queue, &topic, 1).await;
     drop(gate);
-    match early {
-        Ok(result) => result.unwrap(),
-        Err(_) => within(reset).await.unwrap(),
+    if early.is_err() {
+        let start = CommitOffset::new(&topic, 0, Offset::new(1));
+        within(admin.reset_queue(&queue, [start])).await.unwrap();
     }
 
     publish_value(&client, &topic, "wanted").await;
     assert_eq!(first_job(&client, &queue).await, "wanted");
 }
 
-#[tokio::test]
-#[ignore = "slow: takes seconds"]
-async fn reset_succeeds_without_a_controller() {
+/// Returns a cluster whose sole controller has stopped, a topic with two records on `leader`, and a
+/// queue that broker 2 coordinates.
+async fn queue_without_a_controller(leader: u16) -> (Cluster, String, String) {
     let mut cluster = Cluster::start_with_sole_controller(3);
     let client = cluster.client_of(2);
-    let admin = client.admin();
-    let topic = topic_on(&client, &[2], &[]).await;
+    let topic = topic_on(&client, &[leader], &[]).await;
     let queue = queue_on(&client, 2).await;
-    within(admin.create_queue(NewQueue::new(&queue).topic(&topic))).await.unwrap();
+    within(client.admin().create_queue(NewQueue::new(&queue).topic(&topic))).await.unwrap();
     for value in ["skipped", "wanted"] {
         publish_value(&client, &topic, value).await;
     }
-
     assert!(cluster.stop_broker(1));
-    let start = CommitOffset::new(&topic, 0, Offset::new(1));
-    within(admin.reset_queue(&queue, [start])).await.unwrap();
-    cluster.start_broker(1);
-    assert_eq!(first_job(&client, &queue).await, "wanted");
+    (cluster, topic, queue)
+}
+
+#[tokio::test]
+#[ignore = "slow: takes seconds"]
+async fn reset_succeeds_without_a_controller() {
+    for leader in [2, 3] {
+        let (mut cluster, topic, queue) = queue_without_a_controller(leader).await;
+        let client = cluster.client_of(2);
+        let start = CommitOffset::new(&topic, 0, Offset::new(1));
+        within(client.admin().reset_queue(&queue, [start])).await.unwrap();
+        cluster.start_broker(1);
+        assert_eq!(first_job(&client, &queue).await, "wanted", "leader {leader}");
+    }
+}
+
+#[tokio::test]
+#[ignore = "slow: takes seconds"]
+async fn unconfirmed_reset_changes_nothing() {
+    // The first leader has stopped. The others lack the offset, as a replaced leader would.
+    for (leader, start) in [(1, 1), (2, 3), (3, 3)] {
+        let (cluster, topic, queue) = queue_without_a_controller(leader).await;
+        let address = cluster.address(2).to_string();
+        until_async("the coordinator responds within the client's timeout", async || {
+            let error = try_reset(&address, &queue, &topic, start).await.unwrap_err();
+            format!("{error:?}").contains(&format!("the leader of {topic}:0"))
+        })
+        .await;
+        let described = within(cluster.client_of(2).admin().describe_queue(&queue)).await.unwrap();
+        assert_eq!(described.group.offsets[0].partitions[0].committed, Offset::ZERO);
+    }
 }
 
 /// A backup compares this epoch with the epoch of the record before the start.

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
 use futures_util::future::join_all;
-use thalweg_protocol::{BrokerId, Offset, TimestampMs, TopicPartition};
+use thalweg_protocol::{BrokerId, LeaderEpoch, Offset, TimestampMs, TopicPartition};
 use tokio::sync::Semaphore;
 
 use super::record_time::{READ_BYTES, READS_MAX, Scan, scan};
@@ -88,13 +88,14 @@ impl Elsewhere {
         let mut asked = Vec::new();
         for (leader, led) in &by_leader {
             for end in wanted {
-                asked.push(self.ask(*leader, led.iter().copied().collect(), *end));
+                asked.push(self.ask(*leader, led, *end));
             }
         }
         Ends(join_all(asked).await.into_iter().flat_map(|ends| ends.0).collect())
     }
 
-    async fn ask(&self, leader: BrokerId, partitions: Vec<TopicPartition>, end: LogEnd) -> Ends {
+    async fn ask(&self, leader: BrokerId, led: &BTreeSet<TopicPartition>, end: LogEnd) -> Ends {
+        let partitions = led.iter().map(|at| (*at, LeaderEpoch::UNCHECKED)).collect();
         match self.leaders.log_ends(leader, partitions, end).await {
             Ok(ends) => Ends(ends.into_iter().map(|(at, offset)| ((at, end), offset)).collect()),
             Err(error) => {

@@ -11,7 +11,10 @@ use super::by_topic::by_topic;
 use crate::coordinator::LogEnd;
 
 /// Asks for this end of each log.
-pub(crate) fn from_log_ends(partitions: Vec<TopicPartition>, end: LogEnd) -> ListOffsetsRequest {
+pub(crate) fn from_log_ends(
+    partitions: Vec<(TopicPartition, LeaderEpoch)>,
+    end: LogEnd,
+) -> ListOffsetsRequest {
     let (query, isolation, for_lag) = match end {
         LogEnd::Start => (OffsetQuery::Earliest, Isolation::ReadUncommitted, false),
         LogEnd::HighWatermark => (OffsetQuery::Latest, Isolation::ReadUncommitted, false),
@@ -19,14 +22,13 @@ pub(crate) fn from_log_ends(partitions: Vec<TopicPartition>, end: LogEnd) -> Lis
         LogEnd::LastStable => (OffsetQuery::Latest, Isolation::ReadCommitted, false),
         LogEnd::StableRecords => (OffsetQuery::Latest, Isolation::ReadCommitted, true),
     };
-    let partition = |at: TopicPartition, query| ListOffsetsPartition {
+    let partition = |at: TopicPartition, leader_epoch| ListOffsetsPartition {
         partition: at.partition,
-        leader_epoch: LeaderEpoch::UNCHECKED,
+        leader_epoch,
         query,
     };
-    let asked = partitions.into_iter().map(|at| (at, query)).collect();
     let topics =
-        by_topic(asked, partition, |topic, partitions| ListOffsetsTopic { topic, partitions });
+        by_topic(partitions, partition, |topic, partitions| ListOffsetsTopic { topic, partitions });
     ListOffsetsRequest { topics, isolation, for_lag }
 }
 

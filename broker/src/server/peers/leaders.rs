@@ -13,7 +13,7 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use thalweg_foundation::MutexExt;
 use thalweg_protocol::native::{Purpose, Request};
-use thalweg_protocol::{BrokerId, Offset, TopicPartition};
+use thalweg_protocol::{BrokerId, LeaderEpoch, Offset, TopicPartition};
 use tokio::time::Instant;
 
 use super::link::Link;
@@ -106,7 +106,7 @@ impl AskLogEnds for PeerLinks {
     fn log_ends(
         &self,
         leader: BrokerId,
-        partitions: Vec<TopicPartition>,
+        partitions: Vec<(TopicPartition, LeaderEpoch)>,
         end: LogEnd,
     ) -> BoxFuture<'_, Result<Vec<(TopicPartition, Offset)>, PeerError>> {
         Box::pin(async move {
