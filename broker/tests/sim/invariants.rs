@@ -91,13 +91,18 @@ impl Invariants {
         self.check_lease(process, now, time_of_process)?;
         let acknowledged =
             process.replicas.as_mut().map(|replicas| replicas.serving.take_acknowledged());
+        let led_shards = process.replicas.as_mut().map(|it| it.renew_led_shards(&self.image));
         if let Some(replicas) = &process.replicas {
             let is_gone =
                 |at: &TopicPartition, _: &mut ObservedLog| replicas.table.get(*at).is_err();
             for (at, observed) in self.observed[index].extract_if(.., is_gone) {
                 // A leader may commit records and give up its replica in one step.
                 let theirs = acknowledged.iter().flatten().filter(|it| it.at == at);
-                let end = theirs.map(|it| end_of(&it.batch, it.base_offset)).max().unwrap_or(0);
+                let batch_ends = theirs.map(|it| end_of(&it.batch, it.base_offset));
+                // No producer gets an acknowledgement for the records of a shard.
+                let shard = led_shards.iter().flatten().find(|shard| shard.at() == at);
+                let shard_end = shard.map(|it| usize::try_from(it.high_watermark().get()).unwrap());
+                let end = batch_ends.chain(shard_end).max().unwrap_or(0);
                 let records = &observed.records[..end.min(observed.records.len())];
                 self.expected.entry(at).or_default().commit(records)?;
             }

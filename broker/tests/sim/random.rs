@@ -211,11 +211,12 @@ fn few_mixed_histories() {
 }
 
 /// With seed 2168, a broker that is switched off gets a new replica. With seed 2632, a mirror gets
-/// a new replica after a producer has expired whose marker is uncommitted.
+/// a new replica after a producer has expired whose marker is uncommitted. With seed 2909, a
+/// coordinator commits a decision and gives up its replica in one step.
 #[test]
-#[ignore = "slow: runs two long histories"]
+#[ignore = "slow: runs long histories"]
 fn rare_mixed_histories() {
-    for seed in [2168, 2632] {
+    for seed in [2168, 2632, 2909] {
         run(seed..seed + 1, Setup::mixed());
     }
 }

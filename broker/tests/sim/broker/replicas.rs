@@ -6,12 +6,12 @@ use std::time::Duration;
 
 use fastrand::Rng;
 use thalweg_broker::base::{Clock, GuardedClock, Monotonic};
-use thalweg_broker::cluster::{ControllerRequest, Image, MetadataIndex};
+use thalweg_broker::cluster::{ControllerRequest, Image, MetadataIndex, OFFSETS_TOPIC};
 use thalweg_broker::config::BrokerConfig;
 use thalweg_broker::metrics::Metrics;
 use thalweg_broker::partition::{
     Compactor, CompactorOptions, Directory, DueSync, Follower, FollowerEvents, IsrProposal,
-    IsrRequests, RemovalReason, SteppedCompactor, SteppedDirectory, Table, WrittenSync,
+    IsrRequests, Partition, RemovalReason, SteppedCompactor, SteppedDirectory, Table, WrittenSync,
 };
 use thalweg_broker::replication::{
     Assignment, AssignmentOptions, IsrReporter, LogReports, SyncedEnd,
@@ -93,6 +93,9 @@ pub struct Replicas {
     pub registry: RegistryDriver,
     /// The number of attempts to repair each damaged log.
     pub repair_attempts: BTreeMap<TopicPartition, u32>,
+    /// The shards that were led here at the last check. The next check reads the last high
+    /// watermark of a shard that has left the table.
+    led_shards: Vec<Arc<Partition>>,
     assignment: Assignment,
     background: SteppedDirectory,
     compactor: SteppedCompactor,
@@ -153,6 +156,7 @@ impl Replicas {
             table,
             proposals,
             repair_attempts: BTreeMap::new(),
+            led_shards: Vec::new(),
             assignment: Assignment::new(options),
             background,
             compactor,
@@ -165,6 +169,14 @@ impl Replicas {
             next_tick: Monotonic::ZERO,
             next_checkpoint: Monotonic::ZERO,
         }
+    }
+
+    /// Remembers the shards that are led here now, and returns the shards of the previous call.
+    pub fn renew_led_shards(&mut self, image: &Image) -> Vec<Arc<Partition>> {
+        let topic = image.topic_named(OFFSETS_TOPIC).map(|topic| topic.id);
+        let shards = self.table.online().into_iter().filter(|it| Some(it.at().topic) == topic);
+        let led = shards.filter(|shard| shard.leads_in(LeaderEpoch::FIRST)).collect();
+        std::mem::replace(&mut self.led_shards, led)
     }
 
     /// Applies the image if it is new, or again if an earlier attempt left work pending.
