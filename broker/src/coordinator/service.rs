@@ -24,6 +24,7 @@ use super::calls::{CallShards, Calls};
 use super::counts::Totals;
 use super::error::CoordinatorError;
 use super::follow::{Shared, follow};
+use super::high_watermarks::HighWatermarks;
 use super::lag::Lag;
 use super::log_ends::AskLogEnds;
 use super::messages::{ShardCall, ShardReply};
@@ -32,7 +33,6 @@ use super::router::Router;
 use super::serving::Job;
 use super::shard::QUEUE_MAX;
 use super::shard_options::ShardOptions;
-use super::start_epochs::StartEpochs;
 use super::transactions::{Orphans, Permits, send_markers};
 use super::wakes::wake_leaders;
 use super::writer::RELEASED_MAX;
@@ -89,7 +89,7 @@ pub struct Coordinator {
     calls: Calls,
     permits: Permits,
     lag: Lag,
-    start_epochs: StartEpochs,
+    high_watermarks: HighWatermarks,
 }
 
 /// The groups or transactional ids that are led here, as far as they are available.
@@ -109,11 +109,8 @@ impl Coordinator {
         let clock = Arc::clone(&options.clock);
         let table = Arc::clone(&options.table);
         let metadata = options.metadata.clone();
-        let start_epochs = StartEpochs {
-            table: Arc::clone(&table),
-            metadata: metadata.clone(),
-            leaders: Arc::clone(&options.leaders),
-        };
+        let high_watermarks =
+            HighWatermarks { table: Arc::clone(&table), leaders: Arc::clone(&options.leaders) };
         let lag = Lag::new(table, options.cache.clone(), metadata, options.leaders, clock, data);
         let (markers, released) = mpsc::channel(RELEASED_MAX);
         let mut groups = GroupOptions::of(&config.groups);
@@ -158,7 +155,8 @@ impl Coordinator {
         tasks.spawn("markers", &data, send_markers(calls.clone(), released));
         let orphan_interval = config.transactions.orphan_check_interval_ms.duration();
         tasks.spawn("orphans", &data, Orphans::new(calls.clone()).run(orphan_interval));
-        let this = Self { router, permits: Permits::new(calls.clone()), calls, lag, start_epochs };
+        let this =
+            Self { router, permits: Permits::new(calls.clone()), calls, lag, high_watermarks };
         let lag_interval = config.groups.lag_interval_ms.duration();
         tasks.spawn(
             "group lag",
@@ -194,8 +192,8 @@ impl Coordinator {
         async move { refresh(&calls, group, request, first.await?, timeout).await }
     }
 
-    pub(crate) const fn start_epochs(&self) -> &StartEpochs {
-        &self.start_epochs
+    pub(crate) const fn high_watermarks(&self) -> &HighWatermarks {
+        &self.high_watermarks
     }
 
     /// Adds the lag to the description of a group.

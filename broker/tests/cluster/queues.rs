@@ -3,14 +3,21 @@
 use std::time::Duration;
 
 use thalweg_client::{
-    Acknowledgement, BrokerId, Client, CommitError, CommitOffset, Delivery, LeaderChoice, NewQueue,
-    NewTopic, Offset, Record, StartAt, Verdict,
+    Acknowledgement, BrokerId, Client, CommitError, CommitOffset, Delivery, LeaderChoice,
+    LeaderEpoch, NewQueue, NewTopic, Offset, Record, StartAt, Verdict,
 };
-use thalweg_harness::{Gate, copy_folder, until, until_async};
+use thalweg_harness::raw::{Connection, native_frame};
+use thalweg_harness::{Gate, Log, copy_folder, until, until_async};
+use thalweg_protocol::native::{FetchOffsetsRequest, FetchOffsetsResponse};
+use thalweg_protocol::{ErrorCode, MemberEpoch};
 use thalweg_storage::fs::sim::SimDisk;
 use thalweg_test::internal::cluster::{
     Cluster, number, partition_until, publish_value, read_values, topic_on, voters_until, within,
 };
+
+use crate::support::copier::{Copier, mirror, record};
+
+const UNCONFIRMED: &str = "a queue's start is not confirmed";
 
 #[tokio::test]
 async fn locks_and_key_order_survive_their_leader() {
@@ -71,10 +78,10 @@ async fn locks_and_key_order_survive_their_leader() {
     take("a3").await;
 }
 
-/// A name of a queue that this broker coordinates.
-async fn queue_on(client: &Client, broker: u16) -> String {
+/// A name with this prefix for a queue that this broker coordinates.
+async fn name_on(client: &Client, broker: u16, prefix: &str) -> String {
     for index in 0..1_000 {
-        let name = format!("mail-{index}");
+        let name = format!("{prefix}-{index}");
         let coordinator = within(client.admin().find_coordinator(&name)).await.unwrap();
         if number(coordinator.broker) == broker {
             return name;
@@ -94,7 +101,7 @@ async fn new_queue_delivers_what_an_unclean_election_replaces() {
     let mut cluster = Cluster::start_with_sole_controller(1);
     let client = cluster.client_of(1);
     // The shards of the groups are created before the second broker joins.
-    let queue = queue_on(&client, 1).await;
+    let queue = name_on(&client, 1, "replaced").await;
     cluster.start_broker(2);
     let topic = topic_on(&client, &[2], &[]).await;
     publish_value(&client, &topic, "kept").await;
@@ -105,7 +112,13 @@ async fn new_queue_delivers_what_an_unclean_election_replaces() {
     cluster.start_broker(2);
     publish_value(&client, &topic, "lost").await;
     let new = NewQueue::new(&queue).topic(&topic).start_at(StartAt::Latest);
+    let log = Log::of_process();
     within(client.admin().create_queue(new)).await.unwrap();
+    // On a busy machine, the leader may respond too late.
+    if log.has_line(&[UNCONFIRMED, &queue]) {
+        confirmed_reset(&client, &queue, &topic, 2).await;
+    }
+    drop(log);
 
     assert!(cluster.stop_broker(2));
     std::fs::remove_dir_all(&folder).unwrap();
@@ -123,11 +136,30 @@ async fn new_queue_delivers_what_an_unclean_election_replaces() {
     assert_eq!(first_job(&client, &queue).await, "replacement");
 }
 
-/// Resets a queue, and gives up after a few seconds.
-async fn try_reset(address: &str, queue: &str, topic: &str, to: i64) -> Result<(), CommitError> {
-    let builder = Client::builder().bootstrap(address).api_timeout(Duration::from_secs(3));
+async fn reset(client: &Client, queue: &str, topic: &str, to: i64) -> Result<(), CommitError> {
     let start = CommitOffset::new(topic, 0, Offset::new(to));
-    builder.build().unwrap().admin().reset_queue(queue, [start]).await
+    within(client.admin().reset_queue(queue, [start])).await
+}
+
+/// Repeats a reset until the leader confirms the start in time.
+async fn confirmed_reset(client: &Client, queue: &str, topic: &str, to: i64) {
+    until_async("the leader confirms the start", async || {
+        let log = Log::of_process();
+        reset(client, queue, topic, to).await.unwrap();
+        !log.has_line(&[UNCONFIRMED, queue])
+    })
+    .await;
+}
+
+/// Resets a queue, and expects the warning.
+async fn unconfirmed_reset(client: &Client, queue: &str, topic: &str, to: i64) {
+    let log = Log::of_process();
+    reset(client, queue, topic, to).await.unwrap();
+    assert!(log.has_line(&[UNCONFIRMED, queue, &format!("{topic}:0")]), "start {to}");
+}
+
+fn leader_epoch_on(cluster: &Cluster, broker: u16, topic: &str) -> LeaderEpoch {
+    cluster.image(broker).topic_named(topic).unwrap().partitions[0].leader_epoch
 }
 
 #[tokio::test]
@@ -152,7 +184,7 @@ async fn reset_after_missed_elections(elections: usize) {
     let admin = client.admin();
     let topic = topic_on(&client, &[1, 3], &[]).await;
     let before = partition_until(&client, &topic, "in sync on both", |it| it.isr.len() == 2).await;
-    let queue = queue_on(&client, 2).await;
+    let queue = name_on(&client, 2, "mail").await;
     within(admin.create_queue(NewQueue::new(&queue).topic(&topic))).await.unwrap();
 
     let gate = Gate::before_writes_of("metadata", &disk);
@@ -162,44 +194,36 @@ async fn reset_after_missed_elections(elections: usize) {
         within(admin.elect_leader(&topic, 0, LeaderChoice::Broker(leader))).await.unwrap();
     }
     publish_value(&cluster.client_of(1), &topic, "skipped").await;
-    let epoch_on =
-        |broker| cluster.image(broker).topic_named(&topic).unwrap().partitions[0].leader_epoch;
-    assert!(epoch_on(2) < epoch_on(1));
-    // This attempt may succeed if another broker becomes the coordinator.
-    let early = try_reset(&cluster.address(1).to_string(), &queue, &topic, 1).await;
+    assert!(leader_epoch_on(&cluster, 2, &topic) < leader_epoch_on(&cluster, 1, &topic));
+    reset(&client, &queue, &topic, 1).await.unwrap();
     drop(gate);
-    if early.is_err() {
-        let start = CommitOffset::new(&topic, 0, Offset::new(1));
-        within(admin.reset_queue(&queue, [start])).await.unwrap();
-    }
 
     publish_value(&client, &topic, "wanted").await;
     assert_eq!(first_job(&client, &queue).await, "wanted");
 }
 
-/// Returns a cluster whose sole controller has stopped, a topic with two records on `leader`, and a
-/// queue that broker 2 coordinates.
-async fn queue_without_a_controller(leader: u16) -> (Cluster, String, String) {
-    let mut cluster = Cluster::start_with_sole_controller(3);
+/// Returns a cluster whose sole controller is broker 1, a topic with two records on `leader`, and a
+/// queue that broker 2 coordinates. `prefix` tells the queue's log lines from those of other tests.
+async fn queue_with_two_jobs(leader: u16, prefix: &str) -> (Cluster, String, String) {
+    let cluster = Cluster::start_with_sole_controller(3);
     let client = cluster.client_of(2);
     let topic = topic_on(&client, &[leader], &[]).await;
-    let queue = queue_on(&client, 2).await;
+    let queue = name_on(&client, 2, prefix).await;
     within(client.admin().create_queue(NewQueue::new(&queue).topic(&topic))).await.unwrap();
     for value in ["skipped", "wanted"] {
         publish_value(&client, &topic, value).await;
     }
-    assert!(cluster.stop_broker(1));
     (cluster, topic, queue)
 }
 
 #[tokio::test]
 #[ignore = "slow: takes seconds"]
-async fn reset_succeeds_without_a_controller() {
+async fn leader_confirms_a_reset_without_a_controller() {
     for leader in [2, 3] {
-        let (mut cluster, topic, queue) = queue_without_a_controller(leader).await;
+        let (mut cluster, topic, queue) = queue_with_two_jobs(leader, "by-leader").await;
         let client = cluster.client_of(2);
-        let start = CommitOffset::new(&topic, 0, Offset::new(1));
-        within(client.admin().reset_queue(&queue, [start])).await.unwrap();
+        assert!(cluster.stop_broker(1));
+        confirmed_reset(&client, &queue, &topic, 1).await;
         cluster.start_broker(1);
         assert_eq!(first_job(&client, &queue).await, "wanted", "leader {leader}");
     }
@@ -207,19 +231,52 @@ async fn reset_succeeds_without_a_controller() {
 
 #[tokio::test]
 #[ignore = "slow: takes seconds"]
-async fn unconfirmed_reset_changes_nothing() {
-    // The first leader has stopped. The others lack the offset, as a replaced leader would.
-    for (leader, start) in [(1, 1), (2, 3), (3, 3)] {
-        let (cluster, topic, queue) = queue_without_a_controller(leader).await;
-        let address = cluster.address(2).to_string();
-        until_async("the coordinator responds within the client's timeout", async || {
-            let error = try_reset(&address, &queue, &topic, start).await.unwrap_err();
-            format!("{error:?}").contains(&format!("the leader of {topic}:0"))
-        })
-        .await;
-        let described = within(cluster.client_of(2).admin().describe_queue(&queue)).await.unwrap();
-        assert_eq!(described.group.offsets[0].partitions[0].committed, Offset::ZERO);
-    }
+async fn reset_succeeds_without_controller_and_leader() {
+    let (mut cluster, topic, queue) = queue_with_two_jobs(1, "unconfirmed").await;
+    let client = cluster.client_of(2);
+    assert!(cluster.stop_broker(1));
+    let unknown = name_on(&client, 2, "unknown").await;
+    let error = reset(&client, &unknown, &topic, 1).await.unwrap_err();
+    assert_eq!(error.code(), Some(ErrorCode::UnknownGroup), "{error}");
+
+    unconfirmed_reset(&client, &queue, &topic, 1).await;
+    cluster.start_broker(1);
+    assert_eq!(first_job(&client, &queue).await, "wanted");
+}
+
+/// With an epoch, the queue would deliver the records that later leaders write below the start.
+#[tokio::test]
+#[ignore = "slow: takes seconds"]
+async fn start_beyond_the_log_end_is_not_confirmed() {
+    let (mut cluster, topic, queue) = queue_with_two_jobs(3, "beyond").await;
+    let client = cluster.client_of(2);
+    confirmed_reset(&client, &queue, &topic, 2).await;
+    unconfirmed_reset(&client, &queue, &topic, 3).await;
+    // The controller knows the epoch, but not the log end.
+    assert!(cluster.stop_broker(3));
+    unconfirmed_reset(&client, &queue, &topic, 3).await;
+}
+
+#[tokio::test]
+async fn start_in_a_mirror_gets_no_epoch() {
+    let cluster = Cluster::start(1);
+    let copier = Copier::create(cluster.client(), mirror()).await;
+    copier.copy(0, &[record(0, "skipped")]).await;
+    let new = NewQueue::new("mail").topic("t").start_at(StartAt::Offset(Offset::new(1)));
+    within(copier.client.admin().create_queue(new)).await.unwrap();
+
+    // A description would hide the epoch until the queue's first save.
+    let request = FetchOffsetsRequest {
+        group: "mail".to_owned(),
+        member: String::new(),
+        epoch: MemberEpoch::NONE,
+        topics: None,
+    };
+    let mut raw = Connection::greeted(&cluster.address(1).to_string()).await;
+    raw.send(&native_frame(1, &request)).await;
+    let (_, response) = raw.answer::<FetchOffsetsResponse>().await.unwrap();
+    let start = &response.unwrap().topics[0].partitions[0];
+    assert_eq!((start.offset, start.leader_epoch), (Offset::new(1), LeaderEpoch::UNCHECKED));
 }
 
 /// A backup compares this epoch with the epoch of the record before the start.
@@ -232,13 +289,10 @@ async fn first_save_corrects_the_epoch_of_the_start() {
     for value in ["skipped", "wanted"] {
         publish_value(&client, &topic, value).await;
     }
-    let epoch_in = |cluster: &Cluster| {
-        cluster.image(1).topic_named(&topic).unwrap().partitions[0].leader_epoch
-    };
-    let written_in = epoch_in(&cluster);
+    let written_in = leader_epoch_on(&cluster, 1, &topic);
     assert!(cluster.stop_broker(1));
     cluster.start_broker(1);
-    until("the leader has a new epoch", || epoch_in(&cluster) > written_in).await;
+    until("the leader has a new epoch", || leader_epoch_on(&cluster, 1, &topic) > written_in).await;
 
     let new = NewQueue::new("mail").topic(&topic).start_at(StartAt::Offset(Offset::new(1)));
     within(admin.create_queue(new)).await.unwrap();

@@ -21,7 +21,6 @@ use crate::handle::MetadataHandle;
 use crate::lease::{BrokerStatus, Lease};
 use crate::liveness::HEARTBEAT_INTERVAL;
 use crate::metadata::entry_id::MetadataIndex;
-use crate::metadata::image::Image;
 use crate::peers::{ClusterCall, ClusterReply, ControllerLink, Heartbeat};
 
 /// The timeout of a heartbeat. Its response needs two round trips, and may wait for a change to be
@@ -93,23 +92,10 @@ impl Heartbeats {
 
     /// Waits until this broker's image is current enough for a read that must not be outdated.
     pub async fn current(&self) {
-        self.wait_until(|| self.is_current()).await;
-    }
-
-    /// Waits until this broker's image has all changes from before this call. In a cluster, that
-    /// takes the next heartbeat.
-    pub async fn refreshed(&self) {
-        let called = self.options.clock.now();
-        if !self.is_alone_in(&self.options.metadata.image()) {
-            self.wait_until(|| self.confirmed() >= Some(called)).await;
-        }
-    }
-
-    async fn wait_until(&self, is_reached: impl Fn() -> bool) {
         let mut newest = self.options.image_applied.clone();
         let mut status = self.status.subscribe();
-        while !is_reached() {
-            // Each response to a heartbeat and each new image may end the wait.
+        while !self.is_current() {
+            // Each response to a heartbeat and each new image may make it current.
             tokio::select! {
                 changed = newest.changed() => if changed.is_err() { std::future::pending::<()>().await },
                 _ = status.changed() => {}
@@ -121,15 +107,11 @@ impl Heartbeats {
     /// no other broker can change it.
     pub fn is_current(&self) -> bool {
         let image = self.options.metadata.image();
-        if self.is_alone_in(&image) {
+        if image.brokers().len() == 1 && image.broker(self.options.broker).is_some() {
             return true;
         }
         let image_applied = MetadataIndex::new(*self.options.image_applied.borrow());
         self.lease.locked().is_current(image.index(), image_applied, self.options.clock.now())
-    }
-
-    fn is_alone_in(&self, image: &Image) -> bool {
-        image.brokers().len() == 1 && image.broker(self.options.broker).is_some()
     }
 
     /// The latest time at which this broker's image is known to have been complete.

@@ -25,7 +25,7 @@ use crate::limits::{check_count, check_group_limit, check_queue, check_written};
 use crate::offsets::{check_item, own_epoch};
 use crate::options::GroupContext;
 use crate::record::{Name, Record};
-use crate::request::{Commit, CommitItem, CommittedOffset, Each};
+use crate::request::{Commit, CommittedOffset, Each};
 use crate::state::Groups;
 use crate::stored::StoredGroup;
 use crate::transaction::TransactionError;
@@ -93,7 +93,7 @@ pub(crate) fn start_queue(
         let commit_time = groups.later_commit_time(&name, at, context.wall);
         let offset = CommittedOffset {
             offset: item.offset.max(Offset::NONE),
-            leader_epoch: start_epoch(item, context),
+            leader_epoch: own_epoch(item.leader_epoch),
             metadata: item.metadata.clone(),
             commit_time,
         };
@@ -103,20 +103,6 @@ pub(crate) fn start_queue(
     }
     follow_topic_names(groups, &name, context);
     Ok(each)
-}
-
-/// The latest epoch of the records below a queue's start. A record there with a later epoch has
-/// replaced a skipped record, and must be delivered.
-fn start_epoch(item: &CommitItem, context: &GroupContext<'_>) -> LeaderEpoch {
-    let given = own_epoch(item.leader_epoch);
-    if given >= LeaderEpoch::FIRST || item.offset <= Offset::ZERO {
-        return given;
-    }
-    // A mirror may still copy the records below the start, in later epochs.
-    if context.topics.is_mirror(item.partition.topic) {
-        return given;
-    }
-    context.topics.leader_epoch(item.partition).unwrap_or(given)
 }
 
 pub(crate) fn check_start(

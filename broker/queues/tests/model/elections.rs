@@ -50,7 +50,7 @@ fn unclean_elections_deliver_exactly_the_replaced_records() {
     assert!(revivals > 100, "{revivals}");
 }
 
-/// Clients send no epoch with a reset, and the election precedes the first save.
+/// The reset has the leader's epoch, and the election precedes the first save.
 #[test]
 fn unsaved_queue_delivers_replacements_below_its_start() {
     for start in 0..=4 {
@@ -58,7 +58,7 @@ fn unsaved_queue_delivers_replacements_below_its_start() {
             let mut script = Script::new();
             script.append(2);
             script.append(2);
-            script.shard.reset(Offset::new(start), LeaderEpoch::UNCHECKED, script.log.epoch);
+            script.shard.reset(Offset::new(start), script.log.epoch, script.log.epoch);
             script.log.lose_tail(lost_batches);
             script.replace_leader();
             script.append(5);

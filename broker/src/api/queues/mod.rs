@@ -6,6 +6,7 @@ mod export;
 mod jobs;
 mod offsets;
 mod receive;
+mod start_epochs;
 
 pub(super) use copies::check_start;
 pub(crate) use export::{ExportQueue, Exported};

@@ -1,10 +1,6 @@
-//! Lets the leaders of partitions confirm the epochs that are stored with a queue's start offsets.
-//!
-//! A queue delivers the records below its start whose epoch is later than the stored epoch, which
-//! comes from this broker's metadata. If the leader of that epoch has committed all records below
-//! the start, no such record exists. Only an unclean election can change that.
+//! Asks the leaders of partitions for their high watermarks, in the epochs of a metadata image.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -13,27 +9,27 @@ use thalweg_protocol::{BrokerId, LeaderEpoch, Offset, TopicPartition};
 use tokio::time::timeout;
 
 use super::log_ends::{AskLogEnds, LogEnd};
-use crate::cluster::MetadataHandle;
+use crate::cluster::Image;
 use crate::partition::Table;
 
-/// Checks start offsets with the leaders, on this broker and on others. Cheap to clone.
+/// The high watermarks of the leaders, on this broker and on others. Cheap to clone.
 #[derive(Clone, Debug)]
-pub(crate) struct StartEpochs {
+pub(crate) struct HighWatermarks {
     pub(super) table: Arc<Table>,
-    pub(super) metadata: MetadataHandle,
     pub(super) leaders: Arc<dyn AskLogEnds>,
 }
 
-impl StartEpochs {
-    /// The first partition whose leader does not confirm its start offset within `wait_max`.
-    pub(crate) async fn first_unconfirmed(
+impl HighWatermarks {
+    /// Leaves out a partition if its leader does not respond within `wait_max`, or does not lead in
+    /// the epoch that `image` names.
+    pub(crate) async fn in_epochs_of(
         &self,
-        starts: &[(TopicPartition, Offset)],
+        image: &Image,
+        partitions: BTreeSet<TopicPartition>,
         wait_max: Duration,
-    ) -> Option<TopicPartition> {
-        let image = self.metadata.image();
+    ) -> HashMap<TopicPartition, Offset> {
         let mut by_leader: BTreeMap<BrokerId, Vec<_>> = BTreeMap::new();
-        for &(at, _) in starts {
+        for at in partitions {
             if let Some(entry) = image.partition(at)
                 && entry.leader != BrokerId::NONE
             {
@@ -41,15 +37,12 @@ impl StartEpochs {
             }
         }
         let asked = by_leader.into_iter().map(|(leader, led)| async move {
-            timeout(wait_max, self.high_watermarks(leader, led)).await.unwrap_or_default()
+            timeout(wait_max, self.of_leader(leader, led)).await.unwrap_or_default()
         });
-        let ends: HashMap<_, _> = join_all(asked).await.into_iter().flatten().collect();
-        let found = starts.iter().find(|(at, start)| ends.get(at).is_none_or(|end| end < start));
-        found.map(|(at, _)| *at)
+        join_all(asked).await.into_iter().flatten().collect()
     }
 
-    /// Leaves out the partitions that `leader` does not lead in the given epoch.
-    async fn high_watermarks(
+    async fn of_leader(
         &self,
         leader: BrokerId,
         led: Vec<(TopicPartition, LeaderEpoch)>,
