@@ -179,7 +179,7 @@ check_go() {
         module=$folder sources=(.)
         # A program without a module of its own is built with the module of Kafka's clients.
         [ -e "$folder/go.mod" ] || module=tools/support/interop/clients/go sources=("$PWD/${folder#./}"/*.go)
-        if go -C "$module" list -deps "${sources[@]}" >/dev/null 2>&1; then
+        if go -C "$module" list -deps -test "${sources[@]}" >/dev/null 2>&1; then
             check "go vet" go -C "$module" vet "${sources[@]}"
         else
             echo "lint: did not run go vet in $folder, because its imports cannot be loaded: run go -C $module mod download"
