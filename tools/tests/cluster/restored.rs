@@ -7,11 +7,12 @@ use std::path::Path;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
-use serde_json::Value;
+use serde_json::{Value, json};
 use thalweg_client::{
-    Admin, AdminError, Client, ConsumedRecord, Consumer, Isolation, Offset, OffsetQuery, StartAt,
+    Admin, AdminError, Client, ConsumedRecord, Consumer, Isolation, NewTopic, Offset, OffsetQuery,
+    Record, StartAt,
 };
-use thalweg_harness::{DEADLINE, run, thalweg};
+use thalweg_harness::{Broker, DEADLINE, run, thalweg};
 use thalweg_queues::{UnfinishedJobs, import_save};
 use tokio::time::timeout;
 
@@ -116,7 +117,8 @@ impl Manifest {
                 let is_same = |it: &&Value| it["topic"] == topic && it["partition"] == partition;
                 let saved = named.iter().find(is_same).unwrap();
                 if saved["offset"] != it.offset.get() {
-                    check_passed_jobs(copy, &group["queue"], saved, it.offset).await;
+                    let skipped = skipped_job(copy, &group["queue"], saved, it.offset).await;
+                    assert_eq!(skipped, None, "{name} is at {} instead of {saved}", it.offset);
                 }
                 assert!(it.offset.get() <= self.log_end(topic, partition), "{name}: {it:?}");
             }
@@ -124,13 +126,18 @@ impl Manifest {
     }
 }
 
-/// Checks a queue that has left its `saved` offset of the manifest. It needs no worker for that,
-/// because it writes the letters of its dead jobs.
-async fn check_passed_jobs(copy: &Client, queue: &Value, saved: &Value, restored: Offset) {
+/// The first job that a queue has skipped since its `saved` offset of the manifest. A queue moves
+/// without a worker, because it passes markers and aborted records, and writes dead letters.
+async fn skipped_job(
+    copy: &Client,
+    queue: &Value,
+    saved: &Value,
+    restored: Offset,
+) -> Option<Offset> {
     let start = Offset::new(saved["offset"].as_i64().unwrap());
-    let entries = saved["entries"].as_str().filter(|_| start < restored);
-    let entries = entries.unwrap_or_else(|| panic!("{restored} instead of {saved}"));
-    let export = Bytes::from(STANDARD.decode(entries).unwrap());
+    assert!(queue.is_object() && start < restored, "{restored} instead of {saved}");
+    // Without entries, all jobs from the start on must run.
+    let export = saved["entries"].as_str().map(|text| Bytes::from(STANDARD.decode(text).unwrap()));
     let isolation = match queue["settings"]["share.isolation.level"].as_str() {
         Some("read_committed") => Isolation::ReadCommitted,
         _ => Isolation::ReadUncommitted,
@@ -140,8 +147,11 @@ async fn check_passed_jobs(copy: &Client, queue: &Value, saved: &Value, restored
     let consumer = copy.consumer().assign([(topic, partition, StartAt::Offset(start))]);
     let mut consumer = consumer.isolation(isolation).stop_at_end().build().await.unwrap();
     while let Some(job) = next(&mut consumer).await.filter(|job| job.offset < restored) {
-        assert!(!must_run(&export, job.offset, job.key.as_deref()), "{job:?} is skipped: {saved}");
+        if export.as_ref().is_none_or(|export| must_run(export, job.offset, job.key.as_deref())) {
+            return Some(job.offset);
+        }
     }
+    None
 }
 
 /// Whether a job is neither finished nor dead in the export of its queue.
@@ -245,4 +255,24 @@ fn restored_queue_may_pass_only_dead_and_finished_jobs() {
     let export = Bytes::from(export);
     let jobs: Vec<_> = (0..11).filter(|at| must_run(&export, Offset::new(*at), None)).collect();
     assert_eq!(jobs, [5, 9, 10]);
+}
+
+#[tokio::test]
+async fn restored_queue_may_pass_a_marker_without_entries() {
+    let folder = tempfile::tempdir().unwrap();
+    let broker = Broker::start(folder.path());
+    let client = Client::builder().bootstrap(&broker.address).build().unwrap();
+    client.admin().create_topic(NewTopic::new("jobs").partitions(1)).await.unwrap();
+    // The jobs get the offsets 0 and 2, and the markers 1 and 3.
+    let mut producer = client.producer().transactional("sender").await.unwrap();
+    for value in ["finished", "ready"] {
+        let mut transaction = producer.begin().await.unwrap();
+        transaction.send(Record::to("jobs").value(value)).await.unwrap();
+        transaction.commit().await.unwrap();
+    }
+    let queue = json!({ "settings": {} });
+    let saved = json!({ "topic": "jobs", "partition": 0, "offset": 1 });
+    for (restored, skipped) in [(2, None), (3, Some(Offset::new(2)))] {
+        assert_eq!(skipped_job(&client, &queue, &saved, Offset::new(restored)).await, skipped);
+    }
 }
