@@ -71,7 +71,7 @@ fix: ## format, and apply what the lints can mend themselves
 
 # Without the filters, BLESS would also rewrite the golden files that pin released formats.
 reference: ## rewrite the generated pages of the manual, and config/broker.toml, from the code
-	BLESS=1 $(TEST) --bin thalweg --test config --test codecs -- reference:: native::generated \
+	BLESS=1 $(TEST) --lib --test config --test codecs -- reference:: native::generated \
 		sample_file_matches_the_settings page_has_the_table_of_counterparts
 
 book: ## the manual as a book with search, in target/book; needs Python, and mdBook or micromamba
