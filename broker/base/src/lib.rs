@@ -27,6 +27,7 @@ mod read_pool;
 mod readiness;
 mod system;
 mod tasks;
+pub mod timestamp;
 pub mod transport;
 mod units;
 

@@ -7,9 +7,8 @@ use std::str::FromStr;
 use serde_json::value::RawValue;
 use thalweg_protocol::TimestampMs;
 
-use super::json::LIST_HINT;
+use super::json::{LIST_HINT, parse_moment};
 use super::table::LAYOUT_HINT;
-use crate::timestamp;
 
 /// The names from the outermost object to the field, such as `properties.net`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -88,7 +87,7 @@ impl FieldPath {
     /// The field as a timestamp.
     pub(super) fn timestamp(&self, line: &RawValue) -> Result<TimestampMs, String> {
         let found = self.find(line)?.get();
-        timestamp::parse_json(found).ok_or_else(|| {
+        parse_moment(found).ok_or_else(|| {
             format!(
                 "field {self} is {found}, which is no moment; expected milliseconds or seconds since 1970, \
                  or a text such as \"2018-02-01T12:30:00Z\""

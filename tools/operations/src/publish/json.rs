@@ -298,12 +298,23 @@ fn moment(json: &str, is_printed: bool) -> Result<Option<TimestampMs>, String> {
         Ok(ms) if is_printed => return Ok(Some(TimestampMs::new(ms))),
         _ => {}
     }
-    let known = timestamp::parse_json(json).map(Some);
+    let known = parse_moment(json).map(Some);
     known.ok_or_else(|| {
         format!(
             "its timestamp is {json}; expected milliseconds since 1970, or \"2018-02-01T12:30:00Z\""
         )
     })
+}
+
+/// Reads a moment from a JSON string or number.
+pub(super) fn parse_moment(json: &str) -> Option<TimestampMs> {
+    match serde_json::from_str(json) {
+        Ok(Value::Number(_)) => timestamp::parse_number(json),
+        Ok(Value::String(text)) => {
+            timestamp::parse(&text).or_else(|| timestamp::parse_number(&text))
+        }
+        _ => None,
+    }
 }
 
 /// A string without quotes; any other value as it is written; `None` for null.

@@ -1,7 +1,6 @@
 //! Converts times between RFC 3339 and the format of records, which is milliseconds since 1970
 //! (UTC).
 
-use serde_json::Value;
 use thalweg_protocol::TimestampMs;
 
 const MS_PER_DAY: i64 = 86_400_000;
@@ -24,7 +23,7 @@ pub fn parse(text: &str) -> Option<TimestampMs> {
 
 /// Like [`parse`], for a time that may come from a URL, where an unescaped plus sign arrives as a
 /// space: `2018-02-01T13:30:00 01:00`.
-pub(crate) fn parse_parameter(text: &str) -> Option<TimestampMs> {
+pub fn parse_parameter(text: &str) -> Option<TimestampMs> {
     parse(text).or_else(|| {
         let (time, offset) = text.trim().rsplit_once(' ')?;
         // `2018-02-01 12:30 13:00` is more likely a range that somebody has typed.
@@ -171,15 +170,6 @@ pub fn parse_number(text: &str) -> Option<TimestampMs> {
         _ => whole / 1_000_000,
     };
     Some(TimestampMs::new(ms))
-}
-
-/// Parses a JSON value: a string with [`parse`], a number with [`parse_number`].
-pub fn parse_json(json: &str) -> Option<TimestampMs> {
-    match serde_json::from_str(json) {
-        Ok(Value::Number(_)) => parse_number(json),
-        Ok(Value::String(text)) => parse(&text).or_else(|| parse_number(&text)),
-        _ => None,
-    }
 }
 
 /// Formats a time as `2018-02-01T12:30:00.000Z`, and an unknown time as `-`.
