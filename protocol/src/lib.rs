@@ -38,5 +38,6 @@ pub use id::{
 pub use offset::{LeaderEpoch, Offset, Sequence, TimestampMs};
 pub use transaction::{AbortedTransaction, Isolation, ProducerPair, TransactionNumber};
 
-/// The header of a record that delays its delivery by a queue: decimal milliseconds since 1970.
+/// The header of a record that delays its delivery by a queue. Its value is a moment, such as
+/// decimal milliseconds since 1970, or a time in RFC 3339.
 pub const DELIVER_AT_HEADER: &str = "thalweg.deliver.at";

@@ -4,6 +4,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use thalweg_base::{TimeOfDelivery, time_of_delivery};
 use thalweg_protocol::batch::{
     AbortFilter, Batch, BatchError, BatchHeader, BatchReader, HEADER_BYTES, RecordRef, Scratch,
     excerpt,
@@ -13,6 +14,10 @@ use thalweg_protocol::{AbortedTransaction, DELIVER_AT_HEADER, LeaderEpoch, Offse
 /// The decoded size from which a chunk takes no further batch. A read of compressed batches may
 /// hold a thousand times its size.
 const DECODED_BYTES_MAX: usize = 4 * 1024 * 1024;
+
+/// The due time of a record whose header is no moment. That record is due at once, because refusing
+/// it would stop its key.
+const UNREADABLE: TimestampMs = TimestampMs::new(-2);
 
 /// All records that a worker may get in a range of offsets.
 #[derive(Clone, Debug)]
@@ -42,7 +47,7 @@ pub(crate) struct RecordFacts {
     pub(crate) offset: Offset,
     /// The CRC-64/NVME of the key, if there is one. Saves store it.
     pub(crate) hash: Option<u64>,
-    /// The time before which the record must not be delivered, or -1.
+    /// The time before which the record must not be delivered; negative without such a time.
     pub(crate) due: TimestampMs,
     pub(crate) timestamp: TimestampMs,
     /// The position after the record in the uncompressed records.
@@ -53,6 +58,10 @@ impl RecordFacts {
     /// The time from which the record is due.
     pub(crate) fn due_since(&self) -> TimestampMs {
         self.timestamp.max(self.due)
+    }
+
+    pub(crate) fn has_unreadable_delay(&self) -> bool {
+        self.due == UNREADABLE
     }
 }
 
@@ -115,7 +124,7 @@ impl DecodedBatch {
             let record = record?;
             let hash = record.key.map(key_hash);
             let end = walk.position();
-            let due = due_time(&record).unwrap_or(TimestampMs::NONE);
+            let due = due_time(&record);
             records.push(RecordFacts {
                 offset: record.offset,
                 hash,
@@ -195,10 +204,12 @@ impl DecodedBatch {
     }
 }
 
-/// An invalid time is ignored: refusing the record would stop its key.
-fn due_time(record: &RecordRef<'_>) -> Option<TimestampMs> {
-    let text = str::from_utf8(record.headers.last(DELIVER_AT_HEADER)??).ok()?;
-    text.parse().ok().map(TimestampMs::new)
+fn due_time(record: &RecordRef<'_>) -> TimestampMs {
+    match time_of_delivery(record.headers.last(DELIVER_AT_HEADER).flatten()) {
+        TimeOfDelivery::None => TimestampMs::NONE,
+        TimeOfDelivery::At(due) => due.max(TimestampMs::NONE),
+        TimeOfDelivery::Unreadable => UNREADABLE,
+    }
 }
 
 /// The hash by which entries and saves name a key.

@@ -7,8 +7,8 @@ use super::{await_lag, broker, json_of, receive, run, started, take, work};
 use crate::cli::access::Secured;
 use crate::cli::command_line::json_output::check_fields;
 
-/// A time of delivery in microseconds.
-const FAR: &str = "thalweg.deliver.at=1800000000000000";
+/// A time of delivery after the year 9999. In any smaller unit than milliseconds, it has passed.
+const FAR: &str = "thalweg.deliver.at=1000000000000000";
 
 /// An ordered queue in which the job at offset 0 blocks two further jobs of key `a`, and the job of
 /// key `b` is due in an hour.
@@ -78,7 +78,7 @@ fn jobs_are_listed_with_their_keys_and_times() {
     assert_eq!(listed(&broker, "--key b"), all[1..2]);
     assert_eq!(listed(&broker, "--state locked"), all[2..]);
     let listing = json_of(&broker, "queue jobs mail");
-    assert_eq!(listing["jobs"][0]["due_at"], 1_800_000_000_000_000_i64);
+    assert_eq!(listing["jobs"][0]["due_at"], 1_000_000_000_000_000_i64);
     assert_eq!(
         (&listing["jobs"][2]["key_base64"], &listing["jobs"][2]["attempts"]),
         (&json!("/w=="), &json!(1))

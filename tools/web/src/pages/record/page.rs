@@ -3,9 +3,11 @@
 use axum::response::{IntoResponse, Redirect, Response};
 use maud::{Markup, html};
 use serde::Deserialize;
-use thalweg_client::{Client, ConsumedRecord, DELIVER_AT_HEADER, Isolation, TimestampMs};
+use thalweg_client::{Client, ConsumedRecord, DELIVER_AT_HEADER, Isolation};
 use thalweg_operations::find::{GroupOffsets, GroupPosition};
-use thalweg_operations::{Failure, FailureKind, read, timestamp, values};
+use thalweg_operations::{
+    Failure, FailureKind, TimeOfDelivery, read, time_of_delivery, timestamp, values,
+};
 
 use super::content::Content;
 use super::seek::Seek;
@@ -136,11 +138,7 @@ async fn body(
             div { (part("Key", "record-key", key)) (part("Value", "record-value", value)) }
             div {
                 (ui::section("Timestamp", &html! {}, &time))
-                @if let Some(due) = time_of_delivery(record) {
-                    (ui::section("Time of delivery", &html! { "for queues" }, &html! {
-                        p #record-due { span.mono { (timestamp::print(due)) } " " span.dim { (ui::distance(due)) } }
-                    }))
-                }
+                (delivery(record))
                 (ui::section("Groups", &html! {}, &readers(record, groups)))
                 (ui::section("Headers", &html! {}, &headers(record)))
             }
@@ -149,10 +147,19 @@ async fn body(
     }
 }
 
-/// Queues ignore a header with any other value.
-fn time_of_delivery(record: &ConsumedRecord) -> Option<TimestampMs> {
-    let text = str::from_utf8(record.headers.last(DELIVER_AT_HEADER)??).ok()?;
-    text.parse().ok().map(TimestampMs::new)
+fn delivery(record: &ConsumedRecord) -> Markup {
+    let moment = match time_of_delivery(record.headers.last(DELIVER_AT_HEADER).flatten()) {
+        TimeOfDelivery::None => return html! {},
+        TimeOfDelivery::At(due) => html! {
+            p #record-due { span.mono { (timestamp::print(due)) } " " span.dim { (ui::distance(due)) } }
+        },
+        TimeOfDelivery::Unreadable => html! {
+            p #record-undelayed {
+                "The header " code { (DELIVER_AT_HEADER) } " is no moment, so queues deliver this record at once."
+            }
+        },
+    };
+    ui::section("Time of delivery", &html! { "for queues" }, &moment)
 }
 
 fn headers(record: &ConsumedRecord) -> Markup {
