@@ -25,9 +25,10 @@ pub(crate) struct Room {
 }
 
 impl Room {
-    pub(crate) fn of(fetch: &Fetch) -> Self {
+    /// `window` is the number of further records that the worker may get.
+    pub(crate) fn of(fetch: &Fetch, window: usize) -> Self {
         let bytes = fetch.bytes_max.min(RESPONSE_BYTES_MAX);
-        Self { records: fetch.records_max, bytes, is_empty: true }
+        Self { records: fetch.records_max.min(window), bytes, is_empty: true }
     }
 
     pub(crate) const fn records(&self) -> usize {

@@ -37,6 +37,7 @@ mod requests;
 mod saver;
 mod stored;
 mod tally;
+mod windows;
 
 pub use chunk::Chunk;
 pub use context::{Limits, LogFacts, Logs, QueueContext};

@@ -43,6 +43,7 @@ use crate::queue_partition::QueuePartition;
 use crate::request::{Acknowledgement, Delivery, Member, QueueError, Request, RequestId};
 use crate::requests::{Granted, Pending, Requests};
 use crate::tally::Tally;
+use crate::windows::Windows;
 
 /// The longest time between two steps while a request waits for something that no event announces.
 const TICK: Duration = Duration::from_millis(100);
@@ -55,6 +56,7 @@ pub struct Queue {
     group: String,
     tracked: BTreeMap<TopicPartition, Tracked>,
     requests: Requests,
+    windows: Windows,
     call: Option<Call>,
     /// The number in the newest [`QueuePartitionId`].
     last_number: u64,
@@ -204,6 +206,7 @@ impl Queue {
             group,
             tracked: BTreeMap::new(),
             requests: Requests::default(),
+            windows: Windows::default(),
             call: None,
             last_number: 0,
             random: fastrand::Rng::with_seed(seed),
@@ -216,15 +219,21 @@ impl Queue {
 
     /// Takes a request, which gets one [`Effect::Respond`] unless it is abandoned.
     pub fn request(&mut self, id: RequestId, request: Request, context: &QueueContext<'_>) {
-        let closed = request.member.clone().filter(|_| request.closes);
+        let member = request.member.clone();
+        let closes = request.closes;
         let count = request.acknowledgements.len();
         self.requests.insert(id, Pending::new(request, context.now));
         for index in 0..count {
             self.acknowledge(id, index, context);
         }
-        if let Some(member) = closed {
-            self.end_fetches_of(&member);
-            self.open_partitions().for_each(|partition| partition.close_session(&member, context));
+        match member {
+            Some(member) if closes => {
+                self.end_fetches_of(&member);
+                self.open_partitions().for_each(|it| it.close_session(&member, context));
+                self.windows.remove(&member);
+            }
+            Some(member) => self.update_window(&member, context),
+            None => {}
         }
         self.begin_fetch(id, context);
     }
@@ -317,6 +326,7 @@ impl Queue {
     pub fn step(&mut self, context: &QueueContext<'_>) -> Result<Vec<Effect>, Violation> {
         self.take_back_stale_deliveries(context);
         self.remove_orphans();
+        self.windows.sweep(context.settings.lock_duration, context.now);
         for at in self.partitions().collect::<Vec<_>>() {
             self.update(at, context);
         }
@@ -396,12 +406,12 @@ impl Queue {
                 Acknowledgement::Receipt(..) | Acknowledgement::Ranges(_),
             ) = (&mut tracked.stage, acknowledgement)
             {
-                return partition.acknowledge(
-                    (id, index),
-                    pending.member.as_ref(),
-                    acknowledgement,
-                    context,
-                );
+                let member = pending.member.as_ref();
+                partition.acknowledge((id, index), member, acknowledgement, context)?;
+                if let (Some(member), Acknowledgement::Ranges(ranges)) = (member, acknowledgement) {
+                    self.windows.on_acknowledged(member, ranges);
+                }
+                return Ok(());
             }
             tracked.deferred.push((id, index));
             tracked.may_add_topic = false;

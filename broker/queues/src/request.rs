@@ -35,7 +35,7 @@ pub struct Request {
 #[derive(Clone, Debug)]
 pub struct Fetch {
     pub partitions: Vec<TopicPartition>,
-    /// At least 1.
+    /// At least 1. A member may get fewer, because of its window.
     pub records_max: usize,
     /// The first record may exceed it.
     pub bytes_max: usize,
@@ -108,6 +108,14 @@ pub struct OffsetRange {
     pub last: Offset,
     /// One verdict for all offsets, or one for each offset.
     pub verdicts: Vec<Verdict>,
+}
+
+impl OffsetRange {
+    /// Each offset with its verdict. An unchecked range may have 2^63 offsets.
+    pub(crate) fn each(&self) -> impl Iterator<Item = (Offset, Verdict)> {
+        let offsets = (self.first.get()..=self.last.get()).map(Offset::new);
+        offsets.zip(self.verdicts.iter().copied().cycle())
+    }
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

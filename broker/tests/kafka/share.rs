@@ -174,10 +174,11 @@ async fn members_share_one_partition() {
         let assignment = member.heartbeat(MemberEpoch::JOIN).await.assignment.unwrap();
         assert_eq!(assignment.topic_partitions[0].partitions, [PartitionIndex::new(0)]);
     }
-    assert_eq!(one.acquire(3, &[]).await, [(0, 2, 1)]);
-    assert_eq!(two.acquire(3, &[]).await, [(3, 3, 1)]);
-    assert_eq!(two.acknowledge(&[(3, 3, &[RENEW])]).await, ErrorCode::NONE);
-    assert_eq!(one.acquire(3, &[(0, 2, &[ACCEPT, RELEASE, REJECT])]).await, [(1, 1, 2)]);
+    assert_eq!(one.acquire(3, &[]).await, [(0, 0, 1)]);
+    assert_eq!(two.acquire(3, &[]).await, [(1, 1, 1)]);
+    assert_eq!(two.acknowledge(&[(1, 1, &[RENEW])]).await, ErrorCode::NONE);
+    assert_eq!(one.acquire(3, &[(0, 0, &[ACCEPT])]).await, [(2, 3, 1)]);
+    assert_eq!(one.acquire(3, &[(2, 3, &[RELEASE, REJECT])]).await, [(2, 2, 2)]);
     until_async("the lag", async || one.position().await == Some((1, 2))).await;
 
     let request =
@@ -203,7 +204,7 @@ async fn heartbeat_creates_a_group_with_its_settings() {
     let setting = member.client.call(4, &request).await.results.remove(0).configs.remove(0);
     assert_eq!((setting.value.as_deref(), setting.config_source), (Some("by_duration:P36500D"), 8));
     assert_eq!(member.heartbeat(MemberEpoch::JOIN).await.error_code, ErrorCode::NONE);
-    assert_eq!(member.acquire(10, &[]).await, [(0, 3, 1)]);
+    assert_eq!(member.acquire(10, &[]).await, [(0, 0, 1)]);
 }
 
 /// The backlog of one topic can serve each fetch at once. The other topic must be opened and
@@ -221,13 +222,21 @@ async fn backlog_does_not_starve_another_partition() {
     member.topic = member.client.topic(12, "busy").await.topic_id;
     assert_eq!(member.acquire(1, &[]).await, [(0, 0, 1)]);
 
-    member.topic = quiet;
+    let busy = member.topic;
     let mut of_busy = 1;
     let mut of_quiet = 0;
+    let mut last = (busy, 0);
     while of_quiet < 5 {
-        let response = member.fetch(1, &[]).await;
+        member.topic = last.0;
+        let mut request = member.fetch_request(1, &[(last.1, last.1, &[ACCEPT])]);
+        if last.0 != quiet {
+            member.topic = quiet;
+            request.topics.extend(member.topics(&[]));
+        }
+        let response = member.client.call(2, &request).await;
         let mut topics = response.responses.iter();
         let served = topics.find(|it| !it.partitions[0].acquired_records.is_empty()).unwrap();
+        last = (served.topic_id, served.partitions[0].acquired_records[0].first_offset.get());
         if served.topic_id == quiet {
             of_quiet += 1;
             if of_quiet == 4 {
@@ -245,7 +254,7 @@ async fn fetch_of_zero_bytes_acquires_nothing() {
     let fixture = start().await;
     let mut member = Member::new(&fixture, "q", "1").await;
     assert_eq!(member.acquire(1, &[]).await, [(0, 0, 1)]);
-    let request = member.fetch_request(1, &[]);
+    let request = member.fetch_request(1, &[(0, 0, &[ACCEPT])]);
     let request = ShareFetchRequest { max_bytes: 0, max_wait_ms: 200, ..request };
     let response = member.client.call(2, &request).await;
     assert_eq!(response.responses[0].partitions[0].acquired_records, []);
@@ -257,30 +266,31 @@ async fn bad_acknowledgements_change_nothing() {
     let fixture = start().await;
     let mut one = Member::new(&fixture, "q", "1").await;
     let mut two = Member::new(&fixture, "q", "2").await;
-    assert_eq!(one.acquire(2, &[]).await, [(0, 1, 1)]);
-    assert_eq!(two.acquire(2, &[]).await, [(2, 3, 1)]);
+    assert_eq!(one.acquire(2, &[]).await, [(0, 0, 1)]);
+    assert_eq!(one.acquire(2, &[(0, 0, &[ACCEPT])]).await, [(1, 2, 1)]);
+    assert_eq!(two.acquire(2, &[]).await, [(3, 3, 1)]);
     let lost = ErrorCode::INVALID_RECORD_STATE;
     let invalid = ErrorCode::INVALID_REQUEST;
     let cases: [(&[Batch<'_>], _); 8] = [
-        (&[(0, 2, &[ACCEPT])], lost),
-        (&[(0, i64::MAX, &[ACCEPT])], lost),
-        (&[(0, 0, &[ACCEPT]), (9, 9, &[ACCEPT])], lost),
+        (&[(1, 3, &[ACCEPT])], lost),
+        (&[(1, i64::MAX, &[ACCEPT])], lost),
+        (&[(1, 1, &[ACCEPT]), (9, 9, &[ACCEPT])], lost),
         (&[(0, i64::MAX, &[ACCEPT, ACCEPT])], invalid),
-        (&[(1, 0, &[ACCEPT])], invalid),
-        (&[(0, 1, &[ACCEPT]), (1, 1, &[ACCEPT])], invalid),
-        (&[(0, 1, &[])], invalid),
-        (&[(0, 1, &[9])], invalid),
+        (&[(2, 1, &[ACCEPT])], invalid),
+        (&[(1, 2, &[ACCEPT]), (2, 2, &[ACCEPT])], invalid),
+        (&[(1, 2, &[])], invalid),
+        (&[(1, 2, &[9])], invalid),
     ];
     for (batches, expected) in cases {
         assert_eq!(one.acknowledge(batches).await, expected, "{batches:?}");
     }
     assert_ne!(one.acknowledge(&[(i64::MIN, i64::MAX, &[ACCEPT, ACCEPT])]).await, ErrorCode::NONE);
-    let mut twice = one.fetch_request(1, &[(0, 1, &[ACCEPT])]);
-    twice.topics.extend(one.topics(&[(0, 1, &[ACCEPT])]));
+    let mut twice = one.fetch_request(1, &[(1, 2, &[ACCEPT])]);
+    twice.topics.extend(one.topics(&[(1, 2, &[ACCEPT])]));
     assert_eq!(one.client.call(2, &twice).await.error_code, invalid);
     one.epoch -= 1;
-    assert_eq!(one.acknowledge(&[(0, 1, &[ACCEPT])]).await, ErrorCode::NONE);
-    assert_eq!(one.acknowledge(&[(0, 1, &[ACCEPT])]).await, lost);
+    assert_eq!(one.acknowledge(&[(1, 2, &[ACCEPT])]).await, ErrorCode::NONE);
+    assert_eq!(one.acknowledge(&[(1, 2, &[ACCEPT])]).await, lost);
 }
 
 #[tokio::test]
@@ -290,16 +300,18 @@ async fn end_of_a_session_returns_its_records() {
     one.epoch = 1;
     assert_eq!(one.fetch(1, &[]).await.error_code, ErrorCode::SHARE_SESSION_NOT_FOUND);
     one.epoch = 0;
-    assert_eq!(one.acquire(4, &[]).await, [(0, 3, 1)]);
+    assert_eq!(one.acquire(4, &[]).await, [(0, 0, 1)]);
+    assert_eq!(one.acquire(4, &[(0, 0, &[ACCEPT])]).await, [(1, 2, 1)]);
+    assert_eq!(one.acquire(4, &[(1, 1, &[ACCEPT])]).await, [(3, 3, 1)]);
     one.epoch = 7;
     assert_eq!(one.fetch(1, &[]).await.error_code, ErrorCode::INVALID_SHARE_SESSION_EPOCH);
     one.epoch = -1;
-    assert_eq!(one.acknowledge(&[(0, 0, &[ACCEPT])]).await, ErrorCode::NONE);
+    assert_eq!(one.acknowledge(&[(2, 2, &[ACCEPT])]).await, ErrorCode::NONE);
 
     let mut two = Member::new(&fixture, "q", "2").await;
-    assert_eq!(two.acquire(4, &[]).await, [(1, 3, 2)]);
+    assert_eq!(two.acquire(4, &[]).await, [(3, 3, 2)]);
     drop(two);
-    assert_eq!(Member::new(&fixture, "q", "3").await.acquire(4, &[]).await, [(1, 3, 3)]);
+    assert_eq!(Member::new(&fixture, "q", "3").await.acquire(4, &[]).await, [(3, 3, 3)]);
 }
 
 #[tokio::test]

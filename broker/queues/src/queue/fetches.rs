@@ -3,7 +3,7 @@
 //! A fetch either *acquires* records, which locks them, or only waits until it could. A *member* is
 //! a Kafka client. An *impatient* fetch may end before its wait is over: it has asked for no wait,
 //! one of its partitions has failed, records wait for its member's acknowledgements, or another
-//! leader has a backlog.
+//! leader has a backlog. A member gets no more records than its [window](crate::windows) allows.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -16,7 +16,7 @@ use super::{Fetches, Queue, Stage, Tracked};
 use crate::context::QueueContext;
 use crate::delivery::Room;
 use crate::queue_partition::Demand;
-use crate::request::{QueueError, RequestId};
+use crate::request::{Member, QueueError, RequestId};
 use crate::requests::Pending;
 
 /// Kafka's clients acknowledge only between fetches. So their fetch waits no longer while records
@@ -60,7 +60,7 @@ impl Queue {
                 tracked.expects_fetch = true;
                 if let Some((partition, member)) = tracked.open_partition().zip(member.as_ref()) {
                     partition.shorten_former_locks(member, context.now);
-                    has_locks |= partition.has_locks_of(member);
+                    has_locks |= partition.count_locks_of(member) > 0;
                 }
             }
         }
@@ -140,6 +140,26 @@ impl Queue {
         }
     }
 
+    /// The number of locks that a member holds in all queue partitions.
+    fn count_locks_of(&self, member: &Member) -> usize {
+        let count = |tracked: &Tracked| match &tracked.stage {
+            Stage::Open(partition) => partition.count_locks_of(member),
+            _ => 0,
+        };
+        self.tracked.values().map(count).sum()
+    }
+
+    /// Lets the window of a member follow its acknowledgements, and the expiry of its locks.
+    pub(super) fn update_window(&mut self, member: &Member, context: &QueueContext<'_>) {
+        let locks = self.count_locks_of(member);
+        self.windows.update(member, locks, context.settings.lock_duration, context.now);
+    }
+
+    /// The number of further records that a member may get.
+    fn window_room(&self, member: &Member) -> usize {
+        self.windows.room(member, self.count_locks_of(member))
+    }
+
     /// Serves one fetch from the partitions in `offering`, and removes those that have nothing
     /// more.
     fn serve_one(
@@ -149,17 +169,21 @@ impl Queue {
         offering: &mut BTreeSet<TopicPartition>,
         context: &QueueContext<'_>,
     ) {
-        let Some(Pending { fetch: Some(fetch), member, parts, response, .. }) =
-            self.requests.get_mut(id)
+        let member = self.requests.get(id).and_then(|pending| pending.member.clone());
+        let window = member.as_ref().map_or(usize::MAX, |member| {
+            self.update_window(member, context);
+            self.window_room(member)
+        });
+        let Some(Pending { fetch: Some(fetch), parts, response, .. }) = self.requests.get_mut(id)
         else {
             return;
         };
-        if fetch.acquires != acquires || fetch.partitions.is_empty() {
+        if fetch.acquires != acquires || fetch.partitions.is_empty() || window == 0 {
             return;
         }
         // No partition comes first every time, or it could starve the others.
         let (later, first) = fetch.partitions.split_at(self.random.usize(..fetch.partitions.len()));
-        let mut room = Room::of(fetch);
+        let mut room = Room::of(fetch, window);
         for at in first.iter().chain(later) {
             let Some(tracked) = self.tracked.get_mut(at).filter(|_| offering.contains(at)) else {
                 continue;
@@ -190,6 +214,9 @@ impl Queue {
         if response.is_ready || response.needs_idle_worker {
             self.end_wait(id);
         } else if !room.is_empty() {
+            if let Some(member) = &member {
+                self.windows.on_delivery(member, context.now);
+            }
             self.end_fetch(id);
         }
     }
@@ -241,8 +268,8 @@ impl Queue {
         })
     }
 
-    /// The end of a member's fetch, if records wait for its locks, or if another leader has records
-    /// for it.
+    /// The end of a member's fetch, if records wait for its locks, if its window is full, or if
+    /// another leader has records for it.
     fn early_end(&self, pending: &Pending, context: &QueueContext<'_>) -> Option<Monotonic> {
         let member = pending.member.as_ref()?;
         if context.now < self.hurries_until && !self.is_busy(pending, context.now) {
@@ -252,7 +279,9 @@ impl Queue {
             Some(Stage::Open(partition)) => partition.waits_for(member, context.settings),
             _ => false,
         };
-        pending.partitions().iter().any(waits).then(|| pending.arrived.plus(WAIT_WITH_LOCKS))
+        let needs_acknowledgements =
+            self.window_room(member) == 0 || pending.partitions().iter().any(waits);
+        needs_acknowledgements.then(|| pending.arrived.plus(WAIT_WITH_LOCKS))
     }
 
     pub(super) fn next_impatience(&self, context: &QueueContext<'_>) -> Option<Monotonic> {

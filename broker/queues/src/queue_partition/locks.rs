@@ -210,13 +210,13 @@ impl QueuePartition {
         true
     }
 
-    pub(crate) fn has_locks_of(&self, member: &Member) -> bool {
-        self.backlog.entries.index().members.contains_key(member)
+    pub(crate) fn count_locks_of(&self, member: &Member) -> usize {
+        self.backlog.entries.index().members.get(member).copied().unwrap_or(0)
     }
 
     /// Whether records may wait for an acknowledgement of this member.
     pub(crate) fn waits_for(&self, member: &Member, settings: &GroupSettings) -> bool {
-        self.has_locks_of(member)
+        self.count_locks_of(member) > 0
             && (self.backlog.keys().may_have_waiting() || self.lock_room(settings) == 0)
     }
 
@@ -233,18 +233,22 @@ impl QueuePartition {
         match acknowledgement {
             Acknowledgement::Receipt(receipt, decision) => {
                 check_renewal(&[decision.verdict], context.settings)?;
-                if self.check_receipt(*receipt, decision.verdict, context)? {
+                let checked = self.check_receipt(*receipt, decision.verdict, context);
+                self.tally.late += u64::from(matches!(checked, Err(QueueError::LockLost { .. })));
+                if checked? {
                     self.decide(receipt.offset, decision, &mut renewed, context);
                 }
             }
             Acknowledgement::Ranges(ranges) => {
                 check_ranges(ranges, context.settings)?;
-                ranges.iter().try_for_each(|range| self.check_locks(range, member))?;
-                for OffsetRange { first, last, verdicts } in ranges {
-                    for (offset, verdict) in (first.get()..=last.get()).zip(verdicts.iter().cycle())
-                    {
-                        self.decide(Offset::new(offset), &(*verdict).into(), &mut renewed, context);
-                    }
+                let jobs = || ranges.iter().flat_map(OffsetRange::each);
+                if let Err(error) = ranges.iter().try_for_each(|it| self.check_locks(it, member)) {
+                    self.tally.late +=
+                        jobs().take(context.settings.locks_max.into()).count() as u64;
+                    return Err(error);
+                }
+                for (offset, verdict) in jobs() {
+                    self.decide(offset, &verdict.into(), &mut renewed, context);
                 }
             }
             Acknowledgement::Change(_) | Acknowledgement::List(_) => {
@@ -409,6 +413,7 @@ impl QueuePartition {
             && expires <= context.now
         {
             self.tally.expired += 1;
+            self.tally.timed_out += 1;
             let reason = "the lock of the last attempt has expired";
             self.fail(offset, Failure { delay: None, is_crash: true, reason }, context);
         }
@@ -456,7 +461,7 @@ impl QueuePartition {
 
     /// The offsets of a member's locks, and whether each has key order.
     fn locks_of(&self, member: &Member) -> Vec<(Offset, bool)> {
-        let count = self.backlog.entries.index().members.get(member).copied().unwrap_or(0);
+        let count = self.count_locks_of(member);
         let is_held = |entry: &Entry| {
             entry.lock().is_some_and(
                 |lock| matches!(&lock.holder, Holder::Member(holder) if holder == member),

@@ -78,6 +78,10 @@ impl QueuePartition {
                 if is_paused {
                     break 'batches;
                 }
+                if record.has_unreadable_delay() {
+                    self.tally.unreadable_delays += 1;
+                    self.tally.last_unreadable_delay = Some((self.id.at, record.offset));
+                }
                 if !std::mem::replace(&mut is_cached, true) {
                     self.cache.insert(batch);
                 }

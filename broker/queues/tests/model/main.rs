@@ -29,6 +29,7 @@ mod operator;
 mod scripts;
 mod shard;
 mod tiering;
+mod windows;
 mod world;
 
 use thalweg_foundation::defects::Defect;
