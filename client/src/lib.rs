@@ -122,11 +122,11 @@ pub use admin::{
     BrokerSecurity, BrokerSetting, BrokerStore, ClusterProblem, ClusterProblems, ClusterSurvey,
     CompactionStatus, CopiedOffset, CreatedTopic, GroupDetails, GroupListing, GroupSetting,
     HiddenOffsets, JobChange, JobList, JobOutcome, JobQuery, JobState, LeaderChoice, LetterRef,
-    MirrorAppend, MirrorEnds, MirrorError, NewQueue, NewTopic, OfflineReplica, PartitionMove,
-    PartitionTiers, PlannedReset, QueueEntries, QueueLimit, QueuePartition, RegistryResponse,
-    RemoteAttachment, RemoteCatalog, RemoteDamage, RemoteStatus, RemoteSweep, RemoteVerification,
-    ReplacedOffsets, ResetTo, StableEnd, StoredBatches, StoredCatalog, StoredCatalogs,
-    TopicListing, TransactionListing, UnfinishedJob, VoterChoice,
+    LostLocks, MirrorAppend, MirrorEnds, MirrorError, NewQueue, NewTopic, OfflineReplica,
+    PartitionMove, PartitionTiers, PlannedReset, QueueEntries, QueueLimit, QueuePartition,
+    RegistryResponse, RemoteAttachment, RemoteCatalog, RemoteDamage, RemoteStatus, RemoteSweep,
+    RemoteVerification, ReplacedOffsets, ResetTo, StableEnd, StoredBatches, StoredCatalog,
+    StoredCatalogs, TopicListing, TransactionListing, UnfinishedJob, VoterChoice,
 };
 pub use attendance::VoterAttendance;
 pub use auth::PasswordMechanism;

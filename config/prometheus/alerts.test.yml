@@ -1464,6 +1464,33 @@ tests:
               summary: 'Queue mail has been paused for four hours.'
               description: '500 records wait for `thalweg queue resume`. Retention does not wait.'
 
+  - name: ThalwegQueueLocksExpire is silent
+    interval: 1m
+    input_series:
+      - series: 'thalweg_queue_expired_locks_total{job="thalweg",instance="one",group="mail"}'
+        values: '1x5 500x40'
+    alert_rule_test:
+      - eval_time: 27m
+        alertname: ThalwegQueueLocksExpire
+        exp_alerts: []
+
+  - name: ThalwegQueueLocksExpire rings
+    interval: 1m
+    input_series:
+      - series: 'thalweg_queue_expired_locks_total{job="thalweg",instance="one",group="mail"}'
+        values: '1+2x30'
+    alert_rule_test:
+      - eval_time: 25m
+        alertname: ThalwegQueueLocksExpire
+        exp_alerts:
+          - exp_labels:
+              severity: ticket
+              group: mail
+              job: thalweg
+            exp_annotations:
+              summary: 'The locks of queue mail keep expiring, so its jobs run again or die.'
+              description: 'Unless its workers crash, lengthen the lock with `thalweg queue alter --lock`, or let them renew their locks.'
+
   - name: ThalwegDeadLettersFail is silent
     interval: 1m
     input_series:

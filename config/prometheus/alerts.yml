@@ -430,6 +430,16 @@ groups:
           summary: 'Due jobs of queue {{ $labels.group }} wait for a worker.'
           description: 'The oldest job has been due for {{ $value | humanizeDuration }}.'
 
+      - alert: ThalwegQueueLocksExpire
+        # The crash of one worker causes no alert, because its locks expire together.
+        expr: 'sum by (job, group) (increase(thalweg_queue_expired_locks_total[15m])) > 0'
+        for: 20m
+        labels:
+          severity: ticket
+        annotations:
+          summary: 'The locks of queue {{ $labels.group }} keep expiring, so its jobs run again or die.'
+          description: 'Unless its workers crash, lengthen the lock with `thalweg queue alter --lock`, or let them renew their locks.'
+
       - alert: ThalwegQueueLimited
         # The range bridges the gap in which the series moves to another coordinator.
         expr: 'max by (job, group, limit) (max_over_time(thalweg_queue_limited_records{limit!="paused"}[2m])) > 0'

@@ -46,8 +46,13 @@ impl Figures {
     }
 
     pub(crate) fn committed(&mut self, count: u64, now: Monotonic) {
-        self.advance(now);
         self.commits += count;
+        self.progressed(count, now);
+    }
+
+    /// Counts commits only for [`Self::commits_per_minute`].
+    pub(crate) fn progressed(&mut self, count: u64, now: Monotonic) {
+        self.advance(now);
         if let Some(newest) = self.recent.first_mut() {
             *newest += count;
         }

@@ -237,8 +237,11 @@ impl Groups {
     ) {
         self.write(Record::Offset(Arc::clone(name), at, Some(offset)));
         self.table.offset_topics.remember_name(at.topic, context.topics);
-        if let Some(group) = self.table.get_mut(name) {
-            group.figures.committed(1, context.now);
+        match self.table.get_mut(name) {
+            // A queue makes progress by its saves, and not by its creation or a reset.
+            Some(group) if group.is_queue() => group.figures.commits += 1,
+            Some(group) => group.figures.committed(1, context.now),
+            None => {}
         }
     }
 

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use metrics::{Counter, Gauge};
 use thalweg_base::declare_metrics;
-use thalweg_base::metrics::{Histogram, Registry, amount};
+use thalweg_base::metrics::{Histogram, Labelled, Registry, amount};
 
 use crate::buckets::LATENCIES;
 
@@ -44,6 +44,12 @@ declare_metrics! {
             "Records that were finished as rejected or out of attempts, with or without a dead letter.";
         pub letter_failures: Counter = "thalweg_queue_dead_letter_failures_total", Count, [],
             "Failed attempts to write dead letters; each is repeated.";
+        pub expired_locks: Labelled<Counter> = "thalweg_queue_expired_locks_total", Count, ["group"],
+            "Locks that have expired. A queue has a series from its first lost lock on; at most 500 queues have one.";
+        pub late_acknowledgements: Labelled<Counter> = "thalweg_queue_late_acknowledgements_total", Count, ["group"],
+            "Jobs whose acknowledgement or renewal was refused, because their lock had ended. The same queues have a series.";
+        pub unreadable_delays: Counter = "thalweg_queue_unreadable_delays_total", Count, [],
+            "Jobs that got no delay, because their header `thalweg.deliver.at` is no moment.";
         pub lost: Counter = "thalweg_queue_lost_records_total", Count, [],
             "Offsets that retention deleted before a queue had finished them.";
         pub rescanned_bytes: Counter = "thalweg_queue_rescanned_bytes_total", Bytes, [],

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use thalweg_foundation::MutexExt;
-use thalweg_protocol::native::ApiError;
+use thalweg_protocol::native::{ApiError, QueueLostLocks};
 use thalweg_protocol::{ErrorCode, TopicPartition};
 use thalweg_queues::{Delivery, Member, Request, RequestId, Response};
 use tokio::sync::broadcast::error::RecvError;
@@ -89,6 +89,11 @@ impl Queues {
             return Err(ApiError::new(ErrorCode::Overloaded, message));
         }
         Ok(worker)
+    }
+
+    /// `None` if the queue has lost no lock here recently.
+    pub(crate) fn lost_locks(&self, group: String) -> Option<QueueLostLocks> {
+        self.workers.lost_locks(group)
     }
 
     /// The connection of a member's session has ended. If the queue is overloaded, the locks expire

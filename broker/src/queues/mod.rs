@@ -11,6 +11,8 @@
 mod effects;
 mod handle;
 mod logs;
+mod lost_locks;
+mod reports;
 mod worker;
 
 pub(crate) use effects::QueueOptions;

@@ -14,7 +14,7 @@ use futures_util::{FutureExt, StreamExt};
 use thalweg_foundation::MutexExt;
 use thalweg_foundation::invariants::Violation;
 use thalweg_groups::QueueReply;
-use thalweg_protocol::native::ApiError;
+use thalweg_protocol::native::{ApiError, QueueLostLocks};
 use thalweg_protocol::{ErrorCode, Offset, TopicPartition};
 use thalweg_queues::{
     Chunk, Delivery, Effect, Limits, Member, Memory, Queue, QueueContext, QueuePartitionId,
@@ -24,6 +24,8 @@ use tokio::sync::{mpsc, oneshot};
 
 use super::effects::{Executor, QueueOptions};
 use super::logs::LedLogs;
+use super::lost_locks::LostLocks;
+use super::reports::{self, Reports, Subject};
 use crate::base::Monotonic;
 use crate::cluster::{ImagePart, ImageWatch, MetadataIndex, WITNESSES_SINCE};
 use crate::config::GroupSettings;
@@ -31,8 +33,6 @@ use crate::partition::Reader;
 
 /// The most messages between two steps.
 const MESSAGES_AT_ONCE: usize = 1_024;
-
-const WARNING_INTERVAL: Duration = Duration::from_mins(1);
 
 type Reply = oneshot::Sender<Result<Response, ApiError>>;
 
@@ -61,6 +61,7 @@ pub(super) struct Workers {
     pub(super) running: Mutex<HashMap<String, mpsc::Sender<Message>>>,
     executor: Executor,
     memory: Arc<Memory>,
+    lost_locks: Mutex<LostLocks>,
 }
 
 impl Workers {
@@ -68,7 +69,11 @@ impl Workers {
         let limit = executor.options().config.memory_limit;
         let bytes_max = limit.and_then(|limit| usize::try_from(limit.bytes() / 8).ok());
         let memory = Memory::new(bytes_max.unwrap_or(usize::MAX).min(Memory::BYTES_DEFAULT));
-        Self { running: Mutex::default(), executor, memory }
+        Self { running: Mutex::default(), executor, memory, lost_locks: Mutex::default() }
+    }
+
+    pub(super) fn lost_locks(&self, group: String) -> Option<QueueLostLocks> {
+        self.lost_locks.locked().of(group, self.executor.options().clock.now())
     }
 
     fn watch(&self, group: &str, partitions: Vec<TopicPartition>) -> Watched {
@@ -97,8 +102,7 @@ pub(super) struct Worker {
     replies: HashMap<RequestId, Reply>,
     effects: FuturesUnordered<BoxFuture<'static, Done>>,
     watched: Watched,
-    next_warning: Monotonic,
-    next_estimate_warning: Monotonic,
+    reports: Reports,
 }
 
 impl Worker {
@@ -114,8 +118,7 @@ impl Worker {
             settings_index: None,
             replies: HashMap::new(),
             effects: FuturesUnordered::new(),
-            next_warning: Monotonic::ZERO,
-            next_estimate_warning: Monotonic::ZERO,
+            reports: Reports::default(),
         };
         options.tasks.spawn("queue", &options.data, worker.run(messages));
     }
@@ -196,7 +199,9 @@ impl Worker {
         for effect in self.queue.step(&context)? {
             self.start(effect);
         }
-        self.count(context.now);
+        let tally = self.queue.take_tally();
+        self.reports.warn(&self.group, &tally, options, &context);
+        reports::count(&self.group, &tally, &workers.lost_locks, options, context.now);
         // A log or the image may have changed before the registration, so look again at once.
         let pause = |next: Monotonic| next.since(context.now);
         let next = self.queue.next_step(&context).map(pause);
@@ -230,7 +235,7 @@ impl Worker {
             Done::Read(id, chunk) => {
                 if let Err(error) = &chunk
                     && error.code == ErrorCode::StorageOffline
-                    && self.may_warn(context.now)
+                    && self.reports.may_warn(Subject::Reads, context.now)
                 {
                     tracing::warn!(queue = self.group, %error, "cannot read records of a queue; retrying");
                 }
@@ -240,7 +245,7 @@ impl Worker {
             Done::Letters(id, written) => {
                 if let Err(error) = &written {
                     self.workers.executor.options().metrics.queues.letter_failures.increment(1);
-                    if self.may_warn(context.now) {
+                    if self.reports.may_warn(Subject::Letters, context.now) {
                         tracing::warn!(queue = self.group, %error, "cannot write dead letters; their records hold back their keys; retrying");
                     }
                 }
@@ -289,48 +294,5 @@ impl Worker {
         }
         self.watched = self.workers.watch(&self.group, self.queue.partitions().collect());
         true
-    }
-
-    fn count(&mut self, now: Monotonic) {
-        let tally = self.queue.take_tally();
-        if tally.lost > 0 && self.may_warn(now) {
-            tracing::warn!(
-                queue = self.group,
-                offsets = tally.lost,
-                "retention has deleted unfinished records of a queue"
-            );
-        }
-        // Other warnings must not suppress this warning, whose cause may not occur again.
-        if tally.estimated_losses > 0 && now >= self.next_estimate_warning {
-            self.next_estimate_warning = now.plus(WARNING_INTERVAL);
-            tracing::warn!(
-                queue = self.group,
-                "the number of lost jobs is an estimate, because retention has deleted records \
-                 behind a blocked key"
-            );
-        }
-        let metrics = &self.workers.executor.options().metrics.queues;
-        let counts = [
-            (&metrics.accepted, tally.accepted),
-            (&metrics.released, tally.released),
-            (&metrics.rejected, tally.rejected),
-            (&metrics.expired, tally.expired),
-            (&metrics.returned, tally.returned),
-            (&metrics.dead, tally.dead),
-            (&metrics.lost, tally.lost),
-            (&metrics.rescanned_bytes, tally.rescanned_bytes),
-            (&metrics.paused_scans, tally.paused_scans),
-        ];
-        for (counter, count) in counts.into_iter().filter(|(_, count)| *count > 0) {
-            counter.increment(count);
-        }
-    }
-
-    fn may_warn(&mut self, now: Monotonic) -> bool {
-        let is_due = now >= self.next_warning;
-        if is_due {
-            self.next_warning = now.plus(WARNING_INTERVAL);
-        }
-        is_due
     }
 }

@@ -178,6 +178,8 @@ apis! {
     ChangeJobs(ChangeJobsRequest) = 85, "change_jobs", 0..=0;
     /// The unfinished jobs of a queue, for a backup.
     ExportQueue(ExportQueueRequest) = 86, "export_queue", 0..=0;
+    /// The locks that the workers of queues have recently lost.
+    DescribeLostLocks(DescribeLostLocksRequest) = 87, "describe_lost_locks", 0..=0;
     /// The parts of partitions that are on the disks and in the store.
     DescribeTiers(DescribeTiersRequest) = 90, "describe_tiers", 0..=0;
     /// The state of the store, its catalog and the last sweep.

@@ -146,7 +146,8 @@ message! {
         /// The total time in which partitions had no owner although the group had members, in
         /// milliseconds, over the same period.
         pub stall_ms: u64,
-        /// The number of offsets committed during the last minute.
+        /// The number of offsets committed during the last minute. A queue counts the saves that
+        /// finish records.
         pub commits_per_minute: u64,
     }
 

@@ -31,6 +31,7 @@ mod delete_topics;
 mod describe_access;
 mod describe_cluster;
 mod describe_groups;
+mod describe_lost_locks;
 mod describe_moves;
 mod describe_remote;
 mod describe_replicas;
@@ -128,6 +129,9 @@ pub use describe_groups::{
     DescribeGroupsRequest, DescribeGroupsResponse, DescribedGroup, DescribedMember,
     DescribedOffset, DescribedQueue, DescribedQueuePartition, DescribedTopicOffsets, FilteredGroup,
     QueueLimit,
+};
+pub use describe_lost_locks::{
+    DescribeLostLocksRequest, DescribeLostLocksResponse, QueueLostLocks,
 };
 pub use describe_moves::{
     BalancerState, DescribeMovesRequest, DescribeMovesResponse, DescribedDrain, DescribedMove,

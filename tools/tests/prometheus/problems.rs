@@ -39,7 +39,7 @@ const WITHOUT_ENTRY: &[(&str, &str)] = &[
     (
         "the trouble of an application, which the diagnosis of its group shows",
         "GroupStuck GroupLagGrows GroupAbandoned GroupMissedRecords GroupBeyondEnd QueueJobsDie QueueLostRecords \
-         QueueJobsWait QueueLimited QueueStalled QueuePaused DeadLettersFail TransactionHoldsReaders",
+         QueueJobsWait QueueLocksExpire QueueLimited QueueStalled QueuePaused DeadLettersFail TransactionHoldsReaders",
     ),
     ("known only to the copier's process", "MirrorGroupsBehind WritesAtOldSource"),
 ];

@@ -289,6 +289,7 @@ fn store_save(
     // The epoch of a reset is only an upper bound, but backups compare the epoch with a record's.
     let is_superseded =
         |old: &CommittedOffset| old.offset != start || old.leader_epoch > leader_epoch;
+    let has_advanced = committed.is_some_and(|old| (Offset::ZERO..start).contains(&old.offset));
     if committed.is_none_or(is_superseded) {
         let metadata = String::new();
         let commit_time = context.wall;
@@ -297,7 +298,12 @@ fn store_save(
     } else if has_finished_records && let Some(group) = groups.table.get_mut(name) {
         // One slow record keeps the start offset. Alerts must not take that for a queue that
         // stands still.
-        group.figures.committed(1, context.now);
+        group.figures.commits += 1;
+    }
+    if (has_advanced || has_finished_records)
+        && let Some(group) = groups.table.get_mut(name)
+    {
+        group.figures.progressed(1, context.now);
     }
     true
 }

@@ -4,6 +4,7 @@
 mod copies;
 mod export;
 mod jobs;
+mod lost_locks;
 mod offsets;
 mod receive;
 mod start_epochs;

@@ -114,6 +114,12 @@ impl Translate for native::ListJobsRequest {
     }
 }
 
+impl Translate for native::DescribeLostLocksRequest {
+    fn translate(self, context: &RequestContext<'_, Self>) -> Decoded {
+        context.read(self, Reply::plain)
+    }
+}
+
 impl Translate for native::ChangeJobsRequest {
     fn translate(self, context: &RequestContext<'_, Self>) -> Decoded {
         context.change(self, Reply::plain)

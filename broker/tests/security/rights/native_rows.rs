@@ -223,6 +223,7 @@ fn queues() -> Vec<Row> {
     vec![
         native(&[(Read, Group), (Read, Topic)], |it| receive(&it.group, it.id)).by_id(),
         native(&[(Describe, Group), (Read, Topic)], |it| list_jobs(&it.group, it.id)).by_id(),
+        native(&[(Describe, Group)], |it| n::DescribeLostLocksRequest { groups: vec![it.group] }),
         native(&[(Read, Group), (Read, Topic)], |it| discard(&it.group, it.id, 0)).by_id(),
         native(&[(Describe, Group)], |it| n::ExportQueueRequest { group: it.group }),
         native(&[(Read, Group), (Describe, Topic)], |it| n::QueueHeartbeatRequest {

@@ -18,7 +18,7 @@ use crate::failure::Failure;
 use crate::monitor::{Diagnosed, Findings, Followed, QueueFindings, QueueRecords, Queues, Status};
 use crate::transactions::Holds;
 
-/// The time for finding open transactions and full disks. A description is useful without them.
+/// The time for finding the causes of a lag. A description is useful without them.
 const CAUSES_MAX: Duration = Duration::from_secs(5);
 
 /// A group with its diagnosis.
@@ -55,19 +55,18 @@ pub async fn is_queue(admin: &Admin, name: &str) -> Result<bool, Failure> {
     }
 }
 
-/// Returns the open transactions that hold back these groups, and marks the queues that a full disk
-/// stops.
+/// Returns the open transactions that hold back these groups, and adds full disks and lost locks to
+/// the queues.
 pub(super) async fn find_causes(
     admin: &Admin,
     groups: &[DescribedGroup],
     queues: &mut Queues,
 ) -> Holds {
-    let disks = Box::pin(async {
-        if queues.have_lag() {
-            queues.find_full_disks(admin, FullDisks::find(admin).await.brokers()).await;
-        }
+    let of_queues = Box::pin(async {
+        let full = if queues.have_lag() { Some(FullDisks::find(admin).await) } else { None };
+        queues.find_causes(admin, full.as_ref().map_or(&[], FullDisks::brokers)).await;
     });
-    tokio::join!(Holds::find(admin, groups, CAUSES_MAX), timeout(CAUSES_MAX, disks)).0
+    tokio::join!(Holds::find(admin, groups, CAUSES_MAX), timeout(CAUSES_MAX, of_queues)).0
 }
 
 /// A group with its members and its offsets.

@@ -15,11 +15,12 @@
 //! | the coordinator of a queue has a full disk | `FullDisk` |
 //! | a queue is paused, or a limit, a store or damage holds up its records | `Paused`, `AtLimit` or `Unreadable` |
 //! | the group has no members; a queue has ready records, and no worker | `NoMembers` |
+//! | at least a tenth of a queue's recent deliveries have ended with an expired lock | `LocksExpire` |
 //! | records are unread, and partitions are changing their owners | `Rebalancing` |
 //! | a partition waits for a transaction that is not from the last seconds | `OpenTransaction` |
 //! | a partition has an owner and readable records, but its offset stands still; the members of a queue finish none of its ready records | `StuckPartition` |
 //! | no worker may get most of a queue's unfinished records | `UnwrittenLetters`, `HeldByKey` or `Retrying` |
-//! | all unread records are from the last seconds, or no job of a queue has been due for longer | `KeepingUp` |
+//! | all unread records are from the last seconds, or a queue finishes jobs and no job has been due for longer | `KeepingUp` |
 //! | a queue has locks, but no members, and has finished nothing for a minute | `IdleLocks` |
 //! | the lag shrinks | `CatchingUp` |
 //! | one partition has most of the lag, and far more writes than the others | `HotPartition` |
@@ -42,14 +43,14 @@ use std::time::Duration;
 
 use schemars::JsonSchema;
 use serde::Serialize;
-use thalweg_client::{DescribedGroup, GroupState, QueueLimit};
+use thalweg_client::{DescribedGroup, GroupState, LostLocks, QueueLimit};
 
 use super::group::{Followed, Group};
 use super::history::History;
 use super::queue::{QueueRecords, Queues};
 use super::queue_findings::{QueueFindings, words};
 use super::rate::Rate;
-use super::sentence::{limit_sentence, sentence};
+use super::sentence::{limit_sentence, lost_locks_sentence, sentence};
 use super::status::{Severity, Status};
 use crate::migration::PROGRESS_GROUP;
 use crate::transactions::Holds;
@@ -60,6 +61,13 @@ const RECENT_MS_MAX: i64 = 10_000;
 
 /// A hot partition gets at least this multiple of the mean write rate of the other partitions.
 const HOT_FACTOR_MIN: i64 = 2;
+
+/// Expired locks decide the status unless this many jobs were finished for each of them. So the
+/// crash of one worker does not mark a busy queue.
+const FINISHED_PER_EXPIRED_MAX: u64 = 9;
+
+const LOST_LOCKS_REMEDY: &str = "These jobs run again or die, even if they have succeeded. Unless a worker has \
+     crashed, lengthen the lock with `thalweg queue alter --lock`, or let the workers renew their locks.";
 
 /// The figures of a group with their diagnosis.
 #[derive(Debug, Serialize, JsonSchema)]
@@ -149,6 +157,7 @@ impl Diagnosed {
             Status::CaughtUp if self.limit() == Some(QueueLimit::Paused) => {
                 Some(words(QueueLimit::Paused).remedy)
             }
+            Status::LocksExpire => Some(LOST_LOCKS_REMEDY),
             Status::IdleLocks | Status::Behind if has_only_locks(self) => Some(
                 "The workers that hold the locks are no members: they are gone, or receive over HTTP. `thalweg queue jobs` \
                  shows when each lock expires. Start workers for the ready records, for example with `thalweg work`.",
@@ -195,6 +204,9 @@ impl Diagnosed {
                 Some(format!("{}. {}", limit_sentence(self, limit)?, words(limit).remedy))
             })
             .collect();
+        if self.lost_locks.expired > 0 && self.status != Status::LocksExpire {
+            remarks.push(format!("{}. {LOST_LOCKS_REMEDY}", lost_locks_sentence(self)));
+        }
         remarks.extend(self.queue_findings.unwrap_or_default().remarks());
         if self.hidden_topics > 0 && self.status != Status::HiddenTopics {
             let topics = values::count(self.hidden_topics, "topic");
@@ -246,6 +258,8 @@ fn decide(group: &Group) -> (Status, Option<&Followed>) {
         (words(limit).status, group.limited_by(limit).max_by_key(|it| it.limited_records()))
     } else if !group.has_readers() && !is_drained {
         (Status::NoMembers, None)
+    } else if loses_many_locks(group) {
+        (Status::LocksExpire, None)
     } else if lag > 0 && !is_queue && group.state != GroupState::Stable.name() {
         (Status::Rebalancing, None)
     } else if let Some(oldest) = held.max_by_key(|it| it.findings.transaction_age_ms) {
@@ -254,7 +268,7 @@ fn decide(group: &Group) -> (Status, Option<&Followed>) {
         (Status::StuckPartition, Some(stalest))
     } else if let Some((cause, worst)) = blockage(group, &partitions) {
         (cause, Some(worst))
-    } else if all().all(|partition| is_served(partition) || is_recent(partition)) || is_drained {
+    } else if keeps_up(group, &partitions) {
         (Status::KeepingUp, None)
     } else if has_only_locks(group) && group.commits_per_minute == 0 {
         (Status::IdleLocks, None)
@@ -267,6 +281,19 @@ fn decide(group: &Group) -> (Status, Option<&Followed>) {
     } else {
         (Status::SlowConsumers, None)
     }
+}
+
+const fn loses_many_locks(group: &Group) -> bool {
+    let LostLocks { expired, finished, .. } = group.lost_locks;
+    expired > 0 && finished <= expired.saturating_mul(FINISHED_PER_EXPIRED_MAX)
+}
+
+/// A queue may hand out each job at once, and still finish none: its jobs may fail, or outlast
+/// their locks. So short waits count only while jobs get finished.
+fn keeps_up(group: &Group, partitions: &[&Followed]) -> bool {
+    let is_finishing = group.commits_per_minute > 0;
+    partitions.iter().all(|it| is_recent(it) || (is_finishing && is_served(it)))
+        || (is_finishing && group.queue.is_some_and(|it| it.ready == 0))
 }
 
 /// Whether nothing but its locks shows that a queue has workers.

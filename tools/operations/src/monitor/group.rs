@@ -10,7 +10,7 @@ use serde::Serialize;
 use thalweg_base::GroupPosition;
 use thalweg_client::{
     AssignedTopic, BrokerId, DescribedGroup, DescribedMember, DescribedOffset,
-    DescribedTopicOffsets, LeaderEpoch, Offset, QueueLimit, QueuePartition,
+    DescribedTopicOffsets, LeaderEpoch, LostLocks, Offset, QueueLimit, QueuePartition,
 };
 
 use super::history::History;
@@ -46,6 +46,8 @@ pub struct Group {
     /// For a queue with a lag, its coordinator if that has a full disk.
     #[serde(skip)]
     pub full_broker: Option<i32>,
+    #[serde(skip)]
+    pub lost_locks: LostLocks,
     /// Whether a copier has committed all its offsets, so that its consumers run in another
     /// cluster.
     #[serde(skip)]
@@ -154,6 +156,7 @@ impl Group {
             queue_findings: queue.map(Queue::findings),
             hidden_topics: queues.hidden_topics(&it.group),
             full_broker: queue.and_then(|it| it.full_broker).map(BrokerId::get),
+            lost_locks: queue.map(|it| it.lost_locks).unwrap_or_default(),
             is_copied: offsets().next().is_some()
                 && offsets().all(|offset| offset.leader_epoch == LeaderEpoch::COPIED),
             members: it.members.iter().map(Member::of).collect(),
@@ -194,6 +197,9 @@ impl Group {
     /// The findings in a few words, for a table; empty if there are none.
     pub fn note(&self) -> String {
         let mut notes = self.queue_findings.unwrap_or_default().notes();
+        if self.lost_locks.expired > 0 {
+            notes.push(values::count(self.lost_locks.expired, "expired lock"));
+        }
         if self.hidden_topics > 0 {
             notes.push(values::count(self.hidden_topics, "hidden topic"));
         }

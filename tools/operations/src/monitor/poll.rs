@@ -136,7 +136,7 @@ fn sample(
         let topics = topics?;
         let (holds, _, remote_bytes) = tokio::join!(
             Holds::find(&admin, groups.as_deref().unwrap_or_default(), HOLDS_MAX),
-            timeout(HOLDS_MAX, queues.find_full_disks(&admin, &cluster.brokers)),
+            timeout(HOLDS_MAX, Box::pin(queues.find_causes(&admin, &cluster.brokers))),
             timeout(HOLDS_MAX, Box::pin(remote_sizes(&admin, &topics)))
         );
         let remote_bytes = remote_bytes.unwrap_or_default();

@@ -1,5 +1,5 @@
-//! The figures that only queues have: their unfinished records by state, and a full disk that stops
-//! them.
+//! The figures that only queues have: their unfinished records by state, their lost locks, and a
+//! full disk that stops them.
 
 use std::collections::{BTreeMap, HashMap};
 use std::fmt;
@@ -8,8 +8,8 @@ use std::iter::Sum;
 use schemars::JsonSchema;
 use serde::Serialize;
 use thalweg_client::{
-    Admin, BrokerId, DescribedBroker, DescribedGroup, GroupDetails, PartitionIndex, QueuePartition,
-    TopicId,
+    Admin, BrokerId, DescribedBroker, DescribedGroup, GroupDetails, LostLocks, PartitionIndex,
+    QueuePartition, TopicId,
 };
 
 use super::queue_findings::QueueFindings;
@@ -81,6 +81,7 @@ pub(super) struct Queue {
     is_advancing: bool,
     /// The coordinator, if its disk is too full to store locks and acknowledgements.
     pub(super) full_broker: Option<BrokerId>,
+    pub(super) lost_locks: LostLocks,
 }
 
 impl Queues {
@@ -93,7 +94,8 @@ impl Queues {
                 let partitions =
                     figures.iter().map(|entry| ((entry.topic, entry.partition), *entry)).collect();
                 let is_advancing = group.commits_per_minute > 0;
-                let queue = Queue { partitions, is_advancing, full_broker: None };
+                let lost_locks = LostLocks::default();
+                let queue = Queue { partitions, is_advancing, full_broker: None, lost_locks };
                 queues.by_name.insert(group.group.clone(), queue);
             }
             if hidden_topics > 0 {
@@ -118,9 +120,22 @@ impl Queues {
         self.by_name.values().any(Queue::has_lag)
     }
 
+    /// Asks the brokers for the causes that the descriptions do not show. `brokers` must include
+    /// those with a full disk.
+    pub(crate) async fn find_causes(&mut self, admin: &Admin, brokers: &[DescribedBroker]) {
+        self.find_full_disks(admin, brokers).await;
+        if self.by_name.is_empty() {
+            return;
+        }
+        let lost = admin.lost_locks(self.by_name.keys().cloned().collect()).await;
+        for (name, lost_locks) in lost.unwrap_or_default() {
+            self.by_name.entry(name).and_modify(|queue| queue.lost_locks = lost_locks);
+        }
+    }
+
     /// Marks the queues with a lag whose coordinator has a full disk. Sends no request unless one
     /// of `brokers` has a full disk.
-    pub(crate) async fn find_full_disks(&mut self, admin: &Admin, brokers: &[DescribedBroker]) {
+    async fn find_full_disks(&mut self, admin: &Admin, brokers: &[DescribedBroker]) {
         if brokers.iter().all(|broker| full_directories(broker).next().is_none()) {
             return;
         }

@@ -1,8 +1,9 @@
 //! Puts the status of a group into a sentence, with its partition, number or transaction.
 
-use thalweg_client::QueueLimit;
+use thalweg_client::{LostLocks, QueueLimit};
 
 use super::group::{Followed, Group};
+use super::queue::QueueRecords;
 use super::queue_findings::words;
 use super::status::Status;
 use crate::migration::PROGRESS_GROUP;
@@ -46,10 +47,11 @@ fn general_sentence(group: &Group, status: Status, culprit: Option<&Followed>) -
             values::count(group.hidden_topics, "topic")
         ),
         Status::IdleLocks => format!(
-            "{} ready and {} locked, but the queue has no members, and has finished nothing for a minute",
+            "{} ready and {} locked, but the queue has no members, and has finished nothing in the last minute",
             with_verb(records.ready, "is", "are"),
             values::grouped(records.locked)
         ),
+        Status::LocksExpire => lost_locks_sentence(group),
         Status::NoOffsets => format!("The {noun} has not read anything yet"),
         Status::RecordsDeleted => deleted_sentence(group, culprit),
         Status::BeyondEnd => format!("The {noun}'s offset in {name} is beyond the end of the log"),
@@ -77,6 +79,15 @@ fn general_sentence(group: &Group, status: Status, culprit: Option<&Followed>) -
     }
 }
 
+pub(super) fn lost_locks_sentence(group: &Group) -> String {
+    let LostLocks { expired, late, .. } = group.lost_locks;
+    let late = match late {
+        0 => String::new(),
+        _ => format!(", and {} came too late", values::count(late, "acknowledgement")),
+    };
+    format!("{} expired in the last minutes{late}", values::count(expired, "lock"))
+}
+
 fn deleted_sentence(group: &Group, culprit: Option<&Followed>) -> String {
     // A group that has read everything stands at the marker of the last transaction in each
     // partition.
@@ -92,7 +103,7 @@ fn deleted_sentence(group: &Group, culprit: Option<&Followed>) -> String {
 
 /// The sentence for a status that means something else in a queue than in a consumer group.
 fn queue_sentence(group: &Group, status: Status) -> Option<String> {
-    let ready = group.queue?.ready;
+    let QueueRecords { ready, locked, .. } = group.queue?;
     Some(match status {
         // The offsets after the start offset include finished records.
         Status::RecordsDeleted => format!(
@@ -105,7 +116,11 @@ fn queue_sentence(group: &Group, status: Status) -> Option<String> {
             format!("{} ready, but the queue has no workers", with_verb(ready, "is", "are"))
         }
         Status::StuckPartition => {
-            "Records are ready, but the workers have finished none for over a minute".to_owned()
+            "Records are ready, but the workers have finished none in the last minute".to_owned()
+        }
+        Status::Behind | Status::SlowConsumers if locked > 0 && group.commits_per_minute == 0 => {
+            let locked = with_verb(locked, "is", "are");
+            format!("{locked} locked, but the workers have finished nothing in the last minute")
         }
         Status::SlowConsumers => "The workers are too slow".to_owned(),
         _ => return None,

@@ -35,6 +35,7 @@ pub enum Status {
     AtLimit,
     Unreadable,
     IdleLocks,
+    LocksExpire,
 }
 
 /// The urgency of a status, from harmless to grave.
@@ -48,7 +49,7 @@ pub enum Severity {
 }
 
 impl Status {
-    pub const ALL: [Self; 25] = [
+    pub const ALL: [Self; 26] = [
         Self::RecordsDeleted,
         Self::BeyondEnd,
         Self::NoLeader,
@@ -59,6 +60,7 @@ impl Status {
         Self::Paused,
         Self::AtLimit,
         Self::NoMembers,
+        Self::LocksExpire,
         Self::IdleLocks,
         Self::Unattended,
         Self::Rebalancing,
@@ -104,6 +106,7 @@ impl Status {
             Self::AtLimit => "at-limit",
             Self::Unreadable => "unreadable",
             Self::IdleLocks => "idle-locks",
+            Self::LocksExpire => "locks-expire",
         }
     }
 
@@ -118,6 +121,7 @@ impl Status {
             | Self::Paused
             | Self::AtLimit
             | Self::IdleLocks
+            | Self::LocksExpire
             | Self::Unattended
             | Self::Rebalancing
             | Self::CatchingUp

@@ -4,6 +4,7 @@
 mod commands;
 mod http;
 mod jobs;
+mod mistakes;
 mod redrive;
 mod routes;
 mod work;

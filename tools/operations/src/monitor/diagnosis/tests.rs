@@ -136,7 +136,41 @@ fn queue([ready, locked, delayed, waiting, dead]: [u64; 5]) -> Group {
     group.queue = Some(records);
     group.partitions[1].queue = Some(records);
     group.partitions[1].behind_keys = waiting;
+    group.commits_per_minute = 10;
     group
+}
+
+#[test]
+fn queue_that_finishes_nothing_does_not_keep_up() {
+    let due = QueueFindings { oldest_due_ms: Some(300), ..QueueFindings::default() };
+    for counts in [[0, 200, 0, 0, 0], [1, 1, 0, 0, 0], [0, 1, 1, 0, 0], [3, 0, 0, 0, 0]] {
+        let status = |commits_per_minute| {
+            with_findings(Group { commits_per_minute, ..queue(counts) }, [due; 2]).status
+        };
+        assert_eq!(status(10), Status::KeepingUp, "{counts:?}");
+        assert_eq!(status(0).severity(), Severity::Lagging, "{counts:?}");
+    }
+    let found = Diagnosed::of(Group { commits_per_minute: 0, ..queue([0, 200, 0, 0, 0]) });
+    assert!(found.diagnosis.ends_with("have finished nothing in the last minute"), "{found:?}");
+}
+
+#[test]
+fn expired_locks_count_by_their_share() {
+    let diagnose = |finished| {
+        let mut queue = queue([0, 200, 0, 0, 0]);
+        queue.lost_locks.expired = 200;
+        queue.lost_locks.late = 1;
+        queue.lost_locks.finished = finished;
+        Diagnosed::of(queue)
+    };
+    let sentence = "200 locks expired in the last minutes, and 1 acknowledgement came too late";
+    let failing = diagnose(1_800);
+    assert_eq!((failing.status, &*failing.diagnosis), (Status::LocksExpire, sentence));
+    assert!(failing.advice().unwrap().contains("--lock"));
+    assert_eq!(failing.remarks(), [""; 0]);
+    let busy = diagnose(1_801);
+    assert_eq!(busy.status, Status::KeepingUp);
+    assert!(busy.remarks()[0].starts_with(sentence));
 }
 
 #[test]
@@ -170,9 +204,10 @@ fn queue_needs_workers_only_for_ready_records() {
 
 #[test]
 fn locks_alone_are_no_slow_workers() {
-    let abandoned = || Group { members: Vec::new(), ..queue([4, 1, 0, 0, 0]) };
+    let abandoned =
+        || Group { members: Vec::new(), commits_per_minute: 0, ..queue([4, 1, 0, 0, 0]) };
     check(&abandoned(), Status::IdleLocks, None);
-    // The creation of a queue is a commit, too.
+    // The workers may just have left.
     let young = Diagnosed::of(Group { commits_per_minute: 1, ..abandoned() });
     assert_eq!(young.status, Status::Behind);
     assert!(young.advice().unwrap().contains("no members"));

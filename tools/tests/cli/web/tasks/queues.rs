@@ -113,6 +113,7 @@ fn record_page_shows_the_time_of_delivery() {
     let page = |offset: u8| http.get(&format!("/topics/events/0/{offset}")).good().text();
     assert!(text(&page(0), "record-due").starts_with("2100-01-01T00:00:00.000Z in "));
     assert!(!page(1).contains("record-due"));
+    assert!(text(&page(1), "record-undelayed").contains("is no moment"));
     assert!(text(&page(2), "record-due").contains(" in "));
 }
 
@@ -196,6 +197,7 @@ fn finished_record_counts_as_a_commit() {
     let described = await_status(&broker, "retrying", [0, 0, 1, 0, 0]);
     assert_eq!(described["partitions"][0]["committed"], 0);
     // The first commit is the creation. Locks and releases do not count.
+    assert!(described["commits_per_minute"].as_u64().unwrap() <= 1, "{described}");
     let wanted = "thalweg_group_committed_offsets_total{group=\"mail\"} 2";
     until_blocking(wanted, || broker.get("/metrics").1.lines().any(|line| line == wanted));
 }

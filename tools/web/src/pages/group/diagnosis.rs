@@ -87,6 +87,7 @@ fn detail(group: &Diagnosed) -> Markup {
         | Status::AtLimit
         | Status::Unreadable
         | Status::IdleLocks
+        | Status::LocksExpire
         | Status::HiddenTopics
         | Status::AtSource
         | Status::Unattended => advice(),
