@@ -1,4 +1,4 @@
-# Runs .ci/run: all tests and lints.
+# Runs both jobs of .ci/run, which together have all tests and lints.
 name: CI
 
 on:
@@ -15,6 +15,10 @@ concurrency:
 
 jobs:
   verify:
+    strategy:
+      fail-fast: false
+      matrix:
+        job: [quick, slow]
     runs-on: ubuntu-24.04
     timeout-minutes: 120
     steps:
@@ -31,10 +35,10 @@ jobs:
       - uses: actions/cache@v4
         with:
           path: ~/.cache/thalweg
-          key: ci-${{ hashFiles('Cargo.lock', 'Cargo.toml', 'scripts/**') }}
-          restore-keys: ci-
+          key: ci-${{ matrix.job }}-${{ hashFiles('Cargo.lock', 'Cargo.toml', 'scripts/**') }}
+          restore-keys: ci-${{ matrix.job }}-
       # In CI no test may be left out, and some need loop devices and network namespaces.
-      - name: Test and lint, as root
-        run: sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" .ci/run
+      - name: Run the job, as root
+        run: sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" .ci/run ${{ matrix.job }}
       - name: Let the runner's user save the cache
         run: sudo chown -R "$USER" ~/.cache/thalweg

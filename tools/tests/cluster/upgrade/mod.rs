@@ -65,6 +65,11 @@ fn old_version() -> u16 {
     *VERSION
 }
 
+/// Whether this build has a metadata version that the earlier release refuses.
+fn has_new_version() -> bool {
+    old_version() < NEW_VERSION
+}
+
 /// Whether the earlier release has moves, transactions and the journal.
 fn old_has_operations() -> bool {
     old_version() >= OPERATIONS_SINCE

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use thalweg_broker::cluster::QUEUES_SINCE;
+use thalweg_broker::cluster::{QUEUES_SINCE, WITNESSES_SINCE};
 use thalweg_client::{
     Acknowledgement, Client, CommitOffset, Delivery, ErrorCode, NewQueue, NewTopic, Queue, Record,
     Verdict,
@@ -79,7 +79,7 @@ async fn queue_works_after_an_upgrade() {
     if !old_has_queues {
         assert_refused(&cluster.client()).await;
     }
-    if old_has_queues {
+    if old_has_queues && old_version() < WITNESSES_SINCE {
         // A leader of the earlier release would know neither a pause nor a retried job.
         let admin = cluster.client().admin();
         let error =

@@ -13,7 +13,8 @@ use thalweg_harness::{number, program, run, say, thalweg, until};
 use thalweg_test::history::Journal;
 
 use super::{
-    NEW_VERSION, STATUS, TOO_OLD, UPGRADE, old_has_operations, old_program, old_version, version,
+    NEW_VERSION, STATUS, TOO_OLD, UPGRADE, has_new_version, old_has_operations, old_program,
+    old_version, version,
 };
 use crate::cluster::brokers::{BROKERS, Cluster, in_sync, lead, place, voters};
 use crate::cluster::chaos::copiers::Copiers;
@@ -182,11 +183,14 @@ impl Rollout<'_> {
         self.settle().await;
     }
 
-    /// Raises the version. The earlier release then refuses to start, and leaves the broker's data
-    /// usable.
+    /// Raises the version, if this build has a new version. The earlier release then refuses to
+    /// start, and leaves the broker's data usable.
     async fn raise(&mut self) {
         assert_eq!(version(self.cluster.run(STATUS)), old_version());
         self.cluster.run(UPGRADE).good();
+        if !has_new_version() {
+            return;
+        }
         for place in 0..BROKERS {
             let broker = self.cluster.broker(place);
             until("the version is raised", || version(broker.run(STATUS)) == NEW_VERSION).await;

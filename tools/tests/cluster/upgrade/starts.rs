@@ -7,8 +7,8 @@ use thalweg_broker::cluster::DEFAULTS_SINCE;
 use thalweg_harness::{Broker, ClosedPort, program, run, thalweg, until};
 
 use super::{
-    NEW_VERSION, STATUS, TOO_OLD, UPGRADE, old, old_has_operations, old_program, old_version,
-    serve, version,
+    NEW_VERSION, STATUS, TOO_OLD, UPGRADE, has_new_version, old, old_has_operations, old_program,
+    old_version, serve, version,
 };
 
 /// The number of new clusters after which a broker of this build must have formed one.
@@ -44,8 +44,12 @@ fn single_broker_is_downgraded_until_the_version_rises() {
     broker.run(UPGRADE).good();
     assert_eq!(broker.stop(), 0);
 
-    run(&mut old(&data, &[]), b"").failed(1, &[TOO_OLD]);
-    let broker = Broker::start(&data);
+    let broker = if has_new_version() {
+        run(&mut old(&data, &[]), b"").failed(1, &[TOO_OLD]);
+        Broker::start(&data)
+    } else {
+        Broker::spawn(&mut old(&data, &[]), &data)
+    };
     assert_eq!(broker.run(&["consume", "events", "--from", "beginning"]).good().stdout, written);
 }
 
@@ -56,13 +60,17 @@ fn old_broker_joins_only_a_cluster_of_its_version() {
     let data = |name: &str| folder.path().join(name);
     let highest = Broker::start(&data("highest"));
     assert_eq!(version(highest.run(STATUS)), NEW_VERSION);
-    run(&mut old(&data("refused"), &["--join", &highest.address]), b"").failed(1, &[TOO_OLD]);
+    if has_new_version() {
+        run(&mut old(&data("refused"), &["--join", &highest.address]), b"").failed(1, &[TOO_OLD]);
+    }
 
     let lower = start_at_old_version(&data("lower"), &[]);
     let joined =
         Broker::spawn(&mut old(&data("joined"), &["--join", &lower.address]), &data("joined"));
     joined.run(&["topic", "create", "events", "-r", "2", "--timeout", "1m"]).good();
-    lower.run(UPGRADE).failed(1, &["broker 2 runs release", "upgrade it first"]);
+    if has_new_version() {
+        lower.run(UPGRADE).failed(1, &["broker 2 runs release", "upgrade it first"]);
+    }
 }
 
 #[tokio::test]
