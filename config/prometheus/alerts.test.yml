@@ -1732,7 +1732,7 @@ tests:
               instance: one
               job: thalweg
             exp_annotations:
-              summary: 'Nothing expires by age on broker one, because its clock may be wrong.'
+              summary: 'Expiry by age is held back on broker one, because its clock may be wrong.'
               description: 'Its disks may fill. Correct the clock; if it is right, run `thalweg cluster resume-expiry BROKER`.'
 
   - name: ThalwegDefaultsDiffer is silent

@@ -228,7 +228,7 @@ groups:
         labels:
           severity: ticket
         annotations:
-          summary: 'Nothing expires by age on broker {{ $labels.instance }}, because its clock may be wrong.'
+          summary: 'Expiry by age is held back on broker {{ $labels.instance }}, because its clock may be wrong.'
           description: 'Its disks may fill. Correct the clock; if it is right, run `thalweg cluster resume-expiry BROKER`.'
 
       - alert: ThalwegDefaultsDiffer

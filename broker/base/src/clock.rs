@@ -73,9 +73,15 @@ pub trait Clock: Debug + Send + Sync + 'static {
         self.wall()
     }
 
-    /// The only time against which anything may expire by age; `None` while the wall clock may be
-    /// wrong. Ask just before each decision.
+    /// The only time against which anything may expire by age; `None` while expiry pauses. Ask just
+    /// before each decision. While the wall clock may be wrong, this time may be too early: no age
+    /// may count from it.
     fn expiry_time(&self) -> Option<TimestampMs> {
+        Some(self.wall())
+    }
+
+    /// The wall-clock time, unless it may be wrong. Only this time may lower stamps of the future.
+    fn trusted_time(&self) -> Option<TimestampMs> {
         Some(self.wall())
     }
 }

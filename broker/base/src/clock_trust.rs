@@ -1,11 +1,11 @@
-//! Decides whether this broker's wall clock may expire things by age. Pure.
+//! Decides by which time this broker may expire things by age. Pure.
 //!
 //! The wall clock is held against two witnesses: the clocks of the other brokers, and the
 //! *reference*, which is the last trusted time continued by the monotonic clock. The monotonic
 //! clock counts suspensions, so a suspension is no jump.
 //!
 //! Clocks are compared by their *offset*: their time minus the monotonic time. A *stamp* is the
-//! time that is stored with an append or a commit. Each state but "trusted" is a *pause* of expiry.
+//! time that is stored with an append or a commit. Each state but "trusted" is a *doubt*.
 //!
 //! ```text
 //!     start       -> Unconfirmed
@@ -14,21 +14,29 @@
 //!     any         -> Differs: most brokers that answer have another time
 //!     trusted     -> Jumped : the clock leaves the reference
 //!     Jumped      -> trusted: the clock returns to the reference
-//!     Jumped, Unconfirmed -> trusted: 24 hours pass, or an operator confirms the clock
+//!     Jumped, Unconfirmed -> trusted: each step lasts 24 hours, or an operator confirms the clock
 //! ```
+//!
+//! | state | things expire by |
+//! |---|---|
+//! | trusted | the wall clock |
+//! | a doubt, with a confirmed reference | the earliest of wall clock, reference and contradicting brokers |
+//! | a doubt, with an unconfirmed reference | nothing: expiry *pauses* |
 //!
 //! Invariant: no stamp is more than [`CLOCK_DIFFERENCE_MAX`] before the reference, so a clock that
 //! falls behind makes nothing look older than it is.
 //!
 //! While the clock may be wrong, appends and commits get the time of the majority, or else the
 //! later of the clock and the reference. After a start without a right clock, the reference is too
-//! early by the downtime and up to ten minutes more.
+//! early by the downtime and up to ten minutes more. The expiry time of a doubt may be too early,
+//! so it never becomes a stamp.
 //!
-//! A pause does not affect sessions, locks and the timeouts of transactions, which use the
+//! A doubt does not affect sessions, locks and the timeouts of transactions, which use the
 //! monotonic clock. Followers still delete what their leader deletes. At the limit of transactional
-//! ids, a new id is refused. Brokers of 0.3.0 tell their time only as the controller, so an
+//! ids, a pause refuses a new id. Brokers of 0.3.0 tell their time only as the controller, so an
 //! upgraded controller without upgraded peers counts as a single broker.
 
+mod steps;
 #[cfg(test)]
 mod tests;
 
@@ -37,14 +45,11 @@ use std::time::Duration;
 
 use thalweg_protocol::TimestampMs;
 
+use self::steps::{DIFFERENCE_MAX_MS, Steps, is_small};
 use crate::clock::Monotonic;
 
 /// Two clocks agree up to this difference, and a smaller step of a clock is no jump.
-pub const CLOCK_DIFFERENCE_MAX: Duration = Duration::from_secs(5);
-const DIFFERENCE_MAX_MS: i64 = 5_000;
-
-/// The longest pause of a broker whose clock no other broker contradicts.
-const PAUSE_MAX: Duration = Duration::from_hours(24);
+pub const CLOCK_DIFFERENCE_MAX: Duration = Duration::from_millis(DIFFERENCE_MAX_MS.unsigned_abs());
 
 /// The time after which the stored reference is replaced, although nothing else has changed.
 const STORE_INTERVAL_MS: i64 = 10 * 60 * 1_000;
@@ -66,10 +71,6 @@ impl ClockSample {
 /// jumps.
 fn offset_ms(wall: TimestampMs, now: Monotonic) -> i64 {
     wall.get().saturating_sub(now.as_ms())
-}
-
-const fn is_small(difference_ms: i64) -> bool {
-    difference_ms.saturating_abs() <= DIFFERENCE_MAX_MS
 }
 
 /// The wall clock of another broker, which it has read between `sent` and `received`.
@@ -128,9 +129,9 @@ impl PeerTimes {
     }
 }
 
-/// Why nothing expires by age.
+/// Why the wall clock may be wrong.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ExpiryPause {
+pub enum ClockDoubt {
     /// Too few brokers have answered since the start.
     Unconfirmed,
     /// Most brokers that answer have another time. `ahead_ms` is negative for a clock that is
@@ -140,7 +141,19 @@ pub enum ExpiryPause {
     Jumped { ahead_ms: i64 },
 }
 
-impl fmt::Display for ExpiryPause {
+impl ClockDoubt {
+    /// How far the wall clock may be wrong, if that is known.
+    pub const fn size(self) -> Option<Duration> {
+        match self {
+            Self::Unconfirmed => None,
+            Self::Differs { ahead_ms, .. } | Self::Jumped { ahead_ms } => {
+                Some(Duration::from_millis(ahead_ms.unsigned_abs()))
+            }
+        }
+    }
+}
+
+impl fmt::Display for ClockDoubt {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let seconds = |ms: i64| ms.unsigned_abs() / 1_000;
         match *self {
@@ -171,7 +184,7 @@ pub struct StoredClock {
     pub reference: TimestampMs,
     /// How far the wall clock was ahead of the reference; 0 without a jump.
     pub jump_ms: i64,
-    /// The part of the 24 hours of a pause that had passed.
+    /// The part of the 24 hours of a doubt that had passed.
     pub waited: Duration,
 }
 
@@ -215,16 +228,10 @@ enum Witness {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Dissent {
     ahead_ms: i64,
+    /// The offset of their time.
+    offset_ms: i64,
     brokers: usize,
     stamping: Stamping,
-}
-
-/// The progress of a pause that ends by itself after `PAUSE_MAX`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Wait {
-    /// Another jump begins the wait again.
-    jump_ms: i64,
-    elapsed: Duration,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -236,7 +243,7 @@ pub(crate) struct ClockTrust {
     /// After a restart the reference lacks the downtime. A smaller lead of the wall clock counts as
     /// that downtime.
     downtime_ms_max: Option<i64>,
-    wait: Option<Wait>,
+    steps: Steps,
     observed: Monotonic,
 }
 
@@ -247,7 +254,7 @@ impl ClockTrust {
             witness: Witness::None,
             dissent: None,
             downtime_ms_max: None,
-            wait: None,
+            steps: Steps::default(),
             observed: sample.now,
         }
     }
@@ -257,8 +264,15 @@ impl ClockTrust {
     pub(crate) fn restore(&mut self, stored: &StoredClock, sample: ClockSample) {
         *self = Self::new(sample);
         self.reference_ms = offset_ms(stored.reference, sample.now);
-        self.downtime_ms_max = Some(if stored.jump_ms > 0 { stored.jump_ms / 2 } else { i64::MAX });
-        self.wait = Some(Wait { jump_ms: self.jump_ms(sample), elapsed: stored.waited });
+        if stored.jump_ms <= 0 {
+            self.downtime_ms_max = Some(i64::MAX);
+        } else if self.jump_ms(sample) < stored.jump_ms {
+            self.downtime_ms_max = Some(stored.jump_ms / 2);
+        } else {
+            // The jump stays in doubt, and the rest of the lead is the downtime.
+            self.reference_ms = sample.offset_ms().saturating_sub(stored.jump_ms);
+        }
+        self.steps = Steps::single(sample.offset_ms(), stored.waited);
         self.observe(sample);
     }
 
@@ -267,20 +281,34 @@ impl ClockTrust {
         StoredClock {
             reference: sample.wall.plus(jump_ms.saturating_neg()),
             jump_ms: if is_small(jump_ms) { 0 } else { jump_ms },
-            waited: self.wait.map_or(Duration::ZERO, |wait| wait.elapsed),
+            waited: self.steps.mean_wait(self.reference_ms),
         }
     }
 
-    /// The one decision: `None` if things may expire by the wall clock of this sample.
-    pub(crate) fn pause(&self, sample: ClockSample) -> Option<ExpiryPause> {
+    /// `None` if the wall clock of this sample is trusted.
+    pub(crate) fn doubt(&self, sample: ClockSample) -> Option<ClockDoubt> {
         if let Some(Dissent { ahead_ms, brokers, .. }) = self.dissent {
-            return Some(ExpiryPause::Differs { ahead_ms, brokers });
+            return Some(ClockDoubt::Differs { ahead_ms, brokers });
         }
         if self.witness == Witness::None {
-            return Some(ExpiryPause::Unconfirmed);
+            return Some(ClockDoubt::Unconfirmed);
         }
         let ahead_ms = self.jump_ms(sample);
-        (!is_small(ahead_ms)).then_some(ExpiryPause::Jumped { ahead_ms })
+        (!is_small(ahead_ms)).then_some(ClockDoubt::Jumped { ahead_ms })
+    }
+
+    /// The latest time that all witnesses have reached; `None` during a pause.
+    pub(crate) fn expiry_time(&self, sample: ClockSample) -> Option<TimestampMs> {
+        if self.witness == Witness::None {
+            return None;
+        }
+        if self.doubt(sample).is_none() {
+            return Some(sample.wall);
+        }
+        // The reference follows a drift of the wall clock, so the other brokers count, too.
+        let others_ms = self.dissent.map_or(i64::MAX, |dissent| dissent.offset_ms);
+        let ahead_ms = sample.offset_ms().saturating_sub(self.reference_ms.min(others_ms));
+        Some(sample.wall.plus(-ahead_ms.max(0)))
     }
 
     pub(crate) fn stamping(&self) -> Stamping {
@@ -302,20 +330,23 @@ impl ClockTrust {
         } else if is_small(jump_ms - drift_ms) {
             self.reference_ms += drift_ms;
         }
-        self.count_wait(sample, sample.now.since(former));
+        self.adopt_lasting_steps(sample, sample.now.since(former));
     }
 
-    fn count_wait(&mut self, sample: ClockSample, elapsed: Duration) {
-        if self.dissent.is_some() || self.pause(sample).is_none() {
-            self.wait = None;
+    fn adopt_lasting_steps(&mut self, sample: ClockSample, elapsed: Duration) {
+        if self.dissent.is_some() || self.doubt(sample).is_none() {
+            self.steps = Steps::default();
             return;
         }
-        let jump_ms = self.jump_ms(sample);
-        let same = self.wait.filter(|wait| is_small(jump_ms.saturating_sub(wait.jump_ms)));
-        let elapsed = same.map_or(Duration::ZERO, |wait| wait.elapsed.saturating_add(elapsed));
-        self.wait = Some(Wait { jump_ms, elapsed });
-        if elapsed >= PAUSE_MAX {
-            self.trust(sample.offset_ms(), Witness::Own);
+        let wall_ms = sample.offset_ms();
+        self.steps.observe(self.reference_ms, wall_ms, elapsed);
+        let Some(lasting_ms) = self.steps.take_lasting() else { return };
+        if is_small(wall_ms.saturating_sub(lasting_ms)) {
+            self.trust(wall_ms, Witness::Own);
+        } else {
+            let later_steps = std::mem::take(&mut self.steps);
+            self.trust(lasting_ms, Witness::Own);
+            self.steps = later_steps;
         }
     }
 
@@ -355,34 +386,35 @@ impl ClockTrust {
         };
         if self.witness != Witness::Majority {
             // Keep the others' time as an unconfirmed reference. If they stop answering, or this
-            // process restarts, the difference then counts as a jump, and the pause goes on.
+            // process restarts, the difference then counts as a jump, and the doubt goes on.
             self.trust(theirs, Witness::None);
         }
         Dissent {
             ahead_ms: own.saturating_sub(theirs),
+            offset_ms: theirs,
             brokers: others().count(),
             stamping: Stamping { reference_ms, is_outvoted },
         }
     }
 
     /// Takes an operator's word for the wall clock, unless other brokers contradict it. Returns
-    /// whether a pause has ended.
-    pub(crate) fn resume(&mut self, sample: ClockSample) -> Result<bool, ExpiryPause> {
-        match self.pause(sample) {
+    /// whether a doubt has ended.
+    pub(crate) fn resume(&mut self, sample: ClockSample) -> Result<bool, ClockDoubt> {
+        match self.doubt(sample) {
             None => Ok(false),
-            Some(pause @ ExpiryPause::Differs { .. }) => Err(pause),
-            Some(ExpiryPause::Unconfirmed | ExpiryPause::Jumped { .. }) => {
+            Some(doubt @ ClockDoubt::Differs { .. }) => Err(doubt),
+            Some(ClockDoubt::Unconfirmed | ClockDoubt::Jumped { .. }) => {
                 self.trust(sample.offset_ms(), Witness::Own);
                 Ok(true)
             }
         }
     }
 
-    const fn trust(&mut self, offset_ms: i64, witness: Witness) {
+    fn trust(&mut self, offset_ms: i64, witness: Witness) {
         self.reference_ms = offset_ms;
         self.witness = witness;
         self.downtime_ms_max = None;
-        self.wait = None;
+        self.steps = Steps::default();
     }
 
     fn jump_ms(&self, sample: ClockSample) -> i64 {

@@ -9,13 +9,13 @@ use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::TimestampMs;
 
 use crate::clock::{Clock, Monotonic};
-use crate::clock_trust::{ClockSample, ClockTrust, ExpiryPause, PeerTimes, Stamping, StoredClock};
+use crate::clock_trust::{ClockDoubt, ClockSample, ClockTrust, PeerTimes, Stamping, StoredClock};
 
 /// A thread that was stopped for longer between its readings of the two clocks reads them again.
 const SAMPLE_MAX: Duration = Duration::from_millis(100);
 
-/// A clock that withholds its [expiry time](Clock::expiry_time) while it may be wrong. That
-/// includes the time from its creation until it is first confirmed.
+/// A clock whose [expiry time](Clock::expiry_time) stays behind by as much as it may be wrong. It
+/// has no expiry time from its creation until it is first confirmed.
 #[derive(Debug)]
 pub struct GuardedClock {
     machine: Arc<dyn Clock>,
@@ -38,9 +38,9 @@ impl GuardedClock {
         }
     }
 
-    /// Why nothing expires by age at this moment.
-    pub fn pause(&self) -> Option<ExpiryPause> {
-        self.trust.locked().pause(sample(&*self.machine))
+    /// Why the wall clock may be wrong at this moment.
+    pub fn doubt(&self) -> Option<ClockDoubt> {
+        self.trust.locked().doubt(sample(&*self.machine))
     }
 
     /// Continues from the state that an earlier process has stored.
@@ -66,9 +66,9 @@ impl GuardedClock {
         self.step(|trust, sample| trust.compared(peers, sample));
     }
 
-    /// Takes an operator's word that the clock is right. Returns whether a pause has ended, or the
-    /// pause that goes on.
-    pub fn resume(&self) -> Result<bool, ExpiryPause> {
+    /// Takes an operator's word that the clock is right. Returns whether a doubt has ended, or the
+    /// doubt that goes on.
+    pub fn resume(&self) -> Result<bool, ClockDoubt> {
         self.step(ClockTrust::resume)
     }
 
@@ -108,9 +108,13 @@ impl Clock for GuardedClock {
         if planted(Defect::ExpireByOwnClock) {
             return Some(self.machine.wall());
         }
+        self.trust.locked().expiry_time(sample(&*self.machine))
+    }
+
+    fn trusted_time(&self) -> Option<TimestampMs> {
         let trust = self.trust.locked();
         let sample = sample(&*self.machine);
-        trust.pause(sample).is_none().then_some(sample.wall)
+        trust.doubt(sample).is_none().then_some(sample.wall)
     }
 }
 

@@ -167,14 +167,13 @@ pub trait Topics: Sync {
 
 /// The context of a request: the time, the topics, and the sizes of other shards.
 #[derive(Clone, Copy)]
-#[expect(clippy::struct_excessive_bools, reason = "independent facts about the broker")]
 pub struct GroupContext<'a> {
     /// The time for sessions.
     pub now: Monotonic,
-    /// The time for commits and the age of offsets.
+    /// The time for commits. Nothing expires by it: see `expiry_time`.
     pub wall: TimestampMs,
-    /// Whether anything may expire by `wall`: false while the broker's clock may be wrong.
-    pub may_expire: bool,
+    /// How far `wall` may be ahead of the true time; `None` if that is unknown.
+    pub doubt_ms: Option<i64>,
     pub topics: &'a dyn Topics,
     /// The number of groups in other shards of this broker.
     pub groups_elsewhere: usize,
@@ -201,6 +200,11 @@ pub struct GroupContext<'a> {
 }
 
 impl GroupContext<'_> {
+    /// The only time against which anything may expire by age; `None` while expiry pauses.
+    pub(crate) fn expiry_time(&self) -> Option<TimestampMs> {
+        self.doubt_ms.map(|doubt_ms| self.wall.plus(doubt_ms.saturating_neg()))
+    }
+
     /// The topic's name, or its id if it was deleted.
     pub(crate) fn name_of_topic(&self, id: TopicId) -> String {
         self.topics.name_of(id).map_or_else(|| id.to_string(), str::to_owned)

@@ -109,8 +109,8 @@ pub(crate) fn topics_changed(
 
 /// Deletes expired offsets. Checks all groups, so call it rarely.
 pub(crate) fn clean(groups: &mut Groups, context: &GroupContext<'_>) -> Round {
-    if context.may_expire {
-        offsets::expire_offsets(groups, context.wall);
+    if let Some(time) = context.expiry_time() {
+        offsets::expire_offsets(groups, time);
     }
     offsets::expire_topics(groups, context);
     queue::follow_all_topic_names(groups, context);

@@ -165,9 +165,11 @@ impl ShardState {
     /// Deletes expired offsets, transactional ids and last markers. Checks the whole shard, so call
     /// it rarely.
     pub fn clean(&mut self, context: &GroupContext<'_>) -> Round {
-        if context.is_upgraded && context.may_expire {
-            self.transactions.expire_ids(context);
-            pending_offsets::expire_markers(&mut self.groups, context.wall);
+        if context.is_upgraded
+            && let Some(time) = context.expiry_time()
+        {
+            self.transactions.expire_ids(time);
+            pending_offsets::expire_markers(&mut self.groups, time);
         }
         let round = round::clean(&mut self.groups, context);
         self.finish(round, context)

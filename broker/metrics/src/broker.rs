@@ -217,7 +217,7 @@ declare_metrics! {
         pub clock_difference: Gauge = "thalweg_clock_difference_seconds", Seconds, [],
             "How far this broker's wall clock differs from the controller's, in either direction.";
         pub expiry_paused: Gauge = "thalweg_expiry_paused", Count, [],
-            "1 while nothing expires by age on this broker, because its clock may be wrong.";
+            "1 while expiry by age pauses on this broker, or its clock may be wrong by more than five minutes.";
     }
 }
 

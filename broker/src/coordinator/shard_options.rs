@@ -64,10 +64,11 @@ impl ShardOptions {
     ) -> GroupContext<'a> {
         let elsewhere = counts.elsewhere();
         let expiry_time = self.clock.expiry_time();
+        let wall = self.clock.stamp();
         GroupContext {
             now: self.clock.now(),
-            wall: expiry_time.unwrap_or_else(|| self.clock.stamp()),
-            may_expire: expiry_time.is_some(),
+            wall,
+            doubt_ms: expiry_time.map(|time| wall.since(time)),
             topics,
             groups_elsewhere: elsewhere.groups,
             members_elsewhere: elsewhere.members,

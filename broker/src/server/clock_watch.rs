@@ -1,9 +1,9 @@
-//! Drives the broker's [`GuardedClock`]: compares it with the other brokers, reports its pauses,
+//! Drives the broker's [`GuardedClock`]: compares it with the other brokers, reports its doubts,
 //! and stores its state.
 //!
-//! A wrong clock would delete records too early. So expiry by age *pauses* while the clock has
-//! jumped, differs from the other brokers, or is not confirmed yet. A clock without a pause is
-//! *trusted*.
+//! A wrong clock would delete records too early. So a clock is in *doubt* while it has jumped,
+//! differs from the other brokers, or is not confirmed yet. A doubt delays expiry by age, or
+//! *pauses* it if no time is confirmed. A clock without a doubt is *trusted*.
 
 mod file;
 mod schedule;
@@ -21,7 +21,7 @@ use tokio::sync::Notify;
 use self::file::ClockFile;
 use self::schedule::Schedule;
 use crate::base::{
-    CLOCK_DIFFERENCE_MAX, Clock, ExpiryPause, GuardedClock, Monotonic, PeerTime, PeerTimes,
+    CLOCK_DIFFERENCE_MAX, Clock, ClockDoubt, GuardedClock, Monotonic, PeerTime, PeerTimes,
     ProblemKind, Readiness, run_blocking,
 };
 use crate::cluster::{ControllerService, read_clocks};
@@ -30,10 +30,10 @@ use crate::metrics::HealthMetrics;
 /// The interval of the comparisons.
 const INTERVAL: Duration = Duration::from_secs(2);
 
-/// The time in which a jump is noticed, and the interval of the comparisons during a pause.
+/// The time in which a jump is noticed, and the interval of the comparisons during a doubt.
 const TICK: Duration = Duration::from_millis(500);
 
-/// The time for the other brokers to confirm the clock after a start. An earlier pause is not
+/// The time for the other brokers to confirm the clock after a start. An earlier doubt is not
 /// reported.
 const START_MAX: Duration = Duration::from_secs(30);
 
@@ -45,6 +45,10 @@ const STORE_AGAIN: Duration = Duration::from_mins(1);
 
 /// The shortest downtime that a single broker logs in hours.
 const LONG_STOP_MINUTES: i64 = 60;
+
+/// A larger doubt fails the check of the cluster: the operator has to look at the clock before a
+/// jump is adopted.
+const HARMLESS_DOUBT_MAX: Duration = Duration::from_mins(5);
 
 /// The part of the readiness.
 const CLOCK: &str = "clock";
@@ -67,6 +71,33 @@ pub(super) struct ClockWatch {
     /// way.
     controller_time: Mutex<Option<(BrokerId, PeerTime)>>,
     differs_from_controller: AtomicBool,
+}
+
+/// A doubt, with its effect on expiry.
+#[derive(Clone, Copy)]
+struct Report {
+    doubt: ClockDoubt,
+    is_paused: bool,
+}
+
+impl Report {
+    fn kind(self) -> ProblemKind {
+        let is_small = self.doubt.size().is_some_and(|size| size <= HARMLESS_DOUBT_MAX);
+        if is_small && !self.is_paused {
+            ProblemKind::ExpiryDelayed
+        } else {
+            ProblemKind::ExpiryPaused
+        }
+    }
+
+    fn text(self) -> String {
+        let effect = if self.is_paused {
+            "nothing expires by age"
+        } else {
+            "expiry by age follows the earlier time"
+        };
+        format!("{}, so {effect}", self.doubt)
+    }
 }
 
 impl ClockWatch {
@@ -107,10 +138,10 @@ impl ClockWatch {
         let times = self.read(|_| true).await;
         clock.compared(&times);
         if times.is_alone
-            && clock.pause().is_none()
+            && let Some(now) = clock.expiry_time()
             && let Some(stored) = self.file.stored()
         {
-            log_long_stop(stored.reference, clock.wall());
+            log_long_stop(stored.reference, now);
         }
     }
 
@@ -120,7 +151,7 @@ impl ClockWatch {
         let ClockWatchOptions { clock, service, .. } = &self.options;
         let image = service.image();
         let brokers = image.live_brokers().count();
-        if clock.pause().is_none() && !schedule.asks_all(brokers, clock.now()) {
+        if clock.doubt().is_none() && !schedule.asks_all(brokers, clock.now()) {
             let voters = image.voting_brokers();
             if clock.is_confirmed_by(&self.read(|broker| voters.contains(&broker)).await) {
                 return;
@@ -157,18 +188,20 @@ impl ClockWatch {
         let started = clock.now();
         let mut compared = Monotonic::ZERO;
         let mut schedule = Schedule::default();
-        let mut shown: Option<ExpiryPause> = None;
+        let mut shown: Option<Report> = None;
         loop {
             let is_starting = shown.is_none() && clock.now().since(started) < START_MAX;
-            let pause =
-                clock.pause().filter(|pause| !is_starting || *pause != ExpiryPause::Unconfirmed);
-            self.show(pause, shown);
-            shown = pause;
+            let report = clock
+                .doubt()
+                .filter(|doubt| !is_starting || *doubt != ClockDoubt::Unconfirmed)
+                .map(|doubt| Report { doubt, is_paused: clock.expiry_time().is_none() });
+            self.show(report, shown);
+            shown = report;
             tokio::time::sleep(TICK).await;
             if self.file.is_outdated_by(&clock.observe()) {
                 self.is_unsaved.notify_one();
             }
-            if clock.pause().is_some() || clock.now().since(compared) >= INTERVAL {
+            if clock.doubt().is_some() || clock.now().since(compared) >= INTERVAL {
                 compared = clock.now();
                 self.compare_regularly(&mut schedule).await;
             }
@@ -185,23 +218,24 @@ impl ClockWatch {
         }
     }
 
-    /// Logs only a change of the pause's cause.
-    fn show(&self, pause: Option<ExpiryPause>, before: Option<ExpiryPause>) {
+    /// Logs only a change of the doubt's cause or effect.
+    fn show(&self, report: Option<Report>, before: Option<Report>) {
         let ClockWatchOptions { broker, readiness, metrics, .. } = &self.options;
-        let is_news = pause.as_ref().map(discriminant) != before.as_ref().map(discriminant);
-        metrics.expiry_paused.set(u8::from(pause.is_some()));
-        let Some(pause) = pause else {
+        let gist = |report: Report| (discriminant(&report.doubt), report.is_paused, report.kind());
+        let is_news = report.map(gist) != before.map(gist);
+        let is_problem = report.map(Report::kind) == Some(ProblemKind::ExpiryPaused);
+        metrics.expiry_paused.set(u8::from(is_problem));
+        let Some(report) = report else {
             if is_news {
-                tracing::info!("the clock is trusted again: expiry by age continues");
+                tracing::info!("the clock is trusted again: expiry by age follows it");
                 readiness.ready(CLOCK);
             }
             return;
         };
-        let problem = format!("{pause}, so nothing expires by age");
         if is_news {
-            tracing::warn!("{problem}; {}", remedy(pause, *broker));
+            tracing::warn!("{}; {}", report.text(), remedy(report.doubt, *broker));
         }
-        readiness.report(CLOCK, ProblemKind::ExpiryPaused, problem);
+        readiness.report(CLOCK, report.kind(), report.text());
     }
 }
 
@@ -225,12 +259,12 @@ fn log_long_stop(stopped: TimestampMs, started: TimestampMs) {
     }
 }
 
-fn remedy(pause: ExpiryPause, broker: BrokerId) -> String {
-    match pause {
-        ExpiryPause::Differs { .. } => "synchronise the clocks with NTP".to_owned(),
-        ExpiryPause::Unconfirmed | ExpiryPause::Jumped { .. } => format!(
-            "expiry continues when other brokers confirm the clock, or after 24 hours. Correct the clock; if it is right, \
-             run `thalweg cluster resume-expiry {broker}`"
+fn remedy(doubt: ClockDoubt, broker: BrokerId) -> String {
+    match doubt {
+        ClockDoubt::Differs { .. } => "synchronise the clocks with NTP".to_owned(),
+        ClockDoubt::Unconfirmed | ClockDoubt::Jumped { .. } => format!(
+            "the clock is accepted when other brokers confirm it, or after 24 hours. If it is wrong, correct it before then; \
+             to accept it now, run `thalweg cluster resume-expiry {broker}`"
         ),
     }
 }

@@ -138,8 +138,14 @@ impl LogStarts {
         led.head.is_none_or(|head| head.last.is_some() && known.is_none_or(Known::needs_round))
     }
 
-    /// Without a time, only sizes count.
-    pub fn round(&mut self, all: &[RetentionFacts], now: Option<TimestampMs>) -> RetentionRound {
+    /// `now` is the expiry time; without it, only sizes count. Appends in the future are lowered
+    /// only to a `trusted` time.
+    pub fn round(
+        &mut self,
+        all: &[RetentionFacts],
+        now: Option<TimestampMs>,
+        trusted: Option<TimestampMs>,
+    ) -> RetentionRound {
         let mut round = RetentionRound::default();
         for facts in all {
             let RetentionFacts { partition, epoch, .. } = *facts;
@@ -153,12 +159,12 @@ impl LogStarts {
                 high_watermark: facts.high_watermark,
                 ages: &facts.local,
             };
-            let times = now.map(|now| (now, self.note_uploaded(partition, &head, now)));
+            let uploaded = trusted.map(|time| self.note_uploaded(partition, &head, time));
             let bytes = self.remote_bytes(partition, epoch, &head).unwrap_or(0);
             let mut known = self.known.remove(&partition).and_then(|it| it.follow(epoch, head));
             let log_start = match known.as_mut().and_then(Known::take_oldest) {
-                Some(oldest) => retained_start(disk, &head, &oldest, bytes, times),
-                None => retained_start(disk, &head, &[], 0, times),
+                Some(oldest) => retained_start(disk, &head, &oldest, bytes, now, uploaded),
+                None => retained_start(disk, &head, &[], 0, now, uploaded),
             };
             if known.as_ref().is_none_or(Known::needs_read)
                 && let Some(chain) = Chain::of(partition, &head)
@@ -276,7 +282,7 @@ pub(super) fn start_by_objects(
 ) -> Offset {
     let disk = OnDisk { limits, high_watermark: head.remote_end, ages: &[] };
     let uploaded = Uploaded { end: head.remote_end, time: now };
-    retained_start(disk, head, &oldest.objects, oldest.bytes(), Some((now, uploaded)))
+    retained_start(disk, head, &oldest.objects, oldest.bytes(), Some(now), Some(uploaded))
 }
 
 /// The first offset that retention keeps. `oldest` are the first objects, and `bytes` is the size
@@ -286,12 +292,13 @@ fn retained_start(
     head: &Head,
     oldest: &[ObjectRef],
     bytes: u64,
-    times: Option<(TimestampMs, Uploaded)>,
+    now: Option<TimestampMs>,
+    uploaded: Option<Uploaded>,
 ) -> Offset {
     let gaps = oldest.iter().take_while(|object| object.is_gap());
     let log_start = gaps.last().map_or(head.log_start, |gap| gap.name.end);
     let mut ages: Vec<SegmentAge> = oldest.iter().map(ObjectRef::age).collect();
-    if let Some((_, uploaded)) = times {
+    if let Some(uploaded) = uploaded {
         for age in ages.iter_mut().filter(|age| age.end <= uploaded.end) {
             age.last_append = age.last_append.min(uploaded.time);
         }
@@ -303,7 +310,6 @@ fn retained_start(
         ages.push(SegmentAge { end, bytes, largest_timestamp: newest, last_append: newest });
     }
     ages.extend(disk.ages);
-    let now = times.map(|(now, _)| now);
     let state = RetentionState { log_start, high_watermark: disk.high_watermark, now };
     let count = expired(&ages, &disk.limits, &state, ActivePolicy::MayExpire).len();
     ages.iter().take(count).map(|age| age.end).fold(log_start, Offset::max)

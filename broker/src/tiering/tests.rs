@@ -209,7 +209,8 @@ fn old_image_does_not_raise_the_log_start() {
         pending_markers: Vec::new(),
         settings,
     };
-    let round = LogStarts::default().round(&[RetentionFacts::of(&led)], Some(TimestampMs::new(5)));
+    let round =
+        LogStarts::default().round(&[RetentionFacts::of(&led)], Some(TimestampMs::new(5)), None);
     assert!(round.raises.is_empty(), "{round:?}");
 }
 

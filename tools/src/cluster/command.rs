@@ -58,7 +58,7 @@ pub(crate) enum ClusterCommand {
     Recover(RecoverArgs),
     /// List or delete partition folders that the cluster does not know
     Stray(StrayArgs),
-    /// Confirm the clock of a broker that has paused its expiry by age after a jump
+    /// Confirm the clock of a broker that holds back its expiry by age after a jump
     ResumeExpiry(ResumeExpiryArgs),
 }
 

@@ -1,7 +1,7 @@
 //! Shifts the wall clock of a running broker an hour forward and back. Records must stay in order,
 //! nothing may be deleted early or wait for the hour to pass, and a timestamp in the future must be
-//! rejected with a specific error. After a jump, a single broker expires nothing until an operator
-//! confirms its clock.
+//! rejected with a specific error. After a jump, a single broker expires by the earlier time until
+//! an operator confirms its clock.
 
 use thalweg_harness::shim::Shim;
 use thalweg_harness::{Broker, runtime, say};
@@ -74,7 +74,7 @@ fn clock_jumps_change_no_order_and_delete_nothing() {
 
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
-fn jump_pauses_expiry_through_a_restart_until_the_command() {
+fn jump_is_doubted_through_a_restart_until_the_command() {
     let temp = tempfile::tempdir().unwrap();
     let shim = Shim::build();
     let variables = shim.variables();
@@ -109,4 +109,24 @@ fn jump_pauses_expiry_through_a_restart_until_the_command() {
     assert_eq!(broker.stop(), 0);
     shim.shift_clock(2 * MONTH);
     await_deletion(&start());
+}
+
+#[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
+fn step_of_seconds_stops_no_expiry_and_fails_no_check() {
+    let temp = tempfile::tempdir().unwrap();
+    let shim = Shim::build();
+    let variables = shim.variables();
+    let variables: Vec<_> = variables.iter().map(|(name, value)| (*name, value.as_str())).collect();
+    let settings = ["storage.retention_check_interval_ms=50ms"];
+    let broker = Broker::start_set(&temp.path().join("data"), &settings, &variables);
+    broker.run(&["topic", "create", TOPIC, "--partitions", "1"]).good();
+    broker.run_with(&["produce", TOPIC], b"one\n").good();
+    shim.shift_clock(30);
+    broker.log_until("the clock has jumped ahead");
+    broker.run(&["topic", "alter", TOPIC, "--config", "retention.ms=1ms"]).good();
+    broker.metrics_until("a deletion", |now| now.sum("thalweg_removed_segments_total", "") > 0.0);
+    let checked = broker.run(&["cluster", "check", "--output", "json"]).good().stdout;
+    assert!(checked.contains("expiry-delayed"), "{checked}");
+    assert!(broker.metrics().sum("thalweg_expiry_paused", "") < 1.0);
 }

@@ -1,4 +1,4 @@
-use super::ExpiryPause::{Differs, Jumped, Unconfirmed};
+use super::ClockDoubt::{Differs, Jumped, Unconfirmed};
 use super::*;
 
 const START_MS: i64 = 1_800_000_000_000;
@@ -37,8 +37,20 @@ impl Broker {
         ClockSample { now, wall: TimestampMs::new(self.true_ms + self.error_ms) }
     }
 
-    fn pause(&self) -> Option<ExpiryPause> {
-        self.trust.pause(self.sample())
+    fn doubt(&self) -> Option<ClockDoubt> {
+        self.trust.doubt(self.sample())
+    }
+
+    /// How far the expiry time is ahead of the true time.
+    fn expiry_error_ms(&self) -> Option<i64> {
+        self.trust.expiry_time(self.sample()).map(|time| time.get() - self.true_ms)
+    }
+
+    /// Lets time pass in steps, in which the reference follows no jump as a drift.
+    fn run(&mut self, hours: i64) {
+        for _ in 0..hours * 4 {
+            self.pass(HOUR / 4);
+        }
     }
 
     /// How far a stamp is ahead of the true time.
@@ -83,17 +95,17 @@ impl Broker {
 }
 
 #[test]
-fn first_comparison_decides_pause_and_stamps() {
+fn first_comparison_decides_doubt_and_stamps() {
     let check = |own, peers: &[i64], silent| {
         let mut broker = Broker::start(own);
-        assert_eq!(broker.pause(), Some(Unconfirmed));
+        assert_eq!(broker.doubt(), Some(Unconfirmed));
         broker.compare(peers, silent);
-        (broker.pause(), broker.stamp_error_ms())
+        (broker.doubt(), broker.stamp_error_ms())
     };
     let differs = |ahead_ms, brokers| Some(Differs { ahead_ms, brokers });
     assert_eq!(check(0, &[0, 4_000], 0), (None, 0));
     assert_eq!(check(0, &[0], 1), (None, 0));
-    assert_eq!(check(0, &[0, MONTH], 0), (None, 0), "one wrong clock pauses only its broker");
+    assert_eq!(check(0, &[0, MONTH], 0), (None, 0), "only the wrong clock is in doubt");
     assert_eq!(check(0, &[0, 0, MONTH, MONTH], 0), (None, 0));
     assert_eq!(check(MONTH, &[0, 0], 0), (differs(MONTH, 2), 0));
     assert_eq!(check(-MONTH, &[0, 0], 0), (differs(-MONTH, 2), 0));
@@ -107,36 +119,38 @@ fn first_comparison_decides_pause_and_stamps() {
 }
 
 #[test]
-fn jump_pauses_before_it_is_observed() {
+fn jump_is_doubted_before_it_is_observed() {
     for ahead_ms in [6_000, MONTH, -MONTH] {
         let mut broker = Broker::confirmed();
         broker.error_ms = ahead_ms;
-        assert_eq!(broker.pause(), Some(Jumped { ahead_ms }));
+        assert_eq!(broker.doubt(), Some(Jumped { ahead_ms }));
         assert_eq!(broker.stamp_error_ms(), ahead_ms.max(0));
+        assert_eq!(broker.expiry_error_ms(), Some(ahead_ms.min(0)));
     }
 }
 
 #[test]
-fn pause_ends_as_soon_as_the_brokers_agree() {
+fn doubt_ends_as_soon_as_the_brokers_agree() {
     let mut broker = Broker::confirmed();
     broker.set_clock(MONTH);
     broker.compare(&[0, 0], 0);
     assert_eq!(broker.stamp_error_ms(), 0);
     // All machines were paused, and have corrected their clocks.
     broker.compare(&[MONTH, 0], 0);
-    assert_eq!((broker.pause(), broker.stamp_error_ms()), (None, MONTH));
+    assert_eq!((broker.doubt(), broker.stamp_error_ms()), (None, MONTH));
 }
 
 #[test]
-fn two_brokers_pause_and_stamp_the_agreed_time() {
+fn two_brokers_doubt_and_stamp_the_agreed_time() {
     for (own, other) in [(MONTH, 0), (-MONTH, 0), (0, MONTH), (0, -MONTH)] {
         let mut broker = Broker::confirmed();
         broker.set_clock(own);
         broker.compare(&[other], 0);
-        assert_eq!(broker.pause(), Some(Differs { ahead_ms: own - other, brokers: 1 }));
+        assert_eq!(broker.doubt(), Some(Differs { ahead_ms: own - other, brokers: 1 }));
         assert_eq!(broker.stamp_error_ms(), 0);
+        assert_eq!(broker.expiry_error_ms(), Some(own.min(other)));
         broker.compare(&[], 1);
-        assert_eq!(broker.pause().is_some(), own != 0, "only a jump outlasts the other broker");
+        assert_eq!(broker.doubt().is_some(), own != 0, "only a jump outlasts the other broker");
     }
 }
 
@@ -150,13 +164,13 @@ fn contradiction_outlasts_the_peer_and_a_restart() {
         }
         broker.compare(&[0], 0);
         broker.compare(&[], 1);
-        assert_eq!(broker.pause(), Some(Unconfirmed));
+        assert_eq!(broker.doubt(), Some(Unconfirmed));
         broker.find_no_peer();
-        assert_eq!(broker.pause(), Some(Jumped { ahead_ms: MONTH }));
+        assert_eq!(broker.doubt(), Some(Jumped { ahead_ms: MONTH }));
         broker.restart(HOUR, MONTH);
-        assert!(broker.pause().is_some());
+        assert!(broker.doubt().is_some());
         broker.set_clock(0);
-        assert_eq!(broker.pause(), None);
+        assert_eq!(broker.doubt(), None);
     }
 }
 
@@ -168,7 +182,7 @@ fn neither_time_nor_operator_overrules_other_brokers() {
     let differs = Differs { ahead_ms: MONTH, brokers: 2 };
     assert_eq!(broker.trust.resume(broker.sample()), Err(differs));
     broker.compare(&[], 2);
-    assert_eq!(broker.pause(), Some(Jumped { ahead_ms: MONTH }));
+    assert_eq!(broker.doubt(), Some(Jumped { ahead_ms: MONTH }));
 }
 
 #[test]
@@ -188,7 +202,7 @@ fn answer_across_a_suspension_confirms_nothing() {
     let time = TimestampMs::new(START_MS);
     let answers = vec![PeerTime { sent: Monotonic::ZERO, received: broker.sample().now, time }];
     broker.trust.compared(&PeerTimes { answers, ..PeerTimes::default() }, broker.sample());
-    assert_eq!(broker.pause(), Some(Unconfirmed));
+    assert_eq!(broker.doubt(), Some(Unconfirmed));
 }
 
 #[test]
@@ -203,31 +217,124 @@ fn single_broker_resumes_by_return_time_or_command() {
         broker.set_clock(ahead_ms);
         broker.pass(23 * HOUR);
         broker.find_no_peer();
-        assert_eq!(broker.pause(), Some(Jumped { ahead_ms }));
+        assert_eq!(broker.doubt(), Some(Jumped { ahead_ms }));
         end(&mut broker);
-        assert_eq!((broker.pause(), broker.stamp_error_ms()), (None, broker.error_ms));
+        assert_eq!((broker.doubt(), broker.stamp_error_ms()), (None, broker.error_ms));
         assert_eq!(broker.trust.resume(broker.sample()), Ok(false));
     }
 }
 
 #[test]
-fn another_jump_begins_the_wait_again() {
+fn only_an_unconfirmed_reference_pauses() {
+    let check = |own, peers: &[i64], silent| {
+        let mut broker = Broker::start(own);
+        assert_eq!(broker.expiry_error_ms(), None);
+        broker.compare(peers, silent);
+        broker.expiry_error_ms()
+    };
+    assert_eq!(check(MONTH, &[0, 0], 0), Some(0));
+    assert_eq!(check(-8_000, &[0, 0], 0), Some(-8_000));
+    assert_eq!(check(0, &[MONTH, MONTH], 0), Some(0));
+    assert_eq!(check(MONTH, &[0], 1), None);
+    assert_eq!(check(0, &[MONTH], 0), None);
+    assert_eq!(check(0, &[], 2), None);
+}
+
+#[test]
+fn drifting_clock_of_two_expires_nothing_early() {
+    let mut broker = Broker::confirmed();
+    for _ in 0..1_000 {
+        broker.error_ms += 500;
+        broker.pass(1_000_000);
+        broker.compare(&[0], 0);
+        assert!(broker.expiry_error_ms().unwrap() <= DIFFERENCE_MAX_MS);
+    }
+}
+
+#[test]
+fn each_step_is_adopted_after_its_own_24_hours() {
     let mut broker = Broker::single();
     broker.set_clock(HOUR);
-    broker.pass(23 * HOUR);
-    broker.error_ms = MONTH;
-    broker.pass(2 * HOUR);
-    assert_eq!(broker.pause(), Some(Jumped { ahead_ms: MONTH }));
+    broker.run(23);
+    broker.set_clock(MONTH);
+    assert_eq!(broker.expiry_error_ms(), Some(0));
+    broker.run(1);
+    assert_eq!(broker.expiry_error_ms(), Some(HOUR));
+    broker.run(22);
+    assert_eq!(broker.doubt(), Some(Jumped { ahead_ms: MONTH - HOUR }));
+    broker.run(1);
+    assert_eq!((broker.doubt(), broker.expiry_error_ms()), (None, Some(MONTH)));
+}
+
+#[test]
+fn only_the_lasting_part_of_a_step_is_adopted() {
+    for (between_ms, adopted_ms) in [(HOUR, HOUR), (-HOUR, 0)] {
+        let mut broker = Broker::single();
+        broker.set_clock(MONTH);
+        broker.run(12);
+        broker.set_clock(between_ms);
+        broker.set_clock(MONTH);
+        broker.run(12);
+        assert_eq!(broker.expiry_error_ms(), Some(adopted_ms));
+    }
+}
+
+#[test]
+fn unconfirmed_clock_adopts_no_late_step() {
+    let mut broker = Broker::start(0);
+    broker.compare(&[], 2);
+    broker.run(23);
+    broker.set_clock(MONTH);
+    assert_eq!(broker.expiry_error_ms(), None);
+    broker.run(1);
+    assert_eq!(broker.expiry_error_ms(), Some(0));
+}
+
+/// A virtual machine on a laptop runs for 8 hours a day, and is stepped by the other 16.
+#[test]
+fn daily_steps_keep_the_delay_bounded() {
+    for (restarts, nights_max) in [(false, 3), (true, 6)] {
+        let mut broker = Broker::single();
+        for _ in 0..60 {
+            broker.set_clock(broker.error_ms + 16 * HOUR);
+            broker.run(8);
+            if restarts {
+                broker.restart(60_000, broker.error_ms);
+            }
+            let delay_ms = broker.error_ms - broker.expiry_error_ms().unwrap();
+            assert!((0..=nights_max * 16 * HOUR).contains(&delay_ms), "{delay_ms}");
+        }
+    }
+}
+
+#[test]
+fn restart_keeps_the_size_of_a_jump() {
+    let mut broker = Broker::single();
+    broker.set_clock(6_000);
+    broker.restart(HOUR, 6_000);
+    assert_eq!(broker.doubt(), Some(Jumped { ahead_ms: 6_000 }));
+    assert_eq!(broker.expiry_error_ms(), Some(0));
+}
+
+#[test]
+fn restart_gives_a_large_step_no_older_wait() {
+    let mut broker = Broker::single();
+    broker.set_clock(60_000);
+    broker.run(23);
+    broker.set_clock(MONTH);
+    broker.restart(HOUR, MONTH);
+    broker.run(23);
+    assert_eq!(broker.expiry_error_ms(), Some(0));
 }
 
 #[test]
 fn suspension_long_stop_and_drift_are_no_jumps() {
     let mut broker = Broker::single();
     broker.pass(MONTH);
-    assert_eq!(broker.pause(), None);
+    assert_eq!(broker.doubt(), None);
     broker.restart(12 * MONTH, 0);
     for _ in 0..2_000 {
-        assert_eq!(broker.pause(), None);
+        assert_eq!(broker.doubt(), None);
         broker.error_ms += 5;
         broker.pass(10_000);
     }
@@ -240,21 +347,21 @@ fn small_steps_add_up_to_a_jump() {
         broker.error_ms += 2_000;
         broker.pass(500);
     }
-    assert!(matches!(broker.pause(), Some(Jumped { .. })));
+    assert!(matches!(broker.doubt(), Some(Jumped { .. })));
 }
 
 #[test]
-fn restart_continues_the_pause() {
+fn restart_continues_the_wait() {
     for ahead_ms in [MONTH, -MONTH] {
         let mut broker = Broker::single();
         broker.set_clock(ahead_ms);
         for _ in 0..2 {
             broker.pass(11 * HOUR);
             broker.restart(HOUR, ahead_ms);
-            assert!(matches!(broker.pause(), Some(Jumped { .. })));
+            assert!(matches!(broker.doubt(), Some(Jumped { .. })));
         }
         broker.pass(2 * HOUR);
-        assert_eq!(broker.pause(), None);
+        assert_eq!(broker.doubt(), None);
     }
 }
 
@@ -266,9 +373,9 @@ fn clock_may_be_corrected_during_or_after_a_restart() {
             broker.set_clock(ahead_ms);
             broker.restart(HOUR, at_start);
             broker.set_clock(0);
-            assert_eq!((broker.pause(), broker.stamp_error_ms()), (None, 0));
+            assert_eq!((broker.doubt(), broker.stamp_error_ms()), (None, 0));
             broker.set_clock(HOUR);
-            assert_eq!(broker.pause(), Some(Jumped { ahead_ms: HOUR }));
+            assert_eq!(broker.doubt(), Some(Jumped { ahead_ms: HOUR }));
         }
     }
 }
@@ -277,7 +384,7 @@ fn clock_may_be_corrected_during_or_after_a_restart() {
 fn start_before_the_last_stop_is_a_jump() {
     let mut broker = Broker::single();
     broker.restart(HOUR, -MONTH);
-    assert_eq!(broker.pause(), Some(Jumped { ahead_ms: HOUR - MONTH }));
+    assert_eq!(broker.doubt(), Some(Jumped { ahead_ms: HOUR - MONTH }));
     assert_eq!(broker.stamp_error_ms(), -HOUR, "only the downtime is unknown");
 }
 

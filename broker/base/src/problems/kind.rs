@@ -105,10 +105,15 @@ kinds! {
     /// File operations of a broker wait for file descriptors.
     DescriptorsExhausted = "descriptors-exhausted", Problem, ["ThalwegOpenFilesNearLimit"],
         "close idle connections, or raise the limit of open files; the broker continues by itself";
-    /// Nothing expires by age on a broker, because its clock may be wrong.
+    /// Expiry by age on a broker pauses, or its clock may be wrong by more than five minutes.
     ExpiryPaused = "expiry-paused", Problem, ["ThalwegExpiryPaused"],
         "correct the clock, for example with NTP; if it is right and no other broker answers, run \
          `thalweg cluster resume-expiry BROKER`";
+    /// The clock of a broker may be wrong by up to five minutes, so expiry by age is up to that
+    /// much late.
+    ExpiryDelayed = "expiry-delayed", Warning, [],
+        "if the clock differs from those of other brokers, synchronize it; a jump of a single broker's clock needs nothing, \
+         and is accepted after 24 hours";
     /// A broker cannot use a changed certificate, secret or password.
     ReloadFails = "reload-fails", Warning, ["ThalwegReloadFailing"],
         "the broker keeps the earlier content; correct the file before its next restart";

@@ -57,7 +57,7 @@ impl Topics for NoTopics {
 const CONTEXT: GroupContext<'static> = GroupContext {
     now: Monotonic::ZERO,
     wall: TimestampMs::NONE,
-    may_expire: false,
+    doubt_ms: None,
     topics: &NoTopics,
     groups_elsewhere: 0,
     members_elsewhere: 0,

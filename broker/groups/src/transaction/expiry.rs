@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use thalweg_base::Monotonic;
 use thalweg_foundation::defects::{Defect, planted};
+use thalweg_protocol::TimestampMs;
 use thalweg_protocol::batch::control::Marker;
 
 use super::error::TransactionError;
@@ -31,7 +32,7 @@ impl Transactions {
             if let Some(entry) = self.ids.get_mut(&id)
                 && let Some(open) = &entry.stored.open
             {
-                let open_for = context.may_expire.then(|| age(open.started, context.wall));
+                let open_for = context.expiry_time().map(|time| age(open.started, time));
                 let left = entry.stored.timeout().saturating_sub(open_for.unwrap_or_default());
                 entry.deadline = context.now.plus(left);
             }
@@ -70,9 +71,8 @@ impl Transactions {
     }
 
     /// Deletes the ids that have been idle for the expiration time.
-    pub(crate) fn expire_ids(&mut self, context: &GroupContext<'_>) {
+    pub(crate) fn expire_ids(&mut self, wall: TimestampMs) {
         let time = self.options.id_expiration;
-        let wall = context.wall;
         let expired = self
             .ids
             .iter()
@@ -131,8 +131,10 @@ impl Transactions {
     /// Lets an id of this creator expire early. Returns false if none has been idle for long
     /// enough.
     fn displace(&mut self, creator: Option<&Name>, context: &GroupContext<'_>) -> bool {
-        let idle = self.idle.next(creator, self.options.id_idle_min, context.wall);
-        let Some(id) = idle.filter(|_| context.may_expire) else { return false };
+        let Some(time) = context.expiry_time() else { return false };
+        let Some(id) = self.idle.next(creator, self.options.id_idle_min, time) else {
+            return false;
+        };
         self.write(&id, None);
         self.round.displaced_ids += 1;
         true

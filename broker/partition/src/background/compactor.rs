@@ -192,7 +192,7 @@ impl Worker {
             let end = partition.repair_state().replaced_cleaned_end();
             let is_ready = end > Offset::ZERO
                 && end <= partition.high_watermark().min(partition.tombstones_kept_from())
-                && self.clock.expiry_time().is_some();
+                && self.clock.trusted_time().is_some();
             if !is_ready {
                 partition.directory().has_new_copies.fetch_or(end > Offset::ZERO, Ordering::AcqRel);
                 continue;
@@ -239,7 +239,8 @@ impl Worker {
             if let Err(error) = partition.close_segment(self.clock.stamp(), false) {
                 tracing::warn!(%partition, %error, "no segment closed for compaction");
             }
-            let Some(plan) = partition.plan_compaction(self.clock.stamp()) else { continue };
+            let time = self.clock.expiry_time().unwrap_or_else(|| self.clock.stamp());
+            let Some(plan) = partition.plan_compaction(time) else { continue };
             let known =
                 self.shared.state.locked().logs.get(&partition.at()).cloned().unwrap_or_default();
             let topic = partition.topic();
@@ -294,9 +295,12 @@ impl Worker {
             // Only the clock tells which records are old enough.
             return;
         }
-        let now = expiry_time.unwrap_or_else(|| self.clock.stamp());
+        let stamp = self.clock.stamp();
+        let now = expiry_time.unwrap_or(stamp);
+        let doubt_ms = stamp.since(now).max(0);
         let high_watermark = partition.high_watermark();
-        let request = CompactionRequest { high_watermark, now, memory_bytes_max, is_asked };
+        let request =
+            CompactionRequest { high_watermark, now, doubt_ms, memory_bytes_max, is_asked };
         let mut throttle = Throttle::new(begun);
         let mut pace = |bytes: u64| {
             // Parallel runs share the rate.

@@ -104,6 +104,51 @@ fn jump_expires_no_record_and_no_producer() {
 }
 
 #[test]
+fn step_delays_retention_only_by_its_size() {
+    for (step_ms, delay_ms) in [(6_000, 0), (YEAR_MS, 0), (-6_000, 6_000)] {
+        let mut broker = Broker::new(|_| {});
+        broker.append(NOW, b"key", Some(b"value"));
+        broker.shift_clock(step_ms);
+        broker.node.clock.advance(Duration::from_millis(KEPT_MS.unsigned_abs() + delay_ms - 1));
+        assert_eq!(broker.clean(), (0, 1), "{step_ms}");
+        broker.node.clock.advance(Duration::from_millis(2));
+        assert_eq!(broker.clean(), (1, 0), "{step_ms}");
+    }
+}
+
+/// The machine stood still, so the reference is too early, and the wall clock is right.
+#[test]
+fn expiry_time_of_a_doubt_makes_no_record_older() {
+    let mut broker = Broker::new(|_| {});
+    broker.shift_clock(YEAR_MS);
+    broker.append(NOW, b"key", Some(b"value"));
+    assert_eq!(broker.clean(), (0, 1));
+    broker.clock.resume().unwrap();
+    broker.node.partition.retain_exactly(&*broker.clock, true).unwrap();
+    assert_eq!(broker.clean(), (0, 1));
+}
+
+#[test]
+fn expiry_time_of_a_doubt_makes_no_tombstone_older() {
+    let mut broker = Broker::compacted(0);
+    broker.shift_clock(YEAR_MS);
+    broker.append(NOW, b"key", None);
+    assert_eq!(broker.compact(), (2, 0));
+    broker.clock.resume().unwrap();
+    assert_eq!(broker.compact(), (3, 0));
+}
+
+#[test]
+fn tombstone_expires_during_a_doubt() {
+    let mut broker = Broker::compacted(0);
+    broker.append(NOW, b"key", None);
+    assert_eq!(broker.compact(), (2, 0));
+    broker.shift_clock(6_000);
+    broker.node.clock.advance(KEPT);
+    assert_eq!(broker.compact(), (3, 1));
+}
+
+#[test]
 fn retention_by_size_goes_on_after_a_jump() {
     let mut broker = Broker::new(|log| log.retention_bytes = Some(1));
     broker.append(NOW, b"key", Some(b"first"));

@@ -146,7 +146,7 @@ impl Metadata {
             has_current_lease: true,
             is_upgraded: true,
             has_queues: true,
-            may_expire: true,
+            doubt_ms: Some(0),
         }
     }
 }

@@ -1,5 +1,5 @@
-//! Takes an operator's word that this broker's clock is right, which ends a pause of the expiry by
-//! age.
+//! Takes an operator's word that this broker's clock is right, which ends a pause or a delay of the
+//! expiry by age.
 
 use thalweg_protocol::ErrorCode;
 use thalweg_protocol::native::{ResumeExpiryRequest, ResumeExpiryResponse};
@@ -27,9 +27,9 @@ impl Call for ResumeExpiryRequest {
                 );
                 return Err(Failure::new(ErrorCode::LeaderNotAvailable, message));
             }
-            let resumed = services.guarded_clock.resume().map_err(|pause| {
+            let resumed = services.guarded_clock.resume().map_err(|doubt| {
                 let message = format!(
-                    "broker {broker} does not resume its expiry: {pause}; synchronise the clocks with NTP"
+                    "broker {broker} does not resume its expiry: {doubt}; synchronise the clocks with NTP"
                 );
                 Failure::new(ErrorCode::InvalidRequest, message)
             })?;

@@ -302,8 +302,13 @@ fn compaction(broker: &Broker) -> (Arc<Partition>, CompactionRequest) {
     replica.close_segment(now, true).unwrap();
     broker.sync();
     let high_watermark = replica.high_watermark();
-    let request =
-        CompactionRequest { high_watermark, now, memory_bytes_max: 1 << 20, is_asked: true };
+    let request = CompactionRequest {
+        high_watermark,
+        now,
+        doubt_ms: 0,
+        memory_bytes_max: 1 << 20,
+        is_asked: true,
+    };
     (replica, request)
 }
 

@@ -62,7 +62,7 @@ pub(crate) async fn retain(options: TieringOptions, mut surveys: watch::Receiver
         let mut facts = logs.read(led, RetentionFacts::of).await;
         // The facts of a slow directory may be older than a change of the retention.
         facts.retain(|facts| limits.get(&facts.partition) == Some(&facts.limits));
-        let round = starts.round(&facts, options.clock.expiry_time());
+        let round = starts.round(&facts, options.clock.expiry_time(), options.clock.trusted_time());
         unread.extend(round.reads.into_iter().map(|chain| (chain.partition, chain)));
         for raise in round.raises.iter().filter(|raise| raise.log_start > Offset::ZERO) {
             tracing::info!(partition = %raise.partition, log_start = %raise.log_start, "raising the log start of a tiered partition");

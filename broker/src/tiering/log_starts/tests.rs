@@ -51,7 +51,8 @@ fn facts(ms: Option<i64>, bytes: Option<u64>) -> RetentionFacts {
 
 /// The log start that a round asks for, and the number of lists that it reads.
 fn round(starts: &mut LogStarts, facts: &RetentionFacts, now: i64) -> (Option<i64>, usize) {
-    let round = starts.round(std::slice::from_ref(facts), Some(TimestampMs::new(now)));
+    let now = Some(TimestampMs::new(now));
+    let round = starts.round(std::slice::from_ref(facts), now, now);
     starts.check_invariants().unwrap();
     (round.raises.first().map(|raise| raise.log_start.get()), round.reads.len())
 }
@@ -59,7 +60,8 @@ fn round(starts: &mut LogStarts, facts: &RetentionFacts, now: i64) -> (Option<i6
 /// A planner that has asked for the list, and has got these objects.
 fn with_list(facts: &RetentionFacts, objects: Option<Vec<ObjectRef>>) -> LogStarts {
     let mut starts = LogStarts::default();
-    let chain = starts.round(std::slice::from_ref(facts), Some(TimestampMs::new(0))).reads[0];
+    let now = Some(TimestampMs::new(0));
+    let chain = starts.round(std::slice::from_ref(facts), now, now).reads[0];
     starts.check_invariants().unwrap();
     starts.list_read(&chain, objects.map(|objects| Oldest { objects, ..Oldest::default() }));
     starts.check_invariants().unwrap();
@@ -95,7 +97,7 @@ fn objects_expire_one_by_one() {
 #[test]
 fn only_sizes_count_without_a_time() {
     let facts = facts(Some(0), Some(300));
-    let raises = with_all_objects(&facts).round(std::slice::from_ref(&facts), None).raises;
+    let raises = with_all_objects(&facts).round(std::slice::from_ref(&facts), None, None).raises;
     assert_eq!(raises[0].log_start, Offset::new(10));
 }
 
@@ -108,6 +110,17 @@ fn append_in_the_future_counts_from_the_first_round() {
     for (now, expected) in [(110, None), (111, Some(10))] {
         assert_eq!(round(&mut with_list(&facts, Some(objects.clone())), &facts, now).0, expected);
     }
+}
+
+#[test]
+fn expiry_time_of_a_doubt_makes_no_object_older() {
+    let mut facts = facts(Some(100), None);
+    facts.head = facts.head.map(|head| Head { newest: TimestampMs::new(1_000), ..head });
+    let objects = vec![ObjectRef { last_append: TimestampMs::new(1_000), ..object(0) }];
+    let mut starts = LogStarts::default();
+    let doubted = starts.round(std::slice::from_ref(&facts), Some(TimestampMs::new(0)), None);
+    starts.list_read(&doubted.reads[0], Some(Oldest { objects, ..Oldest::default() }));
+    assert_eq!(round(&mut starts, &facts, 1_000).0, None);
 }
 
 #[test]

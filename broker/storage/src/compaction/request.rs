@@ -16,8 +16,10 @@ pub type TombstonesKeptFrom<'a> = &'a dyn Fn() -> Offset;
 pub struct CompactionRequest {
     /// Nothing is compacted above the last stable offset that results from it.
     pub high_watermark: Offset,
-    /// The broker's clock.
+    /// The time against which records and tombstones are old enough.
     pub now: TimestampMs,
+    /// How much later than `now` it may be. The time of new tombstones counts from the later time.
+    pub doubt_ms: i64,
     /// The memory limit for the map of keys, in bytes.
     pub memory_bytes_max: usize,
     /// The run was requested by a user: compact everything possible, even if no run is due.

@@ -157,6 +157,7 @@ impl Run<'_> {
             aborts: &aborts,
             remembered: &remembered,
             now: self.request.now,
+            doubt_ms: self.request.doubt_ms,
             delete_retention_ms: rules.delete_retention_ms,
             tombstones_kept_from: (self.kept_from)(),
         };

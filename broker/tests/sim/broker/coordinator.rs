@@ -47,7 +47,7 @@ pub struct Surroundings {
     pub wall: TimestampMs,
     /// The uncorrected clock, by which queues deliver.
     pub machine_wall: TimestampMs,
-    pub may_expire: bool,
+    pub expiry_time: Option<TimestampMs>,
     pub has_current_metadata: bool,
     /// The latest time at which the image is known to have been complete.
     pub metadata_confirmed: Option<Monotonic>,
@@ -62,7 +62,7 @@ impl Surroundings {
         GroupContext {
             now: self.now,
             wall: self.wall,
-            may_expire: self.may_expire,
+            doubt_ms: self.expiry_time.map(|time| self.wall.since(time)),
             topics: &self.topics,
             groups_elsewhere: 0,
             members_elsewhere: 0,

@@ -314,7 +314,7 @@ impl Process {
             now,
             wall: self.clock.stamp(),
             machine_wall: self.clock.wall(),
-            may_expire: self.clock.expiry_time().is_some(),
+            expiry_time: self.clock.expiry_time(),
             has_current_metadata: self.has_current_metadata(now),
         })
     }

@@ -139,7 +139,8 @@ impl TieringDriver {
         led.retain(|led| is_round || self.starts.is_urgent(led));
         if !host.awaits(&Purpose::Retention) {
             let facts: Vec<_> = led.iter().map(RetentionFacts::of).collect();
-            let round = self.starts.round(&facts, host.clock.expiry_time());
+            let round =
+                self.starts.round(&facts, host.clock.expiry_time(), host.clock.trusted_time());
             for chain in round.reads {
                 self.begin(Work::ReadOldest(chain), host.now, context);
             }

@@ -104,6 +104,20 @@ fn leader_whose_clock_jumps_ahead_deletes_nothing() {
 }
 
 #[test]
+fn leader_whose_clock_stays_wrong_expires_in_time() {
+    for error_ms in [MINUTES_MS, 8_000, -8_000] {
+        let mut script = Script::with_retention();
+        script.commit();
+        script.world.set_clock(A, error_ms);
+        let delay = Duration::from_millis(error_ms.min(0).unsigned_abs());
+        script.retain_for(RETENTION + delay + 2 * WHILE);
+        let log_start = script.replica(A).reader().local_start().get();
+        assert_eq!(usize::try_from(log_start), Ok(script.committed_end()), "{error_ms}");
+        script.expire_all();
+    }
+}
+
+#[test]
 fn leader_that_starts_ahead_deletes_nothing() {
     assert_caught(&[(Defect::ExpireByOwnClock, TOO_EARLY)], |_| {
         let mut script = Script::with_retention();

@@ -139,9 +139,11 @@ fn no_id_or_marker_expires_by_a_clock_in_doubt() {
     state.round(vec![Request::WriteMarker(outcome)], &context(0));
     let later = context(1 << 40);
     state.tick(&context(1_000), context(1_000).now);
-    let paused = GroupContext { may_expire: false, ..later };
-    assert_eq!(state.tick(&paused, paused.now).displaced_ids, 0);
-    assert_eq!(state.clean(&paused).records, []);
+    for doubt_ms in [None, Some(1 << 40)] {
+        let doubted = GroupContext { doubt_ms, ..later };
+        assert_eq!(state.tick(&doubted, doubted.now).displaced_ids, 0);
+        assert_eq!(state.clean(&doubted).records, []);
+    }
     assert!(state.clean(&later).records.contains(&Record::LastMarker(outcome.pair.id, None)));
     assert_eq!(state.transactional_ids(), 0);
 }

@@ -333,6 +333,7 @@ impl Partition {
         let request = CompactionRequest {
             high_watermark: self.high_watermark(),
             now,
+            doubt_ms: 0,
             memory_bytes_max: 0,
             is_asked: false,
         };
@@ -386,12 +387,12 @@ impl Partition {
 /// Brings the log's times up to date, and returns the time against which its records and producers
 /// may expire. The caller holds the log, so no append has a later time.
 pub(crate) fn prepare_expiry(log: &mut Log, clock: &dyn Clock) -> Option<TimestampMs> {
-    let now = clock.expiry_time();
-    if let Some(now) = now {
+    let trusted = clock.trusted_time();
+    if let Some(now) = trusted {
         log.lower_future_times(now);
     }
-    log.sample_append_time(now.unwrap_or_else(|| clock.stamp()));
-    now
+    log.sample_append_time(trusted.unwrap_or_else(|| clock.stamp()));
+    clock.expiry_time()
 }
 
 /// Like [`Partition::delete_below`] for each of these partitions. The results have the same order.

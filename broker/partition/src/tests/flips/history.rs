@@ -141,8 +141,13 @@ pub(super) fn next_number(node: &Node) -> TransactionNumber {
 /// Compacts the closed segments.
 pub(super) fn compact(node: &Node) -> Result<u64, String> {
     let high_watermark = node.partition.high_watermark();
-    let request =
-        CompactionRequest { high_watermark, now: NOW, memory_bytes_max: 1 << 16, is_asked: true };
+    let request = CompactionRequest {
+        high_watermark,
+        now: NOW,
+        doubt_ms: 0,
+        memory_bytes_max: 1 << 16,
+        is_asked: true,
+    };
     let compacted = node.partition.compact(&request, &mut |_| true);
     compacted.map(|stats| stats.removed_records).map_err(|error| error.to_string())
 }

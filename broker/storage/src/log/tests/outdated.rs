@@ -36,8 +36,13 @@ fn compacted() -> (Fixture, Backup) {
         true
     };
     let high_watermark = offset(LOG_END);
-    let request =
-        CompactionRequest { high_watermark, now: NOW, memory_bytes_max: 1 << 20, is_asked: true };
+    let request = CompactionRequest {
+        high_watermark,
+        now: NOW,
+        doubt_ms: 0,
+        memory_bytes_max: 1 << 20,
+        is_asked: true,
+    };
     let stats = compact(&reader, &with_log, &|| high_watermark, &request, &mut |_| true).unwrap();
     assert_eq!((stats.groups, stats.removed_records), (1, 5));
     (it, backup)

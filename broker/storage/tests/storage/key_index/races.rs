@@ -37,8 +37,13 @@ fn compact_all(log: &mut Log) {
     let reader = log.reader();
     let log = RefCell::new(log);
     let high_watermark = reader.log_end();
-    let request =
-        CompactionRequest { high_watermark, now: NOW, memory_bytes_max: 1 << 16, is_asked: true };
+    let request = CompactionRequest {
+        high_watermark,
+        now: NOW,
+        doubt_ms: 0,
+        memory_bytes_max: 1 << 16,
+        is_asked: true,
+    };
     let with_log = |work: &mut dyn FnMut(&mut Log)| {
         work(&mut log.borrow_mut());
         true

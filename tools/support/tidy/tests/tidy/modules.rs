@@ -24,7 +24,7 @@ const LAYERS: &[(&str, Layers)] = &[
             "recovery",
         ],
     ),
-    ("broker/base/src/", &["config problems", "metrics transport"]),
+    ("broker/base/src/", &["clock_trust config problems", "metrics transport"]),
     ("broker/tiering/src/", &["store", "backend objects", "cache"]),
     ("broker/partition/src/", &["state disk", "driver", "background"]),
     ("broker/src/", &["tiering", "replication coordinator", "queues", "api", "frontend", "server"]),

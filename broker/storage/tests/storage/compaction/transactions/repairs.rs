@@ -120,8 +120,13 @@ fn repair_during_a_pass_brings_back_no_deleted_key() {
     let bytes_before = reader.bytes_on_disk();
     let high_watermark = reader.log_end();
     let now = pair.now;
-    let request =
-        CompactionRequest { high_watermark, now, memory_bytes_max: 1 << 20, is_asked: true };
+    let request = CompactionRequest {
+        high_watermark,
+        now,
+        doubt_ms: 0,
+        memory_bytes_max: 1 << 20,
+        is_asked: true,
+    };
     let mut repaired = None;
     leader.locked(|with_log| {
         let mut pace = |_| {
