@@ -28,9 +28,9 @@ use crate::identity::{Identity, Principal};
 pub struct Authorizer {
     mode: AccessMode,
     super_users: HashSet<String>,
-    /// False with open access and no `audit.file`, where the audit lines would only fill the
-    /// broker's log.
-    audits_changes: bool,
+    /// Whether an admitted request gets a line before its changes do. With open access and no
+    /// `audit.file`, that line would only fill the broker's log.
+    audits_attempts: bool,
     audit: Audit,
 }
 
@@ -48,7 +48,7 @@ impl Authorizer {
         Self {
             mode,
             super_users: config.access.super_users.iter().map(|user| user.0.clone()).collect(),
-            audits_changes: mode != AccessMode::Open || config.audit.file.is_some(),
+            audits_attempts: mode != AccessMode::Open || config.audit.file.is_some(),
             audit,
         }
     }
@@ -169,11 +169,6 @@ impl Rights {
         self.record(event, if refusal.is_some() { Counting::Equal } else { Counting::Never });
     }
 
-    /// Whether the audit log records changes. If not, nothing need be looked up for it.
-    pub fn audits_changes(&self) -> bool {
-        self.authorizer.audits_changes
-    }
-
     /// Audits an event with the caller's identity.
     pub fn record(&self, event: AuditEvent<'_>, counting: Counting) {
         let Identity { principal, address, client_id, .. } = &self.identity;
@@ -191,7 +186,7 @@ impl Rights {
     /// writes.
     fn audits(&self, operation: Operation) -> bool {
         use Operation::{Alter, AlterConfigs, Create, Delete};
-        self.authorizer.audits_changes
+        self.authorizer.audits_attempts
             && matches!(operation, Create | Delete | Alter | AlterConfigs)
     }
 

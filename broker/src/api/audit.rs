@@ -116,11 +116,10 @@ impl AuditedChanges {
         validate_only: bool,
         intents: impl IntoIterator<Item = Intent>,
     ) -> Self {
-        let is_audited = context.rights.audits_changes() && !validate_only;
         Self {
             rights: Arc::clone(&context.rights),
             request: context.request,
-            intents: if is_audited { intents.into_iter().collect() } else { VecDeque::new() },
+            intents: if validate_only { VecDeque::new() } else { intents.into_iter().collect() },
             counting: Counting::Never,
         }
     }
@@ -130,6 +129,11 @@ impl AuditedChanges {
         let mut audited = Self::begin(context, false, [intent]);
         audited.counting = Counting::Similar;
         audited
+    }
+
+    /// Gives each change a line after all, because it has turned out to be no ordinary work.
+    pub(super) const fn count_none(&mut self) {
+        self.counting = Counting::Never;
     }
 
     /// Audits the effects of the next changes, in the order of the intents.

@@ -31,6 +31,8 @@ use crate::partition::refusal_of_all;
 pub(crate) struct Create {
     pub(crate) topics: Vec<NewTopic>,
     pub(crate) validate_only: bool,
+    /// Whether the client has only asked for the metadata of these topics.
+    pub(crate) is_automatic: bool,
 }
 
 /// Topics to delete; each succeeds or fails on its own.
@@ -123,13 +125,16 @@ async fn create(
     let no_space = no_space(&services);
     // Without space, still validate: an invalid topic gets its own error, the others `no_space`.
     let validate_only = request.validate_only || no_space.is_some();
-    let mut audited =
-        AuditedChanges::begin(&context, validate_only, request.topics.iter().map(audit::creation));
+    let is_automatic = request.is_automatic;
+    let intents = request.topics.iter().map(|topic| audit::creation(topic, is_automatic));
+    let mut audited = AuditedChanges::begin(&context, validate_only, intents);
     let results = audited
         .check(create_once_formed(&services, request.topics, validate_only, deadline).await)?;
     let defaults = services.defaults();
     audited.conclude(
-        results.iter().map(|result| Effect::of(result, |it| audit::created(it, &defaults))),
+        results.iter().map(|result| {
+            Effect::of(result, |topic| audit::created(topic, is_automatic, &defaults))
+        }),
     );
     let mut topics = Vec::with_capacity(names.len());
     for ((name, likely_seconds), result) in names.into_iter().zip(likely_seconds).zip(results) {
@@ -234,7 +239,11 @@ pub(super) async fn create_missing(
             || NewTopic { name: name.clone(), needs_metric_name: true, ..NewTopic::default() };
         wanted.map_or_else(usual, wanted_topic)
     };
-    let request = Create { topics: names.iter().map(topic).collect(), validate_only: false };
+    let request = Create {
+        topics: names.iter().map(topic).collect(),
+        validate_only: false,
+        is_automatic: true,
+    };
     let early_end = context.early_end.clone().unwrap_or_default();
     let early_end = async {
         early_end.cancelled().await;
@@ -304,7 +313,9 @@ impl Call for Delete {
             let image = services.metadata.image();
             let topics: Vec<_> = self.topics.iter().map(|topic| identify(&image, topic)).collect();
             let request = DeleteTopics { topics: self.topics };
-            let intents = topics.iter().map(|topic| audit::deletion(&image, &topic.name));
+            let defaults = services.defaults();
+            let intents =
+                topics.iter().map(|topic| audit::deletion(&image, &topic.name, &defaults));
             let mut audited = AuditedChanges::begin(&context, false, intents);
             let results =
                 audited.check(services.metadata.execute(request, context.timeout).await)?;

@@ -114,10 +114,15 @@ impl Entry {
         Self { detail: detail.to_owned(), ..self }
     }
 
+    /// The key of one client's similar events on one resource.
+    pub(super) fn client_key(&self) -> Self {
+        self.clone().with_detail("")
+    }
+
     /// The key under which similar events on one resource are counted. It has no client id, because
     /// each start of a job may have another client id.
     pub(super) fn resource_key(&self) -> Self {
-        Self { client_id: String::new(), ..self.clone().with_detail("") }
+        Self { client_id: String::new(), ..self.client_key() }
     }
 
     /// The key under which a principal's events are counted. It has no field that a client can vary

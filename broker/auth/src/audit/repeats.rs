@@ -3,9 +3,10 @@
 //!
 //! The commits of a consumer that assigns partitions to itself look like an operator's changes of
 //! offsets, and would flood the log. So a caller gets only a few lines in a period for the offsets
-//! of a group, or for the aborts of a transactional id.
+//! of a group, or for the aborts of a transactional id. A client that has exceeded them is
+//! *steady*: it gets only the count, until it rests for a period.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::mem;
 
 use super::event::{AuditOutcome, Entry};
@@ -46,6 +47,9 @@ pub(super) struct Repeats {
     /// Similar events beyond the bound, so that the flood of one user hides no change of another
     /// user.
     by_principal: Tallies,
+    /// The clients whose similar events were counted in the last period, with their resources. At
+    /// most one for each tally of that period.
+    steady: BTreeSet<Entry>,
 }
 
 #[derive(Debug, Default)]
@@ -66,7 +70,9 @@ impl Repeats {
             Counting::Never => Seen::First,
             Counting::Equal => tallies.count(entry, entry, 1),
             Counting::Similar => {
-                match tallies.count(&entry.resource_key(), entry, SIMILAR_LINES_MAX) {
+                let lines_max =
+                    if self.steady.contains(&entry.client_key()) { 0 } else { SIMILAR_LINES_MAX };
+                match tallies.count(&entry.resource_key(), entry, lines_max) {
                     Seen::Surplus => {
                         self.by_principal.count(&entry.principal_key(), entry, SIMILAR_LINES_MAX)
                     }
@@ -78,11 +84,16 @@ impl Repeats {
 
     /// Begins a new period. Returns the latest of each kind of events that was repeated in the last
     /// period, with its count.
-    pub(super) fn end_period(&mut self) -> impl Iterator<Item = (Entry, u64)> + use<> {
-        let Self { by_outcome, by_principal } = mem::take(self);
+    pub(super) fn end_period(&mut self) -> Vec<(Entry, u64)> {
+        let Self { by_outcome, by_principal, .. } = mem::take(self);
         let all = by_outcome.into_values().chain([by_principal]).flat_map(|tallies| tallies.0);
-        all.filter(|(_, tally)| tally.repeats > 0)
+        let repeated: Vec<_> = all
+            .filter(|(_, tally)| tally.repeats > 0)
             .map(|(key, tally)| (tally.latest.unwrap_or(key), tally.repeats))
+            .collect();
+        let changes = repeated.iter().filter(|(latest, _)| latest.outcome.is_change());
+        self.steady = changes.map(|(latest, _)| latest.client_key()).collect();
+        repeated
     }
 }
 

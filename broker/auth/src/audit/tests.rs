@@ -120,6 +120,22 @@ fn similar_changes_end_in_a_count_with_the_latest() {
 }
 
 #[test]
+fn steady_client_gets_one_line_and_hides_no_other() {
+    let fixture = Fixture::new();
+    let commit = |client_id, detail| {
+        let event = AuditEvent { client_id, detail, ..AuditEvent::new(AuditOutcome::Changed) };
+        fixture.audit.record_counted(&event, Counting::Similar);
+    };
+    (0..12).for_each(|_| commit("job", "first minute"));
+    let before = fixture.lines().len();
+    (0..12).for_each(|_| commit("job", "second minute"));
+    commit("operator", "reset");
+    let lines = fixture.lines();
+    let details: Vec<_> = lines.iter().map(|line| line["detail"].as_str().unwrap()).collect();
+    assert_eq!(details[before..], ["reset", "second minute"]);
+}
+
+#[test]
 fn flood_of_one_user_hides_no_change_of_another() {
     let fixture = Fixture::new();
     let reset = |principal, resource: &str| {

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use thalweg_protocol::PartitionIndex;
 
 use super::ask::{EachGroup, check_distinct, for_each, led_shards, refused};
-use crate::api::audit::{AuditedChanges, Effect, Intent};
+use super::audit::delete_audited;
 use crate::api::{
     Call, Checked, Failure, Guard, Operation, Permit, Resource, Started, Verdict, View, Wait,
 };
@@ -122,19 +122,8 @@ impl Call for Delete {
 
     fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<EachGroup<()>> {
         let all = for_each(self.0, move |name| {
-            let detail = "delete the group with its offsets".to_owned();
-            let intent = Intent::new(Operation::Delete, Resource::Group(&name), detail);
-            let mut audited = AuditedChanges::begin(&context, false, [intent]);
-            let answer =
-                services.groups.ask(coordinator::Request::Delete(name.clone()), context.timeout);
-            async move {
-                let deleted = match answer.await {
-                    Ok(Answer::Deleted) => Ok(()),
-                    other => Err(refused(other)),
-                };
-                audited.conclude([Effect::of(&deleted, |()| Effect::Stored)]);
-                (name, deleted)
-            }
+            let deleted = delete_audited(&services, &context, &name);
+            async move { (name, deleted.response().await) }
         });
         Started::pending(async move { Ok(all.await) })
     }

@@ -3,6 +3,7 @@
 use uuid::Uuid;
 
 use super::ask::ask;
+use crate::api::audit::{AuditedChanges, Effect, Intent};
 use crate::api::{Call, Checked, Failure, Guard, Operation, Resource, Started, Verdict, Wait};
 use crate::coordinator::{
     self, Answer, ClassicHeartbeat, JoinGroup, Joined, LeaveGroup, SyncGroup, Synced,
@@ -74,9 +75,23 @@ impl Call for LeaveGroup {
     }
 
     fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<Self::Response> {
-        ask(&services, coordinator::Request::Leave(self), &context, |answer| {
+        // A member knows its id. An operator names only the instance.
+        let is_removed: Vec<_> = self.members.iter().map(|it| it.member.is_empty()).collect();
+        let intents = self.members.iter().filter(|it| it.member.is_empty()).map(|leaver| {
+            let instance = leaver.instance.as_deref().unwrap_or_default();
+            let detail = format!("remove the member with the instance id {instance:?}");
+            Intent::new(Operation::Read, Resource::Group(&self.group), detail)
+        });
+        let mut audited = AuditedChanges::begin(&context, false, intents);
+        let left = ask(&services, coordinator::Request::Leave(self), &context, |answer| {
             let Answer::Left(members) = answer else { return None };
-            Some(members.into_iter().map(|left| left.map_err(Failure::from)).collect())
+            Some(members.into_iter().map(|left| left.map_err(Failure::from)).collect::<Vec<_>>())
+        });
+        Started::pending(async move {
+            let results = audited.check(left.response().await)?;
+            let removals = results.iter().zip(is_removed).filter(|(_, is_removed)| *is_removed);
+            audited.conclude(removals.map(|(result, _)| Effect::of(result, |()| Effect::Stored)));
+            Ok(results)
         })
     }
 }

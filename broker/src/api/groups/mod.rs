@@ -14,7 +14,7 @@ mod size;
 
 pub(crate) use administration::{Delete, Describe, List};
 pub(super) use ask::{ask, check_distinct, for_each, led_shards, refused, with_user};
-pub(super) use audit::audit_offsets;
+pub(super) use audit::{OffsetChange, audit_offsets};
 pub(crate) use classic::JoinResponse;
 pub(crate) use find::{CoordinatorAt, Find};
 pub(crate) use heartbeat::{PacedHeartbeat, QueueHeartbeat};

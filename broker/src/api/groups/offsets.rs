@@ -5,7 +5,7 @@ use std::sync::Arc;
 use thalweg_protocol::{Offset, TopicPartition};
 
 use super::ask::{ask, check_distinct, for_each, led_shards, refused};
-use super::audit::audit_offsets;
+use super::audit::{OffsetChange, audit_offsets};
 use super::size::{OffsetsSize, check_repetitions};
 use crate::api::{
     Call, Checked, Failure, Guard, Operation, Permit, Resource, Started, Verdict, View, Wait,
@@ -31,13 +31,18 @@ impl Call for Commit {
 
     fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<Self::Response> {
         let start = |commit| ask(&services, coordinator::Request::Commit(commit), &context, done);
-        if !self.member.is_empty() || !context.rights.audits_changes() {
+        if !self.member.is_empty() {
             return start(self);
         }
         let offsets = self.items.iter().map(|item| (item.partition, item.offset)).collect();
-        audit_offsets(&services, &context, Operation::Read, self.group.clone(), offsets, || {
-            start(self)
-        })
+        audit_offsets(
+            &services,
+            &context,
+            OffsetChange::Commit,
+            self.group.clone(),
+            offsets,
+            || start(self),
+        )
     }
 }
 
@@ -52,13 +57,15 @@ impl Call for DeleteOffsets {
     fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<Self::Response> {
         let start =
             |delete| ask(&services, coordinator::Request::DeleteOffsets(delete), &context, done);
-        if !context.rights.audits_changes() {
-            return start(self);
-        }
         let offsets = self.partitions.iter().map(|at| (*at, Offset::NONE)).collect();
-        audit_offsets(&services, &context, Operation::Delete, self.group.clone(), offsets, || {
-            start(self)
-        })
+        audit_offsets(
+            &services,
+            &context,
+            OffsetChange::Deletion,
+            self.group.clone(),
+            offsets,
+            || start(self),
+        )
     }
 }
 

@@ -2,8 +2,9 @@
 
 use thalweg_protocol::{ErrorCode, Offset, TopicPartition};
 
+use crate::api::audit::{AuditedChanges, Effect, Intent};
 use crate::api::in_pool::answer_all;
-use crate::api::{Call, Checked, Failure, Guard, Operation, Started, Verdict};
+use crate::api::{Call, Checked, Failure, Guard, Operation, Resource, Started, Verdict};
 use crate::partition::Standing;
 
 #[derive(Debug)]
@@ -40,7 +41,7 @@ impl Call for Request {
 
     /// Requests the runs and returns without waiting for them. Clients repeat the request to see
     /// the progress.
-    fn begin(self, Checked { services, .. }: Checked<Self>) -> Started<Response> {
+    fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<Response> {
         answer_all(services, self.items.len(), move |services| {
             let log = |at: TopicPartition| {
                 let partition = services.table.get(at)?;
@@ -51,6 +52,10 @@ impl Call for Request {
                 };
                 if self.run {
                     services.compactor.ask(at);
+                    let topic = Resource::Topic(partition.topic().as_str());
+                    let detail = format!("compact partition {} now", at.partition);
+                    let intent = Intent::new(Operation::Alter, topic, detail);
+                    AuditedChanges::begin(&context, false, [intent]).conclude([Effect::Stored]);
                 }
                 Ok(Log {
                     standing: services.compactor.standing(at),

@@ -9,7 +9,7 @@ use bytes::Bytes;
 use thalweg_protocol::{ErrorCode, Offset, TopicPartition};
 use thalweg_queues::import_save;
 
-use crate::api::groups::{EachPartition, ask, audit_offsets, done};
+use crate::api::groups::{EachPartition, OffsetChange, ask, audit_offsets, done};
 use crate::api::queues::check_start;
 use crate::api::{Call, Checked, Failure, Guard, Operation, Resource, Started, Verdict};
 use crate::base::run_blocking;
@@ -50,13 +50,12 @@ impl Call for CopyGroup {
                     .await?;
             }
             let start = |copy| ask(&services, Request::CopyOffsets(copy), &context, done);
-            let started = if context.rights.audits_changes() {
-                let offsets = copy.items.iter().map(|item| (item.partition, item.offset)).collect();
-                let group = copy.group.clone();
-                audit_offsets(&services, &context, Operation::Read, group, offsets, || start(copy))
-            } else {
-                start(copy)
-            };
+            let offsets = copy.items.iter().map(|item| (item.partition, item.offset)).collect();
+            let group = copy.group.clone();
+            let started =
+                audit_offsets(&services, &context, OffsetChange::Commit, group, offsets, || {
+                    start(copy)
+                });
             started.response().await
         })
     }

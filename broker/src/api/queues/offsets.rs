@@ -5,7 +5,7 @@ use thalweg_protocol::ErrorCode;
 use super::copies::check_start;
 use super::start_epochs::add_epochs;
 use crate::api::audit::{AuditedChanges, Effect, Intent};
-use crate::api::groups::{EachPartition, ask, audit_offsets, done, refused};
+use crate::api::groups::{EachPartition, OffsetChange, ask, audit_offsets, done, refused};
 use crate::api::{
     Call, Checked, Context, Failure, Guard, Operation, Permit, Resource, Services, Started,
     Verdict, begin_checked,
@@ -52,15 +52,17 @@ impl StartQueue {
     fn carry_out(self, services: &Services, context: &Context) -> Started<EachPartition<()>> {
         let Self(commit, start) = self;
         let begin = |commit| ask(services, Request::StartQueue(commit, start), context, done);
-        if !context.rights.audits_changes() {
-            return begin(commit);
-        }
         let group = commit.group.clone();
         if start != QueueStart::Create {
             let offsets = commit.items.iter().map(|item| (item.partition, item.offset)).collect();
-            return audit_offsets(services, context, Operation::Read, group, offsets, || {
-                begin(commit)
-            });
+            return audit_offsets(
+                services,
+                context,
+                OffsetChange::QueueReset,
+                group,
+                offsets,
+                || begin(commit),
+            );
         }
         let intent = Intent::new(
             Operation::Read,

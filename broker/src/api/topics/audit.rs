@@ -9,25 +9,50 @@ use crate::cluster::{
 };
 use crate::config::{AppliedDefaults, DescribedSetting, SettingSource};
 
-pub(super) fn creation(topic: &NewTopic) -> Intent {
-    Intent::new(Operation::Create, Resource::Topic(&topic.name), "create the topic".to_owned())
+pub(super) fn creation(topic: &NewTopic, is_automatic: bool) -> Intent {
+    Intent::new(Operation::Create, Resource::Topic(&topic.name), creating(is_automatic).to_owned())
 }
 
-pub(super) fn created(topic: &CreatedTopic, defaults: &AppliedDefaults) -> Effect {
+const fn creating(is_automatic: bool) -> &'static str {
+    if is_automatic {
+        "create the topic automatically (auto_create_topics)"
+    } else {
+        "create the topic"
+    }
+}
+
+pub(super) fn created(
+    topic: &CreatedTopic,
+    is_automatic: bool,
+    defaults: &AppliedDefaults,
+) -> Effect {
     let CreatedTopic { partitions, replication_factor, configs, .. } = topic;
     let shape = format!("partitions={partitions}, replication_factor={replication_factor}");
-    let all = settings(configs, usize::try_from(*replication_factor).unwrap_or(1), defaults);
-    let own = all.values().filter(|setting| setting.source == SettingSource::Topic);
-    let settings = listed(own.map(|setting| format!("{}={:?}", setting.key, setting.value)));
-    Effect::StoredAs(vec![format!("create the topic with {shape} and the settings {settings}")])
+    let own = own_settings(configs, usize::try_from(*replication_factor).unwrap_or(1), defaults);
+    let action = creating(is_automatic);
+    Effect::StoredAs(vec![format!("{action} with {shape} and the settings {own}")])
 }
 
-pub(super) fn deletion(before: &Image, name: &str) -> Intent {
-    let was = before
-        .topic_named(name)
-        .map(|topic| format!(" (was id={}, partitions={})", topic.id, topic.partitions.len()));
+/// Names all that is needed to create the topic again.
+pub(super) fn deletion(before: &Image, name: &str, defaults: &AppliedDefaults) -> Intent {
+    let was = before.topic_named(name).map(|topic| {
+        let replicas = topic.replication_factor();
+        format!(
+            " (was id={}, partitions={}, replication_factor={replicas}, with the settings {})",
+            topic.id,
+            topic.partitions.len(),
+            own_settings(&topic.configs, replicas, defaults),
+        )
+    });
     let detail = format!("delete the topic{}", was.unwrap_or_default());
     Intent::new(Operation::Delete, Resource::Topic(name), detail)
+}
+
+/// The settings that do not come from a default, as a list.
+fn own_settings(stored: &Configs, replicas: usize, defaults: &AppliedDefaults) -> String {
+    let all = settings(stored, replicas, defaults);
+    let own = all.values().filter(|setting| setting.source == SettingSource::Topic);
+    listed(own.map(|setting| format!("{}={:?}", setting.key, setting.value)))
 }
 
 pub(super) fn alteration(change: &TopicChange) -> Intent {

@@ -10,8 +10,8 @@ use crate::coordinator::{Answer, Request, TransactionRequest, TransactionState};
 
 /// The start of a producer, which may abort a transaction.
 pub(in crate::api) struct AuditedStart {
-    /// The open transaction in words; `None` without an audit log.
-    open: Option<BoxFuture<'static, Option<String>>>,
+    /// The open transaction in words.
+    open: BoxFuture<'static, Option<String>>,
     changes: AuditedChanges,
 }
 
@@ -19,27 +19,24 @@ impl AuditedStart {
     /// Must be called before the start is queued, so that the shard first describes the
     /// transaction.
     pub(in crate::api) fn begin(services: &Services, context: &Context, id: &str) -> Self {
-        let open = context.rights.audits_changes().then(|| {
-            let describe = Request::Transaction(id.to_owned(), TransactionRequest::Describe);
-            let answer = services.groups.ask(describe, context.timeout);
-            let image = services.metadata.image();
-            let open = async move {
-                let Ok(Answer::Transaction(found)) = answer.await else { return None };
-                let partitions = found.participants.iter().map(|at| partition_name(&image, *at));
-                (found.state == TransactionState::Ongoing).then(|| {
-                    let producer = found.pair.id;
-                    let epoch = found.pair.epoch;
-                    format!(
-                        "abort the transaction of producer {producer} with epoch {epoch} in {}",
-                        listed(partitions)
-                    )
-                })
-            };
-            open.boxed()
-        });
+        let describe = Request::Transaction(id.to_owned(), TransactionRequest::Describe);
+        let answer = services.groups.ask(describe, context.timeout);
+        let image = services.metadata.image();
+        let open = async move {
+            let Ok(Answer::Transaction(found)) = answer.await else { return None };
+            let partitions = found.participants.iter().map(|at| partition_name(&image, *at));
+            (found.state == TransactionState::Ongoing).then(|| {
+                let producer = found.pair.id;
+                let epoch = found.pair.epoch;
+                format!(
+                    "abort the transaction of producer {producer} with epoch {epoch} in {}",
+                    listed(partitions)
+                )
+            })
+        };
         let detail = "abort the open transaction, if there is one".to_owned();
         let intent = Intent::new(Operation::Write, Resource::TransactionalId(id), detail);
-        Self { open, changes: AuditedChanges::frequent(context, intent) }
+        Self { open: open.boxed(), changes: AuditedChanges::frequent(context, intent) }
     }
 
     /// Waits for the start, and audits the abort if a transaction was open.
@@ -47,8 +44,7 @@ impl AuditedStart {
         mut self,
         start: impl Future<Output = Result<T, Failure>>,
     ) -> Result<T, Failure> {
-        let Some(open) = self.open else { return start.await };
-        let Some(abort) = open.await else {
+        let Some(abort) = self.open.await else {
             self.changes.conclude([Effect::Nothing]);
             return start.await;
         };

@@ -23,7 +23,10 @@ impl Translate for native::CreateTopicsRequest {
             ..NewTopic::default()
         };
         let topics = self.topics.into_iter().map(topic).collect();
-        context.change(topics::Create { topics, validate_only: self.validate_only }, created)
+        context.change(
+            topics::Create { topics, validate_only: self.validate_only, is_automatic: false },
+            created,
+        )
     }
 }
 

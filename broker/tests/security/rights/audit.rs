@@ -51,7 +51,9 @@ async fn changes_of_a_topic_have_old_and_new_values() {
         "set partitions to 2 (was 1)",
         r#"set retention.ms to the default "604800000" (was "3600000")"#,
         "set the log start of partition 0 to 1 (was 0)",
-        &format!("delete the topic (was id={id}, partitions=2)"),
+        &format!(
+            "delete the topic (was id={id}, partitions=2, replication_factor=1, with the settings [])"
+        ),
     ];
     assert_eq!(changes[1..], expected);
 }

@@ -3,6 +3,7 @@
 //! files.
 
 mod apply;
+mod changes;
 mod cluster;
 mod container;
 mod contexts;

@@ -32,7 +32,7 @@ impl Translate for CreateTopicsRequest {
         let topics = self.topics.into_iter();
         let (entries, topics) =
             Entries::split_distinct(topics.map(|topic| (topic.name.clone(), new_topic(topic))));
-        let request = Create { topics, validate_only: self.validate_only };
+        let request = Create { topics, validate_only: self.validate_only, is_automatic: false };
         let view = context.view.clone();
         let respond = move |result: Result<Created, Failure>| {
             let created = result.map(|Created { topics, defaults }| {
