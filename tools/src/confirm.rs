@@ -44,6 +44,13 @@ pub(crate) fn ask_about(console: &Console, consequences: &[String]) -> Result<()
     ask(console, "Deleted records cannot be restored. Go on?")
 }
 
+/// Warns of the records that a change deletes, where nobody is asked.
+pub(crate) fn note_losses(console: &Console, losses: &[String]) {
+    for loss in losses {
+        console.note(&format!("warning: after this change: {loss}"));
+    }
+}
+
 /// Whether there is a terminal for a question and its answer.
 pub(crate) fn can_ask(console: &Console) -> bool {
     console.errors_are_terminal() && io::IsTerminal::is_terminal(&io::stdin())

@@ -9,7 +9,7 @@ use thalweg_client::{AlterCluster, ClusterSetting};
 use thalweg_operations::failure::Failure;
 use thalweg_operations::{topics, values};
 
-use crate::confirm::{ask_about, can_ask};
+use crate::confirm::{ask_about, can_ask, note_losses};
 use crate::connect::Connect;
 use crate::console::Console;
 use crate::table::Table;
@@ -74,11 +74,17 @@ impl SetArgs {
             admin.cluster_settings().await?
         } else {
             let change = self.change(console)?;
-            if !self.yes && can_ask(console) {
-                let losses = topics::losses_by_defaults(&admin, &self.settings, &self.resets);
-                ask_about(console, &losses.await?)?;
-            }
-            admin.alter_cluster(change).await?
+            let losses = topics::losses_by_defaults(&admin, &self.settings, &self.resets).await;
+            let unasked = if !self.yes && can_ask(console) {
+                ask_about(console, &losses?)?;
+                Vec::new()
+            } else {
+                // Scripts go on, and need no right to describe the topics.
+                losses.unwrap_or_default()
+            };
+            let settings = admin.alter_cluster(change).await?;
+            note_losses(console, &unasked);
+            settings
         };
         let settings: Vec<_> = settings.iter().map(shown).collect();
         if console.is_json() {

@@ -8,7 +8,7 @@ use thalweg_operations::topics::{self, Factor, TopicChange, TopicDone, insync_re
 use thalweg_operations::values;
 
 use crate::complete;
-use crate::confirm::{ask, ask_about, can_ask};
+use crate::confirm::{ask, ask_about, can_ask, note_losses};
 use crate::connect::Connect;
 use crate::console::Console;
 
@@ -54,10 +54,7 @@ impl AlterArgs {
         let admin = self.connect.client()?.admin();
         let names = topics::select(&admin, &self.name).await?;
         let asks = !self.validate && !self.yes && can_ask(console);
-        let is_pattern = topics::is_pattern(&self.name);
-        // The consent to switch tiering off is a setting, which may remain from an earlier change.
-        let warns = is_pattern || change.concerns_tiering();
-        if !self.validate && (asks || warns) {
+        if !self.validate {
             // Check all topics first: if one refuses the change, none is changed.
             let trial = TopicChange { validate: true, ..self.change() };
             for name in &names {
@@ -68,12 +65,10 @@ impl AlterArgs {
             ask_about(console, &topics::losses(&admin, &names, &change).await?)?;
             self.confirm_lower_factor(&admin, &names, console).await?;
             self.confirm_overtaking(&admin, &names, console).await?;
-        } else if self.validate || warns {
+        } else {
             // Scripts go on, and need no right to describe the topics.
-            note_losses(
-                &topics::losses(&admin, &names, &change).await.unwrap_or_default(),
-                console,
-            );
+            let losses = topics::losses(&admin, &names, &change).await;
+            note_losses(console, &losses.unwrap_or_default());
         }
         for name in &names {
             self.alter(&admin, name, console).await?;
@@ -147,13 +142,6 @@ impl AlterArgs {
             lowered.join(", ")
         );
         ask(console, &question)
-    }
-}
-
-/// Warns of the records that a change deletes.
-pub(super) fn note_losses(losses: &[String], console: &Console) {
-    for loss in losses {
-        console.note(&format!("warning: after this change: {loss}"));
     }
 }
 

@@ -10,10 +10,9 @@ use thalweg_operations::failure::Failure;
 use thalweg_operations::topics::{self, moved_keys_note, seconds_warnings};
 use thalweg_operations::values;
 
-use super::alter::note_losses;
 use super::difference::{Change, Difference};
 use super::wanted::{self, WantedTopic};
-use crate::confirm::ask;
+use crate::confirm::{ask, note_losses};
 use crate::connect::Connect;
 use crate::console::Console;
 use crate::table::Table;
@@ -78,7 +77,7 @@ impl ApplyArgs {
         console.flush()?;
         for difference in changed.iter().filter(|it| !it.is_new) {
             let names = std::slice::from_ref(&difference.topic);
-            note_losses(&topics::losses(&admin, names, &difference.new_settings()).await?, console);
+            note_losses(console, &topics::losses(&admin, names, &difference.new_settings()).await?);
         }
         let is_applied = !self.dry_run && !changed.is_empty();
         if is_applied {

@@ -7,7 +7,7 @@ use futures_util::future::BoxFuture;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-use thalweg_base::config::{REMOTE_STORAGE_ENABLE, SCHEMA_REGISTRY};
+use thalweg_base::config::SCHEMA_REGISTRY;
 use thalweg_client::{Admin, AdminError, AlterTopic, ErrorCode};
 
 use super::key_order::{moved_keys_note, overtaking_warnings};
@@ -94,12 +94,6 @@ impl TopicChange {
     pub const fn is_empty(&self) -> bool {
         let has_counts = self.partitions.is_some() || self.replication_factor.is_some();
         !has_counts && self.configs.is_empty() && self.resets.is_empty()
-    }
-
-    /// Whether the change may switch tiering on or off.
-    pub fn concerns_tiering(&self) -> bool {
-        let mut keys = self.configs.iter().map(|(key, _)| key).chain(&self.resets);
-        keys.any(|key| key == REMOTE_STORAGE_ENABLE)
     }
 
     fn concerns_retention(&self) -> bool {

@@ -123,9 +123,7 @@ impl MoveArgs {
         check_results(&validated, "nothing was changed")?;
         let changed = placements.iter().zip(&validated).filter(|(_, result)| result.changed);
         let changes: Vec<_> = changed.map(|(it, _)| self.change(it, &topics)).collect();
-        if !self.yes {
-            self.confirm_fewer_replicas(&changes, console)?;
-        }
+        self.confirm_fewer_replicas(&changes, console)?;
         if !self.dry_run {
             check_results(&admin.move_replicas(requests).await?, "all other changes were made")?;
         }
@@ -198,7 +196,7 @@ impl MoveArgs {
         }
     }
 
-    /// Asks on a terminal. A script and a dry run get a warning.
+    /// Asks on a terminal. A script, a dry run and `--yes` get a warning.
     fn confirm_fewer_replicas(&self, changes: &[Change], console: &Console) -> Result<(), Failure> {
         let shrinking: Vec<_> =
             changes.iter().filter(|change| change.to.len() < change.from.len()).collect();
@@ -209,7 +207,7 @@ impl MoveArgs {
             "leaves fewer copies of {}, and lowers the replication factor",
             names(shrinking)
         );
-        if can_ask(console) && !self.dry_run {
+        if can_ask(console) && !self.dry_run && !self.yes {
             return ask(console, &format!("This {effect}. Go on?"));
         }
         console.note(&format!("warning: this move {effect}"));
