@@ -104,6 +104,7 @@ impl AssignmentDriver {
             metrics: Arc::clone(&metrics.replication),
             fetch: FetchOptions::default(),
             catch_up: Arc::clone(&catch_up),
+            fault_log: Arc::default(),
         };
         let data = options.data;
         let tasks = options.tasks;

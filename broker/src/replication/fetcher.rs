@@ -6,6 +6,7 @@
 //! to the leader between two fetches.
 
 use std::collections::BTreeMap;
+use std::mem::discriminant;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -322,10 +323,39 @@ impl Fetcher {
                 let partition = Arc::clone(partition);
                 self.halts.push(report_halt(options, self.leader, partition, reason).boxed());
             }
+            // The topic was deleted, or the replica has moved, while the fetch was on its way.
+            Some(Setback::Failed(_)) if partition.is_deleted() => {}
             Some(Setback::Failed(error)) => {
-                tracing::warn!(%partition, leader = %self.leader, %error, "cannot copy from the leader; retrying");
+                let now = self.options.clock.now();
+                log_failed_step(&self.options.fault_log, self.leader, &error, now);
             }
         }
+    }
+}
+
+/// Warns once a minute for each cause. The error names the first partition.
+fn log_failed_step(
+    limiter: &LogRateLimiter,
+    leader: BrokerId,
+    error: &PartitionError,
+    now: Monotonic,
+) {
+    let is_ordinary = matches!(
+        error,
+        PartitionError::FencedEpoch { .. }
+            | PartitionError::UnknownEpoch { .. }
+            | PartitionError::NotFollower { .. }
+            | PartitionError::Stopping { .. }
+    );
+    let cause = format!("{:?} {:?}", discriminant(error), error.code());
+    if !is_ordinary && limiter.is_new(&cause, now) {
+        tracing::warn!(
+            %leader,
+            %error,
+            "cannot copy from the leader; retrying. For a minute, this cause is logged for no other partition"
+        );
+    } else {
+        tracing::debug!(%leader, %error, "cannot copy from the leader; retrying");
     }
 }
 
@@ -347,5 +377,46 @@ impl LeaderLag {
         let records = lanes.values().map(|lag| lag.records).max().unwrap_or_default();
         let time = lanes.values().map(|lag| lag.time).max().unwrap_or_default();
         self.metrics.show(records, time);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use thalweg_harness::Log;
+    use thalweg_protocol::LeaderEpoch;
+
+    use super::*;
+
+    /// The number of warnings if 100 partitions of two leaders fail each second for two minutes.
+    fn warnings(errors: &[fn(String) -> PartitionError]) -> usize {
+        let log = Log::of_thread();
+        let limiter = LogRateLimiter::default();
+        for second in 0..120 {
+            let now = Monotonic::from_ms(second * 1_000);
+            for (partition, error) in (0..100).zip(errors.iter().cycle()) {
+                let error = error(format!("orders:{partition}"));
+                log_failed_step(&limiter, BrokerId::new(partition / 50), &error, now);
+            }
+        }
+        log.text().matches("WARN").count()
+    }
+
+    #[test]
+    fn lasting_fault_warns_once_a_minute_for_its_cause() {
+        let full = |name| PartitionError::NoSpace { name, reason: "full".to_owned() };
+        assert_eq!(warnings(&[full]), 2);
+        assert_eq!(warnings(&[full, |name| PartitionError::DiskHangs { name }]), 4);
+    }
+
+    #[test]
+    fn change_of_the_leader_is_no_warning() {
+        const OLD: LeaderEpoch = LeaderEpoch::FIRST;
+        const NEW: LeaderEpoch = LeaderEpoch::new(7);
+        let count = warnings(&[
+            |name| PartitionError::FencedEpoch { name, found: OLD, current: NEW },
+            |name| PartitionError::UnknownEpoch { name, found: NEW, current: OLD },
+            |name| PartitionError::NotFollower { name, epoch: OLD },
+        ]);
+        assert_eq!(count, 0);
     }
 }

@@ -6,6 +6,7 @@ use super::catch_up_rate::CatchUpRate;
 use super::fetch_state::FetchOptions;
 use super::leaders::Leaders;
 use crate::base::Clock;
+use crate::log_rate_limiter::LogRateLimiter;
 use crate::metrics::ReplicationMetrics;
 use crate::partition::{Follower, Table};
 
@@ -22,4 +23,6 @@ pub(crate) struct FetcherOptions {
     pub(crate) fetch: FetchOptions,
     /// The shared limit on the rate for replicas that are behind.
     pub(crate) catch_up: Arc<CatchUpRate>,
+    /// Shared, because a fault such as a full disk affects the partitions of all leaders.
+    pub(crate) fault_log: Arc<LogRateLimiter>,
 }

@@ -77,7 +77,9 @@ async fn run(repair: Repair, options: FetcherOptions) -> Repaired {
         Search::Found { broker, records } => {
             let records = uncompacted(&records, partition.reader().removed_tombstones_end());
             if records.is_empty() {
-                tracing::warn!(%partition, %from, %broker, "the leader's log is damaged, and this replica may be compacted differently; waiting for the leader's repair");
+                if options.fault_log.is_new("compacted differently", options.clock.now()) {
+                    tracing::warn!(%partition, %from, %broker, "the leader's log is damaged, and this replica may be compacted differently; waiting for the leader's repair");
+                }
                 return (partition, None);
             }
             tracing::info!(%partition, %from, %broker, "the leader's log is damaged: copied from another replica");
@@ -100,7 +102,9 @@ async fn run(repair: Repair, options: FetcherOptions) -> Repaired {
             FollowerStep::Repair(epoch, range)
         }
         Search::Unknown { broker, reason } => {
-            tracing::warn!(%partition, %from, next = %range.next, %broker, reason, "the leader's log is damaged, and this replica may have the records; asking again");
+            if options.fault_log.is_new("silent replica", options.clock.now()) {
+                tracing::warn!(%partition, %from, next = %range.next, %broker, reason, "the leader's log is damaged, and this replica may have the records; asking again");
+            }
             return (partition, None);
         }
     };

@@ -600,7 +600,7 @@ impl Partition {
     }
 
     /// Whether it was deleted.
-    pub(crate) fn is_deleted(&self) -> bool {
+    pub fn is_deleted(&self) -> bool {
         self.deleted.load(Ordering::Acquire)
     }
 
