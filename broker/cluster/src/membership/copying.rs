@@ -3,8 +3,10 @@
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
+use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
+use super::outage::Outage;
 use crate::handle::MetadataHandle;
 use crate::log::metadata_log::{MetadataLogError, MetadataPart, MetadataPosition};
 use crate::log::observer::{Observer, ObserverStep};
@@ -42,12 +44,14 @@ async fn copy(
 ) -> Result<(), MetadataError> {
     let mut newest = metadata.subscribe();
     let mut observer = Observer::new(metadata.take_over(None, STORE_TIMEOUT).await?);
+    let mut outage = Outage::default();
     loop {
         if !is_observer(&metadata.image()) {
             while !is_observer(&metadata.image()) {
                 drop(tokio::time::timeout(REVIEW_INTERVAL, newest.changed()).await);
             }
             observer = Observer::new(metadata.take_over(None, STORE_TIMEOUT).await?);
+            outage = Outage::default();
         }
         let (call, timeout) = observer.fetch(WAIT_MAX);
         let mut step = observer.answered(controller.call(call, timeout).await);
@@ -55,6 +59,7 @@ async fn copy(
             match store(metadata, part).await? {
                 Ok(position) => {
                     observer.took_over(position);
+                    outage = Outage::default();
                     continue;
                 }
                 Err(problem) => {
@@ -64,7 +69,7 @@ async fn copy(
             }
         }
         if let ObserverStep::Retry { after, problem } = step {
-            if let Some(problem) = problem {
+            if let Some(problem) = outage.failed(problem, Instant::now()) {
                 tracing::warn!(problem, "cannot copy the controller's metadata; retrying");
             }
             tokio::time::sleep(after).await;

@@ -14,9 +14,10 @@ use thalweg_base::{Clock, Monotonic};
 use thalweg_foundation::MutexExt;
 use thalweg_protocol::{BrokerId, DirectoryId};
 use tokio::sync::watch;
-use tokio::time::MissedTickBehavior;
+use tokio::time::{Instant, MissedTickBehavior};
 use tokio_util::sync::CancellationToken;
 
+use super::outage::Outage;
 use crate::handle::MetadataHandle;
 use crate::lease::{BrokerStatus, Lease};
 use crate::liveness::HEARTBEAT_INTERVAL;
@@ -49,13 +50,14 @@ pub struct Heartbeats {
     /// The lease is consistent even after a panic, because no step leaves it half changed.
     lease: Mutex<Lease>,
     status: watch::Sender<BrokerStatus>,
+    outage: Mutex<Outage>,
 }
 
 impl Heartbeats {
     /// Nothing is sent before [`Self::run`].
     pub fn new(options: HeartbeatsOptions) -> Self {
         let status = watch::Sender::new(BrokerStatus::NoResponse);
-        Self { options, lease: Mutex::default(), status }
+        Self { options, lease: Mutex::default(), status, outage: Mutex::default() }
     }
 
     /// Sends heartbeats until `stop`. A single broker sends none.
@@ -150,6 +152,19 @@ impl Heartbeats {
         if before != status {
             report(before, status);
         }
+        self.report_outage(before, status);
+    }
+
+    fn report_outage(&self, before: BrokerStatus, now: BrokerStatus) {
+        let mut outage = self.outage.locked();
+        if now != BrokerStatus::NoResponse {
+            *outage = Outage::default();
+            return;
+        }
+        let problem = (before != now).then(|| "no response from the controller".to_owned());
+        if let Some(problem) = outage.failed(problem, Instant::now()) {
+            tracing::warn!("{problem}");
+        }
     }
 }
 
@@ -163,7 +178,7 @@ fn report(before: BrokerStatus, now: BrokerStatus) {
         (_, BrokerStatus::Fenced) => {
             tracing::debug!("registered, and fenced until the logs are open");
         }
-        (_, BrokerStatus::NoResponse) => tracing::warn!("no response from the controller"),
+        (_, BrokerStatus::NoResponse) => tracing::debug!("a heartbeat has got no response"),
         (_, BrokerStatus::Replaced) => {
             tracing::warn!(
                 "no longer registered: another process runs as this broker, or it was removed"

@@ -13,6 +13,7 @@ mod downtime;
 mod heartbeats;
 mod inquiry;
 mod joining;
+mod outage;
 mod presence;
 mod service;
 #[cfg(test)]
