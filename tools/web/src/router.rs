@@ -1,5 +1,7 @@
 //! Joins the routes of the API and the console, behind the checks that every request passes.
 
+use std::sync::LazyLock;
+
 use axum::Router;
 use axum::extract::{Request, State};
 use axum::http::header::{ACCEPT, CONTENT_TYPE, COOKIE, SET_COOKIE, WWW_AUTHENTICATE};
@@ -30,7 +32,7 @@ pub fn router(options: Options) -> Result<Router, Failure> {
     let web = Web::start(options)?;
     pages::start_sampling(&web);
     let mut routes = api::routes();
-    routes.push(document_route(&routes));
+    routes.push(document_route());
     routes.extend(pages::routes());
     let add = |router: Router<Web>, route: Route| {
         let guard = from_fn_with_state((web.clone(), route.effect), guard_changes);
@@ -54,10 +56,12 @@ fn registry_route(web: &Web) -> MethodRouter<Web> {
     any(registry::call).layer(from_fn_with_state((web.clone(), Effect::OfRegistry), guard_changes))
 }
 
-fn document_route(routes: &[Route]) -> Route {
-    let document = Bytes::from(openapi::document(routes).to_string());
-    let response = ([(CONTENT_TYPE, "application/json")], document);
-    Route::get("/v1/openapi.json", move || std::future::ready(response))
+/// Makes the document at its first request, because that would be a quarter of a broker's start.
+fn document_route() -> Route {
+    static DOCUMENT: LazyLock<Bytes> =
+        LazyLock::new(|| Bytes::from(openapi::document(&api::routes()).to_string()));
+    let respond = || std::future::ready(([(CONTENT_TYPE, "application/json")], DOCUMENT.clone()));
+    Route::get("/v1/openapi.json", respond)
 }
 
 async fn unknown_path(uri: Uri) -> HttpError {
