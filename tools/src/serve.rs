@@ -141,9 +141,9 @@ pub(crate) struct ServeArgs {
 
 #[derive(Debug, Args)]
 struct LifetimeArgs {
-    /// Run a broker for a test: free ports, no delay for new groups, and data that is deleted at
-    /// the end. It prints one line with its addresses, and takes no settings from a file or the
-    /// environment; includes --quiet
+    /// Run a broker for a test: free ports, no delay for new groups, and data that is never
+    /// synced and is deleted at the end. It prints one line with its addresses, and takes no
+    /// settings from a file or the environment; includes --quiet
     #[arg(long, conflicts_with_all = ["data_dirs", "join", "secure", "kafka_env"])]
     temporary: bool,
 
@@ -207,7 +207,8 @@ impl ServeArgs {
         }
         let clients = self.container.then(|| container::introduce(&config, &listen));
         let web = web::url(&config, broker.http_address());
-        let addresses = || temporary::addresses(&config, &listen, broker.http_address());
+        let listener = if self.container { container::published_listener(&config) } else { 0 };
+        let addresses = || temporary::addresses(&config, &listen, listener, broker.http_address());
         let only_line = self.lifetime.temporary.then(addresses);
         let data_dirs = config.data_dirs;
         let ready = Ready {
@@ -308,6 +309,7 @@ impl ServeArgs {
             data_dirs: config.data_dirs.iter().map(|dir| absolute(dir)).collect(),
             cluster_secret_file: config.cluster_secret_file.as_deref().map(absolute),
             release: Some(env!("RELEASE").to_owned()),
+            is_temporary: self.temporary_folder.is_some(),
             ..config
         })
     }

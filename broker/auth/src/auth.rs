@@ -4,7 +4,7 @@ use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use crate::audit::Audit;
+use crate::audit::{Audit, AuditFile};
 use crate::login::Authenticator;
 use crate::options::AuthOptions;
 use crate::quota::QuotaBuckets;
@@ -39,13 +39,13 @@ impl Auth {
     pub fn start(options: &AuthOptions) -> Result<Self, AuthError> {
         let AuthOptions { config, clock, metrics, .. } = options;
         let status = Status::new(Arc::clone(clock), Arc::clone(metrics));
-        let file = &config.audit.file;
-        let audit =
-            Audit::open(file.clone(), Arc::clone(&status), Arc::clone(clock), Arc::clone(metrics))
-                .map_err(|source| AuthError::AuditFile {
-                    path: file.clone().unwrap_or_default(),
-                    source,
-                })?;
+        let path = &config.audit.file;
+        let file = path.clone().map(|path| AuditFile { path, skips_syncs: config.is_temporary });
+        let audit = Audit::open(file, Arc::clone(&status), Arc::clone(clock), Arc::clone(metrics))
+            .map_err(|source| AuthError::AuditFile {
+                path: path.clone().unwrap_or_default(),
+                source,
+            })?;
         let authorizer = Arc::new(Authorizer::new(config, audit.clone()));
         let reloader = Reloader::new(audit.clone(), Arc::clone(metrics));
         let authenticator = Authenticator::start(options, &reloader, audit.clone());

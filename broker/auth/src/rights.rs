@@ -31,6 +31,7 @@ pub struct Authorizer {
     /// Whether an admitted request gets a line before its changes do. With open access and no
     /// `audit.file`, that line would only fill the broker's log.
     audits_attempts: bool,
+    lets_anybody_manage_access: bool,
     audit: Audit,
 }
 
@@ -49,6 +50,7 @@ impl Authorizer {
             mode,
             super_users: config.access.super_users.iter().map(|user| user.0.clone()).collect(),
             audits_attempts: mode != AccessMode::Open || config.audit.file.is_some(),
+            lets_anybody_manage_access: config.lets_anybody_manage_access(),
             audit,
         }
     }
@@ -118,6 +120,7 @@ impl Rights {
 
     /// Checks an operation on users, ACLs or quotas. The check holds in every mode, and no
     /// anonymous caller passes it. Otherwise anyone could add an admin before access is enforced.
+    /// Only the open broker of a test admits everybody.
     pub fn require_for_access(
         &self,
         image: &Image,
@@ -126,7 +129,9 @@ impl Rights {
     ) -> Result<(), Denied> {
         let resource = Resource::Cluster;
         let has_login = self.identity.principal != Principal::Anonymous;
-        if has_login && (self.is_super_user || self.acls_allow(image, operation, resource)) {
+        if self.authorizer.lets_anybody_manage_access
+            || (has_login && (self.is_super_user || self.acls_allow(image, operation, resource)))
+        {
             return self.conclude(true, request, operation, resource);
         }
         Err(self.deny(request, operation, resource))

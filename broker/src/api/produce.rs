@@ -370,6 +370,9 @@ impl Appending {
         // `Idempotence::Lenient`.
         let waits = match self.acks {
             Acks::All => true,
+            // Tests expect an acknowledged record in the end offset, as a single Kafka has it.
+            // Without syncs, the wait is short.
+            Acks::Leader if services.config.is_temporary && partition.commits_alone() => true,
             Acks::Leader => batch.header().is_idempotent(),
             Acks::None => false,
         };

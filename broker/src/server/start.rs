@@ -62,7 +62,7 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 use thalweg_protocol::BrokerId;
-use thalweg_storage::fs::{FileSystem, OsFileSystem};
+use thalweg_storage::fs::{FileSystem, OsFileSystem, UnsyncedFileSystem};
 use tokio::runtime::Runtime;
 use tokio::sync::SetOnce;
 use tokio_util::sync::CancellationToken;
@@ -147,6 +147,11 @@ impl Broker {
             return Err(StartError::Voters(config.voters.len()));
         }
         security::check_settings(&config)?;
+        let fs: Arc<dyn FileSystem> = if config.is_temporary {
+            Arc::new(UnsyncedFileSystem::new(Arc::clone(fs)))
+        } else {
+            Arc::clone(fs)
+        };
         let (mut listening, sockets) = Listening::bind(config)?;
         let links = listening.links();
         let contexts = listening.contexts()?;
@@ -156,7 +161,7 @@ impl Broker {
             tracing::warn!("{warning}");
         }
         let cache = tiering::open_store(&listening)?;
-        let (fs, open_files) = listening.with_patience(fs);
+        let (fs, open_files) = listening.with_patience(&fs);
         let fs = &fs;
         let dirs = open_directories(fs, &listening.config, open_files)?;
         security::restrict_folders(&listening.config);

@@ -86,6 +86,7 @@ impl Location {
             encryption: self.store_encryption.clone(),
             kms_key: self.store_kms_key.clone(),
             proxy: self.store_proxy.clone(),
+            skips_syncs: false,
         };
         match url {
             Some(url) => Ok(Some((url, Backend::open(&options).map_err(|it| refused(&it))?))),

@@ -44,6 +44,12 @@ pub(super) fn listeners(host_name: &str, published: &Address) -> String {
     )
 }
 
+/// The index of the first listener that is not meant for other containers.
+pub(super) fn published_listener(config: &BrokerConfig) -> usize {
+    let mut listeners = config.listeners.iter();
+    listeners.position(|listener| listener.address.port != INTERNAL_PORT).unwrap_or_default()
+}
+
 /// Warns of data folders that end with the container. Compose files for Kafka often name a folder
 /// in `/tmp`.
 pub(super) fn check_volumes(config: &BrokerConfig) {
@@ -101,6 +107,13 @@ mod tests {
         let published = listeners("broker-1", &"[::1]:19092".parse().unwrap());
         let lines = announced(&sources("broker-1").flag("--advertise", "listeners", published));
         assert!(lines.ends_with("broker-1:29092, [::1]:19092"), "{lines}");
+    }
+
+    #[test]
+    fn published_listener_is_the_first_for_the_host() {
+        let index = |sources: Sources| published_listener(&BrokerConfig::load(&sources).unwrap());
+        assert_eq!(index(sources("broker-1")), 1);
+        assert_eq!(index(sources("broker-1").set("listeners=127.0.0.1:1,127.0.0.1:2")), 0);
     }
 
     #[test]

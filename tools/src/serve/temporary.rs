@@ -73,15 +73,16 @@ impl TemporaryFolder {
     }
 }
 
-/// The announcement: the address for clients and, unless that port is off, the URL for HTTP.
+/// The announcement: the address of the listener with this index and, unless that port is off, the
+/// URL for HTTP.
 pub(super) fn addresses(
     config: &BrokerConfig,
     bound: &[SocketAddr],
+    listener: usize,
     http: Option<SocketAddr>,
 ) -> String {
-    // Earlier listeners usually serve a private network, as in a container.
-    let last = config.listeners.last().zip(bound.last());
-    let clients = last.map(|(listener, bound)| listener.advertised_at(bound.port()).to_string());
+    let chosen = config.listeners.get(listener).zip(bound.get(listener));
+    let clients = chosen.map(|(listener, bound)| listener.advertised_at(bound.port()).to_string());
     let scheme = if config.tls.mode() == TlsMode::Off { "http" } else { "https" };
     let url = http.map(|bound| format!("{scheme}://{}", reachable(bound)));
     clients.into_iter().chain(url).collect::<Vec<_>>().join(" ")

@@ -10,6 +10,10 @@ use crate::keys::Keys;
 use crate::node::{Node, build_client, client_builder};
 
 /// A running broker. On drop, it stops and its data is deleted.
+///
+/// Like `thalweg serve --temporary`, it never syncs, and lets every client manage users, ACLs and
+/// quotas unless it is secured. Its data survives [`stop`](Self::stop) and
+/// [`resume`](Self::resume). With the setting `data_dirs`, it is an ordinary broker.
 #[derive(Debug)]
 pub struct TestBroker {
     pub(crate) node: Node,
@@ -142,8 +146,11 @@ impl TestBroker {
             sources.default_for("thalweg-test", setting, value)
         });
         let sources = self.settings.iter().fold(sources, Sources::set);
-        BrokerConfig::load(&sources)
-            .unwrap_or_else(|error| panic!("these settings are not valid: {error}"))
+        let config = BrokerConfig::load(&sources)
+            .unwrap_or_else(|error| panic!("these settings are not valid: {error}"));
+        // A folder that the settings name outlives the test.
+        let is_temporary = config.data_dirs == [self.folder()];
+        BrokerConfig { is_temporary, ..config }
     }
 }
 

@@ -3,7 +3,7 @@
 
 use std::net::TcpStream;
 
-use thalweg_client::{BrokerId, Client, ErrorCode, NewTopic, Record, StartAt};
+use thalweg_client::{AccessChange, Acks, BrokerId, Client, ErrorCode, NewTopic, Record, StartAt};
 use thalweg_test::{TestBroker, TestCluster};
 
 #[tokio::test]
@@ -40,6 +40,46 @@ async fn brokers_of_several_tests_know_nothing_of_each_other() {
     let other = TestBroker::start_with(&["default_partitions=3"]);
     one.client().admin().create_topic(NewTopic::new("orders")).await.unwrap();
     assert!(other.client().admin().list_topics().await.unwrap().is_empty());
+}
+
+#[tokio::test]
+async fn acknowledged_record_is_in_the_end_offset() {
+    let broker = TestBroker::start();
+    let client = broker.client();
+    client.admin().create_topic(NewTopic::new("orders")).await.unwrap();
+    let producer = client.producer().acks(Acks::Leader).idempotence(false).build().await.unwrap();
+    for count in 1..=200 {
+        producer.send(Record::to("orders").value("tea")).await.unwrap().await.unwrap();
+        let orders = client.admin().describe_topic("orders").await.unwrap();
+        assert_eq!(orders.partitions[0].high_watermark.get(), count);
+    }
+}
+
+fn add_user() -> Vec<AccessChange> {
+    vec![AccessChange::AddUser { user: "billing".to_owned(), password: "pencil".into() }]
+}
+
+#[tokio::test]
+async fn anybody_adds_a_user_that_survives_an_outage() {
+    let mut broker = TestBroker::start();
+    let admin = broker.client().admin();
+    admin.alter_access(add_user()).await.unwrap();
+    broker.stop();
+    broker.resume();
+    assert_eq!(admin.list_users().await.unwrap().len(), 1);
+}
+
+#[tokio::test]
+async fn secured_or_lasting_broker_refuses_such_a_user() {
+    let secured = TestBroker::start_secure_with(&["access.anonymous=true"]);
+    let anonymous = secured.client_builder().build().unwrap();
+    let error = anonymous.admin().alter_access(add_user()).await.unwrap_err();
+    assert_eq!(error.code(), Some(ErrorCode::NotAuthorized), "{error}");
+
+    let folder = tempfile::tempdir().unwrap();
+    let lasting = TestBroker::start_with(&[&format!("data_dirs={}", folder.path().display())]);
+    let error = lasting.client().admin().alter_access(add_user()).await.unwrap_err();
+    assert_eq!(error.code(), Some(ErrorCode::SecurityDisabled), "{error}");
 }
 
 #[test]

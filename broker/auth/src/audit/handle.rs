@@ -2,7 +2,6 @@
 
 use std::io;
 use std::mem;
-use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -14,7 +13,7 @@ use tokio::sync::Notify;
 use tokio::time::{Instant, interval_at};
 
 use super::event::{AuditEvent, AuditOutcome, Entry};
-use super::file::append;
+use super::file::AuditFile;
 use super::repeats::{Counting, Repeats, Seen};
 use crate::status::Status;
 
@@ -32,7 +31,7 @@ pub struct Audit(Arc<Shared>);
 #[derive(Debug)]
 struct Shared {
     /// `None`: the lines go to the broker's log.
-    file: Option<PathBuf>,
+    file: Option<AuditFile>,
     repeats: Mutex<Repeats>,
     queue: Mutex<Vec<String>>,
     queued: Notify,
@@ -46,17 +45,17 @@ struct Shared {
 impl Audit {
     /// Creates the file if it is missing, so that a wrong path stops the start.
     pub(crate) fn open(
-        file: Option<PathBuf>,
+        file: Option<AuditFile>,
         status: Arc<Status>,
         clock: Arc<dyn Clock>,
         metrics: Arc<SecurityMetrics>,
     ) -> io::Result<Self> {
-        file.iter().try_for_each(|file| append(file, &[]))?;
+        file.iter().try_for_each(|file| file.append(&[]))?;
         Ok(Self::new(file, status, clock, metrics))
     }
 
     fn new(
-        file: Option<PathBuf>,
+        file: Option<AuditFile>,
         status: Arc<Status>,
         clock: Arc<dyn Clock>,
         metrics: Arc<SecurityMetrics>,
@@ -73,7 +72,7 @@ impl Audit {
         let metrics = Arc::clone(&Metrics::new(&BrokerConfig::default()).security);
         let clock: Arc<dyn Clock> = Arc::new(SystemClock::new());
         let status = Status::new(Arc::clone(&clock), Arc::clone(&metrics));
-        let audit = Self::new(Some(PathBuf::new()), status, clock, metrics);
+        let audit = Self::new(Some(AuditFile::default()), status, clock, metrics);
         (audit.clone(), AuditCapture(audit))
     }
 
@@ -157,10 +156,10 @@ impl Audit {
         let mut is_failing = self.0.is_failing.locked();
         let lines = mem::take(&mut *self.0.queue.locked());
         let Some(file) = self.0.file.as_ref().filter(|_| !lines.is_empty()) else { return };
-        let written = append(file, &lines);
+        let written = file.append(&lines);
         if let Err(error) = &written {
             if !*is_failing {
-                let file = file.display();
+                let file = file.path.display();
                 tracing::error!(%file, %error, "cannot write audit.file; its lines go to this log meanwhile");
             }
             self.0.metrics.audit_write_failures.increment(lines.len() as u64);

@@ -14,5 +14,6 @@ mod repeats;
 mod tests;
 
 pub use event::{AuditEvent, AuditOutcome};
+pub(crate) use file::AuditFile;
 pub use handle::{Audit, AuditCapture};
 pub use repeats::Counting;

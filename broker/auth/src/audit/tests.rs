@@ -32,7 +32,8 @@ impl Fixture {
         let clock: Arc<dyn Clock> = Arc::new(ManualClock::new(TimestampMs::new(1_700_000_000_050)));
         let security = Arc::clone(&metrics.security);
         let status = Status::new(Arc::clone(&clock), Arc::clone(&security));
-        let audit = Audit::open(Some(file.clone()), Arc::clone(&status), clock, security).unwrap();
+        let synced = super::AuditFile { path: file.clone(), skips_syncs: false };
+        let audit = Audit::open(Some(synced), Arc::clone(&status), clock, security).unwrap();
         Self { audit, status, metrics, file, folder }
     }
 

@@ -184,6 +184,10 @@ settings! {
         release: Option<String>,
         /// The memory limit of the process, if it has lowered the default of a budget.
         memory_limit: Option<ByteSize>,
+        /// Whether the broker belongs to a user's test, which deletes its data at the end. Such a
+        /// broker never syncs. Only the code that owns the folder sets this; it must never become
+        /// a setting.
+        is_temporary: bool,
     }
 }
 

@@ -52,6 +52,7 @@ pub use http::{HttpApiMode, SchemaRegistryConfig};
 pub use kafka::{Machine, Property, counterparts_table, is_named_properties, parse_properties};
 pub use likely_seconds::LikelySeconds;
 pub use listener::{Address, AddressError, Listener, Protocol, Voter};
+pub use nearest::nearest;
 pub use opened::{METADATA_FOLDER, OPENED_FILE};
 pub use overlay::Sources;
 pub use security::{

@@ -3,7 +3,7 @@
 /// The most similar name in `known`, if it is similar enough.
 ///
 /// A name is also similar if only its section is missing or wrong: `level` for `log.level`.
-pub(super) fn nearest<'a>(typed: &str, known: impl Iterator<Item = &'a str>) -> Option<&'a str> {
+pub fn nearest<'a>(typed: &str, known: impl Iterator<Item = &'a str>) -> Option<&'a str> {
     let mistakes_max = (typed.chars().count() / 3).max(2);
     known
         .map(|name| (closeness(typed, name), name))

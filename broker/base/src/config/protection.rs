@@ -78,6 +78,18 @@ impl BrokerConfig {
         })
     }
 
+    /// Whether every caller may manage users, ACLs and quotas. On a broker that keeps its data,
+    /// anyone could then add an admin before access is enforced.
+    pub fn lets_anybody_manage_access(&self) -> bool {
+        self.is_temporary && self.access.mode() == AccessMode::Open
+    }
+
+    /// Whether any caller can manage users, ACLs and quotas. If not, no quota applies, because
+    /// nobody could remove it.
+    pub fn manages_access(&self) -> bool {
+        self.access.mode() != AccessMode::Open || self.lets_anybody_manage_access()
+    }
+
     fn is_http_open(&self) -> bool {
         self.access.mode() != AccessMode::Enforce && self.tls.mode() != TlsMode::Mutual
     }

@@ -90,8 +90,14 @@ fn uncommented_sample_equals_the_defaults() {
             "metrics",
             "topic_defaults",
         ];
-        let no_settings =
-            ["entries", "warnings", "is_opened_as_in_kafka", "release", "memory_limit"];
+        let no_settings = [
+            "entries",
+            "warnings",
+            "is_opened_as_in_kafka",
+            "release",
+            "memory_limit",
+            "is_temporary",
+        ];
         let of_listeners =
             ["address", "advertised", "protocol", "host", "port", "security", "logins"];
         if no_settings.contains(&name) || of_listeners.contains(&name) {

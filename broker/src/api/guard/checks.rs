@@ -58,31 +58,26 @@ impl<'a> Guard<'a> {
 
     /// Checks an operation on users, ACLs or quotas, which is an operation on the cluster. Refuses
     /// even in the access mode `report`, which otherwise only logs denials, and refuses every
-    /// anonymous caller.
+    /// anonymous caller, except on the open broker of a test.
     pub(crate) fn require_for_access(&self, operation: Operation) -> Result<(), Failure> {
-        self.require_security()?;
+        if !self.services.config.manages_access() {
+            return Err(security_disabled());
+        }
         let Context { rights, request, .. } = self.context;
         Ok(rights.require_for_access(&self.services.metadata.image(), request, operation)?)
     }
 
     /// Checks that the caller may copy the keys of all passwords.
     pub(crate) fn require_for_keys(&self) -> Result<(), Failure> {
-        self.require_security()?;
+        if self.services.config.access.mode() == AccessMode::Open {
+            return Err(security_disabled());
+        }
         Ok(self.context.rights.require_for_keys(self.context.request)?)
     }
 
     /// Checks that the caller may attach the store.
     pub(crate) fn require_for_store(&self) -> Result<(), Failure> {
         Ok(self.context.rights.require_for_store(self.context.request)?)
-    }
-
-    fn require_security(&self) -> Result<(), Failure> {
-        if self.services.config.access.mode() == AccessMode::Open {
-            let message = "this broker has no users, ACLs or quotas, because access.mode is open; \
-                `thalweg security init --migrate` begins to secure a running cluster";
-            return Err(Failure::new(ErrorCode::SecurityDisabled, message));
-        }
-        Ok(())
     }
 
     /// Permits the items for whose topics the caller has the right.
@@ -123,6 +118,12 @@ impl<'a> Guard<'a> {
     ) -> Permit<Vec<(String, Result<T, Failure>)>> {
         each_name(ids, |id| self.require(operation, Resource::TransactionalId(id)))
     }
+}
+
+fn security_disabled() -> Failure {
+    let message = "this broker has no users, ACLs or quotas, because access.mode is open; \
+        `thalweg security init --migrate` begins to secure a running cluster";
+    Failure::new(ErrorCode::SecurityDisabled, message)
 }
 
 fn each_name<T: Send + 'static>(

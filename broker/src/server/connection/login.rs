@@ -31,7 +31,6 @@ use crate::auth::{
     Applicant, Attempt, ConnectedClient, LoginError, Rights, Session, Step, UserConnection,
 };
 use crate::base::Monotonic;
-use crate::config::AccessMode;
 use crate::frontend::{Frontend, IncomingRequest, LoginRequest, LoginResponder, LoginRole};
 use crate::server::capacity::limits::Limits;
 use crate::server::closed::Closed;
@@ -296,8 +295,7 @@ impl Login {
             return Ok(());
         }
         let authenticator = Arc::clone(&self.services.auth.authenticator);
-        // Quotas do not apply in `open` mode, because nobody could remove them there.
-        let has_quotas = self.services.config.access.mode() != AccessMode::Open;
+        let has_quotas = self.services.config.manages_access();
         let count = || authenticator.count_connection(&session, &self.services.metadata.image());
         let counted = has_quotas.then(count).transpose()?;
         let listed = self.services.auth.status.connected(self.applicant.key(&session));

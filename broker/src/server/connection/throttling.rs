@@ -13,7 +13,6 @@ use thalweg_protocol::native::Api;
 use tokio::time::Instant;
 
 use crate::api::Service;
-use crate::config::AccessMode;
 use crate::frontend::RequestKind::{self, Kafka, Native};
 
 pub(super) struct Throttling {
@@ -23,11 +22,10 @@ pub(super) struct Throttling {
 }
 
 impl Throttling {
-    /// Other brokers have no quotas. Nobody has quotas in `open` mode, in which they could not be
-    /// removed.
+    /// Other brokers have no quotas. Nobody has quotas where they could not be removed.
     pub(super) fn new(service: &Service, identity: &Identity) -> Self {
         let throttle = match service {
-            Service::Client(services) if services.config.access.mode() != AccessMode::Open => {
+            Service::Client(services) if services.config.manages_access() => {
                 let buckets = Arc::clone(&services.auth.quota_buckets);
                 Throttle::new(identity.clone(), buckets, services.metadata.subscribe())
                     .map(Box::new)

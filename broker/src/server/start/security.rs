@@ -76,9 +76,9 @@ fn restrict(folder: &Path) -> io::Result<()> {
 }
 
 /// Refuses to serve a secured cluster's data to everybody only because a setting or its file was
-/// forgotten.
+/// forgotten. The users and ACLs of a test's broker do not show that it was secured.
 pub(super) fn check_mode(config: &BrokerConfig, image: &Image) -> Result<(), StartError> {
-    if config.access.mode.is_none() && !image.access().is_empty() {
+    if config.access.mode.is_none() && !config.is_temporary && !image.access().is_empty() {
         return Err(StartError::AccessModeMissing);
     }
     Ok(())

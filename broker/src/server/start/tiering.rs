@@ -33,6 +33,7 @@ pub(super) fn open_store(listening: &Listening) -> Result<Option<Cache>, StartEr
         encryption: text(&config.encryption),
         kms_key: text(&config.kms_key),
         proxy: text(&config.proxy),
+        skips_syncs: listening.config.is_temporary,
     };
     let backend = Arc::new(Backend::open(&options).map_err(invalid)?);
     let files: Vec<_> = options.credentials_file.into_iter().chain(options.ca_file).collect();

@@ -17,6 +17,7 @@ mod salvaging;
 pub mod sim;
 mod syncs;
 mod system;
+mod unsynced;
 
 pub(crate) use aligned::{AlignedBuffer, BLOCK_BYTES};
 pub(crate) use file_system::is_full;
@@ -27,6 +28,7 @@ pub(crate) use resident::{Resident, would_block};
 pub use resource::{Resource, Waiter};
 pub(crate) use salvaging::{Salvaging, is_unreadable};
 pub(crate) use syncs::Syncs;
+pub use unsynced::UnsyncedFileSystem;
 
 #[cfg(test)]
 mod suite;

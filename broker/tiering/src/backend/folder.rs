@@ -15,13 +15,14 @@ use crate::store::{Cause, Operation};
 
 pub(super) struct Folder {
     pub(super) root: PathBuf,
+    pub(super) skips_syncs: bool,
     /// The device and the inode that `root` had when it last had catalogs.
     with_catalogs: Mutex<Option<(u64, u64)>>,
 }
 
 impl Folder {
-    pub(super) const fn new(root: PathBuf) -> Self {
-        Self { root, with_catalogs: Mutex::new(None) }
+    pub(super) const fn new(root: PathBuf, skips_syncs: bool) -> Self {
+        Self { root, skips_syncs, with_catalogs: Mutex::new(None) }
     }
 
     /// Refuses any request to a missing folder, which a write would create, and a write to a folder

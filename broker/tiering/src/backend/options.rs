@@ -6,6 +6,7 @@ use object_store::path::Path;
 use url::{Host, Url};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[expect(clippy::struct_excessive_bools, reason = "independent switches")]
 pub struct StoreOptions {
     /// `s3://bucket/prefix`, `gs://bucket/prefix`, `az://container/prefix` or `file:///folder`.
     pub url: String,
@@ -27,6 +28,8 @@ pub struct StoreOptions {
     pub kms_key: Option<String>,
     /// An HTTP proxy.
     pub proxy: Option<String>,
+    /// Whether the objects in a folder stay unsynced. Only for the broker of a test.
+    pub skips_syncs: bool,
 }
 
 /// The caller names the option in its own spelling.

@@ -105,7 +105,9 @@ impl Target {
     fn open(options: &StoreOptions) -> Result<Self, OpenError> {
         options.check_options_of_s3()?;
         Ok(match options.location()? {
-            Location::Folder(root) => Self::Folder(Arc::new(Folder::new(root))),
+            Location::Folder(root) => {
+                Self::Folder(Arc::new(Folder::new(root, options.skips_syncs)))
+            }
             Location::Bucket { cloud, name, prefix } => {
                 Self::Bucket { store: bucket::open(options, cloud, &name)?, prefix }
             }
@@ -124,7 +126,8 @@ impl Target {
                     folder.check(operation)?;
                     let root = folder.root.clone();
                     let store = LocalFileSystem::new_with_prefix(&root)?;
-                    let store = Arc::new(store.with_fsync(true).with_automatic_cleanup(true));
+                    let store = store.with_fsync(!folder.skips_syncs);
+                    let store = Arc::new(store.with_automatic_cleanup(true));
                     Ok(Address { store, path, root: Some(root) })
                 })
                 .await

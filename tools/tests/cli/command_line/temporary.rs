@@ -10,8 +10,13 @@ use std::process::{Command, Stdio};
 use rustix::process::Signal;
 use tempfile::{TempDir, tempdir};
 use thalweg_harness::process::{self, Process};
+use thalweg_harness::raw::Connection;
 use thalweg_harness::{
     ClosedPort, DEADLINE, built, get_blocking, program, run, thalweg, until_blocking, wait,
+};
+use thalweg_protocol::kafka::ErrorCode;
+use thalweg_protocol::kafka::describe_user_scram_credentials::{
+    DescribeUserScramCredentialsRequest, UserName,
 };
 
 const SERVE: [&str; 3] = ["serve", "--temporary", "--exit-with-parent"];
@@ -72,6 +77,68 @@ fn broker_outlives_its_starting_thread_and_cleans_up() {
     let log = broker.stop();
     assert!(!log.contains("INFO") && !log.contains("listens on"), "{log}");
     assert_eq!(entries(&temporary), 0);
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn only_the_temporary_broker_never_syncs() {
+    let temporary = tempdir().unwrap();
+    let own = tempdir().unwrap();
+    let shim = thalweg_harness::shim::Shim::build();
+    shim.delay_syncs(1);
+    let mut command = serve(&temporary);
+    command.envs(shim.variables());
+    command.arg(format!("--set=audit.file={}", own.path().join("audit").display()));
+    let broker = Started::new(&mut command);
+    broker.run("topic create orders --partitions 3", b"");
+    broker.run("produce orders --transaction shop", b"first\n");
+    assert_eq!(broker.run("consume orders --group billing", b""), "first\n");
+    broker.run("topic delete orders --yes", b"");
+    broker.stop();
+    assert_eq!(shim.hindered_syncs(), 0);
+
+    let variables = shim.variables();
+    let variables = variables.each_ref().map(|(name, value)| (*name, value.as_str()));
+    let _ordinary = thalweg_harness::Broker::start_set(&own.path().join("data"), &[], &variables);
+    assert!(shim.hindered_syncs() > 0);
+    run(serve(&temporary).arg("--set=is_temporary=true"), b"").failed(2, &["there is no setting"]);
+}
+
+#[test]
+fn anybody_manages_access_on_a_temporary_broker() {
+    let temporary = tempdir().unwrap();
+    let broker = Started::new(&mut serve(&temporary));
+    broker.run("user add billing --read invoices", b"");
+    broker.run("quota set billing --produce 1MiB", b"");
+    for list in ["user list", "acl list", "quota list"] {
+        assert!(broker.run(list, b"").contains("billing"), "{list}");
+    }
+    broker.stop();
+}
+
+#[tokio::test]
+async fn other_open_broker_lists_no_users_and_adds_none() {
+    let (_folder, broker) = super::broker();
+    broker.run(&["user", "add", "billing"]).failed(1, &["access.mode is open"]);
+    let mut connection = Connection::connect(&broker.address).await;
+    let named = vec![UserName { name: "billing".to_owned() }];
+    for (users, expected) in [(None, &[][..]), (Some(named), &[ErrorCode::RESOURCE_NOT_FOUND])] {
+        let request = DescribeUserScramCredentialsRequest { users };
+        let response = connection.try_kafka(0, &request).await.unwrap();
+        assert_eq!(response.error_code, ErrorCode::NONE);
+        let codes: Vec<_> = response.results.iter().map(|user| user.error_code).collect();
+        assert_eq!(codes, expected);
+    }
+}
+
+#[test]
+fn first_listener_is_announced() {
+    let temporary = tempdir().unwrap();
+    let mut command = serve(&temporary);
+    command.args(["--listen=127.0.0.1:0", "--listen=127.0.0.1:0?advertised=localhost:0"]);
+    let broker = Started::new(&mut command);
+    assert!(broker.address.starts_with("127.0.0.1:"), "{}", broker.address);
+    broker.stop();
 }
 
 #[test]

@@ -682,6 +682,11 @@ impl Partition {
         }
     }
 
+    /// Whether this leader commits records without any other broker.
+    pub fn commits_alone(&self) -> bool {
+        !self.role.has_followers() && self.check_in_sync().is_ok()
+    }
+
     /// Has the new records of a leader synced and copied, now or with the release of `gathering`.
     pub(crate) fn announce(self: &Arc<Self>, gathering: Option<&Gathering>) {
         if gathering.is_some_and(|gathering| gathering.hold(self)) {

@@ -29,6 +29,13 @@ impl Translate for DescribeUserScramCredentialsRequest {
         let request = describe::Request { users: true, ..Default::default() };
         context.begin(request, move |response: Result<describe::Response, Failure>| {
             let api = ApiKey::DescribeUserScramCredentials;
+            let response = match response {
+                // Respond as Kafka does without users. A refusal crashes confluent-kafka.
+                Err(failure) if failure.code == ErrorCode::SecurityDisabled => {
+                    Ok(describe::Response::default())
+                }
+                other => other,
+            };
             whole_reply(api, response, |error_code, error_message, response| {
                 DescribeUserScramCredentialsResponse {
                     error_code,
