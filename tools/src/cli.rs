@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
+use clap::error::{ContextKind, ContextValue};
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use clap_complete::CompleteEnv;
 use thalweg_operations::failure::Failure;
@@ -32,7 +33,7 @@ use crate::topic::TopicCommand;
 use crate::transaction::TransactionCommand;
 use crate::web_console::ConsoleArgs;
 use crate::work::WorkArgs;
-use crate::{help, logging};
+use crate::{habits, help, logging};
 
 /// How each shell loads the script.
 const INSTALL: &str = "Have your shell load it each time it starts:\n\n  \
@@ -172,13 +173,21 @@ enum Command {
 }
 
 impl Cli {
+    /// The commands, with their help and their synonyms.
+    pub(crate) fn definition() -> clap::Command {
+        with_synonyms(help::with_headings(Self::command()))
+    }
+
     /// Parses the arguments of this process. Prints the help or a usage error and exits, if they
-    /// ask for that.
-    pub(crate) fn from_arguments() -> Self {
-        let mut command = with_synonyms(help::with_headings(Self::command()));
-        let mut matches = command.get_matches_mut();
-        Self::from_arg_matches_mut(&mut matches)
-            .unwrap_or_else(|error| error.format(&mut command).exit())
+    /// ask for that. Fails for an option of another tool that has no clear meaning here.
+    pub(crate) fn from_arguments() -> Result<Self, Failure> {
+        let mut command = Self::definition();
+        let words = habits::translate(&command, std::env::args_os())?;
+        let mut matches = command
+            .try_get_matches_from_mut(words)
+            .unwrap_or_else(|error| without_escape_tip(error).exit());
+        Ok(Self::from_arg_matches_mut(&mut matches)
+            .unwrap_or_else(|error| error.format(&mut command).exit()))
     }
 
     pub(crate) fn run(self, console: &mut Console) -> Result<(), Failure> {
@@ -216,6 +225,18 @@ impl Cli {
             Command::Man { folder } => write_man_pages(Self::command(), &folder),
         }
     }
+}
+
+/// Removes clap's tip to pass an unknown option as a value, with which it would become the name of
+/// a topic or a group.
+fn without_escape_tip(mut error: clap::Error) -> clap::Error {
+    if let Some(ContextValue::StyledStrs(mut tips)) = error.remove(ContextKind::Suggested) {
+        tips.retain(|tip| !tip.to_string().contains("as a value"));
+        if !tips.is_empty() {
+            error.insert(ContextKind::Suggested, ContextValue::StyledStrs(tips));
+        }
+    }
+    error
 }
 
 /// Prints the candidates and exits, if a shell has started this process to complete a line.

@@ -1,5 +1,6 @@
 //! Connects client commands to a broker.
 
+use std::sync::OnceLock;
 use std::time::Duration;
 
 use clap::Args;
@@ -23,6 +24,14 @@ const PATIENCE_FACTOR: u32 = 4;
 
 /// The interval between checks for overdue answers.
 const LOOK: Duration = Duration::from_millis(100);
+
+/// Keeps a password from a prompt, too.
+static FIRST_BUILDER: OnceLock<ClientBuilder> = OnceLock::new();
+
+/// The options of the command's first client, for a question after the command has failed.
+pub(crate) fn first_builder() -> Option<ClientBuilder> {
+    FIRST_BUILDER.get().cloned()
+}
 
 /// The options for the broker's address, the timeout, TLS and the login.
 #[derive(Clone, Debug, Args)]
@@ -73,7 +82,9 @@ impl Connect {
         let builder = advertised::watch(Client::builder(), &broker).client_name("thalweg-cli");
         let builder = credentials.apply(builder, Prompt::IfTerminal)?;
         let connect_timeout = self.timeout.min(Duration::from_secs(5));
-        Ok(builder.connect_timeout(connect_timeout).api_timeout(self.timeout))
+        let builder = builder.connect_timeout(connect_timeout).api_timeout(self.timeout);
+        _ = FIRST_BUILDER.get_or_init(|| builder.clone());
+        Ok(builder)
     }
 }
 

@@ -2,7 +2,7 @@
 //!
 //! Owns arguments, output, exit codes and log output. The broker is a library that [`serve`] runs;
 //! all other commands except `log`, `completions` and `man` use the client library. Exit codes: 0
-//! success, 1 a failed operation, 2 bad usage.
+//! success, 1 a failed operation, 2 bad usage, 124 the deadline of `consume`.
 //!
 //! This is a library only so that it compiles beside the broker: Cargo starts a binary when its
 //! dependencies are complete, but a library as soon as their interfaces are known.
@@ -25,6 +25,7 @@ mod escape;
 mod exit;
 mod find;
 mod group;
+mod habits;
 mod help;
 mod log;
 mod logging;
@@ -44,6 +45,7 @@ mod security;
 mod serve;
 mod shown_options;
 mod signals;
+mod similar_topic;
 mod stderr;
 mod system;
 mod table;
@@ -64,13 +66,16 @@ use crate::console::Console;
 #[must_use]
 pub fn run() -> ExitCode {
     cli::answer_shell();
-    let cli = Cli::from_arguments();
+    let cli = match Cli::from_arguments() {
+        Ok(cli) => cli,
+        Err(failure) => return exit::report(&failure),
+    };
     let mut console = Console::new(cli.output);
     let result = signals::obey_as_first_process().and_then(|()| cli.run(&mut console));
     let flushed = console.flush().map_err(Into::into);
     match result.and(flushed) {
         Ok(()) => ExitCode::SUCCESS,
-        Err(failure) => exit::report(&failure),
+        Err(failure) => exit::report(&similar_topic::suggest(failure)),
     }
 }
 

@@ -19,6 +19,7 @@ use thalweg_operations::failure::{Failure, trying_on};
 use thalweg_operations::read::End;
 use tokio::time::{Interval, interval, timeout};
 
+use super::deadline::{Deadline, IdleTimer};
 use super::format::Printer;
 use super::options::{ConsumeArgs, Subject};
 use crate::console::Console;
@@ -41,6 +42,7 @@ struct Member<'a> {
     client: &'a Client,
     consumer: Consumer,
     commits: Interval,
+    idle: IdleTimer,
     decoder: WarningDecoder,
     records: u64,
     /// Whether the consumer has returned a record that was not printed. A commit would skip that
@@ -50,7 +52,8 @@ struct Member<'a> {
 
 /// The next event.
 enum Step {
-    Interrupted,
+    /// By a signal or a time limit, with the result of the command.
+    Interrupted(Result<(), Failure>),
     Commit,
     Event(Option<Result<Event, ConsumeError>>),
 }
@@ -62,12 +65,13 @@ pub(super) async fn read(
     client: &Client,
     printer: &Printer,
     decoder: WarningDecoder,
+    deadline: &Deadline,
     console: &mut Console,
 ) -> Result<u64, Failure> {
-    let mut interrupted = pin!(interruption()?);
+    let mut interrupted = pin!(interruption(deadline)?);
     let consumer = tokio::select! {
         joined = join(args, group, client) => joined?,
-        () = &mut interrupted => return Ok(0),
+        result = &mut interrupted => return result.map(|()| 0),
     };
     let id = consumer.member_id().unwrap_or_default();
     console.note(&format!("group {group}: joined as member {id}"));
@@ -78,6 +82,7 @@ pub(super) async fn read(
         client,
         consumer,
         commits,
+        idle: IdleTimer::new(args.exit_when_idle, client),
         decoder,
         records: 0,
         has_unprinted: false,
@@ -135,11 +140,14 @@ async fn join(args: &ConsumeArgs, group: &str, client: &Client) -> Result<Consum
     builder.build().await
 }
 
-/// Completes when a signal asks the command to end, such as the closing of the terminal. The member
-/// then leaves at once.
-fn interruption() -> Result<impl Future<Output = ()>, Failure> {
+/// Completes when a signal asks the command to end, such as the closing of the terminal, and fails
+/// at the deadline. The member then leaves at once.
+fn interruption(deadline: &Deadline) -> Result<impl Future<Output = Result<(), Failure>>, Failure> {
     let mut signals = EndSignals::watch()?;
-    Ok(async move { _ = signals.next().await })
+    Ok(deadline.limit(async move {
+        signals.next().await;
+        Ok(())
+    }))
 }
 
 impl Member<'_> {
@@ -147,16 +155,17 @@ impl Member<'_> {
         &mut self,
         printer: &Printer,
         console: &mut Console,
-        mut interrupted: Pin<&mut impl Future<Output = ()>>,
+        mut interrupted: Pin<&mut impl Future<Output = Result<(), Failure>>>,
     ) -> Result<(), Failure> {
         while self.args.count.is_none_or(|count| self.records < count) {
             match self.step(console, interrupted.as_mut()).await? {
-                Step::Interrupted | Step::Event(None) => break,
+                Step::Interrupted(result) => return result,
+                Step::Event(None) => break,
                 Step::Commit => {
                     // Do not let an unreachable coordinator delay an interrupt.
                     tokio::select! {
                         done = self.flush_and_commit(console) => done?,
-                        () = interrupted.as_mut() => break,
+                        result = interrupted.as_mut() => return result,
                     }
                     if self.args.ends() && self.has_nothing_to_read().await {
                         break;
@@ -168,10 +177,11 @@ impl Member<'_> {
                     printer.write(console.out(), &record, &decoded)?;
                     self.has_unprinted = false;
                     self.records += 1;
+                    self.idle.reset();
                 }
                 Step::Event(Some(Ok(Event::Group(event)))) => tokio::select! {
                     handled = self.handle_group_event(&event, console) => handled?,
-                    () = interrupted.as_mut() => break,
+                    result = interrupted.as_mut() => return result,
                 },
                 // The consumer keeps retrying. With `--follow`, continue reading after the outage.
                 Step::Event(Some(Err(error @ ConsumeError::Unreachable { .. })))
@@ -190,20 +200,24 @@ impl Member<'_> {
     async fn step(
         &mut self,
         console: &mut Console,
-        mut interrupted: Pin<&mut impl Future<Output = ()>>,
+        mut interrupted: Pin<&mut impl Future<Output = Result<(), Failure>>>,
     ) -> io::Result<Step> {
         let mut next = pin!(self.consumer.next_event());
         let commits = &mut self.commits;
+        let idle = &mut self.idle;
         poll_fn(|context| {
-            if interrupted.as_mut().poll(context).is_ready() {
-                return Poll::Ready(Ok(Step::Interrupted));
+            if let Poll::Ready(result) = interrupted.as_mut().poll(context) {
+                return Poll::Ready(Ok(Step::Interrupted(result)));
             }
             if commits.poll_tick(context).is_ready() {
                 return Poll::Ready(Ok(Step::Commit));
             }
             match next.as_mut().poll(context) {
                 Poll::Ready(event) => Poll::Ready(Ok(Step::Event(event))),
-                Poll::Pending => console.poll_closed(context).map(Err),
+                Poll::Pending => match console.poll_closed(context) {
+                    Poll::Ready(error) => Poll::Ready(Err(error)),
+                    Poll::Pending => idle.poll_elapsed(context).map(Step::Interrupted).map(Ok),
+                },
             }
         })
         .await
@@ -232,6 +246,7 @@ impl Member<'_> {
         let group = self.group;
         match event {
             GroupEvent::Assigned { partitions } => {
+                self.idle.reset();
                 for one in partitions {
                     let why = if one.committed {
                         "where the group has committed"

@@ -3,6 +3,7 @@
 //! Owns how a record is printed, and reading as a member of a group. The output is flushed before
 //! each wait for a record. In a group only the offsets of printed records are committed.
 
+mod deadline;
 mod format;
 mod member;
 mod options;

@@ -23,11 +23,12 @@ const NEWEST_BYTES_MAX: usize = 512 * 1024 * 1024;
 /// Options of `thalweg consume`.
 #[derive(Debug, Args)]
 #[command(
-    after_help = "Without --follow and --count it ends at the end that the log has when it starts.\n\n\
+    after_help = "Without --follow, --count and --exit-when-idle it ends at the end that the log has when it starts.\n\n\
     Examples:\n  \
     thalweg consume events --from beginning --count 10 --format json\n  \
     thalweg consume events --from 2018-02-01 --until 2018-02-02T12:00:00Z --format '%d %k %v'\n  \
     thalweg consume events --last 10 --follow\n  \
+    thalweg consume events --count 1 --deadline 5s\n  \
     thalweg consume events --group alerts --follow\n  \
     thalweg consume --pattern 'orders\\..*' --group billing --follow"
 )]
@@ -59,13 +60,22 @@ pub(crate) struct ConsumeArgs {
     #[arg(short, long, value_name = "NUMBER", value_parser = clap::value_parser!(i32).range(0..), allow_negative_numbers = true)]
     pub(super) partition: Option<i32>,
 
-    /// Stop after this number of records; wait for them if necessary
+    /// Stop after this number of records; wait for them if necessary, until --deadline
     #[arg(short = 'n', long, value_name = "RECORDS", value_parser = values::whole::<u64>, allow_negative_numbers = true)]
     pub(super) count: Option<u64>,
 
     /// Do not stop at the end of the log: print new records as they arrive
     #[arg(short, long)]
     pub(super) follow: bool,
+
+    /// Wait for new records, and stop when none has come for this time, such as 5s
+    #[arg(long, value_name = "TIME", value_parser = crate::wait::parse)]
+    pub(super) exit_when_idle: Option<Duration>,
+
+    /// Stop with the exit code 124 if the command still runs after this time, such as 30s; a
+    /// blocked output or broker adds at most a second
+    #[arg(long, value_name = "TIME", value_parser = crate::wait::parse)]
+    pub(super) deadline: Option<Duration>,
 
     /// The output format: value, json, csv, or a pattern such as '%k %v' with the fields %t topic,
     /// %p partition, %o offset, %d date and time, %T time in ms, %k key, %v value, %h headers, %y
@@ -186,6 +196,7 @@ impl ConsumeArgs {
 
     /// Whether reading stops at or before the log end of the time when the command started.
     pub(super) const fn ends(&self) -> bool {
-        !self.follow && (self.count.is_none() || self.until.is_some())
+        let waits = self.count.is_some() || self.exit_when_idle.is_some();
+        !self.follow && (!waits || self.until.is_some())
     }
 }

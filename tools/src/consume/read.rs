@@ -8,6 +8,7 @@ use thalweg_client::{Client, ConsumeError, ConsumedRecord, StartAt};
 use thalweg_operations::failure::{Failure, trying_on};
 use thalweg_operations::read::{Gap, ReadRequest, Reader, Start};
 
+use super::deadline::{Deadline, IdleTimer};
 use super::format::{Format, Printer};
 use super::options::{ConsumeArgs, Subject};
 use crate::connect::Connect;
@@ -29,6 +30,8 @@ impl ConsumeArgs {
 
     async fn read(self, console: &mut Console) -> Result<(), Failure> {
         let client = self.client()?;
+        // It begins after a prompt for the password, whose interruption would spoil the terminal.
+        let deadline = Deadline::start(self.deadline, &client)?;
         let format = self.format.clone().unwrap_or(if console.is_json() {
             Format::Json
         } else {
@@ -40,11 +43,13 @@ impl ConsumeArgs {
         let printer =
             Printer::new(format.with(self.columns.as_ref(), self.encoding)?, self.encoding);
         let Some(group) = &self.group else {
-            return self.read_assigned(&client, &printer, decoder, console).await;
+            let reading = self.read_assigned(&client, &printer, decoder, &deadline, console);
+            return deadline.limit(reading).await;
         };
-        self.check_for_group(&client).await?;
+        deadline.limit(self.check_for_group(&client)).await?;
         printer.begin(console.out())?;
-        let result = super::member::read(&self, group, &client, &printer, decoder, console).await;
+        let result =
+            super::member::read(&self, group, &client, &printer, decoder, &deadline, console).await;
         console.flush()?;
         let records = result?;
         if self.follow {
@@ -116,6 +121,7 @@ impl ConsumeArgs {
         client: &Client,
         printer: &Printer,
         mut decoder: WarningDecoder,
+        deadline: &Deadline,
         console: &mut Console,
     ) -> Result<(), Failure> {
         let mut records = 0;
@@ -127,13 +133,16 @@ impl ConsumeArgs {
         if waits {
             self.note_gaps(console, reader.gaps());
         }
+        let mut idle = IdleTimer::new(self.exit_when_idle, client);
         while self.count.is_none_or(|count| records < count) {
-            match next(&mut reader, console).await? {
+            deadline.check()?;
+            match next(&mut reader, &mut idle, console).await? {
                 None => break,
                 Some(Ok(record)) => {
                     let decoded = decoder.decode(&record).await?;
                     printer.write(console.out(), &record, &decoded)?;
                     records += 1;
+                    idle.reset();
                 }
                 // The consumer keeps retrying. With `--follow`, continue reading after the outage.
                 Some(Err(error @ ConsumeError::Unreachable { .. })) if self.follow => {
@@ -158,15 +167,19 @@ impl ConsumeArgs {
 }
 
 /// Waits for the next record. Flushes the output first, and returns an error if the reader of the
-/// output closes it.
+/// output closes it. `None` at the end, or if the wait has lasted too long.
 async fn next(
     reader: &mut Reader,
+    idle: &mut IdleTimer,
     console: &mut Console,
 ) -> Result<Option<Result<ConsumedRecord, ConsumeError>>, Failure> {
     let mut next = pin!(reader.next());
     poll_fn(|context| match next.as_mut().poll(context) {
         Poll::Ready(record) => Poll::Ready(Ok(record)),
-        Poll::Pending => console.poll_closed(context).map(|error| Err(error.into())),
+        Poll::Pending => match console.poll_closed(context) {
+            Poll::Ready(error) => Poll::Ready(Err(error.into())),
+            Poll::Pending => idle.poll_elapsed(context).map_ok(|()| None),
+        },
     })
     .await
 }
