@@ -1,6 +1,7 @@
 //! Reads a schema's file, and the files that a Protobuf schema imports.
 
 use std::collections::HashSet;
+use std::ffi::OsStr;
 use std::path::{Component, Path, PathBuf};
 
 use clap::Args;
@@ -55,7 +56,8 @@ impl SchemaFiles {
     }
 
     fn format(&self) -> Result<SchemaFormat, Failure> {
-        let by_name = match self.file.extension().and_then(|it| it.to_str()) {
+        let extension = self.file.extension().map(OsStr::to_ascii_lowercase);
+        let by_name = match extension.as_deref().and_then(OsStr::to_str) {
             Some("avsc") => Some(FormatName::Avro),
             Some("proto") => Some(FormatName::Protobuf),
             Some("json") => Some(FormatName::Json),

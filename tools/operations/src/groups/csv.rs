@@ -93,7 +93,16 @@ fn cells(line: &str) -> Vec<&str> {
 /// floating-point numbers, but not `1.000`, which may mean a thousand.
 fn whole(cell: &str) -> Option<i64> {
     let digits = cell.strip_suffix(".0").unwrap_or(cell);
-    digits.parse().ok().filter(|number| *number >= 0)
+    digits.parse().ok().or_else(|| scientific(cell)).filter(|number| *number >= 0)
+}
+
+/// Parses `0E+00` or `4.711E+03`, but not `1.23E+05`, whose last digits a spreadsheet has dropped.
+fn scientific(cell: &str) -> Option<i64> {
+    let (mantissa, exponent) = cell.split_once(['E', 'e'])?;
+    let (first, fraction) = mantissa.split_once(['.', ',']).unwrap_or((mantissa, ""));
+    let (digits, rest) = fraction.split_at_checked(exponent.parse().ok()?)?;
+    let is_whole = first.len() == 1 && rest.bytes().all(|digit| digit == b'0');
+    format!("{first}{digits}").parse().ok().filter(|_| is_whole)
 }
 
 /// The positions of topic, partition and offset, if these cells are the header.
@@ -172,9 +181,11 @@ mod tests {
             "a,2,7,,\n",
             "Offsets of g\nexported 2018-02-01,12:30\n\ntopic,partition,offset\na,2,7\n",
             "topic;partition;offset\na;2.0;7.0\n",
+            "a;2E+00;7,00E+00\n",
         ] {
             assert_eq!(parse_offsets(text), Ok(expected.clone()), "{text:?}");
         }
+        assert_eq!(parse_offsets("a,0E+00,4.711E+03"), parse_offsets("a,0,4711"));
         assert!(parse_offsets("a,2,7,8").unwrap_err().contains("has 4 cells"));
     }
 
@@ -191,6 +202,8 @@ mod tests {
             ("a,0,1\ngröße,0,1", "line 2: topic name \"größe\""),
             ("a,0,\"1,234\"", "line 1: \"1,234\" is no offset"),
             ("a;0;1,234", "line 1: \"1,234\" is no offset"),
+            ("a,0E+00,1.23E+05", "line 1: \"1.23E+05\" is no offset"),
+            ("a,0E+00,1.25E+01", "line 1: \"1.25E+01\" is no offset"),
             ("a,0,1.000", "line 1: \"1.000\" is no offset"),
             ("title\ntopic,partition,offset\na,0,x", "line 3: \"x\" is no offset"),
         ] {

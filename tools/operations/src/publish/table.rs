@@ -5,7 +5,8 @@
 //!
 //! A first column without a name, as pandas and R write it, is named `column_1`. Empty columns
 //! without a name are left out. A repeated heading is skipped with a warning. A number or date in
-//! the heading, and a row that begins with `Total`, are used with a warning.
+//! the heading, a row that begins with `Total`, and a first row that may hold units are used
+//! with a warning.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -21,6 +22,9 @@ use crate::{timestamp, values};
 const FIRST_COLUMN: &str = "column_1";
 
 const NO_HEADING: &str = "if the table has no heading, name its columns with `--csv-columns`";
+
+const UNITS_WARNING: &str = "has only words where the next row has numbers, and becomes a record, too; \
+    if it holds units, remove it";
 
 pub(super) const LAYOUT_HINT: &str = "\n  hint: quote a cell that contains the separator; `--csv-separator` names another separator, \
     and `--csv-skip-lines` skips lines above the table";
@@ -44,6 +48,8 @@ pub struct Table<R> {
     /// Whether the heading had no separator to go by.
     may_have_other_separator: bool,
     has_rows: bool,
+    /// The first row if it has only words, until the second row is read.
+    row_of_words: Option<Row>,
     /// With a schema, a row of empty cells may be meant as a record of nulls.
     pub(super) has_schema: bool,
     /// The columns of numbers in which a point may group digits.
@@ -71,8 +77,7 @@ impl<R: BufRead> Table<R> {
                 let problem = format!("the heading has two columns named {name:?}; {NO_HEADING}");
                 return Err(invalid(line, &format!("{problem}{LAYOUT_HINT}")));
             }
-            let is_data = |name: &&String| is_number(name) || timestamp::parse(name).is_some();
-            warnings.extend(names.iter().find(is_data).map(|name| {
+            warnings.extend(names.iter().find(|name| is_data(name)).map(|name| {
                 format!("line {line} is taken for the heading, although it has the cell {name:?}; {NO_HEADING}")
             }));
         }
@@ -82,6 +87,7 @@ impl<R: BufRead> Table<R> {
             names,
             heading_line,
             has_rows: false,
+            row_of_words: None,
             has_schema: false,
             doubtful_columns: Vec::new(),
             first_ambiguity: None,
@@ -123,6 +129,19 @@ impl<R: BufRead> Table<R> {
         Err(invalid(row.line, &problem))
     }
 
+    /// Warns if the first row has no number or date, but a word above a number of the second row.
+    /// Without a schema, nothing tells units from a record with such words as `unknown`.
+    fn check_units(&mut self, row: Row) {
+        if let Some(words) = self.row_of_words.take() {
+            let mut columns = words.cells.iter().zip(&row.cells);
+            if columns.any(|(word, cell)| !word.trim().is_empty() && is_number(cell)) {
+                self.warn_once(words.line, UNITS_WARNING);
+            }
+        } else if !self.has_rows && !self.has_schema && !row.cells.iter().any(|it| is_data(it)) {
+            self.row_of_words = Some(row);
+        }
+    }
+
     /// The next row; `None` at the end.
     pub fn read(&mut self) -> io::Result<Option<JsonRow>> {
         while let Some(row) = self.rows.read_any()? {
@@ -145,8 +164,10 @@ impl<R: BufRead> Table<R> {
             if is_total(&row) {
                 self.warn_once(line, "seems to hold totals, and becomes a record, too");
             }
+            let json = self.json(&row)?;
+            self.check_units(row);
             self.has_rows = true;
-            return Ok(Some(JsonRow { line, json: self.json(&row)? }));
+            return Ok(Some(JsonRow { line, json }));
         }
         if !self.has_rows {
             self.warnings.push("the table has no rows below its heading".to_owned());
@@ -253,6 +274,10 @@ fn names(heading: &[String]) -> Vec<String> {
 pub(super) fn repeated(names: &[String]) -> Option<&str> {
     let mut seen = BTreeSet::new();
     names.iter().map(|name| name.trim()).find(|name| !name.is_empty() && !seen.insert(*name))
+}
+
+fn is_data(cell: &str) -> bool {
+    is_number(cell) || timestamp::parse(cell).is_some()
 }
 
 fn is_number(cell: &str) -> bool {

@@ -107,11 +107,20 @@ fn doubtful_rows_get_a_warning() {
         ("1001,Ann\n1002,Bob\n", 1, "line 1 is taken for the heading"),
         ("a,b\n1,2\na,b\n3,4\na,b\n", 2, "line 3 repeats the heading"),
         ("a,b\nx,2\nTotal,2\n", 2, "line 3 seems to hold totals"),
+        ("site,depth\n,m\nA,1.5\nB,2\n", 3, "line 2 has only words where the next"),
         ("a,b\n", 0, "the table has no rows"),
         ("", 0, "the table has no rows"),
     ] {
         let rows = rows(text);
         assert!(rows.len() == count + 1 && rows[count].starts_with(expected), "{rows:?}");
+    }
+}
+
+#[test]
+fn ordinary_first_row_is_not_taken_for_units() {
+    for text in ["a,b\nx,\ny,2\n", "a,b\n1,none\n2,3\n", "a,b\n2030-01-31,none\nx,3\n", "a\nx\ny\n"]
+    {
+        assert_eq!(rows(text).len(), 2, "{text:?}");
     }
 }
 
