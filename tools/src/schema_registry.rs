@@ -80,8 +80,8 @@ impl RegistryArgs {
 
     /// Whether formats that print exact bytes get JSON instead. A program that has not asked for
     /// that may be copying records.
-    pub(crate) const fn decodes_raw_output(&self, console: &Console) -> bool {
-        self.is_given() || console.is_terminal()
+    pub(crate) const fn decodes_raw_output(&self, console: &Console, encoding: Encoding) -> bool {
+        self.is_given() || matches!(encoding, Encoding::Readable) || console.is_terminal()
     }
 }
 

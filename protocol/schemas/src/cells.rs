@@ -8,6 +8,8 @@
 //! of 1970, as the day numbers of spreadsheets would. Other numbers count in the unit of their Avro
 //! field.
 //!
+//! The same readers take the times and decimals in the strings of JSON, and in searches.
+//!
 //! An integer has no exponent, in which spreadsheets lose digits. A boolean is `true`, `t`, `yes`,
 //! `y`, `1`, `WAHR`, `VRAI` or `VERDADERO`, or their opposites, in any case.
 
@@ -19,7 +21,12 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 use serde_json::Value;
 
 pub use self::number::{DecimalMark, ambiguity};
-pub(crate) use self::time::TimeUnit;
+pub(crate) use self::number::{read_decimal, split_money};
+pub use self::time::TimeReader;
+pub(crate) use self::time::{
+    DURATION_SECONDS_MAX, NANOS_PER_SECOND, TIMESTAMP_SECONDS, TimeUnit, duration_nanos,
+    is_below_nanos,
+};
 use crate::error::{Misfit, short};
 use crate::value::Json;
 
@@ -34,12 +41,11 @@ const FALSE: [&str; 8] = ["false", "f", "no", "n", "0", "falsch", "faux", "falso
 const NULL: [&str; 4] = ["null", r"\N", "NA", "N/A"];
 
 /// The way in which a table spells numbers and times.
-#[derive(Clone, Copy, Debug)]
-pub struct Notation {
+#[derive(Clone, Copy)]
+pub(crate) struct Notation {
     /// Without it, each number has to show its mark, and `1.234` has a decimal point.
-    pub decimal_mark: Option<DecimalMark>,
-    /// Returns the milliseconds since 1970 of a date, which may have a time of day.
-    pub parse_time: fn(&str) -> Option<i64>,
+    pub(crate) decimal_mark: Option<DecimalMark>,
+    pub(crate) time_reader: TimeReader,
 }
 
 /// The types of the cells for one schema.
@@ -70,7 +76,11 @@ pub(crate) enum CellKind {
     Text,
     Number,
     Integer,
+    /// A date or a time, which becomes a number.
     Time(TimeUnit),
+    /// A date or a time, which stays a string.
+    TimeText(TimeUnit),
+    Money,
     Boolean,
     /// An array or an object.
     Json,
@@ -170,6 +180,12 @@ impl Column {
         for kind in &self.kinds {
             match kind.json(cell, notation) {
                 Ok(json) => return Ok(Some(json)),
+                // A column that takes both integers and times explains the form of its times.
+                Err(reason)
+                    if matches!(kind, CellKind::Time(_)) && !DecimalMark::Point.fits(cell) =>
+                {
+                    first_reason = Some(reason);
+                }
                 Err(reason) => first_reason = first_reason.or(Some(reason)),
             }
         }
@@ -186,7 +202,9 @@ impl CellKind {
             Self::Text | Self::Word => Ok(quoted(cell)),
             Self::Number => number::number(cell, notation.decimal_mark),
             Self::Integer => number::integer(cell, notation.decimal_mark),
-            Self::Time(unit) => unit.json(cell, notation.parse_time),
+            Self::Time(unit) => unit.json(cell, notation.time_reader),
+            Self::TimeText(unit) => unit.count(cell, notation.time_reader).map(|_| quoted(cell)),
+            Self::Money => number::money(cell, notation.decimal_mark),
             Self::Boolean if is_one_of(&TRUE, cell) => Ok("true".to_owned()),
             Self::Boolean if is_one_of(&FALSE, cell) => Ok("false".to_owned()),
             Self::Boolean => Err(expected("true or false", cell)),

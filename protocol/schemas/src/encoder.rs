@@ -9,18 +9,18 @@ use std::sync::OnceLock;
 
 use crate::avro::{AvroEncoder, AvroSchema};
 use crate::budget::Budget;
-use crate::cells::{CellTypes, Column, Columns, Notation};
+use crate::cells::{CellTypes, Column, Columns, DecimalMark, Notation, TimeReader};
 use crate::compiler::on_compiler_thread;
 use crate::error::short;
 use crate::framing::{self, PAYLOAD_BYTES_MAX, SchemaId, payload_of};
 use crate::json;
 use crate::json_schema::JsonSchema;
 use crate::origin::Origin;
-use crate::output::{Annotations, Output};
+use crate::output::{Annotations, Form, Output};
 use crate::protobuf::{ProtobufEncoder, ProtobufSchema};
-use crate::read_back;
+use crate::read_back::{self, check_times};
 use crate::source::{SchemaFormat, Source};
-use crate::times::{check_times, moved_time};
+use crate::times::moved_time;
 use crate::value::Json;
 
 /// The JSON of a payload is larger than the payload, by its names and by Base64.
@@ -31,6 +31,7 @@ pub struct Encoder {
     /// The full name of the type that the user has chosen.
     message: Option<String>,
     cell_types: OnceLock<CellTypes>,
+    time_reader: TimeReader,
 }
 
 enum Format {
@@ -63,12 +64,18 @@ impl Encoder {
             },
         };
         let message = message.map(|name| format.full_name(name)).transpose()?.map(str::to_owned);
-        Ok(Self { format, message, cell_types: OnceLock::new() })
+        Ok(Self { format, message, cell_types: OnceLock::new(), time_reader: |_| None })
+    }
+
+    /// Without a reader, dates and times are accepted only as the plain form has them.
+    #[must_use]
+    pub fn reading_times(self, time_reader: TimeReader) -> Self {
+        Self { time_reader, ..self }
     }
 
     /// The value in Confluent's framing. An error names the field that does not fit.
     pub fn encode(&self, id: SchemaId, json: &[u8]) -> Result<Vec<u8>, String> {
-        Ok(framing::join(id, &self.format.payload(json, self.message.as_deref(), None)?))
+        Ok(framing::join(id, &self.payload(json, self.message.as_deref(), None)?))
     }
 
     /// Like [`Self::encode`], but fails unless the value keeps its type, branches, times and raw
@@ -82,21 +89,24 @@ impl Encoder {
         if !matches!(self.format, Format::Avro(_)) {
             origin.check_plain_branches()?;
         }
-        let payload = self.format.payload(json, self.type_for(origin)?, Some(origin))?;
+        let payload = self.payload(json, self.type_for(origin)?, Some(origin))?;
         if !matches!(self.format, Format::Json { .. }) {
             origin.check_bytes(json, &payload)?;
         }
         if !origin.raw_fields.is_empty() || !origin.times.is_empty() {
             let (_, encoded) = self.format.decode(&payload)?;
             origin.check_raw_fields(&encoded)?;
-            check_times(&origin.times, &encoded.times)?;
+            let readable =
+                origin.readable.then(|| Json::parse_value(&String::from_utf8_lossy(json)));
+            check_times(&origin.times, &encoded.times, readable.transpose()?.as_ref())?;
         }
         Ok(framing::join(id, &payload))
     }
 
     /// The JSON that this schema prints for a key or value.
-    pub fn text(&self, framed: &[u8]) -> Result<String, String> {
-        self.format.decode(payload_of(framed)).map(|(text, _)| text)
+    pub fn text(&self, framed: &[u8], form: Form) -> Result<String, String> {
+        let payload = payload_of(framed);
+        self.format.decode_into(payload, Output::for_payload(payload, form)).map(|(text, _)| text)
     }
 
     /// The ways in which readers of `framed` get other values than `json`, from which it was
@@ -105,9 +115,10 @@ impl Encoder {
         &self,
         json: &[u8],
         framed: &[u8],
+        form: Form,
         is_edited: bool,
     ) -> Result<Vec<String>, String> {
-        let text = self.text(framed)?;
+        let text = self.text(framed, form)?;
         if text.as_bytes() == json {
             return Ok(Vec::new());
         }
@@ -147,7 +158,7 @@ impl Encoder {
             return None;
         }
         let payload = payload_of(framed);
-        let output = Output::for_payload(payload).hiding_times();
+        let output = Output::for_payload(payload, Form::Plain).hiding_times();
         let (text, encoded) = self.format.decode_into(payload, output).ok()?;
         read_back::lost_time(&origin.times, &encoded, &text)
     }
@@ -161,7 +172,8 @@ impl Encoder {
         }
         let value = Json::parse_value(str::from_utf8(json).ok()?).ok()?;
         let mut budget = Budget::for_value(json.len());
-        match encoder.encode_doubting(&value, self.type_for(origin).ok()?, origin, &mut budget) {
+        let type_name = self.type_for(origin).ok()?;
+        match encoder.encode_doubting(&value, type_name, origin, self.time_reader, &mut budget) {
             Ok(payload) if payload == framing::split(framed)?.1 => None,
             Err(mut cause) if !budget.is_exhausted() => {
                 // The caller has its own advice.
@@ -179,6 +191,37 @@ impl Encoder {
         }
         let (_, encoded) = self.format.decode(payload_of(framed)).ok()?;
         moved_time(&origin.times, &encoded.times)
+    }
+
+    fn payload(
+        &self,
+        json: &[u8],
+        type_name: Option<&str>,
+        origin: Option<&Origin>,
+    ) -> Result<Vec<u8>, String> {
+        if json.len() > JSON_BYTES_MAX {
+            return Err(format!(
+                "{} bytes of JSON exceed the limit of {JSON_BYTES_MAX}",
+                json.len()
+            ));
+        }
+        let text = str::from_utf8(json).map_err(|error| format!("expected JSON: {error}"))?;
+        let value = Json::parse_value(text)?;
+        let mut budget = Budget::for_value(json.len());
+        let payload = match &self.format {
+            Format::Avro(encoder) => {
+                encoder.encode(&value, type_name, origin, self.time_reader, &mut budget)?
+            }
+            Format::Protobuf(encoder) => encoder.encode(&value, type_name, self.time_reader)?,
+            Format::Json { schema, .. } => {
+                schema.validate(&value, &mut budget)?;
+                return Ok(json.trim_ascii().to_vec());
+            }
+        };
+        if payload.len() > PAYLOAD_BYTES_MAX {
+            return Err(format!("{} bytes exceed the limit of {PAYLOAD_BYTES_MAX}", payload.len()));
+        }
+        Ok(payload)
     }
 
     fn type_for(&self, origin: &Origin) -> Result<Option<&str>, String> {
@@ -204,8 +247,9 @@ impl Encoder {
         &self,
         id: SchemaId,
         cells: &[(String, String)],
-        notation: Notation,
+        decimal_mark: Option<DecimalMark>,
     ) -> Result<Vec<u8>, String> {
+        let notation = Notation { decimal_mark, time_reader: self.time_reader };
         let encode = |columns: &Columns| self.encode(id, columns.json(cells, notation)?.as_bytes());
         let Some((first, others)) = self.cell_types().rows.split_first() else {
             return Err("a row needs a schema with fields, such as a record".to_owned());
@@ -214,7 +258,12 @@ impl Encoder {
     }
 
     /// The JSON of a cell that is a whole key; `None` if the schema takes the cell as it is.
-    pub fn cell_json(&self, cell: &str, notation: Notation) -> Result<Option<String>, String> {
+    pub fn cell_json(
+        &self,
+        cell: &str,
+        decimal_mark: Option<DecimalMark>,
+    ) -> Result<Option<String>, String> {
+        let notation = Notation { decimal_mark, time_reader: self.time_reader };
         let column = self.cell_types().whole.as_ref().filter(|column| !column.has_text());
         column.map_or(Ok(None), |column| column.json(cell, notation))
     }
@@ -240,7 +289,7 @@ impl Encoder {
 
 impl Format {
     fn decode(&self, payload: &[u8]) -> Result<(String, Annotations), String> {
-        self.decode_into(payload, Output::for_payload(payload))
+        self.decode_into(payload, Output::for_payload(payload, Form::Plain))
     }
 
     fn decode_into(
@@ -276,35 +325,6 @@ impl Format {
                 Err(format!("the schema has the title {}, not {}", short(title), short(name)))
             }
         }
-    }
-
-    fn payload(
-        &self,
-        json: &[u8],
-        type_name: Option<&str>,
-        origin: Option<&Origin>,
-    ) -> Result<Vec<u8>, String> {
-        if json.len() > JSON_BYTES_MAX {
-            return Err(format!(
-                "{} bytes of JSON exceed the limit of {JSON_BYTES_MAX}",
-                json.len()
-            ));
-        }
-        let text = str::from_utf8(json).map_err(|error| format!("expected JSON: {error}"))?;
-        let value = Json::parse_value(text)?;
-        let mut budget = Budget::for_value(json.len());
-        let payload = match self {
-            Self::Avro(encoder) => encoder.encode(&value, type_name, origin, &mut budget)?,
-            Self::Protobuf(encoder) => encoder.encode(&value, type_name)?,
-            Self::Json { schema, .. } => {
-                schema.validate(&value, &mut budget)?;
-                return Ok(json.trim_ascii().to_vec());
-            }
-        };
-        if payload.len() > PAYLOAD_BYTES_MAX {
-            return Err(format!("{} bytes exceed the limit of {PAYLOAD_BYTES_MAX}", payload.len()));
-        }
-        Ok(payload)
     }
 }
 

@@ -30,6 +30,7 @@ mod origin;
 mod output;
 mod path;
 mod protobuf;
+mod quantity;
 mod read_back;
 mod schema;
 mod source;
@@ -39,7 +40,7 @@ mod times;
 mod value;
 mod walk;
 
-pub use cells::{DecimalMark, Notation, ambiguity};
+pub use cells::{DecimalMark, TimeReader, ambiguity};
 pub use compiler::on_compiler_thread;
 pub use definition::{Definition, Identity};
 pub use encoder::Encoder;
@@ -50,7 +51,8 @@ pub use framing::{
     split, split_header,
 };
 pub use origin::Origin;
-pub use output::{Annotations, Branch};
+pub use output::{Annotations, Branch, Form};
 pub use protobuf::protobuf_imports;
+pub use quantity::{Comparison, Quantity};
 pub use schema::Schema;
 pub use source::{IMPORTS_MAX, Import, SCHEMA_BYTES_MAX, SOURCE_BYTES_MAX, SchemaFormat, Source};

@@ -11,14 +11,15 @@
 //! another type although the schema has the record's own, or if a value fits several branches and
 //! the record names none. It is also refused if it was not decoded, if a raw field would get
 //! another value, or if a field has changed between `bytes` and `string`, which a search in the
-//! stored bytes shows. A date or time must not get another logical type.
+//! stored bytes shows. A date or time must not get another logical type while it is a
+//! number.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
 use serde::Deserialize;
 
 use crate::error::{Misfit, short};
-use crate::output::{Annotations, RAW_FIELD_BYTES_MAX};
+use crate::output::{Annotations, Form, RAW_FIELD_BYTES_MAX};
 use crate::path::WHOLE;
 use crate::source::SchemaFormat;
 use crate::value::Json;
@@ -45,6 +46,8 @@ pub struct Origin {
     /// The reason why the bytes were not decoded.
     pub error: Option<String>,
     pub(crate) format: Option<String>,
+    /// Whether the JSON was printed in the readable form.
+    pub(crate) readable: bool,
     /// The checksum of the printed JSON, which shows an edit.
     pub text_crc: Option<u64>,
     /// The bytes that were decoded; empty if the line lacks them.
@@ -53,6 +56,11 @@ pub struct Origin {
 }
 
 impl Origin {
+    /// The form in which the JSON was printed.
+    pub const fn form(&self) -> Form {
+        if self.readable { Form::Readable } else { Form::Plain }
+    }
+
     pub(crate) fn whole_type(&self) -> Option<&str> {
         self.type_name.as_ref().or_else(|| self.branches.get(WHOLE)).map(String::as_str)
     }

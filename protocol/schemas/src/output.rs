@@ -42,6 +42,18 @@ pub(crate) const RAW_FIELD_BYTES_MAX: usize = 16 * 1024;
 /// The most inner records that are named to a person.
 const SHOWN_RECORDS_MAX: usize = 500;
 
+/// The way in which JSON shows [quantities](crate::Quantity), such as dates and decimals.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Form {
+    /// For programs: Avro's dates and times are numbers, and Protobuf's messages have fields.
+    #[default]
+    Plain,
+    /// As people write them. An encoder takes this form, too.
+    Readable,
+    /// For searches: see [`Quantity::of_field`](crate::Quantity::of_field).
+    Comparable,
+}
+
 /// Facts about a decoded key or value. Paths look like `.items[0].price`, and `.` is the whole.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Annotations {
@@ -56,6 +68,8 @@ pub struct Annotations {
     /// If the schema is a single Avro decimal, its bytes may also be valid as a length followed by
     /// the number, which is how Apicurio writes them. This is the JSON of that second reading.
     pub other_reading: Option<String>,
+    /// The form of the quantities; `None` if there are none, and so all forms are equal.
+    pub form: Option<Form>,
 }
 
 /// The type that a value has within its Avro union.
@@ -87,15 +101,16 @@ pub(crate) struct Output {
     levels: Vec<usize>,
     annotations: Annotations,
     times: Times,
+    form: Form,
     hides_times: bool,
     branch_bytes: usize,
     raw_field_bytes: usize,
 }
 
 impl Output {
-    pub(crate) fn for_payload(payload: &[u8]) -> Self {
+    pub(crate) fn for_payload(payload: &[u8], form: Form) -> Self {
         let bytes_max = payload.len().saturating_mul(GROWTH_MAX).saturating_add(BYTES_BASE);
-        Self { bytes_max: bytes_max.min(BYTES_MAX), ..Self::default() }
+        Self { bytes_max: bytes_max.min(BYTES_MAX), form, ..Self::default() }
     }
 
     /// Writes each date or time as `null`, so that only plain numbers remain.
@@ -238,10 +253,16 @@ impl Output {
         }
     }
 
-    /// Writes a date or a time, and notes its logical type.
-    pub(crate) fn time(&mut self, name: &str, number: i64) -> Result<(), String> {
+    /// Notes that the next value is a quantity, and returns the form that it must have.
+    pub(crate) const fn begin_quantity(&mut self) -> Form {
+        self.annotations.form = Some(self.form);
+        self.form
+    }
+
+    /// Writes the JSON of a date or a time, and notes its logical type.
+    pub(crate) fn time(&mut self, name: &str, json: impl Display) -> Result<(), String> {
         self.times.note(self.path.as_str(), name);
-        if self.hides_times { self.literal("null") } else { self.literal(number) }
+        if self.hides_times { self.literal("null") } else { self.literal(json) }
     }
 
     pub(crate) fn note_other_reading(&mut self, json: Option<String>) {

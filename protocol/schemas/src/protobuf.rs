@@ -12,6 +12,7 @@ mod encoder;
 mod files;
 mod linked;
 mod prefix;
+mod quantities;
 mod reader;
 mod syntax;
 mod well_known;

@@ -6,7 +6,7 @@
 use crate::error::{Misfit, short};
 use crate::output::Annotations;
 use crate::path::Path;
-use crate::times::{Types, type_at};
+use crate::times::{Types, UNLISTED, type_at};
 use crate::value::Json;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -69,6 +69,37 @@ pub(crate) fn lost_time(printed: &Types, encoded: &Annotations, text: &str) -> O
         let verb = if is_listed(path) { "may have become" } else { "becomes" };
         Some(format!("at {}: a {} {verb} a plain number", short(path), short(old)))
     })
+}
+
+/// Fails if a number would stand for another time. A plain number may become a time, and back.
+///
+/// `readable` is the JSON if it is in that form. A time in a string fits any unit that can hold it.
+pub(crate) fn check_times(
+    printed: &Types,
+    encoded: &Types,
+    readable: Option<&Json>,
+) -> Result<(), String> {
+    if printed.is_empty() || encoded.is_empty() {
+        return Ok(());
+    }
+    if printed.contains_key(UNLISTED) || encoded.contains_key(UNLISTED) {
+        return Err("the line has too many times; compare their units, and remove \"times\"".into());
+    }
+    let change = |path: &str| {
+        let old = type_at(printed, path)?;
+        let new = type_at(encoded, path).filter(|new| *new != old)?;
+        Some(format!(
+            "at {}: a {} would be read as a {new}; convert the number, and name its new type \
+             in the line's \"times\"",
+            short(path),
+            short(old)
+        ))
+    };
+    let first_change = match readable {
+        Some(value) => find_number(value, &mut Path::default(), &change),
+        None => printed.keys().chain(encoded.keys()).find_map(|path| change(path)),
+    };
+    first_change.map_or(Ok(()), Err)
 }
 
 /// The first result of `describe`, which gets the path of each number in `value`.

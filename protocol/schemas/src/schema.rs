@@ -14,7 +14,7 @@ use crate::avro::AvroSchema;
 use crate::compiler::on_compiler_thread;
 use crate::framing::PAYLOAD_BYTES_MAX;
 use crate::json;
-use crate::output::{Annotations, Output};
+use crate::output::{Annotations, Form, Output};
 use crate::protobuf::ProtobufSchema;
 use crate::source::{SchemaFormat, Source};
 
@@ -49,9 +49,13 @@ impl Schema {
         }
     }
 
-    /// The payload as one line of JSON.
+    /// The payload as one line of plain JSON.
     pub fn decode(&self, payload: &[u8]) -> Result<(String, Annotations), String> {
-        let mut output = Output::for_payload(payload);
+        self.decode_as(Form::Plain, payload)
+    }
+
+    pub fn decode_as(&self, form: Form, payload: &[u8]) -> Result<(String, Annotations), String> {
+        let mut output = Output::for_payload(payload, form);
         match self {
             Self::Json { title } => {
                 let annotations =

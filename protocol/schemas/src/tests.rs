@@ -10,6 +10,7 @@ mod lenient_protobuf;
 mod printed;
 mod properties;
 mod protobuf;
+mod quantities;
 
 use std::thread;
 

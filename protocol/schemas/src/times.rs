@@ -1,4 +1,4 @@
-//! The logical types of Avro's dates and times, which JSON shows as bare numbers.
+//! The logical types of Avro's dates and times, which plain JSON shows as bare numbers.
 //!
 //! Decoding lists these types by path. If the JSON is encoded with another schema, `check_times`
 //! compares both lists, so that milliseconds do not silently become microseconds.
@@ -12,7 +12,7 @@ use crate::error::short;
 
 /// At this size, the list ends with the entry [`UNLISTED`].
 const BYTES_MAX: usize = 256 * 1024;
-const UNLISTED: &str = "*";
+pub(crate) const UNLISTED: &str = "*";
 
 /// A longer path counts towards the size at each use, which bounds the time for a value.
 const SHORT_PATH_BYTES_MAX: usize = 256;
@@ -43,29 +43,6 @@ impl Times {
             self.types.insert(UNLISTED.to_owned(), "unlisted".to_owned());
         }
     }
-}
-
-/// Fails if a number would stand for another time. A plain number may become a time, and back.
-pub(crate) fn check_times(printed: &Types, encoded: &Types) -> Result<(), String> {
-    if printed.is_empty() || encoded.is_empty() {
-        return Ok(());
-    }
-    if printed.contains_key(UNLISTED) || encoded.contains_key(UNLISTED) {
-        return Err("the line has too many times; compare their units, and remove \"times\"".into());
-    }
-    for path in printed.keys().chain(encoded.keys()) {
-        if let (Some(old), Some(new)) = (type_at(printed, path), type_at(encoded, path))
-            && old != new
-        {
-            return Err(format!(
-                "at {}: a {} would be read as a {new}; convert the number, and name its new type \
-                 in the line's \"times\"",
-                short(path),
-                short(old)
-            ));
-        }
-    }
-    Ok(())
 }
 
 /// Names a printed time that no field uses any more, and a new time of another type.

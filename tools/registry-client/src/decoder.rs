@@ -19,8 +19,8 @@ use std::time::Duration;
 use thalweg_client::Admin;
 use thalweg_protocol::batch::HeadersRef;
 use thalweg_schema_formats::{
-    Annotations, KEY_SCHEMA_HEADER, Schema, SchemaFormat, SchemaKey, Source, VALUE_SCHEMA_HEADER,
-    may_be_coincidence, schema_id, split, split_header,
+    Annotations, Form, KEY_SCHEMA_HEADER, Schema, SchemaFormat, SchemaKey, Source,
+    VALUE_SCHEMA_HEADER, may_be_coincidence, schema_id, split, split_header,
 };
 use tokio::time::{Instant, timeout};
 
@@ -103,6 +103,7 @@ pub struct Decoder {
     topic: Option<Arc<str>>,
     is_search: bool,
     parts: Parts,
+    form: Form,
 }
 
 struct Shared {
@@ -138,6 +139,12 @@ impl Decoder {
     #[must_use]
     pub fn only(self, parts: Parts) -> Self {
         Self { parts, ..self }
+    }
+
+    /// Chooses the form of dates, times and decimals.
+    #[must_use]
+    pub fn in_form(self, form: Form) -> Self {
+        Self { form, ..self }
     }
 
     /// A clone for the records of one topic, whose keys do not suffer from the integer keys of
@@ -238,7 +245,7 @@ impl Decoder {
             let annotations = Annotations::default();
             return must_know.then_some(Decoded { schema, format: None, json, annotations });
         }
-        let decoded = shared.decode(&named, payload).await;
+        let decoded = shared.decode(&named, payload, self.form).await;
         let Annotations { type_name, raw_fields, .. } = &decoded.annotations;
         let has_type_of_value = type_name.is_some() && value_schema == Some(id);
         let has_schema = match &decoded.json {
@@ -261,7 +268,8 @@ impl Decoder {
     async fn decode_part(&self, part: Part, bytes: &[u8]) -> Option<Decoded> {
         let shared = self.shared.as_ref()?;
         let (id, payload) = split(bytes)?;
-        self.reported(shared.decode(&self.named(part, SchemaKey::Id(id)), payload).await)
+        let named = self.named(part, SchemaKey::Id(id));
+        self.reported(shared.decode(&named, payload, self.form).await)
     }
 
     /// The header has the indexes of a Protobuf message, which otherwise precede the payload.
@@ -273,7 +281,8 @@ impl Decoder {
     ) -> Option<Decoded> {
         let shared = self.shared.as_ref()?;
         let (schema, indexes) = header;
-        self.reported(shared.decode(&self.named(part, schema), &[indexes, payload].concat()).await)
+        let payload = [indexes, payload].concat();
+        self.reported(shared.decode(&self.named(part, schema), &payload, self.form).await)
     }
 
     fn named(&self, part: Part, schema: SchemaKey) -> Named {
@@ -300,14 +309,16 @@ impl fmt::Debug for Decoder {
 }
 
 impl Shared {
-    async fn decode(&self, named: &Named, payload: &[u8]) -> Decoded {
+    async fn decode(&self, named: &Named, payload: &[u8], form: Form) -> Decoded {
         // A long run of records must not keep the other tasks of the thread waiting.
         tokio::task::yield_now().await;
         let id = named.schema;
         let schema = self.schema(named).await;
         let format = schema.as_deref().ok().map(Schema::format);
         let decoded = schema.and_then(|schema| {
-            schema.decode(payload).map_err(|cause| DecodeError::BadPayload { schema: id, cause })
+            schema
+                .decode_as(form, payload)
+                .map_err(|cause| DecodeError::BadPayload { schema: id, cause })
         });
         let (json, annotations) = match decoded {
             Ok((json, annotations)) => (Ok(json), annotations),

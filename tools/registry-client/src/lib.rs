@@ -21,7 +21,7 @@ pub use error::{DecodeError, RegistryError};
 pub use registry::Registry;
 pub use remote::{OptionsError, RegistryOptions};
 pub use thalweg_schema_formats::{
-    Annotations, Branch, DecimalMark, Encoder, IMPORTS_MAX, KEY_SCHEMA_HEADER, Notation, Origin,
-    SchemaFormat, SchemaId, SchemaKey, VALUE_SCHEMA_HEADER, ambiguity, may_be_coincidence,
-    on_compiler_thread, protobuf_imports, schema_id,
+    Annotations, Branch, Comparison, DecimalMark, Encoder, Form, IMPORTS_MAX, KEY_SCHEMA_HEADER,
+    Origin, Quantity, SchemaFormat, SchemaId, SchemaKey, VALUE_SCHEMA_HEADER, ambiguity,
+    may_be_coincidence, on_compiler_thread, protobuf_imports, schema_id,
 };

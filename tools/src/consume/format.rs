@@ -273,8 +273,10 @@ impl Printer {
     fn bytes(&self, out: &mut dyn Write, bytes: Option<&[u8]>, style: Style) -> io::Result<()> {
         let Some(bytes) = bytes else { return Ok(()) };
         match (self.encoding, style) {
-            (Encoding::Text, Style::Raw) => out.write_all(bytes),
-            (Encoding::Text, Style::Readable) => out.write_all(binary::readable(bytes).as_bytes()),
+            (Encoding::Text | Encoding::Readable, Style::Raw) => out.write_all(bytes),
+            (Encoding::Text | Encoding::Readable, Style::Readable) => {
+                out.write_all(binary::readable(bytes).as_bytes())
+            }
             (Encoding::Base64, _) => out.write_all(STANDARD.encode(bytes).as_bytes()),
         }
     }

@@ -37,7 +37,7 @@ impl ConsumeArgs {
         } else {
             Format::Value
         });
-        let parts = format.parts(self.registry.decodes_raw_output(console));
+        let parts = format.parts(self.registry.decodes_raw_output(console, self.encoding));
         let decoder =
             WarningDecoder::new(self.registry.decoder(&client)?.only(parts), self.encoding);
         let printer =

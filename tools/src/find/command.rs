@@ -59,8 +59,8 @@ pub(crate) struct FindArgs {
     #[arg(long, value_name = "NAME=VALUE", group = "condition", value_parser = values::pair)]
     header: Vec<(String, String)>,
 
-    /// The value is JSON with this field, such as customer.id=42, 'items[].sku!=A7' or
-    /// 'total>=100'; may be repeated
+    /// The value is JSON with this field, such as customer.id=42, 'items[].sku!=A7',
+    /// 'total>=100' or 'due<2030-01-31'; may be repeated
     #[arg(long, value_name = "PATH=VALUE", group = "condition")]
     field: Vec<FieldTest>,
 
@@ -177,7 +177,7 @@ impl FindArgs {
     ) -> Result<Ending, Failure> {
         let client = self.connect.client()?;
         let request = self.request(self.registry.decoder(&client)?);
-        let decodes_raw = self.registry.decodes_raw_output(console);
+        let decodes_raw = self.registry.decodes_raw_output(console, self.encoding);
         let parts = self.format.as_ref().map(|it| it.parts(decodes_raw)).unwrap_or_default();
         let mut decoder = WarningDecoder::new(request.decoder.clone().only(parts), self.encoding);
         let format =

@@ -22,7 +22,7 @@ pub(super) fn details(
 ) -> Vec<(&'static str, String)> {
     let show = |bytes: Option<&[u8]>, as_text: fn(&[u8]) -> String| match (bytes, encoding) {
         (None, _) => "(none)".to_owned(),
-        (Some(bytes), Encoding::Text) => as_text(bytes),
+        (Some(bytes), Encoding::Text | Encoding::Readable) => as_text(bytes),
         (Some(bytes), Encoding::Base64) => STANDARD.encode(bytes),
     };
     let key = decoded.key_json().map(str::as_bytes).or(hit.record.key.as_deref());

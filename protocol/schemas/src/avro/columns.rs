@@ -34,10 +34,11 @@ fn column(layout: &Layout, id: TypeId, is_optional: bool) -> Column {
     } else {
         EmptyCell::Refused
     };
-    Column {
-        kinds: choices.iter().filter_map(|choice| cell_kind(layout, *choice)).collect(),
-        empty,
-    }
+    let kinds = choices.iter().filter_map(|choice| cell_kind(layout, *choice));
+    // Debezium's times also take any integer, as its durations of more than a day need.
+    let is_of_debezium = |id: &&TypeId| layout.times.get(id).is_some_and(|it| it.is_of_debezium);
+    let integer = choices.iter().find(is_of_debezium).map(|_| CellKind::Integer);
+    Column { kinds: kinds.chain(integer).collect(), empty }
 }
 
 fn cell_kind(layout: &Layout, id: TypeId) -> Option<CellKind> {
@@ -50,7 +51,7 @@ fn cell_kind(layout: &Layout, id: TypeId) -> Option<CellKind> {
         Type::Null | Type::Union(_) => return None,
         Type::Boolean => CellKind::Boolean,
         Type::Int | Type::Long => {
-            layout.time_units.get(&id).copied().map_or(CellKind::Integer, CellKind::Time)
+            layout.times.get(&id).map_or(CellKind::Integer, |time| CellKind::Time(time.unit))
         }
         Type::Float | Type::Double => CellKind::Number,
         Type::String => CellKind::Text,

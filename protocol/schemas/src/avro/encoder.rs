@@ -5,7 +5,7 @@ use super::layout::Type;
 use super::writer::{Writer, find_type};
 use super::{AvroSchema, columns};
 use crate::budget::Budget;
-use crate::cells::CellTypes;
+use crate::cells::{CellTypes, TimeReader};
 use crate::framing::payload_of;
 use crate::origin::Origin;
 use crate::output::Output;
@@ -26,10 +26,13 @@ impl AvroEncoder {
         value: &Json,
         type_name: Option<&str>,
         origin: Option<&Origin>,
+        time_reader: TimeReader,
         budget: &mut Budget,
     ) -> Result<Vec<u8>, String> {
         let Self(AvroSchema(layout)) = self;
-        let mut writer = Writer::new(layout, budget).keeping(origin.map(|it| &it.branches));
+        let mut writer = Writer::new(layout, budget)
+            .converting(time_reader)
+            .keeping(origin.map(|it| &it.branches));
         let written = match (&layout[layout.root], type_name) {
             (Type::Bytes(logical), _) => return Ok(logical.bytes(value, None)?),
             (_, Some(name)) => writer.value_as(layout.root, name, value),
@@ -52,6 +55,7 @@ impl AvroEncoder {
         value: &Json,
         type_name: Option<&str>,
         origin: &Origin,
+        time_reader: TimeReader,
         budget: &mut Budget,
     ) -> Result<Vec<u8>, String> {
         let Self(AvroSchema(layout)) = self;
@@ -59,11 +63,13 @@ impl AvroEncoder {
             return Ok(logical.bytes(value, None)?);
         }
         let mut unmoved = Unmoved::default();
-        if let Some(original) = self.original(&origin.stored) {
+        if let Some(original) = self.original(origin) {
             unmoved.compare(&original, value);
         }
-        let mut writer =
-            Writer::new(layout, budget).keeping(Some(&origin.branches)).doubting(&unmoved);
+        let mut writer = Writer::new(layout, budget)
+            .converting(time_reader)
+            .keeping(Some(&origin.branches))
+            .doubting(&unmoved);
         match type_name {
             Some(name) => writer.value_as(layout.root, name, value)?,
             None => writer.value(layout.root, value)?,
@@ -71,9 +77,9 @@ impl AvroEncoder {
         Ok(writer.finish())
     }
 
-    fn original(&self, stored: &[u8]) -> Option<Json> {
-        let payload = payload_of(stored);
-        let mut output = Output::for_payload(payload);
+    fn original(&self, origin: &Origin) -> Option<Json> {
+        let payload = payload_of(&origin.stored);
+        let mut output = Output::for_payload(payload, origin.form());
         self.0.decode(payload, &mut output).ok()?;
         Json::parse_value(&output.finish().0).ok()
     }

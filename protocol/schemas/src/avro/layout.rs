@@ -10,8 +10,7 @@ use std::sync::Arc;
 
 use serde_json::Value;
 
-use super::logical::{Logical, time_name, time_unit};
-use crate::cells::TimeUnit;
+use super::logical::{Logical, TimeType};
 use crate::cycle::find_cycle;
 use crate::error::{cause, short};
 use crate::json;
@@ -114,8 +113,7 @@ pub(super) struct Layout {
     types: Vec<Type>,
     names: HashMap<String, TypeId>,
     /// The integers that stand for dates and times.
-    pub(super) time_units: HashMap<TypeId, TimeUnit>,
-    pub(super) time_names: HashMap<TypeId, &'static str>,
+    pub(super) times: HashMap<TypeId, TimeType>,
 }
 
 impl Layout {
@@ -128,13 +126,9 @@ impl Layout {
         let root = parser.document(&source.text).map_err(cause)?;
         match parser.unresolved.first() {
             Some(unknown) => Err(cause(format!("the type {} is not defined", unknown.full_name))),
-            None => Ok(Self {
-                root,
-                types: parser.types,
-                names: parser.names,
-                time_units: parser.time_units,
-                time_names: parser.time_names,
-            }),
+            None => {
+                Ok(Self { root, types: parser.types, names: parser.names, times: parser.times })
+            }
         }
     }
 
@@ -227,8 +221,7 @@ struct Parser {
     /// The latest definition of each full name.
     names: HashMap<String, TypeId>,
     unresolved: Vec<NameUse>,
-    time_units: HashMap<TypeId, TimeUnit>,
-    time_names: HashMap<TypeId, &'static str>,
+    times: HashMap<TypeId, TimeType>,
 }
 
 /// A use of a name, whose type is a placeholder until the name is defined.
@@ -283,9 +276,9 @@ impl Parser {
                 return Ok(placeholder);
             }
         };
+        let time = TimeType::of(schema).filter(|_| matches!(parsed, Type::Int | Type::Long));
         let id = self.add(parsed);
-        self.time_units.extend(time_unit(schema).map(|unit| (id, unit)));
-        self.time_names.extend(time_name(schema).map(|name| (id, name)));
+        self.times.extend(time.map(|time| (id, time)));
         Ok(id)
     }
 
@@ -294,6 +287,10 @@ impl Parser {
         let branches: Arc<[TypeId]> = branches.collect::<Result<_, _>>()?;
         if branches.iter().any(|branch| matches!(self.types[branch.0], Type::Union(_))) {
             return Err("a union contains another union".to_owned());
+        }
+        let has_string = branches.iter().any(|branch| matches!(self.types[branch.0], Type::String));
+        for branch in &*branches {
+            self.times.entry(*branch).and_modify(|time| time.is_beside_string = has_string);
         }
         Ok(self.add(Type::Union(branches)))
     }

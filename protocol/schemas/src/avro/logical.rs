@@ -1,5 +1,5 @@
-//! The logical types that give `bytes` and `fixed` a meaning. All others are shown as their base
-//! type.
+//! The logical types that give a meaning to `bytes` and `fixed`, and those of dates and times. All
+//! others are shown as their base type.
 
 use bigdecimal::num_bigint::{BigInt, Sign};
 use bigdecimal::{BigDecimal, Zero as _};
@@ -9,14 +9,11 @@ use uuid::Uuid;
 use super::binary::{Input, write_bytes, write_long};
 use crate::cells::TimeUnit;
 use crate::error::Misfit;
-use crate::output::Output;
+use crate::output::{Form, Output};
+use crate::quantity::{
+    DECIMAL_BYTES_MAX, Quantity, QuantityKind, decimal_json, unscaled, written_decimal,
+};
 use crate::value::{DIGITS_MAX, Json};
-
-/// The time for printing a decimal grows with the square of its length.
-const DECIMAL_BYTES_MAX: usize = 512;
-
-/// A decimal with a larger scale is written with an exponent.
-const SCALE_PLAIN_MAX: i64 = 100;
 
 const TIME_TYPES: [(&str, TimeUnit); 9] = [
     ("date", TimeUnit::Days),
@@ -30,12 +27,15 @@ const TIME_TYPES: [(&str, TimeUnit); 9] = [
     ("local-timestamp-nanos", TimeUnit::Local { nanos: 1 }),
 ];
 
+/// Only Debezium has this type.
+const TIME_NANOS: (&str, TimeUnit) = ("time-nanos", TimeUnit::OfDay { nanos: 1 });
+
 /// Debezium marks its times with `connect.name` instead of a logical type.
 const DEBEZIUM_TIMES: [(&str, &str); 7] = [
     ("Date", "date"),
     ("Time", "time-millis"),
     ("MicroTime", "time-micros"),
-    ("NanoTime", "time-nanos"),
+    ("NanoTime", TIME_NANOS.0),
     ("Timestamp", "timestamp-millis"),
     ("MicroTimestamp", "timestamp-micros"),
     ("NanoTimestamp", "timestamp-nanos"),
@@ -69,6 +69,10 @@ impl Logical {
         is_valid.then_some(Self::Decimal { precision, scale })
     }
 
+    pub(super) const fn is_decimal(self) -> bool {
+        matches!(self, Self::Decimal { .. } | Self::BigDecimal)
+    }
+
     /// Whether a serializer could have written these bytes for this type.
     pub(super) fn admits(self, bytes: &[u8]) -> bool {
         match self {
@@ -83,6 +87,9 @@ impl Logical {
     /// Writes the meaning of the bytes, or else the bytes.
     pub(super) fn write(self, bytes: &[u8], output: &mut Output) -> Result<(), String> {
         if let Some(json) = self.json(bytes) {
+            if self.is_decimal() && output.begin_quantity() == Form::Comparable {
+                return output.literal(Quantity::new(QuantityKind::Decimal, json).json());
+            }
             return output.literal(json);
         }
         if !matches!(self, Self::None) {
@@ -94,12 +101,12 @@ impl Logical {
     pub(super) fn json(self, bytes: &[u8]) -> Option<String> {
         match self {
             Self::None => None,
-            Self::Decimal { scale, .. } => Some(decimal(unscaled(bytes)?, scale)),
+            Self::Decimal { scale, .. } => Some(decimal_json(unscaled(bytes)?, scale)),
             Self::BigDecimal => {
                 let mut input = Input(bytes);
                 let digits = unscaled(input.bytes().ok()?)?;
                 let scale = input.long().ok()?;
-                input.0.is_empty().then(|| decimal(digits, scale))
+                input.0.is_empty().then(|| decimal_json(digits, scale))
             }
             Self::Uuid => Some(format!("\"{}\"", Uuid::from_slice(bytes).ok()?)),
             Self::Duration => {
@@ -114,7 +121,8 @@ impl Logical {
     pub(super) fn bytes(self, value: &Json, size: Option<usize>) -> Result<Vec<u8>, Misfit> {
         match (self, size) {
             (Self::Decimal { precision, scale }, None | Some(1..=DECIMAL_BYTES_MAX)) => {
-                let digits = scaled(&value.decimal()?, precision, scale).ok_or_else(|| {
+                let number = written_decimal(value)?.decimal()?;
+                let digits = scaled(&number, precision, scale).ok_or_else(|| {
                     value.is_not(format!("at most {precision} digits, {scale} of them decimals"))
                 })?;
                 let bytes = digits.to_signed_bytes_be();
@@ -123,7 +131,7 @@ impl Logical {
                 Ok([vec![if is_negative { 0xff } else { 0 }; padding], bytes].concat())
             }
             (Self::BigDecimal, None) => {
-                let (digits, scale) = value.decimal()?.into_bigint_and_exponent();
+                let (digits, scale) = written_decimal(value)?.decimal()?.into_bigint_and_exponent();
                 let mut bytes = Vec::new();
                 write_bytes(&digits.to_signed_bytes_be(), &mut bytes);
                 write_long(scale, &mut bytes);
@@ -140,20 +148,29 @@ impl Logical {
     }
 }
 
-/// The unit of an integer that stands for a date or a time.
-pub(super) fn time_unit(schema: &Value) -> Option<TimeUnit> {
-    let name = schema["logicalType"].as_str()?;
-    let find = |name: &str| TIME_TYPES.iter().find(|entry| entry.0 == name).map(|entry| entry.1);
-    find(name).or_else(|| find(name.trim_start_matches("local-")))
+/// The meaning of an integer that stands for a date or a time.
+#[derive(Clone, Copy)]
+pub(super) struct TimeType {
+    /// The logical type, or its equivalent.
+    pub(super) name: &'static str,
+    pub(super) unit: TimeUnit,
+    pub(super) is_of_debezium: bool,
+    /// Whether the type shares a union with `string`, which would take the text of the time.
+    pub(super) is_beside_string: bool,
 }
 
-/// The logical type of a date or a time, or its equivalent.
-pub(super) fn time_name(schema: &Value) -> Option<&'static str> {
-    if let Some(unit) = time_unit(schema) {
-        return TIME_TYPES.iter().find(|entry| entry.1 == unit).map(|entry| entry.0);
+impl TimeType {
+    pub(super) fn of(schema: &Value) -> Option<Self> {
+        let find = |name: &str| TIME_TYPES.into_iter().find(|entry| entry.0 == name);
+        let logical = schema["logicalType"].as_str().unwrap_or_default();
+        let standard = find(logical).or_else(|| find(logical.trim_start_matches("local-")));
+        let (name, unit) = standard.or_else(|| {
+            let name = schema["connect.name"].as_str()?.strip_prefix("io.debezium.time.")?;
+            let equivalent = DEBEZIUM_TIMES.iter().find(|entry| entry.0 == name)?.1;
+            Some(find(equivalent).unwrap_or(TIME_NANOS))
+        })?;
+        Some(Self { name, unit, is_of_debezium: standard.is_none(), is_beside_string: false })
     }
-    let name = schema["connect.name"].as_str()?.strip_prefix("io.debezium.time.")?;
-    DEBEZIUM_TIMES.iter().find(|entry| entry.0 == name).map(|entry| entry.1)
 }
 
 /// The digits of a number at this scale; `None` if the number would be rounded, or is too large.
@@ -171,16 +188,4 @@ fn duration(value: &Json) -> Option<Vec<u8>> {
     let members = value.object().ok().filter(|members| members.len() == 3)?;
     let part = |name: &str| Some(members.get(name)?.integer::<u32>()?.to_le_bytes());
     Some([part("months")?, part("days")?, part("milliseconds")?].concat())
-}
-
-fn unscaled(bytes: &[u8]) -> Option<BigInt> {
-    (1..=DECIMAL_BYTES_MAX).contains(&bytes.len()).then(|| BigInt::from_signed_bytes_be(bytes))
-}
-
-fn decimal(unscaled: BigInt, scale: i64) -> String {
-    if (0..=SCALE_PLAIN_MAX).contains(&scale) {
-        BigDecimal::new(unscaled, scale).to_plain_string()
-    } else {
-        format!("{unscaled}e{}", -i128::from(scale))
-    }
 }

@@ -7,7 +7,9 @@ use std::collections::BTreeMap;
 
 use super::binary::Input;
 use super::layout::{Layout, Record, Type, TypeId};
-use crate::output::Output;
+use crate::json::quoted;
+use crate::output::{Form, Output};
+use crate::quantity::Quantity;
 
 pub(super) struct Reader<'a> {
     pub(super) layout: &'a Layout,
@@ -45,10 +47,19 @@ impl Reader<'_> {
     }
 
     fn integer(&mut self, id: TypeId) -> Result<(), String> {
-        if let Some(name) = self.layout.time_names.get(&id).copied() {
-            return self.output.time(name, self.input.long()?);
+        let number = self.input.long()?;
+        let Some(time) = self.layout.times.get(&id) else { return self.output.literal(number) };
+        let json = match self.output.begin_quantity() {
+            Form::Readable if !time.is_beside_string => {
+                time.unit.print(number.into()).map(|text| quoted(&text))
+            }
+            Form::Plain | Form::Readable => None,
+            Form::Comparable => Some(Quantity::time(time.unit, number.into()).json()),
+        };
+        match json {
+            Some(json) => self.output.time(time.name, json),
+            None => self.output.time(time.name, number),
         }
-        self.output.literal(self.input.long()?)
     }
 
     fn raw_number(&mut self, number: i64) -> Result<(), String> {

@@ -5,6 +5,9 @@
 //! The JSON does not show which branch of a union a value has, so the branches are tried in order.
 //! A *printed* value was decoded from a record, and comes with the names of its branches. It keeps
 //! them, and is refused if an unnamed branch is ambiguous.
+//!
+//! A string may also stand for a date, a time or a decimal. Such a *conversion* comes last in a
+//! union, so that a branch with a string keeps the text.
 
 use std::collections::{BTreeMap, HashSet};
 use std::mem;
@@ -16,6 +19,7 @@ use super::edit::Unmoved;
 use super::layout::{Enum, Layout, Record, Type, TypeId, qualify, split_name};
 use super::logical::Logical;
 use crate::budget::Budget;
+use crate::cells::TimeReader;
 use crate::error::{Misfit, list, short};
 use crate::framing::PAYLOAD_BYTES_MAX;
 use crate::output::DEPTH_MAX;
@@ -26,6 +30,15 @@ use crate::value::{Json, Members};
 const PROMOTIONS: [&str; 4] = ["int", "long", "float", "double"];
 
 static NO_NAMES: BTreeMap<String, String> = BTreeMap::new();
+
+/// The strings that are converted to times and decimals. A union tries these sets in this order.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Conversions {
+    None,
+    /// Only the text that the readable form has for the same type.
+    Printed,
+    All,
+}
 
 pub(super) struct Writer<'a> {
     layout: &'a Layout,
@@ -43,6 +56,10 @@ pub(super) struct Writer<'a> {
     is_ambiguous: bool,
     /// If set, the printed names that an edit may have outdated are ignored.
     unmoved: Option<&'a Unmoved>,
+    conversions: Conversions,
+    /// The number of strings that have failed only because `conversions` lacked them.
+    deferred_count: usize,
+    time_reader: TimeReader,
 }
 
 impl<'a> Writer<'a> {
@@ -57,7 +74,14 @@ impl<'a> Writer<'a> {
             path: Path::default(),
             is_ambiguous: false,
             unmoved: None,
+            conversions: Conversions::None,
+            deferred_count: 0,
+            time_reader: |_| None,
         }
+    }
+
+    pub(super) fn converting(self, time_reader: TimeReader) -> Self {
+        Self { conversions: Conversions::All, time_reader, ..self }
     }
 
     pub(super) fn keeping(self, printed: Option<&'a BTreeMap<String, String>>) -> Self {
@@ -90,7 +114,7 @@ impl<'a> Writer<'a> {
             Type::Array(items) => self.nested(|writer| writer.array(*items, value.array()?)),
             Type::Map(values) => self.nested(|writer| writer.map(*values, value.object()?)),
             Type::Record(record) => self.nested(|writer| writer.record(record, value.object()?)),
-            scalar => self.scalar(scalar, value),
+            _ => self.converted_scalar(id, value),
         };
         self.printed = printed;
         written
@@ -183,6 +207,39 @@ impl<'a> Writer<'a> {
         let written = write(self);
         self.depth -= 1;
         written
+    }
+
+    fn converted_scalar(&mut self, id: TypeId, value: &Json) -> Result<(), Misfit> {
+        let layout = self.layout;
+        let kind = &layout[id];
+        let Some(text) = value.as_str().filter(|_| !self.is_in_default) else {
+            return self.scalar(kind, value);
+        };
+        let Some(time) = layout.times.get(&id) else {
+            let is_decimal = match kind {
+                Type::Bytes(logical) => logical.is_decimal(),
+                Type::Fixed(fixed) => fixed.logical.is_decimal(),
+                _ => false,
+            };
+            if is_decimal {
+                self.check_conversion(Conversions::All, value)?;
+            }
+            return self.scalar(kind, value);
+        };
+        let count = time.unit.count(text, self.time_reader).map_err(Misfit::new)?;
+        let is_printed = time.unit.print(count).is_some_and(|printed| printed == text);
+        let needed = if is_printed { Conversions::Printed } else { Conversions::All };
+        self.check_conversion(needed, value)?;
+        self.scalar(kind, &Json::Number(count.to_string()))
+            .map_err(|_| value.is_not(format!("a time within the range of a {}", time.name)))
+    }
+
+    fn check_conversion(&mut self, needed: Conversions, value: &Json) -> Result<(), Misfit> {
+        if self.conversions < needed {
+            self.deferred_count += 1;
+            return Err(value.is_not("a number"));
+        }
+        Ok(())
     }
 
     fn scalar(&mut self, scalar: &Type, value: &Json) -> Result<(), Misfit> {
@@ -284,9 +341,32 @@ impl<'a> Writer<'a> {
         Ok(())
     }
 
+    /// Tries the branches with ever more conversions.
+    fn union(&mut self, branches: &[TypeId], value: &Json) -> Result<(), Misfit> {
+        let allowed = self.conversions;
+        for fewer in [Conversions::None, Conversions::Printed] {
+            if fewer < allowed && self.has_choice(branches) {
+                let deferred_before = self.deferred_count;
+                self.conversions = fewer;
+                let written = self.first_fit(branches, value);
+                self.conversions = allowed;
+                if written.is_ok() || self.is_ambiguous || self.deferred_count == deferred_before {
+                    return written;
+                }
+            }
+        }
+        self.first_fit(branches, value)
+    }
+
+    /// Whether a union has several types besides `null`.
+    fn has_choice(&self, branches: &[TypeId]) -> bool {
+        let has_value = |branch: &&TypeId| !matches!(self.layout[**branch], Type::Null);
+        branches.iter().filter(has_value).nth(1).is_some()
+    }
+
     /// Takes the first branch that holds the value exactly, or else the branch that a wrapper such
     /// as `{"int": 1}` names, or else a float that holds the value roughly.
-    fn union(&mut self, branches: &[TypeId], value: &Json) -> Result<(), Misfit> {
+    fn first_fit(&mut self, branches: &[TypeId], value: &Json) -> Result<(), Misfit> {
         let layout = self.layout;
         let mut deepest = None;
         let mut rough = None;
@@ -347,10 +427,20 @@ impl<'a> Writer<'a> {
 
     fn no_branch(&self, branches: &[TypeId], value: &Json, deepest: Option<Misfit>) -> Misfit {
         let kinds = || branches.iter().map(|branch| &self.layout[*branch]);
-        let has_choice = kinds().filter(|kind| !matches!(kind, Type::Null)).nth(1).is_some();
+        let has_choice = self.has_choice(branches);
         deepest
             .filter(|misfit| !has_choice || !misfit.is_about_whole())
+            .or_else(|| self.wrong_time(branches, value))
             .unwrap_or_else(|| value.is_not(format!("one of {}", list(kinds().map(Type::name)))))
+    }
+
+    /// The reason why a string that begins like a time does not fit the union's first time.
+    fn wrong_time(&self, branches: &[TypeId], value: &Json) -> Option<Misfit> {
+        let text =
+            value.as_str().filter(|text| text.starts_with(|it: char| it.is_ascii_digit()))?;
+        let time = branches.iter().find_map(|branch| self.layout.times.get(branch))?;
+        let reason = time.unit.count(text, self.time_reader).err()?;
+        (!self.is_in_default).then(|| Misfit::new(reason))
     }
 
     /// Writes nothing if the value does not fit the branch.

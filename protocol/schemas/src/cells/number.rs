@@ -3,6 +3,8 @@
 use std::str::FromStr;
 
 use super::{expected, quoted};
+use crate::error::short;
+use crate::value::Json;
 
 /// Beside the point or the comma, these signs group digits.
 const GROUP_SIGNS: [char; 6] = [' ', '\u{a0}', '\u{2009}', '\u{202f}', '\'', '’'];
@@ -75,6 +77,37 @@ pub(super) fn integer(cell: &str, mark: Option<DecimalMark>) -> Result<String, S
     }
     let (whole, fraction) = number.split_once('.').unwrap_or((&number, ""));
     fraction.bytes().all(|digit| digit == b'0').then(|| whole.to_owned()).ok_or_else(refusal)
+}
+
+/// The number in a string of JSON or in a condition, for which no option names the decimal mark.
+pub(crate) fn read_decimal(text: &str) -> Result<Json, String> {
+    let text = text.trim();
+    if text.contains(',') && ambiguity(text).is_some() {
+        return Err(format!(
+            "{:?} has two readings; write a decimal point, and do not group the digits",
+            short(text)
+        ));
+    }
+    Json::parse_value(&read_any(text, None).ok_or_else(|| expected("a number", text))?)
+}
+
+/// The amount and the currency of `12.50 EUR` or `EUR 12.50`.
+pub(crate) fn split_money(text: &str) -> Option<(&str, &str)> {
+    let text = text.trim();
+    let is_code = |code: &str| code.len() == 3 && code.bytes().all(|it| it.is_ascii_uppercase());
+    let code_first = text.split_once(char::is_whitespace).map(|(code, amount)| (amount, code));
+    let orders = [text.rsplit_once(char::is_whitespace), code_first];
+    orders.into_iter().flatten().find(|(_, code)| is_code(code))
+}
+
+/// Currencies with three decimals exist, so `1.234 KWD` needs the mark.
+pub(super) fn money(cell: &str, mark: Option<DecimalMark>) -> Result<String, String> {
+    let (amount, currency) =
+        split_money(cell).ok_or_else(|| expected("money such as 12.50 EUR", cell))?;
+    match ambiguity(amount) {
+        Some(reason) if mark.is_none() => Err(reason),
+        _ => Ok(quoted(&format!("{} {currency}", number(amount.trim(), mark)?))),
+    }
 }
 
 fn read_any(cell: &str, mark: Option<DecimalMark>) -> Option<String> {

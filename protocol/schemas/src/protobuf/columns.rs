@@ -3,8 +3,9 @@
 use prost_types::field_descriptor_proto::Type;
 
 use super::catalog::{Catalog, Encoding, Field, Kind, Message};
+use super::quantities::QuantityType;
 use super::well_known::{Form, VALUE};
-use crate::cells::{CellKind, Column, Columns, EmptyCell, TimeUnit};
+use crate::cells::{CellKind, Column, Columns, EmptyCell};
 
 pub(super) fn of_message(catalog: &Catalog, message: &Message) -> Columns {
     let named = message.numbers.iter().filter_map(|(name, number)| {
@@ -22,7 +23,10 @@ fn column(catalog: &Catalog, field: &Field, is_required: bool) -> Column {
         _ if field.is_repeated => [CellKind::Json].into(),
         Kind::Scalar(scalar) => [scalar_kind(scalar)].into(),
         Kind::Enum(_) => [CellKind::Integer, CellKind::Word].into(),
-        Kind::Message(id) => [message_kind(&catalog[id])].into(),
+        Kind::Message(id) => match QuantityType::of(&catalog[id].name) {
+            Some(quantity) => quantity.cell_kinds().into_iter().collect(),
+            None => [message_kind(&catalog[id])].into(),
+        },
         Kind::Unknown => [CellKind::Word].into(),
     };
     let empty = match field.kind {
@@ -46,7 +50,6 @@ const fn scalar_kind(scalar: Type) -> CellKind {
 
 fn message_kind(message: &Message) -> CellKind {
     match (Form::of(&message.name), message.fields.get(&1).map(|field| field.kind)) {
-        _ if message.name == "google.protobuf.Timestamp" => CellKind::Time(TimeUnit::Message),
         _ if message.name == VALUE => CellKind::Text,
         (Form::Text(_), _) => CellKind::Word,
         (Form::Unwrapped, Some(Kind::Scalar(scalar))) => scalar_kind(scalar),

@@ -3,7 +3,7 @@
 use super::prefix::{self, ChosenType};
 use super::writer::Writer;
 use super::{ProtobufSchema, columns};
-use crate::cells::CellTypes;
+use crate::cells::{CellTypes, TimeReader};
 use crate::value::Json;
 
 pub(crate) struct ProtobufEncoder {
@@ -24,10 +24,15 @@ impl ProtobufEncoder {
         Ok(&self.schema.0[message].name)
     }
 
-    pub(crate) fn encode(&self, value: &Json, type_name: Option<&str>) -> Result<Vec<u8>, String> {
+    pub(crate) fn encode(
+        &self,
+        value: &Json,
+        type_name: Option<&str>,
+        time_reader: TimeReader,
+    ) -> Result<Vec<u8>, String> {
         let catalog = &self.schema.0;
         let ChosenType { message, prefix: mut payload } = self.choose(type_name)?;
-        Writer { catalog }.message(&catalog[message], value, &mut payload)?;
+        Writer { catalog, time_reader }.message(&catalog[message], value, &mut payload)?;
         Ok(payload)
     }
 

@@ -8,10 +8,11 @@ use std::collections::{BTreeMap, HashMap};
 use prost_types::field_descriptor_proto::Type;
 
 use super::catalog::{Catalog, Enum, Field, Kind, Message};
+use super::quantities::QuantityType;
 use super::well_known::{Form, VALUE};
 use super::wire::{self, Fields, Wire};
 use crate::error::cause;
-use crate::output::Output;
+use crate::output::{self, Output};
 
 pub(super) struct Reader<'a> {
     pub(super) catalog: &'a Catalog,
@@ -24,6 +25,9 @@ impl Reader<'_> {
     }
 
     fn message(&mut self, message: &Message, fields: &Fields<'_>) -> Result<(), String> {
+        if let Some(json) = self.quantity(message, fields) {
+            return self.output.literal(json);
+        }
         match Form::of(&message.name) {
             Form::Object => return self.object(message, fields),
             Form::Any if fields.values().all(Vec::is_empty) => return self.output.literal("{}"),
@@ -54,6 +58,16 @@ impl Reader<'_> {
         }
         self.output.mark_raw();
         self.object(message, fields)
+    }
+
+    /// The JSON of a date, a decimal or the like, unless it is that of the plain form.
+    fn quantity(&mut self, message: &Message, fields: &Fields<'_>) -> Option<String> {
+        let kind = QuantityType::of(&message.name)?;
+        match self.output.begin_quantity() {
+            output::Form::Plain => None,
+            output::Form::Readable => kind.read(message, fields)?.readable,
+            output::Form::Comparable => Some(kind.read(message, fields)?.quantity.json()),
+        }
     }
 
     fn object(&mut self, message: &Message, fields: &Fields<'_>) -> Result<(), String> {

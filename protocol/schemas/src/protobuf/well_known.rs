@@ -1,20 +1,14 @@
 //! The types of `google.protobuf` that Protobuf's JSON mapping does not write as objects.
 
-use std::ops::RangeInclusive;
-
 use prost::Message as _;
 use prost_types::field_descriptor_proto::Type;
 use prost_types::{Duration, FieldMask, Timestamp};
 
 use super::wire::{Fields, Wire};
+use crate::cells::{DURATION_SECONDS_MAX, TIMESTAMP_SECONDS, is_below_nanos};
 
 pub(super) const VALUE: &str = "google.protobuf.Value";
 
-/// From the year 1 to the year 9999.
-const TIMESTAMP_SECONDS: RangeInclusive<i64> = -62_135_596_800..=253_402_300_799;
-
-/// 10,000 years.
-const DURATION_SECONDS_MAX: u64 = 315_576_000_000;
 const NANOS_MAX: u32 = 999_999_999;
 
 /// The JSON form of a message type.
@@ -82,14 +76,19 @@ fn duration(fields: &Fields<'_>) -> Option<String> {
 fn parse_timestamp(text: &str) -> Option<Vec<u8>> {
     // The library also takes years of any length, and times without a zone.
     let has_zone = text.ends_with(['Z', 'z']) || text.get(19..)?.contains(['+', '-']);
-    let timestamp: Timestamp =
-        (has_zone && text.find('-') == Some(4)).then(|| text.parse().ok())??;
+    let timestamp: Timestamp = (has_zone && text.find('-') == Some(4) && !loses_digits(text))
+        .then(|| text.parse().ok())??;
     TIMESTAMP_SECONDS.contains(&timestamp.seconds).then(|| timestamp.encode_to_vec())
 }
 
 fn parse_duration(text: &str) -> Option<Vec<u8>> {
-    let duration: Duration = text.parse().ok()?;
+    let duration: Duration = text.parse().ok().filter(|_| !loses_digits(text))?;
     (duration.seconds.unsigned_abs() <= DURATION_SECONDS_MAX).then(|| duration.encode_to_vec())
+}
+
+/// The library drops the digits below a nanosecond.
+fn loses_digits(text: &str) -> bool {
+    text.split_once('.').is_some_and(|(_, fraction)| is_below_nanos(fraction))
 }
 
 fn parse_field_mask(text: &str) -> Option<Vec<u8>> {

@@ -8,8 +8,10 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use prost_types::field_descriptor_proto::Type;
 
 use super::catalog::{Catalog, Encoding, Enum, Field, Kind, Message};
+use super::quantities::QuantityType;
 use super::well_known::{Form, VALUE};
 use super::wire::{self, Wire};
+use crate::cells::TimeReader;
 use crate::error::{Misfit, list, short};
 use crate::value::{Json, Members};
 
@@ -17,6 +19,7 @@ const NULL_VALUE: &str = "google.protobuf.NullValue";
 
 pub(super) struct Writer<'a> {
     pub(super) catalog: &'a Catalog,
+    pub(super) time_reader: TimeReader,
 }
 
 impl Writer<'_> {
@@ -26,7 +29,19 @@ impl Writer<'_> {
         value: &Json,
         output: &mut Vec<u8>,
     ) -> Result<(), Misfit> {
-        match (Form::of(&message.name), value) {
+        let form = Form::of(&message.name);
+        if let Form::Text(text_form) = form
+            && let Some(bytes) = value.as_str().and_then(text_form.parse)
+        {
+            output.extend(bytes);
+            return Ok(());
+        }
+        if let Some(kind) = QuantityType::of(&message.name)
+            && let Some(members) = kind.members(value, self.time_reader)?
+        {
+            return self.members(message, &mut members.iter(), output);
+        }
+        match (form, value) {
             (Form::Any, _) => self.any(value.object()?, output),
             (Form::Unwrapped, _) => {
                 let number = if message.name == VALUE { kind_of_value(value) } else { 1 };
@@ -38,9 +53,7 @@ impl Writer<'_> {
                 self.members(message, &mut value.object()?.iter(), output)
             }
             (Form::Text(form), _) => {
-                let expected = || value.is_not(format!("a string such as {:?}", form.example));
-                output.extend(value.as_str().and_then(form.parse).ok_or_else(expected)?);
-                Ok(())
+                Err(value.is_not(format!("a string such as {:?}", form.example)))
             }
         }
     }

@@ -4,16 +4,15 @@ use serde_json::{Value, json};
 
 use super::{assert_contains, source};
 use crate::SchemaFormat::{Avro, Json, Protobuf};
-use crate::{DecimalMark, Encoder, Notation, Schema, SchemaId, Source, split};
+use crate::{DecimalMark, Encoder, Schema, SchemaId, Source, split};
 
 /// The decoded value of a row such as `id=7|note=`.
 fn row(schema: &Source, row: &str, decimal_mark: Option<DecimalMark>) -> Result<String, String> {
     let cells = row.split('|').map(|cell| cell.split_once('=').unwrap());
     let cells: Vec<_> = cells.map(|(heading, cell)| (heading.into(), cell.into())).collect();
     let parse_time = |text: &str| text.starts_with("1970-01-02").then_some(86_400_000);
-    let notation = Notation { decimal_mark, parse_time };
-    let framed =
-        Encoder::new(schema, None)?.encode_row(SchemaId::new(1).unwrap(), &cells, notation)?;
+    let encoder = Encoder::new(schema, None)?.reading_times(parse_time);
+    let framed = encoder.encode_row(SchemaId::new(1).unwrap(), &cells, decimal_mark)?;
     Ok(Schema::new(schema)?.decode(split(&framed).unwrap().1)?.0)
 }
 
@@ -67,6 +66,7 @@ fn doubtful_cells_are_refused() {
         (time("date"), "45000|20300131|01/02/2030", "such as 2030-01-31"),
         (time("timestamp-millis"), "45000|1700000000", "such as 2030-01-31"),
         (time("timestamp-millis"), "1970-01-02 00:00:00.0001", "more precise"),
+        (time("timestamp-nanos"), "1970-01-02 00:00:00.0000000001", "more precise"),
         (time("local-timestamp-millis"), "1970-01-02 12:00:00+01:00", "whose offset"),
         (time("date"), "1970-01-02 19:00:00-05:00", "whose offset"),
     ] {
@@ -86,6 +86,34 @@ fn protobuf_types_its_cells() {
     let expected =
         r#"{"order_id":7,"total":1.5,"state":"PAID","at":"1970-01-02T00:00:00Z","cash":false}"#;
     assert_eq!(row(&source(Protobuf, text, &[]), cells, None).unwrap(), expected);
+}
+
+#[test]
+fn dates_decimals_and_money_of_protobuf_are_cells() {
+    let text = "syntax = 'proto3'; import 'google/type/date.proto'; import 'google/type/money.proto';
+        import 'google/type/decimal.proto';
+        message M { google.type.Date due = 1; google.type.Money price = 2; google.type.Decimal rate = 3; }";
+    let schema = source(Protobuf, text, &[]);
+    let expected = concat!(
+        r#"{"due":{"year":1970,"month":1,"day":2},"#,
+        r#""price":{"currency_code":"EUR","units":1234,"nanos":500000000},"rate":{"value":"0.50"}}"#
+    );
+    for cells in [
+        "due=1970-01-02|price=1.234,50 EUR|rate=0,50",
+        r#"due={"year":1970,"month":1,"day":2}|price=EUR 1234.5|rate={"value":"0.50"}"#,
+    ] {
+        assert_eq!(row(&schema, cells, None).unwrap(), expected);
+    }
+    assert_eq!(row(&schema, "due=NULL|price=|rate=NA", None).unwrap(), "{}");
+    assert_contains(&row(&schema, "price=1.234 EUR", None).unwrap_err(), "--csv-decimal-mark");
+}
+
+#[test]
+fn cell_of_debezium_is_a_date_or_any_integer() {
+    let date = json!({"type": "int", "connect.name": "io.debezium.time.Date"});
+    assert_eq!(cell(&date, "1970-01-02", None).unwrap(), "1");
+    assert_eq!(cell(&date, "45000", None).unwrap(), "45000");
+    assert_contains(&cell(&date, "01/02/2030", None).unwrap_err(), "a date such as");
 }
 
 #[test]

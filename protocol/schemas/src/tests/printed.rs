@@ -10,7 +10,7 @@ use thalweg_harness::schemas::{avro_bytes, avro_long, varint};
 
 use super::{assert_contains, source};
 use crate::SchemaFormat::{Avro, Json, Protobuf};
-use crate::{Encoder, Origin, Schema, SchemaId, Source, split};
+use crate::{Encoder, Form, Origin, Schema, SchemaId, Source, split};
 
 /// Sorted keys of maps that resemble paths, fields and the wrappers of branches.
 const KEYS: [&str; 7] = ["", "a", "a.a", "a[0]", "a\\\"]", "bytes", "string"];
@@ -297,7 +297,7 @@ fn reading_back_shows_each_converted_value() {
         let encoder = Encoder::new(schema, None).unwrap();
         let json = format!(r#"{{"a":{value}}}"#);
         let framed = encoder.encode(SchemaId::new(1).unwrap(), json.as_bytes()).unwrap();
-        encoder.differences(json.as_bytes(), &framed, is_edited).unwrap().join("; ")
+        encoder.differences(json.as_bytes(), &framed, Form::Plain, is_edited).unwrap().join("; ")
     };
     let of_avro = |kind: &str| avro(&record("M", &json!(["null", kind])));
     let of_protobuf = |kind: &str| {

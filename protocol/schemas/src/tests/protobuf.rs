@@ -328,7 +328,8 @@ fn misfit_names_its_field() {
         (r#"{"states":[0,"X"]}"#, "at .states[1]: expected one of DONE, LOST, NEW, PAID"),
         (r#"{"rate":1e39}"#, "at .rate: expected a number of the type float"),
         (r#"{"card":"","token":""}"#, "at .token: card is set too"),
-        (r#"{"at":"2018-02-01T12:30:00"}"#, "at .at: expected a string such as"),
+        (r#"{"at":1517488200}"#, "at .at: expected a string such as"),
+        (r#"{"at":"01/02/2018"}"#, "at .at: expected a time such as"),
         (r#"{"any":[{"@type":"x/Y","a":1}]}"#, "at .any[0]: the schema lacks x/Y"),
         (r#"{"crad":""}"#, "at .crad: shop.Order has no such field; it has order_id, item_map"),
     ] {

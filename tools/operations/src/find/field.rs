@@ -3,12 +3,15 @@
 //! Quotes around the value are optional, and `==` equals `=`. A condition with `=` also matches as
 //! it is written, so `a[0]=x` finds a member with the name `a[0]`.
 
+use std::cmp::Ordering;
 use std::str::FromStr;
 
 use thalweg_client::{FieldComparison, Operator, RecordFilter};
-use thalweg_protocol::filter::is_number;
+use thalweg_protocol::filter::{fields_at, is_number};
+use thalweg_schemas::{Comparison, Quantity};
 
 use crate::read::{parse_path, quoted};
+use crate::text::read_time;
 use crate::values;
 
 /// Longer signs come first.
@@ -50,6 +53,43 @@ impl FieldTest {
         }
     }
 
+    pub(super) fn value(&self) -> &str {
+        &self.comparison.value
+    }
+
+    /// Tests a decoded value, whose dates, times and decimals are compared by their meaning. Fails
+    /// if nothing matches, and a field's type cannot read the condition's value.
+    pub(super) fn is_met(&self, plain: &str, comparable: &str) -> Result<bool, String> {
+        let FieldComparison { path, operator, value, .. } = &self.comparison;
+        let mut comparisons = Vec::new();
+        let mut others = Vec::new();
+        for field in fields_at(comparable.as_bytes(), path) {
+            match Quantity::of_field(field) {
+                Some(own) => comparisons.push(own.compare(value, !is_order(*operator), read_time)),
+                None => others.push(field),
+            }
+        }
+        if comparisons.iter().all(|comparison| *comparison == Comparison::NotApplicable) {
+            return Ok(self.add_to(RecordFilter::new()).matches_value(Some(plain.as_bytes())));
+        }
+        let others = [b"[".as_slice(), others.join(&b',').as_slice(), b"]"].concat();
+        let any_other = RecordFilter::new().compare(FieldComparison::new("*", *operator, value));
+        let mut is_met = any_other.matches_value(Some(&others));
+        let mut refusal = None;
+        for comparison in comparisons {
+            match comparison {
+                Comparison::Ordered(order) => is_met |= admits(*operator, order),
+                Comparison::Unordered => is_met |= *operator == Operator::NotEqual,
+                Comparison::Unreadable(reason) => refusal = Some(reason),
+                Comparison::NotApplicable => {}
+            }
+        }
+        match refusal {
+            Some(reason) if !is_met => Err(format!("cannot compare the field {path:?}: {reason}")),
+            _ => Ok(is_met),
+        }
+    }
+
     /// Says how the condition was read, with the likely mistake, for a search that has found
     /// nothing.
     pub(super) fn hint(&self) -> String {
@@ -62,7 +102,9 @@ impl FieldTest {
         } else if value.contains(['*', '%']) || value.starts_with(['~', '{', '[']) {
             "a field is compared as a whole, without patterns; search for a text to find a part"
         } else if is_order(*operator) && !is_number(value) {
-            "that is no number, so only strings were compared"
+            "that is no number, so only strings and the types of a schema were compared"
+        } else if !value.contains(':') && read_time(value).is_some() {
+            "in a timestamp, a date means midnight in UTC; for the whole day, use >= and <"
         } else {
             "a path begins at the top of the value, and has dots between its names: customer.id"
         };
@@ -72,6 +114,20 @@ impl FieldTest {
 
 const fn is_order(operator: Operator) -> bool {
     !matches!(operator, Operator::Equal | Operator::NotEqual)
+}
+
+const fn admits(operator: Operator, order: Ordering) -> bool {
+    match order {
+        Ordering::Less => {
+            matches!(operator, Operator::NotEqual | Operator::Less | Operator::LessOrEqual)
+        }
+        Ordering::Equal => {
+            matches!(operator, Operator::Equal | Operator::LessOrEqual | Operator::GreaterOrEqual)
+        }
+        Ordering::Greater => {
+            matches!(operator, Operator::NotEqual | Operator::Greater | Operator::GreaterOrEqual)
+        }
+    }
 }
 
 impl FromStr for FieldTest {
@@ -118,7 +174,7 @@ fn split(text: &str) -> Option<Condition<'_>> {
 /// Refuses a second condition, and a number that would be ordered as a text and so would match no
 /// number.
 fn check_unquoted(operator: Operator, value: &str) -> Result<&str, String> {
-    if !is_order(operator) || is_number(value) {
+    if !is_order(operator) || is_number(value) || Quantity::has_unit(value) {
         return Ok(value);
     }
     if value.contains(['<', '>', '&', '|', ';']) {

@@ -105,7 +105,9 @@ impl Finder {
     /// The hits of the next step, possibly none; `None` at the end of the search. Cancel-safe.
     pub async fn next(&mut self) -> Result<Option<Vec<Hit>>, Failure> {
         if self.held.is_empty() {
-            let Some(page) = self.search.next().await.transpose()? else {
+            let page = self.search.next().await.transpose()?;
+            self.check_conditions(page.is_some())?;
+            let Some(page) = page else {
                 self.finish_sample().await;
                 return Ok(None);
             };
@@ -115,6 +117,18 @@ impl Finder {
             self.groups = Some(GroupOffsets::fetch(admin, self.topic.as_str()).await);
         }
         Ok(Some(self.take_held()))
+    }
+
+    /// Fails at the end of the search if a condition was unreadable, such as `due=01/02/2030` for a
+    /// date. Hits show that the condition was meant for the records of another schema.
+    fn check_conditions(&self, has_page: bool) -> Result<(), Failure> {
+        let is_at_end = || !has_page || self.search.cursor().is_none();
+        match self.decoding.as_ref().and_then(|decoding| decoding.refusal()) {
+            Some(reason) if self.search.progress().hits == 0 && is_at_end() => {
+                Err(Failure::usage(reason))
+            }
+            _ => Ok(()),
+        }
     }
 
     /// A search that has stopped early or failed must not wait for the sample, which may fail in

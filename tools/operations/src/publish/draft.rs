@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use serde::Deserialize;
 use thalweg_client::TimestampMs;
-use thalweg_schemas::{Decoded, DecodedRecord};
+use thalweg_schemas::{Decoded, DecodedRecord, Form};
 
 use crate::values::text_crc;
 
@@ -45,6 +45,12 @@ impl Meanings {
             value: decoded.value.as_ref().and_then(Meaning::of),
         }
     }
+
+    /// The form of the JSON that the checksums cover.
+    pub(super) fn form(&self) -> Form {
+        let is_readable = self.key.iter().chain(&self.value).any(|meaning| meaning.readable);
+        if is_readable { Form::Readable } else { Form::Plain }
+    }
 }
 
 /// The result of a decoding, in the fields of a printed `key_schema` or `value_schema`.
@@ -55,6 +61,8 @@ pub(super) struct Meaning {
     type_name: Option<String>,
     #[serde(default)]
     times: BTreeMap<String, String>,
+    #[serde(default)]
+    readable: bool,
 }
 
 impl Meaning {
@@ -63,6 +71,7 @@ impl Meaning {
             text_crc: text_crc(decoded.json.as_deref().ok()?),
             type_name: decoded.annotations.type_name.clone(),
             times: decoded.annotations.times.clone(),
+            readable: decoded.annotations.form == Some(Form::Readable),
         })
     }
 }

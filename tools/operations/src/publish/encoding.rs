@@ -16,14 +16,15 @@ use serde::de::IgnoredAny;
 use serde_json::Value;
 use thalweg_client::Client;
 use thalweg_schemas::{
-    Encoder, KEY_SCHEMA_HEADER, Notation, Origin, Registry, SchemaId, VALUE_SCHEMA_HEADER, Version,
-    VersionName, escaped, schema_id, split_context,
+    DecimalMark, Encoder, KEY_SCHEMA_HEADER, Origin, Registry, SchemaId, VALUE_SCHEMA_HEADER,
+    Version, VersionName, escaped, schema_id, split_context,
 };
 use tokio::sync::Mutex;
 
 use super::draft::Draft;
 use super::reencoded::Reencoded;
 use crate::schemas::ambiguous_id;
+use crate::text::read_time;
 use crate::{Failure, FailureKind};
 
 /// The most encoders that are kept for one client.
@@ -56,8 +57,8 @@ pub(super) enum Spelling {
     /// JSON that was decoded with a schema.
     Printed(Origin),
     /// The cells of CSV, each with its heading.
-    Row(Vec<(String, String)>, Notation),
-    Cell(Notation),
+    Row(Vec<(String, String)>, Option<DecimalMark>),
+    Cell(Option<DecimalMark>),
 }
 
 /// The default leaves keys and values as they are.
@@ -127,6 +128,7 @@ impl EncoderCache {
             }
             let source = registry.source(&version.subject, version.document).await?;
             let encoder = Encoder::compile(source, message.clone()).await.map_err(unusable)?;
+            let encoder = encoder.reading_times(read_time);
             let encoder = Arc::new(VersionEncoder { name, id, message, encoder });
             cached.truncate(CACHED_MAX - 1);
             cached.push_front(Arc::clone(&encoder));
@@ -247,9 +249,9 @@ impl VersionEncoder {
             _ if schema_id(input).is_some() => Err(ENCODED_ALREADY.to_owned()),
             Spelling::Json => encoder.encode(*id, input),
             Spelling::Printed(origin) => encoder.encode_printed(*id, input, origin),
-            Spelling::Row(cells, notation) => encoder.encode_row(*id, cells, *notation),
-            Spelling::Cell(notation) => {
-                let json = encoder.cell_json(&String::from_utf8_lossy(input), *notation)?;
+            Spelling::Row(cells, mark) => encoder.encode_row(*id, cells, *mark),
+            Spelling::Cell(mark) => {
+                let json = encoder.cell_json(&String::from_utf8_lossy(input), *mark)?;
                 encoder.encode(*id, json.as_ref().map_or(input, String::as_bytes))
             }
         }
@@ -271,8 +273,10 @@ impl VersionEncoder {
             return Ok(if is_same_key { origin.stored.clone() } else { framed });
         }
         let had_schema = has_header || schema_id(key).is_some();
+        // In a string, the number of a cell would be read without the decimal mark of its table.
+        let is_number = matches!(spelling, Spelling::Cell(_)) && self.encoder.is_number();
         self.encode(key, spelling).or_else(|first_cause| {
-            let Some(text) = str::from_utf8(key).ok().filter(|_| !had_schema) else {
+            let Some(text) = str::from_utf8(key).ok().filter(|_| !had_schema && !is_number) else {
                 return Err(first_cause);
             };
             let quoted = Value::from(text).to_string();

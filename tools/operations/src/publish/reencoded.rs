@@ -60,14 +60,15 @@ impl Reencoded<'_> {
             return vec![format!("the number {word} becomes a string")];
         }
         let is_edited = self.is_edited();
-        let changes = self.encoder.differences(self.json, self.framed, is_edited);
+        let form = self.origin.form();
+        let changes = self.encoder.differences(self.json, self.framed, form, is_edited);
         let changes = changes.unwrap_or_else(|cause| vec![cause]);
         if changes.is_empty() || !is_edited {
             return changes;
         }
         // A schema that prints the original alike can hold all untouched fields. The difference is
         // then in the spelling of an edit, such as `1.5s` for `1.500s`.
-        let original = self.encoder.text(&self.origin.stored);
+        let original = self.encoder.text(&self.origin.stored, form);
         let is_in_edit = original.is_ok_and(|text| self.was_printed(&text));
         if is_in_edit { Vec::new() } else { changes }
     }

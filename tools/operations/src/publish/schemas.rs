@@ -145,7 +145,8 @@ impl CopyCheck {
         let value = draft.value.as_deref();
         let before = &draft.meanings;
         Box::pin(async move {
-            let after = self.decoder.key_and_value(key, value, headers).await;
+            let decoder = self.decoder.clone().in_form(before.form());
+            let after = decoder.key_and_value(key, value, headers).await;
             change_of_part("value", before.value.as_ref(), after.value.as_ref())
                 .or_else(|| change_of_part("key", before.key.as_ref(), after.key.as_ref()))
         })

@@ -12,18 +12,17 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 use serde_json::Value;
 use serde_json::value::RawValue;
-use thalweg_client::{DELIVER_AT_HEADER, Record, TimestampMs};
-use thalweg_schemas::Notation;
+use thalweg_client::{DELIVER_AT_HEADER, Record};
 
 use super::draft::Draft;
 use super::encoding::{Encoders, Spelling, Spellings};
 use super::fields::FieldPath;
 use super::json;
 use super::table::{self, Table};
+use crate::Failure;
 use crate::clock::wall_clock;
 use crate::text::CsvOptions;
 use crate::wording::FIELDS_NEED_VALUES;
-use crate::{Failure, timestamp};
 
 /// The format of a line.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, JsonSchema, clap::ValueEnum)]
@@ -207,17 +206,13 @@ impl Shape {
     }
 
     fn spellings_of_row(&self, line: &[u8]) -> Result<Spellings, String> {
-        let notation = Notation {
-            decimal_mark: self.csv.decimal_mark,
-            parse_time: |text| timestamp::parse(text).map(TimestampMs::get),
-        };
         let mut spellings = Spellings::default();
         if matches!(self.key, KeySource::Field(_)) {
-            spellings.key = Spelling::Cell(notation);
+            spellings.key = Spelling::Cell(self.csv.decimal_mark);
         }
         if self.encoders.encodes_values() {
             let cells = table::cells(line).map_err(|error| error.to_string())?;
-            spellings.value = Spelling::Row(cells, notation);
+            spellings.value = Spelling::Row(cells, self.csv.decimal_mark);
         }
         Ok(spellings)
     }

@@ -8,7 +8,9 @@ use base64::engine::general_purpose::STANDARD;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use thalweg_client::ConsumedRecord;
-use thalweg_schemas::{Annotations, Decoded, DecodedRecord, Decoder, SchemaFormat, SchemaKey};
+use thalweg_schemas::{
+    Annotations, Decoded, DecodedRecord, Decoder, Form, SchemaFormat, SchemaKey,
+};
 
 use crate::values::{exact, text_crc};
 
@@ -21,18 +23,23 @@ pub enum Encoding {
     Text,
     /// In Base64, which keeps every byte
     Base64,
+    /// As text, and the dates, times and decimals of a schema as people write them
+    Readable,
 }
 
 impl Encoding {
     /// Decodes a key and a value that have a schema. Base64 asks for the bytes, so then nothing is
     /// decoded.
     pub async fn decode(self, decoder: &Decoder, record: &ConsumedRecord) -> DecodedRecord {
-        if self == Self::Base64 {
-            return DecodedRecord::NONE;
-        }
+        let form = match self {
+            Self::Text => Form::Plain,
+            Self::Readable => Form::Readable,
+            Self::Base64 => return DecodedRecord::NONE,
+        };
+        let decoder = decoder.for_topic(record.topic.as_str()).in_form(form);
         let key = record.key.as_deref();
         let value = record.value.as_deref();
-        decoder.for_topic(record.topic.as_str()).record(key, value, record.headers.borrow()).await
+        decoder.record(key, value, record.headers.borrow()).await
     }
 }
 
@@ -88,6 +95,9 @@ struct RecordSchema {
     /// By their paths, the logical types of Avro's dates and times; `[*]` is any item.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     times: BTreeMap<String, String>,
+    /// True if dates, times and decimals are shown as people write them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    readable: Option<bool>,
     /// The paths of the values that do not fit their type, and so are shown raw.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     raw_fields: Vec<String>,
@@ -102,7 +112,7 @@ struct RecordSchema {
 
 impl From<&Decoded> for RecordSchema {
     fn from(decoded: &Decoded) -> Self {
-        let Annotations { type_name, branches, times, raw_fields, other_reading } =
+        let Annotations { type_name, branches, times, raw_fields, other_reading, form } =
             decoded.annotations.clone();
         let (id, guid) = match decoded.schema {
             SchemaKey::Id(id) => (id.get(), None),
@@ -116,6 +126,7 @@ impl From<&Decoded> for RecordSchema {
             type_name,
             branches: branches.into_iter().map(|branch| (branch.path, branch.type_name)).collect(),
             times,
+            readable: (form == Some(Form::Readable)).then_some(true),
             raw_fields,
             other_reading,
             text_crc: decoded.json.as_deref().ok().map(text_crc),
@@ -129,7 +140,7 @@ type JsonHeader<'a> = (Cow<'a, str>, Option<Cow<'a, str>>);
 impl<'a> JsonRecord<'a> {
     /// The record in the form for JSON, which `produce --format json` can read.
     pub fn new(record: &'a ConsumedRecord, decoded: &'a DecodedRecord, encoding: Encoding) -> Self {
-        let is_text = encoding == Encoding::Text;
+        let is_text = encoding != Encoding::Base64;
         let show =
             |bytes: &'a [u8]| if is_text { String::from_utf8_lossy(bytes) } else { base64(bytes) };
         let exact = |bytes: Option<&[u8]>| exact(bytes.filter(|_| is_text));

@@ -10,6 +10,7 @@ mod file;
 mod lines;
 mod rows;
 mod separator;
+mod time;
 mod utf16;
 
 pub use decode::{decoded, decoded_bytes};
@@ -18,3 +19,4 @@ pub use file::{STANDARD_INPUT, name, read_file, read_properties};
 pub use lines::{cleaned, lines};
 pub use rows::{CsvOptions, cell_separator};
 pub(crate) use rows::{Row, Rows, invalid};
+pub(crate) use time::read_time;

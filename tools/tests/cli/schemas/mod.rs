@@ -7,6 +7,7 @@ mod console;
 mod encoding;
 mod import;
 mod neighbours;
+mod readable;
 mod records;
 
 use std::path::PathBuf;

@@ -106,7 +106,7 @@ async fn body(
     isolation: Isolation,
     groups: &GroupOffsets,
 ) -> Markup {
-    let decoded = read::Encoding::Text.decode(&viewer.decoder, record).await;
+    let decoded = read::Encoding::Readable.decode(&viewer.decoder, record).await;
     let key = Content::new(record.key.as_deref(), decoded.key.as_ref());
     let value = Content::new(record.value.as_deref(), decoded.value.as_ref());
     let part = |title: &str, id: &str, content: Content<'_>| {

@@ -55,7 +55,7 @@ impl Table {
     ) -> Markup {
         let key = record.key.as_deref();
         let value = record.value.as_deref();
-        let decoded = Encoding::Text.decode(&self.decoder, record).await;
+        let decoded = Encoding::Readable.decode(&self.decoder, record).await;
         let document = decoded.value_json().map(str::as_bytes).or(value).unwrap_or_default();
         let partition = record.partition.get();
         let offset = record.offset.get();

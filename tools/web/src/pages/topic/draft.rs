@@ -65,13 +65,13 @@ fn encoding_for<'a>(parts: impl IntoIterator<Item = &'a [u8]>, controls: &str) -
 
 fn encode(bytes: &[u8], encoding: Encoding) -> String {
     match encoding {
-        Encoding::Text => String::from_utf8_lossy(bytes).into_owned(),
+        Encoding::Text | Encoding::Readable => String::from_utf8_lossy(bytes).into_owned(),
         Encoding::Base64 => STANDARD.encode(bytes),
     }
 }
 
 fn decode(label: &str, text: &str, encoding: Encoding) -> Result<Cow<'static, [u8]>, HttpError> {
-    if encoding == Encoding::Text {
+    if encoding != Encoding::Base64 {
         return Ok(text.as_bytes().to_vec().into());
     }
     let invalid = |error| HttpError::invalid(format!("the {label} is not Base64: {error}"));
@@ -245,18 +245,20 @@ impl Fields {
     fn json(&self) -> Value {
         let mut record = json!({ "value": null });
         match self.key_encoding() {
-            Encoding::Text => record["key"] = json!(self.key()),
+            Encoding::Text | Encoding::Readable => record["key"] = json!(self.key()),
             Encoding::Base64 => record["key_base64"] = json!(self.key().map(without_whitespace)),
         }
         match self.encoding {
-            Encoding::Text => record["value"] = json!(self.value()),
+            Encoding::Text | Encoding::Readable => record["value"] = json!(self.value()),
             Encoding::Base64 => {
                 record["value_base64"] = json!(self.value().as_deref().map(without_whitespace));
             }
         }
         let headers = self.header_pairs();
         match self.headers_encoding() {
-            Encoding::Text => record["headers"] = headers.map(|header| json!(header)).collect(),
+            Encoding::Text | Encoding::Readable => {
+                record["headers"] = headers.map(|header| json!(header)).collect();
+            }
             Encoding::Base64 => {
                 record["headers_base64"] = headers
                     .map(|(name, value)| json!([name, value.map(without_whitespace)]))

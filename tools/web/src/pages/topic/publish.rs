@@ -50,7 +50,7 @@ async fn edit(
     };
     let isolation = Isolation::ReadUncommitted;
     let record = read::record(&viewer.client, &topic, partition, offset, isolation).await?;
-    let fields = Fields::of(&record, &Encoding::Text.decode(&viewer.decoder, &record).await);
+    let fields = Fields::of(&record, &Encoding::Readable.decode(&viewer.decoder, &record).await);
     let notice = html! {
         @if !fields.is_copy_of(&record) {
             (ui::notice(Tone::Warn, &html! {

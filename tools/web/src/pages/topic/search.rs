@@ -163,7 +163,7 @@ impl Search {
         let is_search = !self.q.is_empty();
         let path =
             format!("/v1{}/{}", links::topic(topic), if is_search { "find" } else { "records" });
-        let href = |format, columns: &str| {
+        let href = |format: &str, columns: &str| {
             links::with_query(
                 &path,
                 &[
@@ -175,6 +175,7 @@ impl Search {
                     ("until", self.until.trim()),
                     ("partition", self.partition.trim()),
                     ("columns", columns),
+                    ("encoding", if format == "csv" { "readable" } else { "" }),
                     ("download", format),
                 ],
             )
