@@ -81,6 +81,10 @@ impl History {
             self.trends.insert(group.group.clone(), trend);
             snapshot.positions.insert(group.group.clone(), positions);
         }
+        // A group whose coordinator has not answered in time keeps its past.
+        if sample.groups.is_err() || !sample.groups_unknown.is_empty() {
+            self.trends.append(&mut trends);
+        }
         self.snapshots.push_back(snapshot);
         // Keep the oldest sample until the next one is old enough to cover the window.
         let is_old = |next: &CounterSnapshot| sample.at.saturating_sub(next.at) >= self.window;
@@ -126,10 +130,10 @@ impl History {
         positions
     }
 
-    /// Drops all samples after an outage: a rate across it would not describe the present.
+    /// Drops the recent samples after an outage: a rate across it would not describe the present.
     pub(super) fn clear(&mut self) {
         self.snapshots.clear();
-        self.trends.clear();
+        self.trends.values_mut().for_each(Trend::interrupt);
     }
 
     /// Records and bytes per second into a partition; `None` before the second sample.

@@ -71,8 +71,7 @@ fn detail(group: &Diagnosed) -> Markup {
             html! { "No record waits long for a worker. Its lag is " (lag) "." }
         }
         Status::SlowConsumers if is_queue => html! {
-            "Producers write " (ui::rate(group.written_per_second)) " records a second, and the workers finish "
-            (ui::rate(group.read_per_second)) ". Add workers: their number does not depend on the partitions."
+            (rates(group, "the workers finish")) "Add workers: their number does not depend on the partitions."
         },
         Status::UnwrittenLetters | Status::HeldByKey | Status::Retrying => {
             html! { (advice()) (oldest_record(group)) }
@@ -158,12 +157,24 @@ fn stuck(partition: &Followed) -> Markup {
     }
 }
 
+/// Compares the rates of the last seconds. They may be unknown, or contradict the longer trend,
+/// because a group's offsets move only with its commits.
+fn rates(group: &Group, reading: &str) -> Markup {
+    html! {
+        @if group.written_per_second > group.read_per_second {
+            "Producers write " (ui::rate(group.written_per_second)) " records a second, and " (reading) " "
+            (ui::rate(group.read_per_second)) ". "
+        } @else {
+            "The lag does not shrink. "
+        }
+    }
+}
+
 fn slow(group: &Group) -> Markup {
     let members = group.members.len();
     let partitions = group.partitions.len();
     html! {
-        "Producers write " (ui::rate(group.written_per_second)) " records a second, and the group reads "
-        (ui::rate(group.read_per_second)) ". "
+        (rates(group, "the group reads"))
         @if members < partitions {
             "It has " (values::count(members, "member")) " for " (values::count(partitions, "partition"))
             ": add members, or process the records faster."
