@@ -9,7 +9,7 @@ use clap::Args;
 use serde::Serialize;
 use thalweg_broker::config::Address;
 use thalweg_operations::failure::Failure;
-use thalweg_web::{Access, CommandOptions, Connection, Options};
+use thalweg_web::{Access, CommandOptions, Connection, Options, PathPrefix};
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
@@ -73,6 +73,7 @@ impl ConsoleArgs {
             read_only: self.read_only.then_some("start `thalweg console` without --read-only"),
             is_local: false,
             origins: Vec::new(),
+            path_prefix: PathPrefix::default(),
             hosts: self.listen.iter().map(|address| address.host.clone()).collect(),
             commands: CommandOptions {
                 broker: connection.broker,

@@ -97,6 +97,9 @@ impl Remote {
             Some(300..=399) => "; redirects are not followed, so use the final URL",
             Some(401 | 403) if self.authorization.is_none() => "; name a login file",
             Some(401 | 403) => "; check the login file and the user's rights",
+            Some(404) if !self.url.ends_with("/registry") => {
+                "; on a broker's HTTP port, the registry's URL must end with /registry"
+            }
             _ if error.is_about_certificate() => "; name the registry's CA file",
             _ => "",
         };

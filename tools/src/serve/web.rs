@@ -21,7 +21,9 @@ use thalweg_client::{Client, ClientBuilder, PasswordMechanism};
 use thalweg_operations::failure::Failure;
 use thalweg_protocol::access::ScramHash;
 use thalweg_schemas::Decoder;
-use thalweg_web::{Access, Connection, Credentials, HttpError, Login, Logins, Options, Waits};
+use thalweg_web::{
+    Access, Connection, Credentials, HttpError, Login, Logins, Options, PathPrefix, Waits,
+};
 
 use super::{commands, provider};
 
@@ -51,6 +53,7 @@ pub(super) fn routes(
         is_local: mode == HttpApiMode::Local,
         hosts: hosts(config, api, mode),
         origins: config.http_origins.iter().map(|origin| origin.0.clone()).collect(),
+        path_prefix: path_prefix(config).map_err(Failure::usage)?,
         commands: commands::options(config, api),
         decoder,
         stopping: api.stopping(),
@@ -80,6 +83,11 @@ fn client(config: &BrokerConfig, api: &HttpApi, logs_in: bool) -> ClientBuilder 
     };
     let client = Client::builder().bootstrap(bootstrap).client_name("thalweg-http").dialer(dial);
     client.allow_cleartext(config.access.allow_cleartext).api_timeout(API_TIMEOUT)
+}
+
+fn path_prefix(config: &BrokerConfig) -> Result<PathPrefix, String> {
+    let path = config.http_path_prefix.as_deref().unwrap_or_default();
+    path.parse().map_err(|problem| format!("http_path_prefix: {problem}"))
 }
 
 /// The names that the operator has given to this broker.
@@ -159,5 +167,5 @@ pub(super) fn url(config: &BrokerConfig, bound: Option<SocketAddr>) -> Result<St
         return Err(reason);
     }
     let scheme = if config.tls.mode() == TlsMode::Off { "http" } else { "https" };
-    Ok(format!("{scheme}://{}/", crate::web_console::reachable(bound)))
+    Ok(format!("{scheme}://{}{}/", crate::web_console::reachable(bound), path_prefix(config)?))
 }

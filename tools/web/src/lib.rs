@@ -28,6 +28,7 @@
 //! - `route.rs`, `router.rs`, `openapi.rs`: the one table of routes, from which the router and the
 //!   OpenAPI document are made
 //! - `origin.rs`, `changes.rs`: refusing foreign hosts and pages; refusing and logging changes
+//! - `prefix.rs`: the path below which a proxy serves everything
 //! - `caller/`: credentials, sessions, and a cached client for each login
 //! - `provider/`: a login at an OIDC provider, and the renewal of its token
 //! - `extract/`: paths, queries and bodies, with their limits and error messages
@@ -48,6 +49,7 @@ mod openapi;
 mod options;
 mod origin;
 mod pages;
+mod prefix;
 mod provider;
 mod registry;
 mod route;
@@ -58,4 +60,5 @@ mod web;
 pub use credentials::{Credentials, random_token};
 pub use error::HttpError;
 pub use options::{Access, CommandOptions, Connection, Login, Logins, Options, Provider, Waits};
+pub use prefix::PathPrefix;
 pub use router::{registry_router, router};

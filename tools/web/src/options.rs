@@ -11,6 +11,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::credentials::Credentials;
 use crate::error::HttpError;
+use crate::prefix::PathPrefix;
 
 pub struct Options {
     pub access: Access,
@@ -24,6 +25,8 @@ pub struct Options {
     pub hosts: Vec<String>,
     /// The origins of other pages that may use the API.
     pub origins: Vec<String>,
+    /// If empty, a proxy's header may name the prefix.
+    pub path_prefix: PathPrefix,
     pub commands: CommandOptions,
     /// `None` lets each caller decode with the cluster's registry, and with the caller's rights.
     pub decoder: Option<Decoder>,

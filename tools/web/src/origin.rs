@@ -18,10 +18,11 @@ use axum::response::{IntoResponse, Response};
 
 use crate::error::HttpError;
 use crate::options::Options;
+use crate::prefix::PREFIX_HEADER;
 use crate::route::API_PREFIX;
 
-const PROXY_HEADERS: [&str; 5] =
-    ["forwarded", "via", "x-forwarded-for", "x-forwarded-host", "x-real-ip"];
+const PROXY_HEADERS: [&str; 6] =
+    ["forwarded", "via", "x-forwarded-for", "x-forwarded-host", PREFIX_HEADER, "x-real-ip"];
 
 const POLICY: &str = "default-src 'self'; img-src 'self' data:; object-src 'none'; base-uri 'none'; \
     form-action 'self'; frame-ancestors 'none'";

@@ -4,7 +4,8 @@
 //! OpenAPI document is made.
 
 use axum::Extension;
-use axum::http::header::{CONTENT_TYPE, USER_AGENT};
+use axum::http::header::{ACCEPT, CONTENT_TYPE, USER_AGENT};
+use axum::http::request::Parts;
 use axum::http::{HeaderMap, Method, StatusCode, Uri};
 use axum::response::{IntoResponse, Response};
 use serde_json::json;
@@ -13,6 +14,7 @@ use thalweg_protocol::native::CallRegistryRequest;
 use crate::caller::Caller;
 use crate::error::HttpError;
 use crate::extract::RawBody;
+use crate::prefix::PathPrefix;
 
 /// The root of the registry on a port that also serves the API and the console.
 pub(crate) const REGISTRY_PREFIX: &str = "/registry";
@@ -81,6 +83,22 @@ pub(crate) async fn call(
     };
     let status = StatusCode::from_u16(response.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
     Ok((status, [(CONTENT_TYPE, MEDIA_TYPE)], response.body).into_response())
+}
+
+/// Whether the request has a media type that only clients of the registry use.
+pub(crate) fn is_from_client(request: &Parts) -> bool {
+    let names_registry = |name| {
+        let media_types = request.headers.get(name).and_then(|value| value.to_str().ok());
+        media_types.is_some_and(|types| types.contains("vnd.schemaregistry"))
+    };
+    [ACCEPT, CONTENT_TYPE].into_iter().any(names_registry)
+}
+
+pub(crate) fn misdirected(path: &str, prefix: &PathPrefix) -> HttpError {
+    HttpError::not_found(format!(
+        "{prefix}{path} is no path of the schema registry; on this port, the registry's URL must end with \
+         {prefix}{REGISTRY_PREFIX}"
+    ))
 }
 
 /// An error of the HTTP side, in the registry's form.

@@ -2,15 +2,15 @@
 
 use std::sync::LazyLock;
 
-use axum::Router;
 use axum::extract::{Request, State};
 use axum::http::header::{ACCEPT, CONTENT_TYPE, COOKIE, SET_COOKIE, WWW_AUTHENTICATE};
 use axum::http::request::Parts;
 use axum::http::{HeaderValue, Method, StatusCode, Uri};
-use axum::middleware::{Next, from_fn_with_state};
+use axum::middleware::{Next, from_fn_with_state, map_request};
 use axum::response::{Html, IntoResponse, Redirect, Response};
 use axum::routing::{MethodRouter, any};
-use bytes::Bytes;
+use axum::{Json, Router};
+use serde_json::{Value, json};
 use thalweg_operations::Failure;
 
 use crate::caller::Visitor;
@@ -19,6 +19,7 @@ use crate::credentials::Credentials;
 use crate::error::HttpError;
 use crate::options::{Access, Options};
 use crate::origin::ListedOrigin;
+use crate::prefix::{PathPrefix, PrefixRemover};
 use crate::registry::{REGISTRY_PREFIX, RegistryTarget};
 use crate::route::{API_PREFIX, Route};
 use crate::web::Web;
@@ -34,6 +35,8 @@ pub fn router(options: Options) -> Result<Router, Failure> {
     let mut routes = api::routes();
     routes.push(document_route());
     routes.extend(pages::routes());
+    let paths = routes.iter().map(|route| route.path).chain([REGISTRY_PREFIX]);
+    let remover = PrefixRemover::new(web.options().path_prefix.clone(), paths);
     let add = |router: Router<Web>, route: Route| {
         let guard = from_fn_with_state((web.clone(), route.effect), guard_changes);
         router.route(route.path, route.handler.route_layer(guard))
@@ -42,7 +45,11 @@ pub fn router(options: Options) -> Result<Router, Failure> {
     let paths = ["", "/", "/{*path}"].map(|rest| format!("{REGISTRY_PREFIX}{rest}"));
     let router = paths.iter().fold(router, |router, path| router.route(path, registry_route(&web)));
     let router = router.fallback(unknown_path).method_not_allowed_fallback(unknown_method);
-    Ok(router.layer(from_fn_with_state((web.clone(), REGISTRY_PREFIX), serve)).with_state(web))
+    let router: Router =
+        router.layer(from_fn_with_state((web.clone(), REGISTRY_PREFIX), serve)).with_state(web);
+    // A layer runs after the routing, so only an outer router can change the path in time.
+    let remove_prefix = move |request: Request| std::future::ready(remover.apply(request));
+    Ok(Router::new().fallback_service(router).layer(map_request(remove_prefix)))
 }
 
 /// Like [`router`], with only the schema registry, at its root.
@@ -58,15 +65,25 @@ fn registry_route(web: &Web) -> MethodRouter<Web> {
 
 /// Makes the document at its first request, because that would be a quarter of a broker's start.
 fn document_route() -> Route {
-    static DOCUMENT: LazyLock<Bytes> =
-        LazyLock::new(|| Bytes::from(openapi::document(&api::routes()).to_string()));
-    let respond = || std::future::ready(([(CONTENT_TYPE, "application/json")], DOCUMENT.clone()));
-    Route::get("/v1/openapi.json", respond)
+    static DOCUMENT: LazyLock<Value> = LazyLock::new(|| openapi::document(&api::routes()));
+    Route::get("/v1/openapi.json", |prefix: PathPrefix| {
+        let mut document = DOCUMENT.clone();
+        if !prefix.is_empty() {
+            document["servers"] = json!([{ "url": prefix.to_string() }]);
+        }
+        std::future::ready(Json(document))
+    })
 }
 
-async fn unknown_path(uri: Uri) -> HttpError {
+async fn unknown_path(uri: Uri, prefix: PathPrefix) -> HttpError {
+    let hint = if prefix.is_empty() {
+        "; below a proxy's path, set the broker's http_path_prefix"
+    } else {
+        ""
+    };
     HttpError::not_found(format!(
-        "there is nothing at {}; the console is at /, and /v1/openapi.json describes the API",
+        "there is nothing at {prefix}{}; the console is at {prefix}/, the schema registry is at \
+         {prefix}{REGISTRY_PREFIX}, and {prefix}/v1/openapi.json describes the API{hint}",
         uri.path()
     ))
 }
@@ -92,21 +109,32 @@ async fn serve(
         parts.headers.remove(COOKIE);
     }
     let audience = Audience::of(&parts);
+    let prefix = PathPrefix::of(&parts);
     let response = if let Err(error) = origin::check(&parts, web.options()) {
         error.into_response()
     } else if let Some(allowed) = listed.as_ref().and_then(|_| ListedOrigin::preflight(&parts)) {
         allowed
+    } else if lacks_registry_prefix(&parts) {
+        registry::misdirected(parts.uri.path(), &prefix).into_response()
     } else if let Some(token) = token_in_link(&parts, &web) {
         trade_token(token, &parts, &web).await.into_response()
     } else {
         next.run(Request::from_parts(parts, body)).await
     };
-    let mut response = audience.present(response, &web);
+    let mut response = prefix.add_to_response(audience.present(response, &web)).await;
     origin::protect(response.headers_mut());
     if let Some(listed) = listed {
         listed.share(response.headers_mut());
     }
     response
+}
+
+/// Whether a client of the registry has a URL without the registry's path. Some of its requests,
+/// such as `/schemas`, would get a page of the console.
+fn lacks_registry_prefix(request: &Parts) -> bool {
+    registry::is_from_client(request)
+        && request.extensions.get::<RegistryTarget>().is_none()
+        && !request.uri.path().starts_with(API_PREFIX)
 }
 
 /// The token in the link that `thalweg console` prints.
@@ -138,7 +166,7 @@ impl Audience {
         let accept =
             request.headers.get(ACCEPT).and_then(|it| it.to_str().ok()).unwrap_or_default();
         let wants_data = accept.contains("json") || accept.contains("text/event-stream");
-        if request.extensions.get::<RegistryTarget>().is_some() {
+        if request.extensions.get::<RegistryTarget>().is_some() || lacks_registry_prefix(request) {
             Self::RegistryClient
         } else if !wants_data && !request.uri.path().starts_with(API_PREFIX) {
             Self::Person((request.method == Method::GET).then(|| request.uri.clone()))

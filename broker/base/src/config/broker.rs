@@ -84,6 +84,10 @@ settings! {
         /// it. The console's cookie does not count for them.
         http_origins: Vec<Text> = Vec::new(),
             Allowed::Form("a list of origins such as \"https://shop.example\" or \"http://localhost:3000\"");
+        /// The path below which a proxy serves the HTTP API and the console. The proxy may remove
+        /// the path from its requests or keep it. Not set: the path in the header
+        /// `X-Forwarded-Prefix`, if any.
+        http_path_prefix: Option<String> = None, Allowed::Form("a path such as \"/thalweg\"");
         /// The rack or zone of this broker; the replicas of a partition are spread over racks.
         rack: Option<String> = None, Allowed::Form("a text of at most 249 characters");
         /// The time without a heartbeat after which a broker is fenced and others lead its

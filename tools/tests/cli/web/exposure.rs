@@ -31,6 +31,7 @@ fn foreign_page_neither_reads_nor_changes() {
         ("Host", "192.0.2.1:9644", "http_api"),
         ("X-Forwarded-For", "192.0.2.1", "http_api"),
         ("Via", "1.1 proxy", "http_api"),
+        ("X-Forwarded-Prefix", "/ops", "http_api"),
     ] {
         let foreign = own.header(name, value);
         foreign.get("/v1/topics").failed(403, &[cause]);

@@ -5,6 +5,7 @@ mod command;
 mod exposure;
 mod groups;
 mod logins;
+mod prefix;
 mod provider;
 mod records;
 mod registry;

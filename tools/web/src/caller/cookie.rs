@@ -6,16 +6,20 @@ use std::time::Duration;
 use axum::http::header::{COOKIE, FORWARDED, HOST, ORIGIN};
 use axum::http::{HeaderMap, HeaderValue};
 
+use crate::prefix::PathPrefix;
+
 pub(super) struct Cookie {
     /// Contains the port, because browsers share cookies between all ports of a host, and each
     /// broker has its own sessions.
     name: String,
+    /// Keeps the cookie from the other programs behind the same proxy.
+    path: String,
     is_secure: bool,
     pub(super) value: Option<String>,
 }
 
 impl Cookie {
-    pub(super) fn read(name: &str, headers: &HeaderMap, is_https: bool) -> Self {
+    pub(super) fn read(name: &str, headers: &HeaderMap, is_https: bool, path: &PathPrefix) -> Self {
         // The header `Origin` of a login reveals HTTPS even behind a proxy that adds no header.
         // Other requests lack `Origin`, so it decides only the attribute `Secure`, not the cookie's
         // name.
@@ -23,9 +27,13 @@ impl Cookie {
             || headers.get(ORIGIN).is_some_and(|origin| origin.as_bytes().starts_with(b"https://"));
         let host = headers.get(HOST).and_then(|host| host.to_str().ok());
         let port = host.and_then(|host| host.rsplit_once(':')?.1.parse::<u16>().ok());
-        // With this prefix, a browser accepts the cookie neither over plain HTTP nor from a sibling
-        // domain.
-        let prefix = if is_https { "__Host-" } else { "" };
+        // With either prefix, a browser does not accept the cookie over plain HTTP. `__Host-` also
+        // excludes sibling domains, but needs the path `/`.
+        let prefix = match (is_https, path.is_empty()) {
+            (true, true) => "__Host-",
+            (true, false) => "__Secure-",
+            (false, _) => "",
+        };
         let name = format!("{prefix}{name}-{}", port.unwrap_or_default());
         let value = headers.get_all(COOKIE).iter().find_map(|line| {
             // Other programs on this host may have set cookies that are not UTF-8.
@@ -33,7 +41,8 @@ impl Cookie {
             let mut pairs = line.split(';').filter_map(|pair| pair.trim().split_once('='));
             pairs.find(|(key, _)| *key == name).map(|(_, value)| value.to_owned())
         });
-        Self { name, is_secure, value }
+        let path = if path.is_empty() { "/".to_owned() } else { path.to_string() };
+        Self { name, path, is_secure, value }
     }
 
     /// The value of the header `Set-Cookie`. `token` consists of visible ASCII characters.
@@ -51,11 +60,11 @@ impl Cookie {
 
     fn header(&self, value: &str, lifetime: &str) -> HeaderValue {
         let secure = if self.is_secure { "; Secure" } else { "" };
+        let Self { name, path, .. } = self;
         // `Lax` lets a link in a chat open a page. The check of the origin stops all other foreign
         // requests.
-        let text =
-            format!("{}={value}; Path=/; HttpOnly; SameSite=Lax{secure}{lifetime}", self.name);
-        HeaderValue::try_from(text).expect("the name and the token are ASCII")
+        let text = format!("{name}={value}; Path={path}; HttpOnly; SameSite=Lax{secure}{lifetime}");
+        HeaderValue::try_from(text).expect("the name, the path and the token are ASCII")
     }
 }
 

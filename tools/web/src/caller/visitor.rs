@@ -20,6 +20,7 @@ use crate::clock;
 use crate::credentials::{Credentials, random_token};
 use crate::error::HttpError;
 use crate::options::{Access, Connection, Provider};
+use crate::prefix::PathPrefix;
 use crate::provider::{Callback, PendingLogin, RenewedToken};
 use crate::web::Web;
 
@@ -31,8 +32,8 @@ pub(crate) struct Visitor {
     cookie: Cookie,
     /// Holds a [`PendingLogin`].
     login_cookie: Cookie,
-    /// The console's scheme and host, as the browser sees them.
-    origin: String,
+    /// The console's scheme, host and path prefix, as the browser sees them.
+    base_url: String,
 }
 
 impl Visitor {
@@ -40,13 +41,14 @@ impl Visitor {
         let connection = parts.extensions.get::<Connection>().ok_or_else(incomplete_setup)?;
         let is_https = connection.is_encrypted || is_forwarded_https(&parts.headers);
         let host = parts.headers.get(HOST).and_then(|host| host.to_str().ok()).unwrap_or_default();
+        let prefix = PathPrefix::of(parts);
         Ok(Self {
             web: web.clone(),
             connection: connection.clone(),
             authorization: parts.headers.get(AUTHORIZATION).cloned(),
-            cookie: Cookie::read("thalweg", &parts.headers, is_https),
-            login_cookie: Cookie::read("thalweg-login", &parts.headers, is_https),
-            origin: format!("{}://{host}", if is_https { "https" } else { "http" }),
+            cookie: Cookie::read("thalweg", &parts.headers, is_https, &prefix),
+            login_cookie: Cookie::read("thalweg-login", &parts.headers, is_https, &prefix),
+            base_url: format!("{}://{host}{prefix}", if is_https { "https" } else { "http" }),
         })
     }
 
@@ -70,7 +72,7 @@ impl Visitor {
         next: &str,
     ) -> Result<(String, HeaderValue), HttpError> {
         let login = PendingLogin::new(next)?;
-        let url = login.url(self.provider()?.as_ref(), &self.origin).await?;
+        let url = login.url(self.provider()?.as_ref(), &self.base_url).await?;
         Ok((url, self.login_cookie.set_for(&login.to_cookie(), PendingLogin::AGE_MAX)))
     }
 
@@ -91,7 +93,7 @@ impl Visitor {
         callback: &Callback,
     ) -> Result<HeaderValue, HttpError> {
         let provider = self.provider()?;
-        let tokens = login.redeem(provider.as_ref(), &self.origin, callback).await?;
+        let tokens = login.redeem(provider.as_ref(), &self.base_url, callback).await?;
         let token = Arc::new(RenewedToken::new(Arc::clone(provider), tokens));
         self.begin_session(Proof::Renewed(CallerId::of(&[&random_token()?]), token)).await
     }

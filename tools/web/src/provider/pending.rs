@@ -88,16 +88,16 @@ impl PendingLogin {
         ))
     }
 
-    /// The provider's login page. `origin` is the console's, as the browser sees it.
+    /// The provider's login page. `base_url` is the console's, as the browser sees it.
     pub(crate) async fn url(
         &self,
         provider: &dyn Provider,
-        origin: &str,
+        base_url: &str,
     ) -> Result<String, HttpError> {
         let state = self.derive("state");
         let nonce = self.derive("nonce");
         let challenge = hash(&self.derive("verifier"));
-        let redirect = redirect_uri(origin);
+        let redirect = redirect_uri(base_url);
         let parameters = [
             ("response_type", "code"),
             ("redirect_uri", &redirect),
@@ -113,11 +113,11 @@ impl PendingLogin {
     pub(crate) async fn redeem(
         &self,
         provider: &dyn Provider,
-        origin: &str,
+        base_url: &str,
         callback: &Callback,
     ) -> Result<Tokens, HttpError> {
         let verifier = self.derive("verifier");
-        let redirect = redirect_uri(origin);
+        let redirect = redirect_uri(base_url);
         let grant = [
             ("grant_type", "authorization_code"),
             ("code", callback.code()?),
@@ -139,8 +139,8 @@ impl PendingLogin {
     }
 }
 
-fn redirect_uri(origin: &str) -> String {
-    format!("{origin}{}", Callback::PATH)
+fn redirect_uri(base_url: &str) -> String {
+    format!("{base_url}{}", Callback::PATH)
 }
 
 /// PKCE's method `S256`.

@@ -46,6 +46,24 @@ fn login_leads_back_to_the_page_on_this_site() {
 }
 
 #[test]
+fn login_returns_below_the_path_of_a_proxy() {
+    let provider = StandIn::start();
+    let secured = provider.broker();
+    let proxied = secured.https().header("X-Forwarded-Prefix", "/ops");
+    let left = proxied.get("/login/provider?next=/topics");
+    let url = left.header("location").unwrap();
+    assert!(url.contains("%2Fops%2Flogin%2Fcallback"), "{url}");
+    let reply = proxied.with_cookie_of(&left).get(&provider.approve(url, json!({})));
+    assert_eq!(reply.header("location"), Some("/ops/topics"), "{}", reply.text());
+    let cookie = reply.header("set-cookie").unwrap();
+    assert!(cookie.starts_with("__Secure-") && cookie.contains("Path=/ops;"), "{cookie}");
+    let ada = proxied.with_cookie_of(&reply);
+    ada.get(ORDERS).good();
+    assert_eq!(ada.form("/logout", &[]).header("location"), Some("/ops/login"));
+    assert_eq!(ada.get("/ops/groups").header("location"), Some("/ops/login?next=%2Fgroups"));
+}
+
+#[test]
 fn callback_works_once_and_only_in_its_browser() {
     let provider = StandIn::start();
     let secured = provider.broker();

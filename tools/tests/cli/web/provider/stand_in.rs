@@ -63,6 +63,7 @@ impl StandIn {
         let folder = self.folder.path().display();
         let secured = Secured::start_with(&[
             "access.mode=enforce".to_owned(),
+            "http_api=write".to_owned(),
             format!("oidc.issuer={}", self.state.issuer),
             format!("oidc.ca_file={folder}/ca.pem"),
             "oidc.groups_claim=groups".to_owned(),

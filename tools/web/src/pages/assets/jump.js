@@ -22,7 +22,7 @@ function start(input, results) {
     pending.abort();
     const { signal } = (pending = new AbortController());
     try {
-      const response = await fetch(`/jump?${new URLSearchParams({ q: input.value })}`, { signal });
+      const response = await fetch(`${input.dataset.url}?${new URLSearchParams({ q: input.value })}`, { signal });
       if (response.redirected) return location.reload();
       if (!response.ok) throw new Error(response.statusText);
       const list = new DOMParser().parseFromString(await response.text(), "text/html");

@@ -15,7 +15,7 @@ export async function refresh() {
   try {
     const signal = AbortSignal.any([own.signal, AbortSignal.timeout(DEADLINE_MS)]);
     const response = await fetch(location.href, { headers: { "Thalweg-Refresh": "1" }, signal });
-    if (response.redirected && new URL(response.url).pathname === "/login") {
+    if (response.redirected && new URL(response.url).pathname.endsWith("/login")) {
       location.assign(response.url);
       return;
     }

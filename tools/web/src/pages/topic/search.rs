@@ -25,6 +25,7 @@ use crate::pages::command_line::CommandLine;
 use crate::pages::ui::{self, Icon, Tone, links};
 use crate::pages::viewer::Viewer;
 use crate::pages::{form, record};
+use crate::prefix::PathPrefix;
 use crate::route::Route;
 use crate::web::Web;
 
@@ -239,6 +240,7 @@ async fn command(
 async fn search(
     web: Web,
     caller: Caller,
+    prefix: PathPrefix,
     Path(topic): Path<String>,
     Form(search): Form<Search>,
 ) -> Result<Response, HttpError> {
@@ -253,7 +255,7 @@ async fn search(
         let running = (!update.is_last()).then_some(running);
         Some((update, running))
     });
-    Ok(respond(caller.interruption(web.stopping()), updates))
+    Ok(respond(caller.interruption(web.stopping()), prefix, updates))
 }
 
 struct Running {

@@ -22,6 +22,7 @@ use crate::error::HttpError;
 use crate::extract::{Path, Query};
 use crate::pages::ui::{self, Tone};
 use crate::pages::{form, record};
+use crate::prefix::PathPrefix;
 use crate::route::Route;
 use crate::web::Web;
 
@@ -63,6 +64,7 @@ async fn rows(table: &record::Table, records: &[ConsumedRecord]) -> Vec<Markup> 
 async fn follow(
     web: Web,
     caller: Caller,
+    prefix: PathPrefix,
     Path(topic): Path<String>,
     Query(query): Query<Parameters>,
 ) -> Result<Response, HttpError> {
@@ -85,7 +87,7 @@ async fn follow(
         let tail = (!update.is_last()).then_some(tail);
         Some((update, tail))
     });
-    Ok(respond(caller.interruption(web.stopping()), stream::iter([first]).chain(later)))
+    Ok(respond(caller.interruption(web.stopping()), prefix, stream::iter([first]).chain(later)))
 }
 
 struct Tail {

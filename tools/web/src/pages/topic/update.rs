@@ -16,6 +16,7 @@ use thalweg_operations::Failure;
 use crate::caller::Interruption;
 use crate::error::HttpError;
 use crate::pages::ui::{self, Tone};
+use crate::prefix::PathPrefix;
 
 /// The longest time without an update. An idle connection would be closed.
 pub(super) const SILENCE_MAX: Duration = Duration::from_secs(5);
@@ -90,6 +91,7 @@ pub(super) fn left_out(parts: &[String]) -> Markup {
 
 pub(super) fn respond(
     interruption: Interruption,
+    prefix: PathPrefix,
     updates: impl Stream<Item = Update> + Send + 'static,
 ) -> Response {
     let updates = updates.boxed().take_until(interruption);
@@ -99,10 +101,11 @@ pub(super) fn respond(
             next.or_else(|| updates.take_result().map(|it| Update::failed(&it.message)))?;
         Some((update, updates))
     });
-    let lines = updates.map(|update| {
+    let lines = updates.map(move |update| {
         let state = update.state.name();
-        let rows = update.joined_rows().into_string();
-        let line = json!({ "state": state, "status": update.status.into_string(), "rows": rows });
+        let rows = prefix.add_to_links(update.joined_rows().into_string());
+        let status = prefix.add_to_links(update.status.into_string());
+        let line = json!({ "state": state, "status": status, "rows": rows });
         Ok::<_, Infallible>(format!("{line}\n"))
     });
     // The second header keeps nginx from collecting the stream.
