@@ -6,7 +6,7 @@ use indicatif::{ProgressBar, ProgressStyle};
 use thalweg_client::{Client, TimestampMs};
 use thalweg_operations::failure::Failure;
 use thalweg_operations::queues::{
-    self, ListedLetter, Redrive, RedriveProgress, RedriveReport, RedriveRequest,
+    self, LetterFilter, ListedLetter, Redrive, RedriveProgress, RedriveReport, RedriveRequest,
 };
 use thalweg_operations::{MemoryBudget, timestamp, values};
 
@@ -26,6 +26,9 @@ pub(crate) struct LettersArgs {
     /// The most letters to list, up to 10,000 (default: 100)
     #[arg(short = 'n', long, value_name = "COUNT", value_parser = values::whole::<usize>, allow_negative_numbers = true)]
     limit: Option<usize>,
+    /// Only the letters whose reason contains this text, in upper or lower case
+    #[arg(long, value_name = "TEXT")]
+    reason: Option<String>,
     #[command(flatten)]
     target: Target,
 }
@@ -61,12 +64,14 @@ pub(crate) struct RedriveArgs {
 impl LettersArgs {
     pub(super) async fn run(self, console: &mut Console) -> Result<(), Failure> {
         let Target { group, connect } = &self.target;
-        let listing = queues::list_letters(&connect.client()?, group, self.limit).await?;
+        let filter = LetterFilter { reason: self.reason.clone(), limit: self.limit };
+        let listing = queues::list_letters(&connect.client()?, group, &filter).await?;
         if console.is_json() {
             console.json(&listing)?;
         } else if listing.letters.is_empty() {
             let topic = &listing.dead_letter_topic;
-            console.note(&format!("found no letter of this queue in topic {topic}"));
+            let chosen = if filter.reason.is_some() { " with such a reason" } else { "" };
+            console.note(&format!("found no letter of this queue{chosen} in topic {topic}"));
         } else {
             console.table(&table(&listing.letters))?;
         }

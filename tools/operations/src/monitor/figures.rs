@@ -115,6 +115,13 @@ pub struct Partition {
     pub trouble: Option<String>,
 }
 
+/// The rates into some partitions; `None` before the second sample.
+#[derive(Clone, Copy, Debug)]
+pub struct Writes {
+    pub records: Option<Rate>,
+    pub bytes: Option<Rate>,
+}
+
 impl Figures {
     /// Computes the figures. `seen` contains every broker that has ever answered, by id.
     pub(super) fn of(
@@ -171,6 +178,19 @@ impl Figures {
             ),
             Some(Moves { balance: None, .. }) => "moves need a higher metadata version".to_owned(),
             _ => "the state of the balancer is not known".to_owned(),
+        }
+    }
+
+    /// The rates into the chosen partitions, without internal topics, to which each commit of a
+    /// group writes.
+    pub fn user_writes(&self, is_chosen: impl Fn(&Partition) -> bool) -> Writes {
+        let topics = self.topics.iter().filter(|topic| !topic.internal);
+        let chosen: Vec<&Partition> =
+            topics.flat_map(|topic| &topic.partitions).filter(|it| is_chosen(it)).collect();
+        let idle = chosen.is_empty().then(Rate::default);
+        Writes {
+            records: sum(chosen.iter().map(|it| it.records_per_second)).or(idle),
+            bytes: sum(chosen.iter().map(|it| it.bytes_per_second)).or(idle),
         }
     }
 

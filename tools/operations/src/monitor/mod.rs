@@ -21,7 +21,7 @@ mod trend;
 pub mod unknown;
 
 pub use diagnosis::Diagnosed;
-pub use figures::{Broker, Figures, Partition, Topic};
+pub use figures::{Broker, Figures, Partition, Topic, Writes};
 pub use group::{Findings, Followed, Group, Member};
 pub use queue::{QueueRecords, Queues};
 pub use queue_findings::QueueFindings;

@@ -13,7 +13,7 @@ const UNKNOWN: i64 = i64::MIN;
 /// A figure whose course is kept.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Metric {
-    /// The rate into all topics.
+    /// The rate into all topics except the internal topics.
     Records,
     Bytes,
     TopicRecords(String),
@@ -132,10 +132,10 @@ impl Timeline {
 fn current(monitor: &Monitor) -> BTreeMap<Metric, Option<i64>> {
     let figures = &monitor.figures;
     let tenths = |rate: Option<Rate>| rate.map(Rate::tenths);
-    let without_topics = figures.topics.is_empty().then_some(0);
+    let writes = figures.user_writes(|_| true);
     let mut values = BTreeMap::from([
-        (Metric::Records, tenths(figures.records_per_second()).or(without_topics)),
-        (Metric::Bytes, tenths(figures.bytes_per_second()).or(without_topics)),
+        (Metric::Records, tenths(writes.records)),
+        (Metric::Bytes, tenths(writes.bytes)),
     ]);
     for topic in &figures.topics {
         values.insert(Metric::TopicRecords(topic.topic.clone()), tenths(topic.records_per_second));

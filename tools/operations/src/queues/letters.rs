@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use schemars::JsonSchema;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use thalweg_client::{
     Admin, Client, ConsumeError, ConsumedRecord, Offset, PartitionRange, StartAt,
 };
@@ -189,19 +189,30 @@ pub struct ListedLetter {
     pub has_copy: bool,
 }
 
-/// Lists the `limit` newest letters; by default 100.
+/// Chooses the letters of a listing.
+#[derive(Clone, Debug, Default, Deserialize, JsonSchema)]
+pub struct LetterFilter {
+    /// Only the letters whose reason contains this text, in upper or lower case.
+    pub reason: Option<String>,
+    /// The most letters to list; by default 100.
+    #[schemars(range(min = 1, max = 10_000))]
+    pub limit: Option<usize>,
+}
+
+/// Lists the newest letters that pass the filter.
 pub fn list_letters<'a>(
     client: &'a Client,
     group: &'a str,
-    limit: Option<usize>,
+    filter: &'a LetterFilter,
 ) -> BoxFuture<'a, Result<LetterListing, Failure>> {
     Box::pin(async move {
-        let limit = checked_limit(limit)?;
+        let limit = checked_limit(filter.limit)?;
         let admin = client.admin();
         require(&admin, group).await?;
         let topic = letter_topic(&admin, group).await?;
         let ranges = ReadRequest::new(&topic).ranges(client).await?;
-        let mut newest = Newest { group, limit, letters: Vec::new(), has_older: false };
+        let reason = filter.reason.as_deref().unwrap_or_default().trim().to_lowercase();
+        let mut newest = Newest { group, reason, limit, letters: Vec::new(), has_older: false };
         let mut gaps = Gap::in_ranges(&ranges);
         for range in &ranges {
             gaps.extend(newest.read(client, range).await?);
@@ -221,6 +232,8 @@ pub fn list_letters<'a>(
 
 struct Newest<'a> {
     group: &'a str,
+    /// In lower case. Every reason contains the empty text.
+    reason: String,
     limit: usize,
     letters: Vec<ListedLetter>,
     has_older: bool,
@@ -251,9 +264,12 @@ impl Newest<'_> {
         Ok(gaps)
     }
 
-    /// Returns whether the record is a letter of the queue.
+    /// Returns whether the record is a letter of the queue with the wanted reason.
     fn add(&mut self, record: &ConsumedRecord) -> bool {
         let Some(letter) = Letter::parse(record, self.group) else { return false };
+        if !letter.message.to_lowercase().contains(&self.reason) {
+            return false;
+        }
         let place = place_of(record);
         self.letters.push(ListedLetter {
             letter: place.to_string(),

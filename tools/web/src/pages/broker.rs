@@ -8,7 +8,7 @@ use thalweg_operations::values::{self, grouped};
 
 use super::command_line::CommandLine;
 use super::snapshot::Snapshot;
-use super::ui::{self, Page, Section, SettingRow, Tone};
+use super::ui::{self, Figure, Page, Section, SettingRow, Tone};
 use super::viewer::Viewer;
 use crate::error::HttpError;
 use crate::extract::Path;
@@ -47,11 +47,8 @@ async fn page(viewer: Viewer, Path(id): Path<i32>) -> Result<Response, HttpError
         @if status.draining == Some(true) {
             (ui::notice(Tone::Plain, &html! { "This broker is draining; see " a href="/moves" { "Moves" } "." }))
         }
-        (ui::stats(&[
-            ("Leaders", grouped(status.leaders)),
-            ("Replicas", grouped(status.replicas)),
-            ("Rack", status.rack.clone().unwrap_or_else(|| ui::number(None))),
-        ]))
+        (ui::stats(&[("Leaders", Figure::count(status.leaders)), ("Replicas", Figure::count(status.replicas))]))
+        @if let Some(rack) = &status.rack { p #rack { "This broker is in the rack " code { (ui::name(rack)) } "." } }
         @if !status.directories.is_empty() {
             (ui::section("Log directories", &html! {}, &directories(status)))
         }
@@ -80,7 +77,7 @@ fn directories(status: &BrokerStatus) -> Markup {
             tbody { @for it in &status.directories {
                 @let state = if it.hangs { "hangs" } else { it.state.as_str() };
                 tr {
-                    td.grow.mono title=(it.path) { (ui::name(&it.path)) }
+                    td.grow.mono { (ui::name(&it.path)) }
                     td title=(it.reason) { (ui::badge(if state == "online" { Tone::Good } else { Tone::Bad }, state)) }
                     td.num.wide { (grouped(it.replicas)) }
                     td.num {

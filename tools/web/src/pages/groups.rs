@@ -1,4 +1,4 @@
-//! The page `/groups`.
+//! The pages `/groups` and `/queues`. A queue is a group, so the first page lists queues, too.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -19,7 +19,7 @@ use crate::extract::Query;
 use crate::route::Route;
 
 pub(super) fn routes() -> Vec<Route> {
-    vec![Route::get("/groups", page)]
+    vec![Route::get("/groups", all_groups), Route::get("/queues", queues)]
 }
 
 #[derive(Default, Deserialize)]
@@ -75,43 +75,85 @@ fn urgency(group: &Group) -> i64 {
     group.age_ms().unwrap_or(unknown) / 10_000
 }
 
-async fn page(viewer: Viewer, Query(query): Query<Parameters>) -> Result<Response, HttpError> {
+/// The differences between the two pages.
+struct List {
+    section: Section,
+    title: &'static str,
+    path: &'static str,
+    noun: &'static str,
+    includes: fn(&Diagnosed) -> bool,
+    table: fn(&Viewer, &Listing<'_>, &[&Diagnosed]) -> Markup,
+    empty: fn(&Viewer) -> Markup,
+}
+
+async fn all_groups(
+    viewer: Viewer,
+    Query(query): Query<Parameters>,
+) -> Result<Response, HttpError> {
+    let list = List {
+        section: Section::Groups,
+        title: "Groups",
+        path: "/groups",
+        noun: "group",
+        includes: |_| true,
+        table: group_table,
+        empty: no_groups,
+    };
+    page(&viewer, &query, &list)
+}
+
+async fn queues(viewer: Viewer, Query(query): Query<Parameters>) -> Result<Response, HttpError> {
+    let list = List {
+        section: Section::Queues,
+        title: "Queues",
+        path: "/queues",
+        noun: "queue",
+        includes: |group| group.queue.is_some(),
+        table: queue_table,
+        empty: no_queues,
+    };
+    page(&viewer, &query, &list)
+}
+
+fn page(viewer: &Viewer, query: &Parameters, list: &List) -> Result<Response, HttpError> {
     let status = form::optional("status", &query.status, str::parse::<Status>)?;
     let snapshot = &viewer.snapshot;
+    let noun = list.noun;
     let sort = query.sort.unwrap_or(Sort::Trouble);
     let others = [("status", status.map_or("", Status::name))];
-    let listing = Listing { path: "/groups", filter: &query.q, sort: sort.name(), others: &others };
+    let listing = Listing { path: list.path, filter: &query.q, sort: sort.name(), others: &others };
     let matches = listing.matcher();
     let mut groups: Vec<&Diagnosed> =
         snapshot.figures.groups.iter().filter(|it| matches(&it.group)).collect();
+    groups.retain(|group| (list.includes)(group));
     groups.retain(|group| status.is_none_or(|status| group.status == status));
     sort.apply(&mut groups);
     let paging = Paging::new(query.page, groups.len());
     let body = html! {
-        (listing.form("Filter groups", &statuses(status)))
+        (listing.form(&format!("Filter {noun}s"), &statuses(status)))
         div #list .stack data-live {
             @for reason in snapshot.silence.iter().chain(&snapshot.groups_unknown) {
                 (ui::notice(Tone::Unknown, &ui::prose(reason)))
             }
             @if !groups.is_empty() {
-                (table(&viewer, &listing, paging.slice(&groups)))
+                ((list.table)(viewer, &listing, paging.slice(&groups)))
                 (listing.pages(paging))
             } @else if status.is_some() {
-                (ui::empty("No such group has this status", &html! {}))
+                (ui::empty(&format!("No such {noun} has this status"), &html! {}))
             } @else if query.q.is_empty() {
-                (no_groups(&viewer))
+                ((list.empty)(viewer))
             } @else {
-                (ui::empty("No group has such a name", &html! {}))
+                (ui::empty(&format!("No {noun} has such a name"), &html! {}))
             }
         }
     };
     let summary = html! {
         span.dim {
-            (count(groups.len(), "group")) " · "
+            (count(groups.len(), noun)) " · "
             (count(groups.iter().map(|it| it.members.len()).sum::<usize>(), "member"))
         }
     };
-    Ok(viewer.page(Page::new(Section::Groups, "Groups").summary(summary), &body))
+    Ok(viewer.page(Page::new(list.section, list.title).summary(summary), &body))
 }
 
 fn statuses(selected: Option<Status>) -> Markup {
@@ -133,17 +175,57 @@ fn no_groups(viewer: &Viewer) -> Markup {
     ui::empty("There are no groups yet", &hint)
 }
 
-fn table(viewer: &Viewer, listing: &Listing<'_>, groups: &[&Diagnosed]) -> Markup {
+fn no_queues(viewer: &Viewer) -> Markup {
+    let hint = html! {
+        p { "A queue hands the records of its topics to workers, as jobs:" }
+        (CommandLine::new("queue create", "packers").option("--topic", "orders").markup(viewer))
+    };
+    ui::empty("There are no queues yet", &hint)
+}
+
+fn queue_table(viewer: &Viewer, listing: &Listing<'_>, queues: &[&Diagnosed]) -> Markup {
+    let heading = |label, sort: Sort| listing.heading(label, sort.name());
+    html! {
+        div.scroll { table #queues {
+            thead { tr {
+                th.grow { (heading("Queue", Sort::Name)) }
+                th { (heading("Status", Sort::Trouble)) }
+                th.num.wide { (heading("Members", Sort::Members)) }
+                th.num.wide { (heading("Finished/s", Sort::Read)) }
+                th.spare {}
+                th.num.wide { (heading("Lag", Sort::Lag)) }
+                th.num.wide { "Dead jobs" }
+                th.num { (heading("Behind", Sort::Behind)) }
+            } }
+            tbody { @for it in queues {
+                @let href = links::group(&it.group);
+                @let dead_jobs = it.queue_findings.unwrap_or_default().dead_jobs;
+                tr {
+                    td.grow { a href=(href) { (ui::name(&it.group)) } small.below { (topics(it)) } }
+                    td { (group::status(viewer, it)) }
+                    td.num.wide { (grouped(it.members.len())) }
+                    td.num.wide { (ui::rate(it.read_per_second)) }
+                    td.spare { (ui::sparkline(&viewer.series(&Metric::GroupLag(it.group.clone())))) }
+                    td.num.wide { (ui::number(it.lag_records)) }
+                    td.num.wide { a href={ (href) "/letters" } { (grouped(dead_jobs)) } }
+                    td.num { (ui::age(it.age_ms())) }
+                }
+            } }
+        } }
+    }
+}
+
+fn group_table(viewer: &Viewer, listing: &Listing<'_>, groups: &[&Diagnosed]) -> Markup {
     let heading = |label, sort: Sort| listing.heading(label, sort.name());
     html! {
         div.scroll { table #groups {
             thead { tr {
                 th.grow { (heading("Group", Sort::Name)) }
                 th { (heading("Status", Sort::Trouble)) }
-                th.wide { "Topics" }
+                th.spare { "Topics" }
                 th.num.wide { (heading("Members", Sort::Members)) }
                 th.num.wide { (heading("Read/s", Sort::Read)) }
-                th.wide {}
+                th.spare {}
                 th.num.wide { (heading("Lag", Sort::Lag)) }
                 th.num { (heading("Behind", Sort::Behind)) }
             } }
@@ -151,13 +233,13 @@ fn table(viewer: &Viewer, listing: &Listing<'_>, groups: &[&Diagnosed]) -> Marku
                 tr {
                     td.grow {
                         a href=(links::group(&it.group)) { (ui::name(&it.group)) }
-                        @if it.queue.is_some() { " " small.dim { "queue" } }
+                        @if it.queue.is_some() { " " span.tag { "queue" } }
                     }
                     td { (group::status(viewer, it)) }
-                    td.wide.dim { (topics(it)) }
+                    td.spare.dim.wraps { (topics(it)) }
                     td.num.wide { (grouped(it.members.len())) }
                     td.num.wide { (ui::rate(it.read_per_second)) }
-                    td.wide { (ui::sparkline(&viewer.series(&Metric::GroupLag(it.group.clone())))) }
+                    td.spare { (ui::sparkline(&viewer.series(&Metric::GroupLag(it.group.clone())))) }
                     td.num.wide { (ui::number(it.lag_records)) }
                     td.num { (ui::age(it.age_ms())) }
                 }
@@ -171,7 +253,7 @@ fn topics(group: &Group) -> Markup {
     let names = group.partitions.iter().map(|it| it.topic.as_str());
     let names: BTreeSet<&str> = names.filter(|name| !name.is_empty()).collect();
     html! {
-        @if let Some(first) = names.first() { span.clipped { (ui::name(first)) } }
+        @if let Some(first) = names.first() { (ui::name(first)) }
         @if names.len() > 1 { " +" (names.len() - 1) }
     }
 }

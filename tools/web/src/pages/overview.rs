@@ -13,7 +13,7 @@ use thalweg_operations::sorting::sort_by_key;
 use thalweg_operations::values::{self, grouped};
 
 use super::snapshot::Snapshot;
-use super::ui::{self, Page, Section, Tone, links};
+use super::ui::{self, Figure, Page, Section, Sizes, Tone, links};
 use super::viewer::Viewer;
 use super::{broker, group, groups, topics};
 use crate::route::Route;
@@ -54,12 +54,19 @@ async fn page(viewer: Viewer) -> Response {
                     (ui::section("Brokers", &html! { "Cluster " (snapshot.figures.cluster) }, &brokers(&viewer)))
                 }
                 @if !all_topics.is_empty() {
-                    (ui::section("Partitions", &html! { "Internal topics included" }, &ui::strip(&all_topics)))
+                    (ui::section("Partitions", &internal(&all_topics), &ui::strip(&all_topics)))
                 }
             }
         }
     };
     viewer.page(Page::new(Section::Overview, "Overview"), &body)
+}
+
+/// Explains why the strip and the brokers have more partitions than the figure at the top.
+fn internal(topics: &[&Topic]) -> Markup {
+    let internal = topics.iter().filter(|topic| topic.internal);
+    let count: usize = internal.map(|topic| topic.partitions.len()).sum();
+    html! { @if count > 0 { "With " (values::count(count, "partition")) " of internal topics" } }
 }
 
 fn verdict(snapshot: &Snapshot) -> Markup {
@@ -104,17 +111,22 @@ fn problems(snapshot: &Snapshot) -> Markup {
 }
 
 fn stats(snapshot: &Snapshot, topics: &[&Topic]) -> Markup {
-    let rates =
-        topics.iter().filter_map(|topic| topic.records_per_second.zip(topic.bytes_per_second));
-    let (records, bytes) = rates.reduce(|a, b| (a.0 + b.0, a.1 + b.1)).unzip();
-    ui::stats(&[
-        ("Records/s", ui::rate(records)),
-        ("Throughput", ui::byte_rate(bytes)),
-        ("Stored", ui::sizes(topics)),
-        ("Topics", grouped(topics.len())),
-        ("Partitions", grouped(topics.iter().map(|it| it.partitions.len()).sum::<usize>())),
-        ("Groups", grouped(snapshot.figures.groups.len())),
-    ])
+    let writes = snapshot.figures.user_writes(|_| true);
+    let sizes = Sizes::of(topics);
+    let mut figures = vec![
+        ("Records", Figure::rate(writes.records)),
+        ("Throughput", Figure::byte_rate(writes.bytes)),
+        ("Stored", Figure::size(Some(sizes.on_disk))),
+    ];
+    if sizes.is_tiered {
+        figures.push(("Tiered store", Figure::size(sizes.in_store)));
+    }
+    figures.extend([
+        ("Topics", Figure::count(topics.len())),
+        ("Partitions", Figure::count(topics.iter().map(|it| it.partitions.len()).sum::<usize>())),
+        ("Groups", Figure::count(snapshot.figures.groups.len())),
+    ]);
+    ui::stats(&figures)
 }
 
 /// The busiest topics are chosen by their rates, but drawn in the order of their names, so that
@@ -163,7 +175,7 @@ fn busiest(viewer: &Viewer, topics: &[&Topic]) -> Markup {
                         }
                     }
                     td.num { (ui::rate(it.records_per_second)) }
-                    td.num.wide { (ui::sizes(&[it])) }
+                    td.num.wide { (Sizes::of(&[it]).cell()) }
                 }
             } }
         } }
@@ -179,12 +191,12 @@ fn slowest(viewer: &Viewer, groups: &[&Diagnosed]) -> Markup {
     }
     html! {
         div.scroll { table #groups {
-            thead { tr { th.grow { "Group" } th { "Status" } th.wide {} th.num { "Behind" } } }
+            thead { tr { th.grow { "Group" } th { "Status" } th.spare {} th.num { "Behind" } } }
             tbody { @for it in groups.iter().take(ROWS_MAX) {
                 tr {
                     td.grow { a href=(links::group(&it.group)) { (ui::name(&it.group)) } }
                     td { (group::status(viewer, it)) }
-                    td.wide { (ui::sparkline(&viewer.series(&Metric::GroupLag(it.group.clone())))) }
+                    td.spare { (ui::sparkline(&viewer.series(&Metric::GroupLag(it.group.clone())))) }
                     td.num { (ui::age(it.age_ms())) }
                 }
             } }
@@ -197,7 +209,7 @@ fn brokers(viewer: &Viewer) -> Markup {
         div.scroll { table #brokers {
             thead { tr {
                 th { "Broker" } th { "State" } th.grow.wide { "Address" } th.num.wide { "Leaders" }
-                th.num.wide { "Replicas" } th.num.wide { "Connections" } th.num.wide { "Records/s" }
+                th.num.spare { "Replicas" } th.num.wide { "Connections" } th.num.wide { "Records/s" }
                 th.num { "Disk" }
             } }
             tbody { @for it in viewer.snapshot.brokers() { (broker_row(&viewer.snapshot, it)) } }
@@ -209,6 +221,7 @@ fn broker_row(snapshot: &Snapshot, it: &Broker) -> Markup {
     let used = it.total_bytes.saturating_sub(it.free_bytes);
     let is_nearly_full = used > it.total_bytes / 100 * DISK_WARNING_PERCENT;
     let connections = i64::from(it.native_connections) + i64::from(it.kafka_connections);
+    let writes = snapshot.figures.user_writes(|partition| partition.leader == it.broker);
     html! {
         tr data-broker=(it.broker) {
             td {
@@ -218,9 +231,9 @@ fn broker_row(snapshot: &Snapshot, it: &Broker) -> Markup {
             td title=[it.trouble.as_ref()] { (broker::state(snapshot, it)) }
             td.grow.wide.dim { span.mono { (ui::name(&it.address)) } " " span.tag { (ui::name(&it.version)) } }
             td.num.wide { (grouped(it.leaders)) }
-            td.num.wide { (grouped(it.replicas)) }
+            td.num.spare { (grouped(it.replicas)) }
             td.num.wide { (ui::number((!it.is_gone).then_some(connections))) }
-            td.num.wide { (ui::rate(it.records_per_second)) }
+            td.num.wide { (ui::rate(writes.records)) }
             td.num title={ (values::size(used)) " used of " (values::size(it.total_bytes)) } {
                 @if it.total_bytes == 0 {
                     (ui::number(None))

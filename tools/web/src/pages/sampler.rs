@@ -102,8 +102,12 @@ impl Sampler {
         Arc::clone(&self.snapshot.borrow())
     }
 
-    pub(super) fn series(&self, metric: &Metric) -> Series {
-        self.state().timeline.series(metric)
+    /// Ends with the snapshot's round, so that a chart agrees with the figures beside it. A newer
+    /// round is in the timeline before its snapshot is published.
+    pub(super) fn series(&self, metric: &Metric, snapshot: &Snapshot) -> Series {
+        let mut series = self.state().timeline.series(metric);
+        series.points.retain(|(time_ms, _)| *time_ms <= snapshot.sampled_at_ms);
+        series
     }
 
     /// Waits for a round that begins after this call, but at most for `WAIT_MAX`.
@@ -136,6 +140,7 @@ impl Sampler {
             is_permanent: !web.has_logins(),
             started: Started::now(),
             monitor: Monitor::new(RATE_WINDOW),
+            sampled_at_ms: 0,
             refusal: None,
             checked_at: None,
         };
@@ -162,6 +167,7 @@ struct Worker {
     is_permanent: bool,
     started: Started,
     monitor: Monitor,
+    sampled_at_ms: i64,
     /// When the brokers have refused to describe the cluster, and their message.
     refusal: Option<(Instant, String)>,
     checked_at: Option<Instant>,
@@ -190,7 +196,8 @@ impl Worker {
         let requests = self.sampler.state().requests;
         self.sample().await?;
         let bytes_max = TIMELINES_BYTES_MAX / RUNNING.load(Ordering::Relaxed).max(1);
-        self.sampler.state().timeline.add(&self.monitor, wall_clock().get(), bytes_max);
+        self.sampled_at_ms = wall_clock().get();
+        self.sampler.state().timeline.add(&self.monitor, self.sampled_at_ms, bytes_max);
 
         let can_check = self.monitor.silence.is_none() && self.refusal.is_none();
         let is_recent = self.checked_at.is_some_and(|at| clock::now() - at < CHECK_INTERVAL);
@@ -232,6 +239,7 @@ impl Worker {
     fn publish(&self, requests: u64) {
         let snapshot = Snapshot {
             figures: Arc::clone(&self.monitor.figures),
+            sampled_at_ms: self.sampled_at_ms,
             silence: self.monitor.silence.clone(),
             groups_unknown: self.monitor.groups_unknown.clone(),
             health: self.monitor.health.clone(),

@@ -12,6 +12,8 @@ use super::ui::Tone;
 #[derive(Debug, Default)]
 pub(crate) struct Snapshot {
     pub(crate) figures: Arc<Figures>,
+    /// The wall-clock time of the round's points in the charts.
+    pub(super) sampled_at_ms: i64,
     /// The reason why the latest round has failed. The figures are then those of an earlier round.
     pub(crate) silence: Option<String>,
     /// Explanations why some groups are missing.

@@ -10,7 +10,7 @@ use thalweg_operations::sorting::sort_by_key;
 use thalweg_operations::values::{count, grouped};
 
 use super::command_line::CommandLine;
-use super::ui::{self, Icon, Listing, Page, Paging, Section, Tone, links};
+use super::ui::{self, Icon, Listing, Page, Paging, Section, Sizes, Tone, links};
 use super::viewer::Viewer;
 use crate::extract::Query;
 use crate::route::Route;
@@ -102,7 +102,7 @@ async fn page(viewer: Viewer, Query(query): Query<Parameters>) -> Response {
         span.dim {
             (count(topics.len(), "topic")) " · "
             (count(topics.iter().map(|it| it.partitions.len()).sum::<usize>(), "partition")) " · "
-            (ui::sizes(&topics))
+            (Sizes::of(&topics).phrase())
         }
     };
     let actions = html! {
@@ -131,7 +131,7 @@ fn table(viewer: &Viewer, listing: &Listing<'_>, topics: &[&Topic]) -> Markup {
                 th.grow { (heading("Topic", Sort::Name)) }
                 th { "Health" }
                 th.num.wide { (heading("Partitions", Sort::Partitions)) }
-                th.wide {}
+                th.spare {}
                 th.num { (heading("Records/s", Sort::Rate)) }
                 th.num.wide { (heading("Throughput", Sort::Bytes)) }
                 th.num.wide { (heading("Records", Sort::Records)) }
@@ -142,13 +142,13 @@ fn table(viewer: &Viewer, listing: &Listing<'_>, topics: &[&Topic]) -> Markup {
                     td.grow { a href=(links::topic(&it.topic)) { (ui::name(&it.topic)) } (ui::topic_marks(it)) }
                     td { (ui::topic_health(it, viewer.snapshot.problem_of(&it.topic))) }
                     td.num.wide { (grouped(it.partitions.len())) }
-                    td.wide { (ui::sparkline(&viewer.series(&Metric::TopicRecords(it.topic.clone())))) }
+                    td.spare { (ui::sparkline(&viewer.series(&Metric::TopicRecords(it.topic.clone())))) }
                     td.num { (ui::rate(it.records_per_second)) }
                     td.num.wide { (ui::byte_rate(it.bytes_per_second)) }
                     td.num.wide title=(it.record_count) {
                         @if it.record_count.is_upper_bound() { "≤ " } (grouped(it.records))
                     }
-                    td.num.wide { (ui::sizes(&[it])) }
+                    td.num.wide { (Sizes::of(&[it]).cell()) }
                 }
             } }
         } }

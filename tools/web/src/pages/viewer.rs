@@ -54,7 +54,7 @@ impl Viewer {
     }
 
     pub(crate) fn series(&self, metric: &Metric) -> Series {
-        self.sampler.series(metric)
+        self.sampler.series(metric, &self.snapshot)
     }
 
     /// Waits briefly for a new sample, so that the next page shows a change.
@@ -75,6 +75,7 @@ impl Viewer {
             counts: vec![
                 (Section::Topics, figures.topics.iter().filter(|it| !it.internal).count()),
                 (Section::Groups, figures.groups.len()),
+                (Section::Queues, figures.groups.iter().filter(|it| it.queue.is_some()).count()),
                 (Section::Moves, figures.moves.as_ref().map_or(0, |it| it.moves.len())),
             ],
             health: self.snapshot.refusal.is_none().then_some((tone, word)),

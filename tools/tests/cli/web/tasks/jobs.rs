@@ -75,10 +75,20 @@ fn letters_are_listed_and_redriven() {
     }
     let page = http.get("/groups/mail/letters").good().text();
     assert_eq!(attributes(&page, "data-letter"), ["0/2", "0/1", "0/0"]);
-    assert!(text(&page, "letters").contains("events:0/0a1rejected: <b>no such user"), "{page}");
+    assert!(text(&page, "letters").contains("events:0/0aa11rejected: <b>no such user"), "{page}");
     assert!(!page.contains("<b>no"));
     assert!(attributes(element(&page, "letters"), "href").contains(&"/topics/events/0/1".into()));
     run_shown(&broker, &page).good();
+
+    let page = http.get("/groups/mail/letters?reason=NO+such&limit=1").good().text();
+    assert_eq!(attributes(&page, "data-letter"), ["0/0"]);
+    assert!(page.contains("Redrive 1 listed letter") && !page.contains("Redrive all"), "{page}");
+    assert!(!run_shown(&broker, &page).good().stdout.contains("timeout"));
+    let listed = http.get("/v1/queues/mail/letters?reason=timeout").good().json();
+    assert_eq!(listed["letters"].as_array().unwrap().len(), 2);
+    until_blocking("the list of queues leads to the letters", || {
+        http.get("/queues").good().text().contains("href=\"/groups/mail/letters\"")
+    });
 
     let page = http.form("/groups/mail/redrive", &[("letters", "0/1")]).good().text();
     assert!(text(&page, "done").starts_with("Redrove 1 job "), "{page}");

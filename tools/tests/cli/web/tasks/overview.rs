@@ -43,6 +43,21 @@ fn overview_and_lists_show_the_cluster() {
 }
 
 #[test]
+fn rates_of_the_overview_leave_out_commits() {
+    let (_folder, broker, http) = started();
+    line(&broker, "topic create a b c d --partitions 1").good();
+    let internal_rate = || text(&http.get("/topics/__consumer_offsets").text(), "summary");
+    let overview = until_blocking("commits are the only writes", || {
+        line(&broker, "group reset billing --topic events --to-earliest --execute").good();
+        let rate = internal_rate();
+        let is_written = !rate.ends_with(" 0 records/s") && !rate.ends_with("– records/s");
+        (rate.ends_with("records/s") && is_written).then(|| http.get("/").good().text())
+    });
+    assert!(text(&overview, "overview").contains("Records0 /s"), "{overview}");
+    assert!(text(&overview, "overview").contains("all topics0"), "{overview}");
+}
+
+#[test]
 fn each_user_has_a_sample_of_permitted_things() {
     let secured = Secured::start();
     secured.run("topic create events --partitions 1").good();
@@ -71,7 +86,7 @@ fn each_user_has_a_sample_of_permitted_things() {
     let overview = reader.get("/").text();
     assert!(text(&overview, "verdict").starts_with("Your user has no right"), "{overview}");
     assert!(!text(&overview, "verdict").contains("(7)"), "{overview}");
-    let sections = ["/", "/topics", "/groups", "/transactions", "/schemas"];
+    let sections = ["/", "/topics", "/groups", "/queues", "/transactions", "/schemas"];
     assert_eq!(links(&overview, "sections"), sections);
     assert!(!overview.contains(&secured.broker.address), "{overview}");
 }

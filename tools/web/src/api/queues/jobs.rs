@@ -5,7 +5,8 @@ use axum::response::{IntoResponse, Response};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use thalweg_operations::queues::{
-    self, ChangedJobs, JobChoice, JobFilter, LetterListing, RedriveRequest, SkipRequest,
+    self, ChangedJobs, JobChoice, JobFilter, LetterFilter, LetterListing, RedriveRequest,
+    SkipRequest,
 };
 use thalweg_operations::{Failure, wording};
 
@@ -14,13 +15,6 @@ use crate::caller::Caller;
 use crate::error::HttpError;
 use crate::extract::{JsonBody, Path, Query};
 use crate::web::Web;
-
-#[derive(Deserialize, JsonSchema)]
-pub(super) struct LetterQuery {
-    /// The most letters to list; by default 100.
-    #[schemars(range(min = 1, max = 10_000))]
-    limit: Option<usize>,
-}
 
 #[derive(Deserialize, JsonSchema)]
 pub(super) struct RedriveQuery {
@@ -68,9 +62,9 @@ pub(super) async fn skip(
 pub(super) async fn letters(
     caller: Caller,
     Path(group): Path<String>,
-    Query(query): Query<LetterQuery>,
+    Query(filter): Query<LetterFilter>,
 ) -> Result<Json<LetterListing>, HttpError> {
-    Ok(Json(queues::list_letters(caller.client(), &group, query.limit).await?))
+    Ok(Json(queues::list_letters(caller.client(), &group, &filter).await?))
 }
 
 pub(super) async fn redrive(

@@ -5,14 +5,15 @@ use axum::http::StatusCode;
 use thalweg_operations::Warned;
 use thalweg_operations::groups::{self, GroupDescription, GroupDone, GroupSummary};
 use thalweg_operations::queues::{
-    self, Acknowledged, ChangedJobs, JobChoice, JobFilter, JobListing, JsonJob, LetterListing,
-    QueueChange, QueueDone, QueuePause, QueueRequest, RedriveReport, RedriveRequest, SkipRequest,
+    self, Acknowledged, ChangedJobs, JobChoice, JobFilter, JobListing, JsonJob, LetterFilter,
+    LetterListing, QueueChange, QueueDone, QueuePause, QueueRequest, RedriveReport, RedriveRequest,
+    SkipRequest,
 };
 
 use super::acknowledge::{
     ReceiptList, Receipts, Rejection, Release, accept, reject, release, renew,
 };
-use super::jobs::{LetterQuery, RedriveQuery, jobs, letters, redrive, retry, skip};
+use super::jobs::{RedriveQuery, jobs, letters, redrive, retry, skip};
 use super::receive::{ReceiveQuery, receive};
 use crate::api::groups::Selection;
 use crate::api::parameters::NoParameters;
@@ -74,7 +75,7 @@ fn job_routes() -> Vec<Route> {
             .response::<ChangedJobs>(StatusCode::OK),
         Route::get("/v1/queues/{group}/letters", letters)
             .named("listLetters", "List the newest dead letters, with their jobs and reasons")
-            .query::<LetterQuery>()
+            .query::<LetterFilter>()
             .response::<LetterListing>(StatusCode::OK),
         Route::post("/v1/queues/{group}/redrive", redrive)
             .named("redriveJobs", "Run the jobs of dead letters again, without publishing them")

@@ -51,7 +51,7 @@ pub(super) fn frame(viewer: &Viewer, name: &str, current: Tab, body: &Markup) ->
             (ui::icon(Icon::Undo)) "Reset offsets"
         }
     };
-    let page = Page::new(Section::Groups, name).crumb("Groups", "/groups");
+    let page = below_list(viewer, name, name);
     let mut page = page.summary(summary).actions(actions);
     if findings.is_some() || current != Tab::Overview {
         for TabLink { tab, label, path } in TABS {
@@ -62,9 +62,17 @@ pub(super) fn frame(viewer: &Viewer, name: &str, current: Tab, body: &Markup) ->
 }
 
 /// The head of a page that changes the group.
-pub(super) fn head(group: &str, title: &str) -> Page {
-    let page = Page::new(Section::Groups, title).crumb("Groups", "/groups");
-    page.crumb(group, &links::group(group))
+pub(super) fn head(viewer: &Viewer, group: &str, title: &str) -> Page {
+    below_list(viewer, group, title).crumb(group, &links::group(group))
+}
+
+/// A page below the list of queues, or below the list of all groups.
+fn below_list(viewer: &Viewer, group: &str, title: &str) -> Page {
+    if viewer.snapshot.figures.group(group).is_some_and(|it| it.queue.is_some()) {
+        Page::new(Section::Queues, title).crumb("Queues", "/queues")
+    } else {
+        Page::new(Section::Groups, title).crumb("Groups", "/groups")
+    }
 }
 
 /// The form that confirms a change. `effect` may contain hidden fields, and `back` is the page for

@@ -1,17 +1,21 @@
-//! The tab `/groups/G/letters`: the newest dead letters of a queue with their reasons, and their
-//! redrive.
+//! The tab `/groups/G/letters`: the newest dead letters of a queue with their values and reasons,
+//! and their redrive.
 //!
 //! A listing reads the dead-letter topic, so the browser's periodic refresh (`is_refresh`) gets the
 //! page without the list. A *redrive* runs the job of a letter again.
 
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
 use axum::response::Response;
 use maud::{Markup, html};
-use serde::Deserialize;
-use thalweg_client::TimestampMs;
+use thalweg_client::{Offset, StartAt, TimestampMs};
+use thalweg_operations::Failure;
 use thalweg_operations::queues::{
-    self, LetterListing, ListedLetter, RedriveReport, RedriveRequest,
+    self, LetterFilter, LetterListing, ListedLetter, RedriveReport, RedriveRequest,
 };
-use thalweg_operations::values::printable;
+use thalweg_operations::read::{End, Place, ReadRequest, Reader, Start};
+use thalweg_operations::values::{count, printable};
 
 use super::frame::{Tab, confirmation, frame, head};
 use super::job_parts::{self, sentence};
@@ -19,12 +23,19 @@ use crate::error::HttpError;
 use crate::extract::{Form, Path, Query};
 use crate::pages::command_line::CommandLine;
 use crate::pages::form;
+use crate::pages::record::Preview;
 use crate::pages::ui::{self, Icon, Tone, links};
 use crate::pages::viewer::Viewer;
 use crate::route::Route;
 
 /// The number of letters after a click on "Show more".
 const MORE_LETTERS: usize = 1_000;
+
+/// After this time the letters are shown without the values that are still missing.
+const VALUES_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The most reasons that the filter's field suggests.
+const SUGGESTIONS_MAX: usize = 20;
 
 pub(super) fn routes() -> Vec<Route> {
     vec![
@@ -34,25 +45,67 @@ pub(super) fn routes() -> Vec<Route> {
     ]
 }
 
-#[derive(Debug, Deserialize)]
-struct Parameters {
-    limit: Option<usize>,
+/// A listing, with the keys and values of its letters as far as they could be read.
+struct Letters {
+    listing: LetterListing,
+    previews: BTreeMap<Place, Preview>,
+}
+
+impl Letters {
+    async fn read(viewer: &Viewer, group: &str, filter: &LetterFilter) -> Result<Self, HttpError> {
+        let listing = queues::list_letters(&viewer.client, group, filter).await?;
+        let mut letters = Self { listing, previews: BTreeMap::new() };
+        let reading = Box::pin(letters.read_previews(viewer));
+        let problem = match tokio::time::timeout(VALUES_TIMEOUT, reading).await {
+            Ok(result) => result.err().map(Failure::into_text),
+            Err(_) => Some("they did not arrive in time".to_owned()),
+        };
+        letters.listing.notes.extend(problem.map(|why| format!("some values are missing: {why}")));
+        Ok(letters)
+    }
+
+    /// Reads the listed letters again. A listing keeps no values, because each may have megabytes.
+    async fn read_previews(&mut self, viewer: &Viewer) -> Result<(), Failure> {
+        let mut partitions: BTreeMap<i32, BTreeSet<i64>> = BTreeMap::new();
+        for letter in self.listing.letters.iter().filter(|letter| letter.has_copy) {
+            partitions.entry(letter.place.partition).or_default().insert(letter.place.offset);
+        }
+        for (partition, offsets) in partitions {
+            let Some((first, last)) = offsets.first().zip(offsets.last()) else { continue };
+            let request = ReadRequest {
+                partition: Some(partition),
+                start: Start::At(StartAt::Offset(Offset::new(*first))),
+                end: End::Before(StartAt::Offset(Offset::new(last + 1))),
+                ..viewer.web.read_request(&self.listing.dead_letter_topic)
+            };
+            let mut reader = Reader::open(&viewer.client, &request).await?;
+            while let Some(record) = reader.next().await.transpose()? {
+                let offset = record.offset.get();
+                if offsets.contains(&offset) {
+                    let preview = Preview::of(&viewer.decoder, &record).await;
+                    self.previews.insert(Place { partition, offset }, preview);
+                }
+                tokio::task::coop::consume_budget().await;
+            }
+        }
+        Ok(())
+    }
 }
 
 async fn list(
     viewer: Viewer,
     Path(group): Path<String>,
-    Query(Parameters { limit }): Query<Parameters>,
+    Query(filter): Query<LetterFilter>,
 ) -> Response {
     if viewer.is_refresh {
         return frame(&viewer, &group, Tab::Letters, &Markup::default());
     }
-    let listing =
-        queues::list_letters(&viewer.client, &group, limit).await.map_err(HttpError::from);
+    let listing = Letters::read(&viewer, &group, &filter).await;
     let command = CommandLine::new("queue letters", &group)
-        .option("--limit", &limit.map(|it| it.to_string()).unwrap_or_default());
+        .option("--reason", reason(&filter))
+        .option("--limit", &filter.limit.map(|it| it.to_string()).unwrap_or_default());
     let body = html! {
-        div.stack { (letters(&viewer, listing.as_ref(), limit)) (command.markup(&viewer)) }
+        div.stack { (letters(&viewer, listing.as_ref(), &filter)) (command.markup(&viewer)) }
     };
     form::with_status(frame(&viewer, &group, Tab::Letters, &body), listing.as_ref().err())
 }
@@ -73,20 +126,19 @@ async fn ask(viewer: Viewer, Path(group): Path<String>) -> Result<Response, Http
         (confirmation(&viewer, &action, &effect, "Redrive all letters", &format!("{href}/letters")))
         (command(&group, &RedriveRequest { all: true, ..RedriveRequest::default() }).markup(&viewer))
     };
-    Ok(viewer.page(head(&group, "Redrive all letters"), &body))
+    Ok(viewer.page(head(&viewer, &group, "Redrive all letters"), &body))
 }
 
 async fn redrive(
     viewer: Viewer,
     Path(group): Path<String>,
-    Query(Parameters { limit }): Query<Parameters>,
+    Query(filter): Query<LetterFilter>,
     Form(request): Form<RedriveRequest>,
 ) -> Response {
     let budget = viewer.web.letters_budget();
     let report = queues::redrive(&viewer.client, &group, &request, true, budget).await;
     let report = report.map_err(HttpError::from);
-    let listing =
-        queues::list_letters(&viewer.client, &group, limit).await.map_err(HttpError::from);
+    let listing = Letters::read(&viewer, &group, &filter).await;
     let body = html! {
         div.stack {
             @match &report {
@@ -94,7 +146,7 @@ async fn redrive(
                 Err(error) => (form::error(Some(error))),
             }
             (command(&group, &request).markup(&viewer))
-            (letters(&viewer, listing.as_ref(), limit))
+            (letters(&viewer, listing.as_ref(), &filter))
         }
     };
     let refusal = report.and_then(|report| Ok(report.check()?)).err();
@@ -122,59 +174,108 @@ fn result(report: &RedriveReport) -> Markup {
     }
 }
 
+/// Empty if letters with any reason are listed.
+fn reason(filter: &LetterFilter) -> &str {
+    filter.reason.as_deref().unwrap_or_default().trim()
+}
+
+/// The address of a page of the queue, with the filter's reason.
+fn href(group: &str, path: &str, filter: &LetterFilter, limit: Option<usize>) -> String {
+    let limit = limit.map(|it| it.to_string()).unwrap_or_default();
+    let query = [("reason", reason(filter)), ("limit", &limit)];
+    links::with_query(&format!("{}{path}", links::group(group)), &query)
+}
+
 fn letters(
     viewer: &Viewer,
-    listing: Result<&LetterListing, &HttpError>,
-    limit: Option<usize>,
+    letters: Result<&Letters, &HttpError>,
+    filter: &LetterFilter,
 ) -> Markup {
-    let listing = match listing {
-        Ok(listing) => listing,
+    let Letters { listing, previews } = match letters {
+        Ok(letters) => letters,
         Err(error) => {
             return html! { div #list-error { (ui::notice(Tone::Warn, &ui::prose(&error.message))) } };
         }
     };
-    let href = links::group(&listing.group);
     let topic = &listing.dead_letter_topic;
-    let limit_text = limit.map(|it| it.to_string()).unwrap_or_default();
-    let action = links::with_query(&format!("{href}/redrive"), &[("limit", &limit_text)]);
+    let action = href(&listing.group, "/redrive", filter, filter.limit);
+    let is_filtered = !reason(filter).is_empty();
+    let nothing =
+        if is_filtered { "No dead letter has such a reason" } else { "No dead letter was found" };
     html! {
         div.toolbar {
-            p.dim.grow {
-                "The newest letters in the topic " a #letter-topic href=(links::topic(topic)) { (ui::name(topic)) }
-                ". A letter stays there after its redrive."
-            }
-            @if !listing.letters.is_empty() || listing.has_older {
-                a #redrive-all .button href={ (href) "/redrive" } { (ui::icon(Icon::Undo)) "Redrive all" }
+            (filter_form(listing, filter))
+            // Beside a filtered list, "all" would be taken for the listed letters.
+            @if !is_filtered && (!listing.letters.is_empty() || listing.has_older) {
+                a #redrive-all .button href={ (links::group(&listing.group)) "/redrive" } {
+                    (ui::icon(Icon::Undo)) "Redrive all"
+                }
+            } @else if !listing.letters.is_empty() && viewer.may_change {
+                form method="post" action=(action) {
+                    @for letter in &listing.letters { input type="hidden" name="letters" value=(letter.letter); }
+                    button #redrive-listed { (ui::icon(Icon::Undo)) "Redrive " (count(listing.letters.len(), "listed letter")) }
+                }
             }
         }
+        p.dim {
+            "The newest letters in the topic " a #letter-topic href=(links::topic(topic)) { (ui::name(topic)) }
+            ". A letter stays there after its redrive."
+        }
         @if listing.letters.is_empty() {
-            (ui::empty("No dead letter was found", &html! { "A job gets a letter when it is rejected, skipped or out of attempts." }))
+            (ui::empty(nothing, &html! { "A job gets a letter when it is rejected, skipped or out of attempts." }))
         } @else {
             form.scroll method="post" action=(action) {
                 table #letters .cards {
                     thead { tr {
-                        th { "Letter (UTC)" } th { "Job" } th { "Key" } th.num { "Attempts" } th.reason { "Reason" } th {}
+                        th { "Letter (UTC) and job" } th.job-content { "Key and value" } th.num { "Attempts" }
+                        th.reason { "Reason" } th {}
                     } }
-                    tbody { @for letter in &listing.letters { (row(viewer, topic, letter)) } }
+                    tbody { @for letter in &listing.letters { (row(viewer, topic, letter, previews.get(&letter.place))) } }
                 }
             }
         }
         (job_parts::notes(&listing.notes))
-        @if listing.has_older && limit < Some(MORE_LETTERS) {
-            div.buttons { a #more .button href={ (href) "/letters?limit=" (MORE_LETTERS) } { "Show more" } }
+        @if listing.has_older && filter.limit < Some(MORE_LETTERS) {
+            div.buttons { a #more .button href=(href(&listing.group, "/letters", filter, Some(MORE_LETTERS))) { "Show more" } }
         }
     }
 }
 
-fn row(viewer: &Viewer, topic: &str, letter: &ListedLetter) -> Markup {
+fn filter_form(listing: &LetterListing, filter: &LetterFilter) -> Markup {
+    let reasons: BTreeSet<&str> = listing.letters.iter().map(|it| it.reason.as_str()).collect();
+    html! {
+        form.toolbar.grow action={ (links::group(&listing.group)) "/letters" } role="search" {
+            label.search {
+                (ui::icon(Icon::Search))
+                input #letter-reason type="search" name="reason" value=(reason(filter)) list="reasons"
+                    placeholder="Part of a reason" aria-label="Reason" autocomplete="off" data-key="/"
+                    data-key-help="Filter by reason";
+                kbd { "/" }
+            }
+            datalist #reasons { @for text in reasons.iter().take(SUGGESTIONS_MAX) { option value=(text) {} } }
+            button #list-letters { "Update" }
+        }
+    }
+}
+
+fn row(viewer: &Viewer, topic: &str, letter: &ListedLetter, preview: Option<&Preview>) -> Markup {
     let time = job_parts::time(TimestampMs::new(letter.timestamp));
     let href = links::record(topic, letter.place.partition, letter.place.offset);
-    let absent = if letter.has_copy { "null" } else { "not copied" };
     html! {
         tr data-letter=(letter.letter) {
-            td.mono { a.letter-link href=(href) title={ "Letter " (letter.letter) } { (time) } }
-            td.mono { (job_parts::job_link(&letter.position)) }
-            td.key.mono { span.clipped { (job_parts::key(&letter.key, absent)) } }
+            td.mono {
+                a.letter-link href=(href) title={ "Letter " (letter.letter) } { (time) }
+                div.wraps { (job_parts::job_link(&letter.position)) }
+            }
+            td.job-content.mono {
+                @if let Some(preview) = preview {
+                    div.key { (preview.key) } div.value { (preview.value) }
+                } @else if letter.has_copy {
+                    div.key { (job_parts::key(&letter.key, "null")) } div.value { span.absent { "not read" } }
+                } @else {
+                    div.key { (job_parts::key(&letter.key, "not copied")) }
+                }
+            }
             td.num data-label="attempts" { (letter.attempts) }
             td.reason title=(printable(&letter.reason)) { div { (ui::name(&letter.reason)) } }
             td.actions {

@@ -17,7 +17,7 @@ use crate::error::HttpError;
 use crate::extract::{Form, Path, Query};
 use crate::pages::command_line::CommandLine;
 use crate::pages::form::Confirmation;
-use crate::pages::ui::{self, Paging, Tone, links};
+use crate::pages::ui::{self, Figure, Paging, Tone, links};
 use crate::pages::viewer::Viewer;
 use crate::route::Route;
 
@@ -107,16 +107,20 @@ fn overview(viewer: &Viewer, group: &Diagnosed) -> Markup {
             (ui::verdict(Tone::Unknown, "The state of the group is not known", &ui::prose(reason)))
         } @else {
             (diagnosis(group))
+            // The charts have a gap then, and the figures are those of an earlier round.
+            @if lag.last().is_none() {
+                @for reason in &viewer.snapshot.groups_unknown { (ui::notice(Tone::Unknown, &ui::prose(reason))) }
+            }
         }
         @if let Some(records) = group.queue {
             (queue::stats(group, records))
         } @else {
             (ui::stats(&[
-                ("Lag", format!("{} records", ui::number(group.lag_records))),
-                ("Behind", ui::age(group.age_ms())),
-                ("Written", format!("{} /s", ui::rate(group.written_per_second))),
-                ("Read", format!("{} /s", ui::rate(group.read_per_second))),
-                ("Members", group.members.len().to_string()),
+                ("Lag", Figure::records(group.lag_records)),
+                ("Behind", Figure::age(group.age_ms())),
+                ("Written", Figure::rate(group.written_per_second)),
+                ("Read", Figure::rate(group.read_per_second)),
+                ("Members", Figure::count(group.members.len())),
             ]))
         }
         @if group.lag_ms >= Some(EXPLAINED_AGE_MS_MIN) {
@@ -145,11 +149,11 @@ fn partitions(group: &Group, page: Option<usize>) -> Markup {
             thead { tr {
                 @if is_queue {
                     th.grow { "Partition" } th.num.wide { "Start offset" } (queue::state_headings())
-                    th.num { "Lag" } th.num { "Behind" } th.num.wide { "Written/s" }
+                    th.num { "Lag" } th.num { "Behind" } th.num.spare { "Written/s" }
                     th.num.wide { "Finished/s" }
                 } @else {
-                    th { "Partition" } th.num { "Committed" } th.num.wide { "High watermark" }
-                    th.num { "Lag" } th.wide {} th.num { "Behind" } th.num.wide { "Written/s" }
+                    th { "Partition" } th.num { "Committed" } th.num.spare { "High watermark" }
+                    th.num { "Lag" } th.spare {} th.num { "Behind" } th.num.spare { "Written/s" }
                     th.num.wide { "Read/s" } th.grow.wide { "Owner" }
                 }
             } }
@@ -163,7 +167,7 @@ fn partition(it: &Followed, lag_max: i64, is_queue: bool) -> Markup {
     let [lag, lag_max] = [it.lag_records.unwrap_or(0), lag_max].map(i64::unsigned_abs);
     html! {
         tr {
-            td.mono.grow[is_queue] {
+            td.mono.grow[is_queue].wraps {
                 @if it.topic.is_empty() {
                     span.dim { "(deleted):" (it.partition) }
                 } @else {
@@ -186,12 +190,12 @@ fn partition(it: &Followed, lag_max: i64, is_queue: bool) -> Markup {
             @if is_queue {
                 (queue::state_cells(it.queue))
             } @else {
-                td.num.wide { (ui::number(it.high_watermark)) }
+                td.num.spare { (ui::number(it.high_watermark)) }
             }
             td.num { (ui::number(it.lag_records)) }
-            @if !is_queue { td.wide { (ui::meter(lag, lag_max, Tone::Plain)) } }
+            @if !is_queue { td.spare { (ui::meter(lag, lag_max, Tone::Plain)) } }
             td.num { (ui::age(it.lag_ms)) }
-            td.num.wide { (ui::rate(it.written_per_second)) }
+            td.num.spare { (ui::rate(it.written_per_second)) }
             td.num.wide { (ui::rate(it.read_per_second)) }
             @if !is_queue {
                 td.mono.dim.grow.wide { (ui::name(it.owner.as_deref().unwrap_or("–"))) }
@@ -219,7 +223,7 @@ fn members(group: &Group, page: Option<usize>) -> Markup {
             tbody { @for it in paging.slice(&group.members) {
                 tr {
                     td.mono.grow { (ui::name(&it.member)) }
-                    td.wide { (ui::name(&it.client)) }
+                    td.wide.wraps { (ui::name(&it.client)) }
                     td.mono.wide { (ui::name(&it.host)) }
                     @if has_owners {
                         td.num {

@@ -57,7 +57,7 @@ impl Switch {
             (confirmation(&viewer, &action, &html! { p { (self.effect) } }, self.title, &href))
             (CommandLine::new(self.subcommand, &group).markup(&viewer))
         };
-        Ok(viewer.page(head(&group, self.title), &body))
+        Ok(viewer.page(head(&viewer, &group, self.title), &body))
     }
 
     async fn apply(self, viewer: Viewer, Path(group): Path<String>) -> Result<Response, HttpError> {
@@ -73,6 +73,6 @@ impl Switch {
             (form::report(Some(&report)))
             div.buttons { a.button.primary href=(href) { "Show the queue" } }
         };
-        Ok(viewer.page(head(&group, self.title), &body))
+        Ok(viewer.page(head(&viewer, &group, self.title), &body))
     }
 }

@@ -56,7 +56,7 @@ pub(super) fn table(partitions: &[ResetPartition]) -> Markup {
         div.scroll { table #reset-plan {
             thead { tr {
                 th { "Partition" } th.num { "Now" } th.num { "After the reset" } th { "Effect" }
-                th.num.wide { "Log start" } th.num.wide { "High watermark" } th.grow.wide { "Note" }
+                th.num.spare { "Log start" } th.num.wide { "High watermark" } th.grow.wide { "Note" }
             } }
             tbody { @for partition in shown { (row(partition)) } }
         } }
@@ -78,7 +78,7 @@ fn row(it: &ResetPartition) -> Markup {
     };
     html! {
         tr data-topic=(it.topic) data-partition=(it.partition) data-before=[it.before] data-after=(it.after) {
-            td.mono { (it.topic) ":" (it.partition) }
+            td.mono.wraps { (it.topic) ":" (it.partition) }
             td.num { (ui::number(it.before)) }
             td.num {
                 @if it.after < it.high_watermark {
@@ -90,7 +90,7 @@ fn row(it: &ResetPartition) -> Markup {
                 }
             }
             td { (effect) }
-            td.num.wide { (values::grouped(it.log_start)) }
+            td.num.spare { (values::grouped(it.log_start)) }
             td.num.wide { (values::grouped(it.high_watermark)) }
             td.dim.grow.wide { (it.note.as_deref().unwrap_or_default()) }
         }

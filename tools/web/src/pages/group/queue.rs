@@ -2,10 +2,10 @@
 
 use maud::{Markup, html};
 use thalweg_operations::groups::{QueueSetting, QueueSettings};
-use thalweg_operations::monitor::{Group, QueueRecords, short};
+use thalweg_operations::monitor::{Group, QueueRecords};
 use thalweg_operations::values::count;
 
-use crate::pages::ui::{self, SettingRow, Tone, links};
+use crate::pages::ui::{self, Figure, SettingRow, Tone, links};
 
 /// The heading and the meaning of each state, in the order of [`QueueRecords::counts`].
 const STATES: [(&str, &str); 5] = [
@@ -18,18 +18,17 @@ const STATES: [(&str, &str); 5] = [
 
 pub(super) fn stats(group: &Group, records: QueueRecords) -> Markup {
     let states = STATES.into_iter().zip(records.counts());
-    // Many figures in a row have no room for all digits of millions.
-    let figure = |count: u64| short(count.try_into().unwrap_or(i64::MAX));
-    let mut unfinished: Vec<_> = states.map(|((label, _), count)| (label, figure(count))).collect();
-    unfinished.push(("Behind", ui::age(group.age_ms())));
+    let mut unfinished: Vec<_> =
+        states.map(|((label, _), count)| (label, Figure::count(count))).collect();
+    unfinished.push(("Behind", Figure::age(group.age_ms())));
     let findings = group.queue_findings.unwrap_or_default();
     let work = [
-        ("Oldest due job", ui::age(findings.oldest_due_ms)),
-        ("Dead jobs", figure(findings.dead_jobs)),
-        ("Lost jobs", figure(findings.lost_jobs)),
-        ("Written", format!("{} /s", ui::rate(group.written_per_second))),
-        ("Finished", format!("{} /s", ui::rate(group.read_per_second))),
-        ("Members", group.members.len().to_string()),
+        ("Oldest due job", Figure::age(findings.oldest_due_ms)),
+        ("Dead jobs", Figure::count(findings.dead_jobs)),
+        ("Lost jobs", Figure::count(findings.lost_jobs)),
+        ("Written", Figure::rate(group.written_per_second)),
+        ("Finished", Figure::rate(group.read_per_second)),
+        ("Members", Figure::count(group.members.len())),
     ];
     html! {
         div #queue-records { (ui::stats(&unfinished)) }

@@ -61,7 +61,7 @@ async fn preview(
             }))
         }
     };
-    form::with_status(viewer.page(head(&group, TITLE), &body), planned.as_ref().err())
+    form::with_status(viewer.page(head(&viewer, &group, TITLE), &body), planned.as_ref().err())
 }
 
 async fn commit(
@@ -88,7 +88,7 @@ async fn commit(
             @if !former.is_empty() { (undo_help(&viewer, &group, &former, offsets.len() - former.len())) }
         }
     };
-    Ok(viewer.page(head(&group, TITLE), &body))
+    Ok(viewer.page(head(&viewer, &group, TITLE), &body))
 }
 
 impl Wanted {

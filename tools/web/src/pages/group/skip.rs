@@ -75,7 +75,7 @@ async fn skip(
         }
         (wanted.command(&group).markup(&viewer))
     };
-    Ok(form::with_status_of(viewer.page(head(&group, TITLE), &body), Some(&report)))
+    Ok(form::with_status_of(viewer.page(head(&viewer, &group, TITLE), &body), Some(&report)))
 }
 
 async fn question(
@@ -101,7 +101,7 @@ async fn question(
         }
         (wanted.command(group).markup(viewer))
     };
-    Ok(form::with_status(viewer.page(head(group, TITLE), &body), refusal))
+    Ok(form::with_status(viewer.page(head(viewer, group, TITLE), &body), refusal))
 }
 
 impl Skip {

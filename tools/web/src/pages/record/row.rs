@@ -5,13 +5,16 @@ use thalweg_client::ConsumedRecord;
 use thalweg_operations::find::GroupPosition;
 use thalweg_operations::read::{Columns, Encoding, Place};
 use thalweg_operations::{timestamp, values};
-use thalweg_schemas::Decoder;
+use thalweg_schemas::{DecodedRecord, Decoder};
 
 use super::content::Content;
 use crate::pages::ui::{self, Icon, links};
 
 /// The most groups that a row names.
 const GROUPS_MAX: usize = 3;
+
+/// A longer key widens the column of keys.
+const SHORT_KEY_BYTES_MAX: usize = 16;
 
 /// Renders records with the whole value, or with chosen fields of the value.
 #[derive(Debug)]
@@ -55,7 +58,9 @@ impl Table {
     ) -> Markup {
         let key = record.key.as_deref();
         let value = record.value.as_deref();
-        let decoded = Encoding::Readable.decode(&self.decoder, record).await;
+        let decoded = decode(&self.decoder, record).await;
+        let is_long_key =
+            decoded.key.is_some() || key.is_some_and(|it| it.len() > SHORT_KEY_BYTES_MAX);
         let document = decoded.value_json().map(str::as_bytes).or(value).unwrap_or_default();
         let partition = record.partition.get();
         let offset = record.offset.get();
@@ -74,7 +79,7 @@ impl Table {
                 }
                 td.num.place { (partition) }
                 td.num.offset { (offset) }
-                td.key.mono { (Content::new(key, decoded.key.as_ref()).preview()) }
+                td.key.mono.long[is_long_key] { (Content::new(key, decoded.key.as_ref()).preview()) }
                 @if self.columns.0.is_empty() {
                     td.value.mono { (Content::new(value, decoded.value.as_ref()).preview()) }
                 }
@@ -89,6 +94,27 @@ impl Table {
             }
         }
     }
+}
+
+/// The beginnings of a record's key and value, for the rows of other tables.
+#[derive(Debug)]
+pub(in crate::pages) struct Preview {
+    pub(in crate::pages) key: Markup,
+    pub(in crate::pages) value: Markup,
+}
+
+impl Preview {
+    pub(in crate::pages) async fn of(decoder: &Decoder, record: &ConsumedRecord) -> Self {
+        let decoded = decode(decoder, record).await;
+        Self {
+            key: Content::new(record.key.as_deref(), decoded.key.as_ref()).preview(),
+            value: Content::new(record.value.as_deref(), decoded.value.as_ref()).preview(),
+        }
+    }
+}
+
+async fn decode(decoder: &Decoder, record: &ConsumedRecord) -> DecodedRecord {
+    Encoding::Readable.decode(decoder, record).await
 }
 
 /// Names the groups that have passed the record, and counts the others.

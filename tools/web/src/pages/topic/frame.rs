@@ -5,7 +5,7 @@ use maud::{Markup, html};
 use serde::Deserialize;
 use thalweg_operations::values;
 
-use crate::pages::ui::{self, Icon, Page, Section, links};
+use crate::pages::ui::{self, Icon, Page, Section, Sizes, links};
 use crate::pages::viewer::Viewer;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
@@ -42,7 +42,7 @@ pub(super) fn frame(viewer: &Viewer, topic: &str, current: Tab, body: &Markup) -
             (ui::topic_health(it, viewer.snapshot.problem_of(topic))) (ui::topic_marks(it))
             span.dim {
                 (values::count(it.partitions.len(), "partition")) " · "
-                (it.record_count) " · " (ui::sizes(&[it])) " · "
+                (it.record_count) " · " (Sizes::of(&[it]).phrase()) " · "
                 (ui::rate(it.records_per_second)) " records/s"
             }
         }

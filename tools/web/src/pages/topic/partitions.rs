@@ -50,8 +50,8 @@ pub(super) async fn tab(viewer: &Viewer, topic: &DescribedTopic, page: Option<us
             @if let Some(sampled) = sampled { (ui::strip(&[sampled])) }
             div.scroll { table #partitions {
                 thead { tr {
-                    th.num { "Partition" } th.num { "Leader" } th.wide { "Replicas" } th { "In sync" }
-                    th.num.wide { "Log start" } th.num { "High watermark" } th.num { "Size" }
+                    th.num { "Partition" } th.num { "Leader" } th.wide { "Replicas" } th.wide { "In sync" }
+                    th.num.wide { "Log start" } th.num { "High watermark" } th.num.wide { "Size" }
                     th.num.wide { "Records/s" } th.grow { "State" }
                 } }
                 tbody { @for (it, trouble) in paging.slice(&rows) { (row(&topic.name, it, trouble, rate(it))) } }
@@ -111,10 +111,10 @@ fn row(topic: &str, it: &DescribedPartition, trouble: &str, rate: Option<Rate>) 
             }
             td.num { (known(it.leader.get().into())) }
             td.mono.wide { (values::brokers(&it.replicas)) }
-            td.mono { (values::brokers(&it.isr)) }
+            td.mono.wide { (values::brokers(&it.isr)) }
             td.num.wide { (known(it.log_start.get())) }
             td.num { (known(it.high_watermark.get())) }
-            td.num { (ui::size(it.log_bytes)) }
+            td.num.wide { (ui::size(it.log_bytes)) }
             td.num.wide { (ui::rate(rate)) }
             td.grow { (state) }
         }

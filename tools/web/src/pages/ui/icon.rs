@@ -17,6 +17,7 @@ pub(crate) enum Icon {
     Plus,
     Pulse,
     Question,
+    Queues,
     Schemas,
     Search,
     Send,
@@ -46,6 +47,7 @@ impl Icon {
             Self::Plus => "M8 3v10M3 8h10",
             Self::Pulse => "M1.5 8.5h3l2-5.5 3 10 2-4.5h3",
             Self::Question => "M5.3 5.7a2.7 2.7 0 1 1 4.1 2.3C8.5 8.6 8 9 8 10M8 12.9v.1",
+            Self::Queues => "M2 4v8M5 4v8M8 4v8M10.5 8h4M12.5 5.8 14.7 8l-2.2 2.2",
             Self::Schemas => {
                 "M6 2.5c-3.5 0-.5 5.5-4 5.5 3.5 0 .5 5.5 4 5.5M10 2.5c3.5 0 .5 5.5 4 5.5-3.5 0-.5 5.5-4 5.5"
             }

@@ -13,6 +13,7 @@ pub(crate) enum Section {
     Overview,
     Topics,
     Groups,
+    Queues,
     Moves,
     Transactions,
     Users,
@@ -26,10 +27,11 @@ struct Link {
     icon: Icon,
 }
 
-const SECTIONS: [Link; 7] = [
+const SECTIONS: [Link; 8] = [
     Link { section: Section::Overview, label: "Overview", href: "/", icon: Icon::Pulse },
     Link { section: Section::Topics, label: "Topics", href: "/topics", icon: Icon::Topics },
     Link { section: Section::Groups, label: "Groups", href: "/groups", icon: Icon::Groups },
+    Link { section: Section::Queues, label: "Queues", href: "/queues", icon: Icon::Queues },
     Link { section: Section::Moves, label: "Moves", href: "/moves", icon: Icon::Moves },
     Link {
         section: Section::Transactions,
@@ -180,7 +182,7 @@ fn dialogs() -> Markup {
         dialog #jump aria-label="Jump to a topic or group" {
             label.search {
                 (icon(Icon::Search))
-                input #jump-input placeholder="Jump to a topic or group" aria-label="Name" autocomplete="off"
+                input #jump-input data-url="/jump" placeholder="Jump to a topic or group" aria-label="Name" autocomplete="off"
                     spellcheck="false";
                 kbd { "Esc" }
             }

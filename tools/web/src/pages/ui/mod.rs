@@ -4,6 +4,7 @@
 //! an inline style or script, which the content security policy forbids.
 
 mod chart;
+mod figure;
 mod health;
 mod icon;
 mod layout;
@@ -15,11 +16,12 @@ mod settings;
 mod text;
 
 pub(crate) use chart::{chart, sparkline};
+pub(crate) use figure::{Figure, stats};
 pub(crate) use health::{group_state, problem, strip, topic_health, topic_marks, topic_tone};
 pub(crate) use icon::{Icon, icon, logo};
 pub(crate) use layout::{Page, Section, Sidebar, document};
 pub(crate) use listing::{Listing, Paging};
-pub(crate) use parts::{Tone, badge, command_line, empty, meter, notice, section, stats, verdict};
+pub(crate) use parts::{Tone, badge, command_line, empty, meter, notice, section, verdict};
 pub(crate) use settings::{SettingRow, settings_table};
-pub(crate) use text::{age, byte_rate, distance, name, number, prose, rate, size, sizes};
+pub(crate) use text::{Sizes, age, byte_rate, distance, name, number, prose, rate, size};
 pub(crate) use thalweg_operations::values::shell_word as quote;

@@ -65,18 +65,6 @@ pub(crate) fn section(title: &str, aside: &Markup, body: &Markup) -> Markup {
     html! { section { header { h2 { (title) } div.aside { (aside) } } (body) } }
 }
 
-/// A row of large figures with their labels. The part of a value after its last space is its unit.
-pub(crate) fn stats(items: &[(&str, String)]) -> Markup {
-    html! {
-        dl.stats {
-            @for (label, value) in items {
-                @let (figure, unit) = value.rsplit_once(' ').unwrap_or((value.as_str(), ""));
-                div { dt { (label) } dd { (figure) " " small { (unit) } } }
-            }
-        }
-    }
-}
-
 /// Stands in for a list without rows, and says how it gets some.
 pub(crate) fn empty(title: &str, hint: &Markup) -> Markup {
     html! { div.empty { h3 { (name(title)) } div { (hint) } } }

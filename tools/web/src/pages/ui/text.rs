@@ -62,14 +62,37 @@ pub(crate) fn size(bytes: i64) -> String {
 }
 
 /// The size of topics. With tiering, the disks have only a part of the records.
-pub(crate) fn sizes(topics: &[&Topic]) -> String {
-    let on_disk = size(topics.iter().map(|it| it.log_bytes).sum());
-    let tiered: Vec<_> = topics.iter().filter(|it| it.is_tiered).collect();
-    if tiered.is_empty() {
-        return on_disk;
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Sizes {
+    pub(crate) on_disk: u64,
+    pub(crate) is_tiered: bool,
+    /// `None` while the size of a tiered topic is not known.
+    pub(crate) in_store: Option<u64>,
+}
+
+impl Sizes {
+    pub(crate) fn of(topics: &[&Topic]) -> Self {
+        let tiered = || topics.iter().filter(|topic| topic.is_tiered);
+        Self {
+            on_disk: topics.iter().map(|topic| topic.log_bytes.max(0).unsigned_abs()).sum(),
+            is_tiered: tiered().next().is_some(),
+            in_store: tiered().map(|topic| topic.remote_bytes).sum(),
+        }
     }
-    let stored: Option<u64> = tiered.iter().map(|it| it.remote_bytes).sum();
-    format!("{on_disk} on disk, {} in the store", or_unknown(stored.map(values::size)))
+
+    /// For a line of text.
+    pub(crate) fn phrase(self) -> Markup {
+        html! { (values::size(self.on_disk)) @if self.is_tiered { " on disk, " (self.store()) } }
+    }
+
+    /// For a column of numbers. The store gets a line of its own, so that the column stays narrow.
+    pub(crate) fn cell(self) -> Markup {
+        html! { (values::size(self.on_disk)) @if self.is_tiered { small.below { (self.store()) } } }
+    }
+
+    fn store(self) -> String {
+        format!("{} in the store", or_unknown(self.in_store.map(values::size)))
+    }
 }
 
 pub(crate) fn age(ms: Option<i64>) -> String {
