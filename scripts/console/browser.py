@@ -96,6 +96,8 @@ class Browser:
     def __init__(self, process: "subprocess.Popen[bytes]") -> None:
         assert process.stdin and process.stdout
         self.problems: list[str] = []
+        # The path of a proxy, which `path` leaves out.
+        self.prefix = ""
         self._commands, self._replies = process.stdin, process.stdout.fileno()
         self._received = b""
         self._last_id = 0
@@ -186,7 +188,9 @@ class Browser:
                     raise Failure(f"cannot open {url}: {error}")
 
     def path(self) -> str:
-        return str(self.evaluate("() => location.pathname + location.search"))
+        return str(self.evaluate("() => location.pathname + location.search")).removeprefix(
+            self.prefix
+        )
 
     def texts(self, selector: str) -> list[str]:
         """The visible text of each element that matches."""

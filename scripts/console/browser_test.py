@@ -1,6 +1,8 @@
 #!/usr/bin/env python3
 """Uses the console of three brokers in Chromium: without a login, and with TLS and a login.
 
+Then checks the layout of each page of the demo.
+
 Any script error, violation of the content security policy or unexpected status fails the test.
 THALWEG names the program. A failure leaves a picture of the page in target/browser-test.
 """
@@ -15,7 +17,9 @@ import administration
 import checks
 from browser import Browser, Failure, chromium
 from cluster import cluster
+from layout import DEMO_CHECKS
 from provider import log_in_at_a_provider
+from proxy import work_below_the_path_of_a_proxy
 from queues import operate_a_queue
 from records import RECORD_TASKS
 from scene import Scene, expect, fill
@@ -24,7 +28,13 @@ from tasks import FIVE_TASKS, find_the_group_that_missed_records
 
 Step = Callable[[Scene], None]
 
-SHORT: list[Step] = [checks.log_in, *RECORD_TASKS, *FIVE_TASKS, checks.markup_stays_text]
+SHORT: list[Step] = [
+    checks.log_in,
+    *RECORD_TASKS,
+    *FIVE_TASKS,
+    checks.markup_stays_text,
+    work_below_the_path_of_a_proxy,
+]
 WITH_LOGIN: list[Step] = [
     *SHORT,
     register_a_schema_and_publish_with_it,
@@ -49,7 +59,7 @@ WITHOUT_LOGIN: list[Step] = [
     checks.listed_origin_follows_a_topic,
     checks.create_and_delete_a_topic,
     *administration.TOPICS_AND_BROKERS,
-    checks.every_page_fits_a_phone,
+    checks.pages_fit_three_widths,
     checks.foreign_page_reads_and_changes_nothing,
     checks.open_page_notices_a_killed_broker,
     administration.sidebar_notices_the_end_of_its_broker,
@@ -86,6 +96,17 @@ def run(browser: Browser, steps: list[Step], secure: bool) -> bool:
         return all(passed)
 
 
+def run_demo(browser: Browser) -> bool:
+    with cluster() as running:
+        demo = running.start("demo", "demo", "--console")
+        scene = Scene(browser, running, demo.ready["console"].rstrip("/"))
+        passed = [
+            perform(scene, it, f"{it.__name__.replace('_', ' ')} in the demo") for it in DEMO_CHECKS
+        ]
+        browser.open("about:blank")
+        return all(passed)
+
+
 def check_that_problems_are_noticed(browser: Browser) -> None:
     browser.open("data:text/html,<script>missing()</script>")
     policy = "<meta http-equiv=Content-Security-Policy content=\"default-src 'self'\">"
@@ -98,7 +119,11 @@ def check_that_problems_are_noticed(browser: Browser) -> None:
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--short", action="store_true", help="only the five tasks, with a login")
+    parser.add_argument(
+        "--short",
+        action="store_true",
+        help="only the five tasks with a login, a proxy, and the demo",
+    )
     short = parser.parse_args().short
     runs = [(SHORT, True)] if short else [(WITHOUT_LOGIN, False), (WITH_LOGIN, True)]
     with chromium() as browser:
@@ -106,6 +131,7 @@ def main() -> int:
         # The brokers' certificate is from the CA that they have just created.
         browser.call("Security.setIgnoreCertificateErrors", ignore=True)
         passed = [run(browser, steps, secure) for steps, secure in runs]
+        passed.append(run_demo(browser))
     return 0 if all(passed) else 1
 
 

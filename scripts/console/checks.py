@@ -9,6 +9,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 from browser import FOREIGN_HOST
 from cluster import BROKER_OPTIONS, Server
+from layout import faults
 from scene import Scene, expect
 from tasks import find_a_record_and_its_readers, see_that_the_cluster_is_healthy
 
@@ -189,18 +190,15 @@ def create_and_delete_a_topic(scene: Scene) -> None:
     expect("the topic exists", exists(), False)
 
 
-def every_page_fits_a_phone(scene: Scene) -> None:
+def pages_fit_three_widths(scene: Scene) -> None:
     tabs = [f"/topics/orders?tab={tab}" for tab in ("partitions", "groups", "settings")]
     topic = ["/topics/orders", *tabs, "/topics/orders/0/0", "/topics/orders/publish"]
     group = ["/groups/shipping", "/groups/shipping/reset?to=end"]
     lists = ["/", "/topics", "/groups", "/moves", "/transactions", "/users", "/new-topic"]
     forms = ["/topics/orders/add-partitions", "/topics/orders/delete-records?before=1", "/new-user"]
-    scene.browser.resize(390, 844)
     for path in [*lists, *topic, *group, *forms, "/brokers/1"]:
         scene.open(path)
-        width = scene.browser.evaluate("() => document.documentElement.scrollWidth")
-        expect(f"the width of {path}", width, 390)
-    scene.browser.resize(1280, 800)
+        expect("the garbled text", faults(scene.browser), [])
 
 
 class EmptyPage(BaseHTTPRequestHandler):

@@ -66,7 +66,7 @@ class Cluster:
 
     def start_brokers(self, count: int, secure: bool = False) -> None:
         """With `secure`, commands log in as admin."""
-        options = [*BROKER_OPTIONS, *(["--secure"] if secure else [])]
+        options = [*BROKER_OPTIONS, *(["--secure", "--set", "http_api=write"] if secure else [])]
         for number in range(1, count + 1):
             join = ["--join", self.brokers[0].ready["listen"][0]] if self.brokers else []
             name = f"broker-{number}"

@@ -1,5 +1,6 @@
 """The daily work on a queue, performed with clicks, and checked with real workers."""
 
+from layout import faults
 from scene import Scene, expect
 
 QUEUE = "/groups/mailers"
@@ -30,8 +31,9 @@ def operate_a_queue(scene: Scene) -> None:
 
 def pause_and_resume(scene: Scene) -> None:
     browser = scene.browser
-    scene.open("/groups")
-    follow(scene, "#groups a", "mailers")
+    scene.open("/")
+    follow(scene, "#sections a", "Queues")
+    follow(scene, "#queues a", "mailers")
     browser.see("#diagnosis[data-cause=no-members]", "records are ready")
     browser.see("#settings", "share.ordering")
     for verb, status in (("Pause", "paused"), ("Resume", "no-members")):
@@ -46,18 +48,18 @@ def free_a_stuck_key(scene: Scene) -> None:
     browser, stuck = scene.browser, "#jobs [data-job='mails:0/0']"
     scene.open(QUEUE)
     browser.see("#diagnosis[data-cause=held-by-key]", "1 dead job")
-    check_the_phone(scene)
+    check_the_layout(scene)
     follow(scene, "#show-jobs")
     expect("the blocking key", browser.texts(f"{stuck} .key"), ["ann"])
     expect("its attempts and blocked jobs", browser.texts(f"{stuck} .num"), ["1", "2"])
-    check_the_phone(scene)
+    check_the_layout(scene)
     follow(scene, f"{stuck} .retry")
     browser.see("#done", "is ready now")
     scene.cluster.run("work", "mailers", "--count", "1", "--", "sh", "-c", FAILING)
     follow(scene, "#tab-jobs")
     expect("the attempts after the retry", browser.texts(f"{stuck} .num"), ["2", "2"])
     follow(scene, f"{stuck} .skip-job")
-    check_the_phone(scene)
+    check_the_layout(scene)
     follow(scene, "#confirm")
     browser.see("#done", "is skipped")
     expect("the mails of the freed key", work(scene, 2), ["invoice", "reminder"])
@@ -66,10 +68,15 @@ def free_a_stuck_key(scene: Scene) -> None:
 def redrive_letters(scene: Scene) -> None:
     browser = scene.browser
     follow(scene, "#show-letters")
-    expect("the keys of the letters", browser.texts("#letters td.key"), ["ann", "bob"])
+    expect("the keys of the letters", browser.texts("#letters .key"), ["ann", "bob"])
+    expect("the values of the letters", browser.texts("#letters .value"), ["welcome", "spam"])
+    browser.fill("#letter-reason", "No such user")
+    follow(scene, "#list-letters")
+    expect("the letters with this reason", browser.texts("#letters .value"), ["spam"])
+    follow(scene, "#tab-dead-letters")
     rejected = "#letters tbody tr:last-child"
     browser.see(f"{rejected} .reason", "550 <bob@example.com>: no such user")
-    check_the_phone(scene)
+    check_the_layout(scene)
     follow(scene, f"{rejected} .job-link")
     browser.see("#record-value", "spam")
     scene.open(f"{QUEUE}/letters")
@@ -96,12 +103,5 @@ def work(scene: Scene, count: int) -> list[str]:
     return printed.decode().split()
 
 
-def check_the_phone(scene: Scene) -> None:
-    """The open page and all its buttons must fit the width of a phone."""
-    right_edge = """() => Math.max(document.documentElement.scrollWidth, ...[
-        ...document.querySelectorAll("main button, main .button")
-    ].map(it => it.getBoundingClientRect().right))"""
-    scene.browser.resize(390, 844)
-    width = scene.browser.evaluate(right_edge)
-    scene.browser.resize(1280, 800)
-    expect(f"the width of {scene.browser.path()} on a phone", width, 390)
+def check_the_layout(scene: Scene) -> None:
+    expect("the garbled text", faults(scene.browser), [])

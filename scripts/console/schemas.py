@@ -3,6 +3,7 @@
 import json
 
 from administration import submit
+from layout import faults
 from scene import Scene, expect
 
 ID = {"name": "id", "type": "long"}
@@ -45,13 +46,10 @@ def register_a_schema_and_publish_with_it(scene: Scene) -> None:
     submit(scene, "#record-value-schema")
     browser.see("#versions [aria-current]", "v2")
 
-    browser.resize(390, 844)
     of_subject = [f"/schemas/bills-value{page}" for page in ("", "/settings", "/delete")]
     for path in ("/schemas", *of_subject, "/new-schema", "/topics/bills/publish"):
         scene.open(path)
-        width = browser.evaluate("() => document.documentElement.scrollWidth")
-        expect(f"the width of {path}", width, 390)
-    browser.resize(1280, 800)
+        expect("the garbled text", faults(browser), [])
     scene.open("/")
     run("topic", "delete", "bills", "--yes")
 

@@ -1,0 +1,97 @@
+"""Opens each page of `thalweg demo --console` at three widths, and looks for garbled text."""
+
+import re
+from collections.abc import Iterator
+from pathlib import Path
+from urllib.parse import parse_qsl, urlsplit
+
+from browser import Browser, Failure, wait_for
+from scene import Scene, expect
+
+# A phone, the narrowest window with a sidebar, and a laptop.
+WIDTHS = [360, 1000, 1360]
+
+SCRIPT = Path(__file__).with_name("layout.js").read_text().replace("export function", "function")
+
+# The pages to which only a form leads.
+BEHIND_FORMS = ["/groups/weekly-report/reset?to=end", "/topics/earthquakes/delete-records?before=1"]
+
+FAULTY_PAGE = """data:text/html,<!doctype html><p style='width:2000px'>wide</p>
+    <p style='width:20px;overflow:hidden'>clipped</p><div style='height:0'>upper</div>lower"""
+
+
+def faults(browser: Browser) -> list[str]:
+    """The faults of the open page at each width."""
+    found = []
+    for width in WIDTHS:
+        browser.resize(width, 800)
+        texts = browser.evaluate(f"() => {{ {SCRIPT}; return layoutFaults(); }}")
+        found += [f"{browser.path()} at {width} px: {text}" for text in texts[:5]]
+    browser.resize(1280, 800)
+    return found
+
+
+def kind_of(path: str) -> str:
+    """Equal for the pages that differ only in their numbers or their order."""
+    parts = urlsplit(path)
+    fields = dict(parse_qsl(parts.query))
+    chosen = [fields.get("tab", ""), *(name for name in ("copy", "job") if name in fields)]
+    return " ".join([re.sub(r"/\d+", "/0", parts.path), *chosen])
+
+
+def open_each_page(scene: Scene, first: list[str]) -> Iterator[str]:
+    """Follows all links, and yields the path of each page while it is open."""
+    links = "() => [...document.links].map(link => link.pathname + link.search)"
+    unseen = list(first)
+    kinds = {kind_of(path) for path in unseen}
+    while unseen:
+        path = unseen.pop(0)
+        scene.open(path)
+        for link in scene.browser.evaluate(links):
+            if not link.startswith("/v1/") and kind_of(link) not in kinds:
+                kinds.add(kind_of(link))
+                unseen.append(link)
+        yield path
+
+
+def wait_for_content(scene: Scene) -> None:
+    browser = scene.browser
+
+    def has_letters() -> bool:
+        scene.open("/groups/notifications/letters")
+        return bool(browser.texts("#letters .value"))
+
+    scene.open("/")
+    browser.see("#topics", "iB in the store")
+    browser.see("#groups", "dead job")
+    wait_for("dead letters with their values", has_letters)
+
+
+def rates_of_the_overview_agree(scene: Scene) -> None:
+    rates = """() => [
+        document.querySelector(".stats dd").firstChild.textContent.trim(),
+        document.querySelector(".chart li b").textContent,
+    ]"""
+    scene.open("/")
+    scene.browser.see(".chart li", "all topics")
+    figure, legend = scene.browser.evaluate(rates)
+    expect("the rate of all topics in the chart", legend, figure)
+
+
+def every_page_fits_three_widths(scene: Scene) -> None:
+    scene.browser.open(FAULTY_PAGE)
+    noticed = " ".join(faults(scene.browser))
+    for fault in ("too wide", '"clipped" is cut off', '"upper" overlaps "lower"'):
+        expect(f"the check notices: {fault}", fault in noticed, True)
+    found = []
+    paths = []
+    for path in open_each_page(scene, ["/", *BEHIND_FORMS]):
+        paths.append(path)
+        found += faults(scene.browser)
+    if found:
+        raise Failure("\n  ".join(["text is garbled", *found]))
+    expected = {"/queues", "/groups/notifications/letters", "/brokers/1", "/new-schema"}
+    expect("the pages that no link reaches", expected - {it.split("?")[0] for it in paths}, set())
+
+
+DEMO_CHECKS = [wait_for_content, rates_of_the_overview_agree, every_page_fits_three_widths]
