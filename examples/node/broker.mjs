@@ -1,8 +1,9 @@
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { createInterface } from "node:readline";
-import { Kafka, logLevel } from "kafkajs";
+import confluent from "@confluentinc/kafka-javascript";
 
+const { Kafka, logLevel } = confluent.KafkaJS;
 const program = process.env.THALWEG ?? "thalweg";
 
 /**
@@ -24,7 +25,9 @@ export async function startBroker(t) {
     const [address, url] = line.split(" ");
     return {
       url,
-      kafka: new Kafka({ brokers: [address], logLevel: logLevel.ERROR }),
+      kafka: new Kafka({
+        kafkaJS: { brokers: [address], logLevel: logLevel.ERROR },
+      }),
       /** @param {string[]} args A command to run against this broker. */
       run: (...args) =>
         execFileSync(program, [...args, "--broker", address], {

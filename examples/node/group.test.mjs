@@ -15,10 +15,13 @@ test("a group reads an order", { timeout: 60_000 }, async (t) => {
 
   const billing = new EventEmitter();
   const billed = once(billing, "order", { signal: t.signal });
-  const consumer = broker.kafka.consumer({ groupId: "billing" });
+  const consumer = broker.kafka.consumer({
+    "group.id": "billing",
+    "auto.offset.reset": "earliest",
+  });
   try {
     await consumer.connect();
-    await consumer.subscribe({ topics: ["orders"], fromBeginning: true });
+    await consumer.subscribe({ topics: ["orders"] });
     await consumer.run({
       eachMessage: async ({ message }) => {
         console.log(`${message.key}: ${message.value}`);

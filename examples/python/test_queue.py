@@ -17,6 +17,7 @@ def test_failed_job_is_retried_in_order(thalweg: Broker) -> None:
         "bootstrap.servers": thalweg.bootstrap_servers,
         "group.id": "mailers",
         "share.acknowledgement.mode": "explicit",
+        "max.poll.records": 1,
     }
     sent: list[str] = []
     deadline = time.monotonic() + 60

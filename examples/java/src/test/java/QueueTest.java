@@ -37,6 +37,7 @@ class QueueTest {
         var settings = broker.settings();
         settings.put("group.id", "mailers");
         settings.put("share.acknowledgement.mode", "explicit");
+        settings.put("max.poll.records", "1");
         var reader = new StringDeserializer();
         var sent = new ArrayList<String>();
         try (var worker = new KafkaShareConsumer<>(settings, reader, reader)) {
