@@ -61,6 +61,7 @@ lint: ## format, lints and docs, without the tests
 	python3 -B scripts/manual/check.py
 	python3 -B scripts/manual/book.py --if-available
 	python3 -B scripts/examples/regions_test.py
+	python3 -B scripts/examples/services_test.py
 	python3 -B scripts/examples/check.py
 	scripts/lint.sh
 	scripts/lint-deploy.sh
@@ -80,8 +81,8 @@ book: ## the manual as a book with search, in target/book; needs Python, and mdB
 words: ## count the handwritten words of each part of the manual
 	@python3 -B scripts/manual/words.py
 
-examples: ## run the projects in examples/, and compare them with their pages; needs Python, Java, Maven, Go and Node; ONLY=go selects one, BLESS=1 rewrites the pages
-	@$(BUILD)
+examples: ## run the tests and services of examples/, and compare them with their pages; needs Python, Java, Maven, Go and Node; ONLY=go selects one, BLESS=1 rewrites the pages
+	@$(BUILD) --example shop
 	@python3 -B scripts/examples/check.py --run target/debug/thalweg $(if $(BLESS),--write) $(ONLY)
 
 sim: ## the simulated crashes: make sim N=1000000 SEED=7

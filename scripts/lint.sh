@@ -5,7 +5,7 @@
 #   Python       *.py, *.pyi                                         ruff check, ruff format, mypy --strict
 #   JavaScript   *.js for browsers; *.mjs and *.cjs for Node         eslint, tsc --checkJs --strict
 #   Go           *.go                                                gofmt, go vet
-#   Java         only examples/java                                  javac -Xlint:all, through Maven
+#   Java         only examples/java and examples/spring              javac -Xlint:all, through Maven
 #
 # Java, Maven, Go and Go's modules are never downloaded. Without them, the script names the checks that it leaves out, and does
 # not fail. The other examples are checked against the types of their real clients, which scripts/examples/prepare.sh installs.
@@ -56,7 +56,7 @@ find_files() {
             *.py | *.pyi) python+=("./$file") ;;
             *.js) browser+=("./$file") ;;
             *.mjs | *.cjs) if [[ $file = examples/node/* ]]; then node_example+=("./$file"); else node+=("./$file"); fi ;;
-            *.java) [[ $file != examples/java/* ]] || java+=("./$file") ;;
+            *.java) [[ $file != examples/java/* && $file != examples/spring/* ]] || java+=("./$file") ;;
             *.go) go+=("./$file") ;;
             ?*.*) ;;
             *) if is_shell "$file"; then shell+=("./$file"); fi ;;
@@ -142,16 +142,18 @@ END
 }
 
 check_java() {
-    local example
+    local project example
     if ! command -v mvn >/dev/null || ! javac --release 17 --version >/dev/null 2>&1; then
-        echo "lint: did not run javac in examples/java: install Maven, and a JDK 17 or later"
+        echo "lint: did not run javac in examples/: install Maven, and a JDK 17 or later"
         java=()
         return
     fi
-    example=$(scripts/examples/prepare.sh java)
-    # `--quiet` would hide the warnings.
-    check javac mvn --batch-mode --file "$example" -Dorg.slf4j.simpleLogger.defaultLogLevel=warn \
-        -Dmaven.compiler.failOnWarning test-compile
+    for project in java spring; do
+        example=$(scripts/examples/prepare.sh "$project")
+        # `--quiet` would hide the warnings.
+        check javac mvn --batch-mode --file "$example" -Dorg.slf4j.simpleLogger.defaultLogLevel=warn \
+            -Dmaven.compiler.failOnWarning test-compile
+    done
 }
 
 # shellcheck disable=SC2317,SC2329 # called by check

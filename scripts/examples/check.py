@@ -1,4 +1,4 @@
-"""Checks that the pages for Python, Java, Go and Node match their projects in examples/."""
+"""Checks that each language's page matches its project, and runs its tests and its service."""
 
 import argparse
 import difflib
@@ -8,12 +8,27 @@ import subprocess
 import sys
 import tempfile
 from collections.abc import Mapping
+from dataclasses import dataclass
 from pathlib import Path
 
 from regions import Error, with_files, with_outputs
+from services import Programs, check_service
 
 ROOT = Path(__file__).resolve().parents[2]
-LANGUAGES = ["python", "java", "go", "node"]
+PROGRAMS = {
+    "python": ["python billing.py", "python mailer.py"],
+    "java": ["java -jar target/shop-1.0.jar billing", "java -jar target/shop-1.0.jar mailer"],
+    "spring": ["java -jar target/shop-1.0.jar"],
+    "go": ["./shop billing", "./shop mailer"],
+    "node": ["node billing.mjs", "node mailer.mjs"],
+    "rust": ["./shop billing", "./shop mailer"],
+}
+BUILDS = {
+    "java": "mvn -q package -DskipTests",
+    "spring": "mvn -q package -DskipTests",
+    "go": "go build",
+}
+LANGUAGES = list(PROGRAMS)
 LOCK_FILES = {"constraints.txt", "go.sum", "package-lock.json"}
 # The first command of a project also downloads or compiles its dependencies.
 SECONDS_MAX = 600
@@ -36,7 +51,22 @@ def run(*command: str | Path, cwd: Path = ROOT, env: Mapping[str, str] | None = 
     return done.stdout
 
 
+@dataclass
+class Project:
+    """A folder in which the commands of a page can run."""
+
+    language: str
+    folder: Path
+    env: dict[str, str]
+
+    def run(self, line: str) -> str:
+        print(f"{self.language}: {line}", flush=True)
+        return run(*shlex.split(line), cwd=self.folder, env=self.env)
+
+
 def project_files(language: str) -> dict[str, str]:
+    if language == "rust":
+        return {"shop.rs": (ROOT / "client/examples/shop.rs").read_text(encoding="utf-8")}
     project = ROOT / "examples" / language
     names = run("git", "ls-files", "--cached", "--others", "--exclude-standard", cwd=project)
     return {
@@ -52,24 +82,31 @@ def install_wheel(binary: Path, pip: Path) -> None:
         run(pip, "install", "--no-index", "--force-reinstall", wheel)
 
 
-def with_real_outputs(page: str, language: str, binary: Path) -> str:
-    project = Path(run(ROOT / "scripts/examples/prepare.sh", language).strip())
+def prepare(language: str, binary: Path) -> Project:
     env = {name: value for name, value in os.environ.items() if not name.startswith("THALWEG")}
     env |= {"no_proxy": "127.0.0.1," + env.get("no_proxy", ""), "PYTHONDONTWRITEBYTECODE": "1"}
-
-    def run_line(line: str) -> str:
-        print(f"{language}: {line}", flush=True)
-        return run(*shlex.split(line), cwd=project, env=env)
-
+    if language == "rust":
+        return Project(language, binary.parent / "examples", env)
+    copy = run(ROOT / "scripts/examples/prepare.sh", language).strip()
+    project = Project(language, Path(copy), env)
     if language == "python":
-        programs = project / ".venv/bin"
+        programs = project.folder / ".venv/bin"
         install_wheel(binary, programs / "pip")
         env["PATH"] = f"{programs}:{env['PATH']}"
         # Only this environment has the wheel, so the wheel's own tests run here, too.
-        run_line(f"pytest -p no:cacheprovider {shlex.quote(str(ROOT))}/packaging/python/tests")
+        project.run(f"pytest -p no:cacheprovider {shlex.quote(str(ROOT))}/packaging/python/tests")
     else:
         env["THALWEG"] = str(binary)
-    return with_outputs(page, run_line)
+    if language == "node":
+        run(ROOT / "scripts/examples/node-addon.sh", project.folder)
+    return project
+
+
+def run_service(project: Project, binary: Path) -> None:
+    if build := BUILDS.get(project.language):
+        project.run(build)
+    commands = [shlex.split(line) for line in PROGRAMS[project.language]]
+    check_service(project.language, binary, Programs(commands, project.folder, project.env))
 
 
 def check(path: Path, binary: Path | None, write: bool) -> None:
@@ -77,7 +114,9 @@ def check(path: Path, binary: Path | None, write: bool) -> None:
     old = path.read_text(encoding="utf-8")
     new = with_files(old, project_files(language))
     if binary:
-        new = with_real_outputs(new, language, binary.resolve())
+        project = prepare(language, binary.resolve())
+        new = with_outputs(new, project.run)
+        run_service(project, binary.resolve())
     if write:
         path.write_text(new, encoding="utf-8")
     elif new != old:
@@ -87,8 +126,8 @@ def check(path: Path, binary: Path | None, write: bool) -> None:
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("languages", nargs="*", default=LANGUAGES, help="default: all four")
-    parser.add_argument("--run", type=Path, metavar="THALWEG", help="also run the pages' commands")
+    parser.add_argument("languages", nargs="*", default=LANGUAGES, help="default: all")
+    parser.add_argument("--run", type=Path, metavar="THALWEG", help="also run tests and services")
     parser.add_argument("--write", action="store_true", help="rewrite the pages")
     options = parser.parse_args()
     if unknown := set(options.languages) - set(LANGUAGES):
@@ -101,7 +140,7 @@ def main() -> int:
         page = f"docs/develop/{language}.md"
         try:
             check(ROOT / page, options.run, options.write)
-            print(f"{page} matches examples/{language}", flush=True)
+            print(f"{page} matches its project", flush=True)
         except (Error, OSError, subprocess.TimeoutExpired) as error:
             print(f"{page}: {error}", file=sys.stderr)
             status = 1

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# prepare.sh python|java|go|node
+# prepare.sh python|java|spring|go|node
 #
 # Copies a project of examples/ into the cache, downloads its dependencies if their list has changed, and prints the
 # folder. Lints and tests use this copy, so that they leave nothing in the clone.
@@ -20,6 +20,8 @@ install_python() {
 # The sources are not there yet, so that only a download can fail.
 install_java() { mvn --quiet --batch-mode --update-snapshots test-compile; }
 
+install_spring() { install_java; }
+
 install_go() { go mod download; }
 
 install_node() { npm ci --ignore-scripts --no-audit --no-fund; }
@@ -27,10 +29,10 @@ install_node() { npm ci --ignore-scripts --no-audit --no-fund; }
 language=${1:-}
 case $language in
     python) program=python3 lists=(requirements.txt constraints.txt) ;;
-    java) program=mvn lists=(pom.xml) ;;
+    java | spring) program=mvn lists=(pom.xml) ;;
     go) program=go lists=(go.mod go.sum) ;;
     node) program=npm lists=(package.json package-lock.json) ;;
-    *) fail "there is no project '$language'; expected python, java, go or node" ;;
+    *) fail "there is no project '$language'; expected python, java, spring, go or node" ;;
 esac
 command -v "$program" >/dev/null || fail "examples/$language needs $program"
 

@@ -9,7 +9,7 @@ from collections.abc import Callable, Mapping
 
 REGION = re.compile(r"<!-- generated: (\S+) -->\n(.*?)<!-- /generated -->", re.DOTALL)
 OUTPUT = "output"
-SYNTAX = {"py": "python", "mjs": "js", "mod": "text", "txt": "text"}
+SYNTAX = {"py": "python", "mjs": "js", "rs": "rust", "mod": "text", "txt": "text"}
 
 
 class Error(Exception):
@@ -17,10 +17,11 @@ class Error(Exception):
 
 
 def with_files(page: str, files: Mapping[str, str]) -> str:
-    """Copies the files into the page, which must show them all, because a reader needs them all."""
+    """Copies the files into the page, which must show or link them all: a reader needs them."""
     shown = {region[1] for region in REGION.finditer(page)} - {OUTPUT}
-    if missing := files.keys() - shown:
-        raise Error(f"add a region `<!-- generated: {min(missing)} -->`")
+    linked = {name for name in files if f"/{name})" in page}
+    if missing := files.keys() - shown - linked:
+        raise Error(f"add a link to the file, or a region `<!-- generated: {min(missing)} -->`")
     if unknown := shown - files.keys():
         raise Error(f"the project has no file {min(unknown)}")
 

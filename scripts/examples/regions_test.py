@@ -13,10 +13,14 @@ class Regions(unittest.TestCase):
         self.assertEqual(with_files(page, files), page)
 
     def test_page_and_project_have_the_same_files(self) -> None:
-        with self.assertRaisesRegex(Error, "add a region.*a.py"):
+        with self.assertRaisesRegex(Error, "add a link.*a.py"):
             with_files("", {"a.py": ""})
         with self.assertRaisesRegex(Error, "no file a.py"):
             with_files(marked("a.py", ""), {})
+
+    def test_link_replaces_a_copy(self) -> None:
+        page = "[a test](../../examples/python/a.py)"
+        self.assertEqual(with_files(page, {"a.py": ""}), page)
 
     def test_output_follows_its_command(self) -> None:
         page = with_outputs(marked("output", "$ new\nold"), str.upper)
