@@ -9,13 +9,14 @@
 //!
 //! | the round | the next window |
 //! |---|---|
-//! | has renewed a lock | twice the round's jobs, and no smaller than before |
-//! | has ended without an acknowledgement, as after an expiry | one job |
-//! | otherwise | the same as after a renewal, but no more jobs than fit into the *budget* |
+//! | has renewed a lock | twice its finished jobs |
+//! | is *long*: it has taken more than three eighths of a lock | the jobs that fit into a quarter of a lock at its pace, or one job |
+//! | is not long, and no round was long in the last ten minutes | twice its finished jobs |
+//! | is not long, but another round was | the same, as far as they fit into a quarter of a lock |
 //!
-//! The budget is a quarter of a lock, so jobs may become four times as slow without harm. A member
-//! whose shortest round is long gets up to three quarters. It may run its jobs in parallel, and
-//! only a larger window can show that.
+//! Only a long round shrinks a window. The third row ignores the pace, because the member may run
+//! its jobs in parallel, and only a larger window can show that. Otherwise the next round takes up
+//! to three quarters of a lock, and is long.
 //!
 //! Windows are not saved, so a member begins anew at another leader. Our own workers have no
 //! window: they choose their number of jobs, and renew their locks.
@@ -30,6 +31,9 @@ use crate::request::{Member, OffsetRange};
 
 /// The time without a job after which a member begins anew, because its next jobs may differ.
 const IDLE_MAX: Duration = Duration::from_mins(10);
+
+/// The time after a long round in which a window grows only as far as the pace allows.
+const CAUTION: Duration = Duration::from_mins(10);
 
 const SWEEP_INTERVAL: Duration = Duration::from_mins(1);
 
@@ -51,7 +55,7 @@ struct Window {
     /// The finished jobs and the time of all rounds. Each round takes a quarter off the sums of the
     /// earlier rounds.
     history: Pace,
-    shortest_round: Option<Duration>,
+    cautious_until: Monotonic,
     used: Monotonic,
 }
 
@@ -83,7 +87,7 @@ impl Windows {
             size: 1,
             round: None,
             history: Pace::default(),
-            shortest_round: None,
+            cautious_until: now,
             used: now,
         });
         window.round.get_or_insert(Round::new(now));
@@ -109,8 +113,7 @@ impl Windows {
         let Some(window) = self.by_member.get_mut(member) else { return };
         let Some(round) = window.round else { return };
         if locks == 0 || round.jobs() >= window.size as u64 {
-            // A member may notice an expiry much later, which says nothing more about its jobs.
-            window.resize(round, now.since(round.began).min(2 * lock), lock);
+            window.resize(round, lock, now);
             window.round = (locks > 0).then(|| Round::new(now));
         }
         window.used = now;
@@ -130,29 +133,27 @@ impl Windows {
 }
 
 impl Window {
-    fn resize(&mut self, round: Round, time: Duration, lock: Duration) {
+    fn resize(&mut self, round: Round, lock: Duration, now: Monotonic) {
+        // A member may notice an expiry much later, which says nothing more about its jobs.
+        let time = now.since(round.began).min(2 * lock);
         self.history = Pace {
             parts: self.history.parts - self.history.parts / 4 + round.finished * PARTS_PER_JOB,
             time: self.history.time * 3 / 4 + time,
         };
-        if round.finished > 0 {
-            self.shortest_round = Some(self.shortest_round.map_or(time, |it| it.min(time)));
-        }
-        let grown = (2 * round.jobs()).max(self.size as u64);
+        let fitting = Pace { parts: round.jobs() * PARTS_PER_JOB, time }.jobs_within(lock / 4);
+        let before = self.size as u64;
+        let doubled = 2 * round.finished;
         let size = if round.has_renewed {
-            grown
+            doubled.max(before)
+        } else if time > lock * 3 / 8 {
+            self.cautious_until = now.plus(CAUTION);
+            fitting.min(before)
+        } else if now >= self.cautious_until {
+            doubled.max(before)
         } else {
-            let budget = self.budget(lock);
-            let latest = Pace { parts: round.jobs() * PARTS_PER_JOB, time };
-            grown.min(latest.jobs_within(budget)).min(self.history.jobs_within(budget))
+            doubled.min(fitting).min(self.history.jobs_within(lock / 4)).max(before)
         };
         self.size = usize::try_from(size).unwrap_or(usize::MAX).max(1);
-    }
-
-    /// The time that a window may take.
-    fn budget(&self, lock: Duration) -> Duration {
-        let two_rounds = self.shortest_round.unwrap_or_default() * 9 / 4;
-        two_rounds.clamp(lock / 4, lock * 3 / 4)
     }
 }
 

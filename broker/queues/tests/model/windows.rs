@@ -108,10 +108,21 @@ fn fast_member_soon_gets_what_it_asks_for() {
 
 #[test]
 fn member_with_parallel_jobs_gets_many_long_jobs() {
-    let mut consumer = Consumer::with_backlog(400);
-    consumer.drain(|_| LOCK / 3);
-    assert_eq!(consumer.runs(), 400);
-    assert!(consumer.batches.iter().any(|jobs| *jobs >= 32), "{:?}", consumer.batches);
+    for seed in 0..10 {
+        let mut random = fastrand::Rng::with_seed(seed);
+        let mut consumer = Consumer::with_backlog(127);
+        let mut time = |_: &Receipt| Duration::from_millis(random.u64(2_000..=10_000));
+        consumer.drain(|jobs| jobs.iter().map(&mut time).max().unwrap());
+        assert_eq!(consumer.batches, [1, 2, 4, 8, 16, 32, 64], "seed {seed}");
+    }
+}
+
+#[test]
+fn member_with_a_pool_keeps_much_of_it_busy() {
+    let mut consumer = Consumer::with_backlog(2_000);
+    consumer.drain(|jobs| LOCK / 3 * u32::try_from(jobs.len().div_ceil(20)).unwrap());
+    assert_eq!(consumer.runs(), 2_000);
+    assert!(consumer.batches.len() <= 200, "{:?}", consumer.batches);
 }
 
 #[test]
