@@ -88,6 +88,9 @@ mod tests {
             "2030-02-01 13:30:00.000123+01:00",
             "2030-02-01T13:30+01:00[Europe/Berlin]",
             "2030-02-01 13:30:00 +0100 CET",
+            "2030-02-01T12:30Z[Etc/UTC]",
+            "2030-02-01 12:30:00.000012 +0000 UTC m=+3600.000012",
+            "Fri Feb 01 2030 13:30:00 GMT+0100 (Central European Standard Time)",
             "Fri, 01 Feb 2030 12:30:00 GMT",
         ] {
             assert_eq!(read(text), at(MS), "{text}");

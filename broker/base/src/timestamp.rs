@@ -14,6 +14,8 @@ const WEEKDAYS: [&str; 7] = ["mon", "tue", "wed", "thu", "fri", "sat", "sun"];
 /// logs. Without a time of day it means midnight; without an offset, UTC. `None` if the text is not
 /// such a time.
 pub fn parse(text: &str) -> Option<TimestampMs> {
+    // Go appends the reading of its monotonic clock.
+    let text = text.split_once(" m=").map_or(text, |(time, _)| time);
     let text = without_zone_name(text.trim());
     let rewritten = in_24_hours(text);
     let text = rewritten.as_deref().unwrap_or(text);
@@ -53,6 +55,9 @@ fn in_24_hours(text: &str) -> Option<String> {
 fn without_zone_name(text: &str) -> &str {
     let before_name = || {
         let (time, name) = text.split_at(text.find(['[', '(']).or_else(|| text.rfind(' '))?);
+        if time.ends_with('Z') && name.starts_with('[') {
+            return Some(time);
+        }
         let (_, offset) = time.trim_end().rsplit_once(['+', '-'])?;
         let is_offset = time.contains(':') && offset.replace(':', "").len() == 4;
         (is_offset && !name.contains(|char: char| char.is_ascii_digit())).then(|| time.trim_end())
@@ -93,6 +98,8 @@ fn with_month_name(text: &str) -> Option<String> {
             }
             _ => part,
         };
+        // JavaScript writes the offset as `GMT+0100`.
+        let part = part.strip_prefix("GMT").filter(|it| it.starts_with(['+', '-'])).unwrap_or(part);
         let is_number = part.bytes().all(|byte| byte.is_ascii_digit());
         let (place, part) = if part.starts_with(['+', '-']) || matches!(part, "UTC" | "GMT") {
             (&mut offset, part.to_owned())
