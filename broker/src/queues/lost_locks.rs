@@ -64,6 +64,13 @@ impl LostLocks {
         true
     }
 
+    /// Forgets the losses of a queue whose lock was lengthened, so that a remedy shows at once.
+    pub(super) fn restart(&mut self, queue: &str, now: Monotonic) {
+        if let Some(periods) = self.by_queue.get_mut(queue) {
+            *periods = Periods::new(now);
+        }
+    }
+
     /// `None` if the queue has lost no lock recently.
     pub(super) fn of(&mut self, queue: String, now: Monotonic) -> Option<QueueLostLocks> {
         let periods = self.by_queue.get_mut(&queue)?;

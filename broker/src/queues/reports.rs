@@ -14,6 +14,9 @@ use crate::base::Monotonic;
 
 const WARNING_INTERVAL: Duration = Duration::from_mins(1);
 
+const REMEDY: &str = "lengthen the lock with `thalweg queue alter --lock`, or let the workers renew \
+     their locks or take fewer jobs at a time (max.poll.records)";
+
 /// Each subject has a limit of its own, so that a lasting fault hides no other fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Subject {
@@ -67,7 +70,7 @@ impl Reports {
                 jobs = tally.timed_out,
                 ?lock,
                 "locks have expired, so their jobs run again or die; unless a worker has crashed, \
-                 lengthen the lock with `thalweg queue alter --lock`, or let the workers renew it"
+                 {REMEDY}"
             );
         }
         if tally.late > 0 && self.may_warn(Subject::LateAcknowledgements, now) {
@@ -75,8 +78,7 @@ impl Reports {
                 queue,
                 jobs = tally.late,
                 ?lock,
-                "refused late acknowledgements, so jobs that have run count as failed; lengthen \
-                 the lock with `thalweg queue alter --lock`, or let the workers renew it"
+                "refused late acknowledgements, so jobs that have run count as failed; {REMEDY}"
             );
         }
         if let Some((at, offset)) = tally.last_unreadable_delay

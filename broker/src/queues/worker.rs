@@ -176,6 +176,10 @@ impl Worker {
         let image = options.metadata.image();
         if self.settings_index != Some(image.index()) {
             let settings = GroupSettings::of(image.group_configs().of(&self.group));
+            if self.settings_index.is_some() && settings.lock_duration > self.settings.lock_duration
+            {
+                workers.lost_locks.locked().restart(&self.group, now);
+            }
             self.settings = Arc::new(settings);
             self.settings_index = Some(image.index());
         }

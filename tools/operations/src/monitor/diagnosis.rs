@@ -21,6 +21,7 @@
 //! | a partition has an owner and readable records, but its offset stands still; the members of a queue finish none of its ready records | `StuckPartition` |
 //! | no worker may get most of a queue's unfinished records | `UnwrittenLetters`, `HeldByKey` or `Retrying` |
 //! | all unread records are from the last seconds, or a queue finishes jobs and no job has been due for longer | `KeepingUp` |
+//! | workers have all unfinished jobs of a queue, and have lost no lock | `Working` |
 //! | a queue has locks, but no members, and has finished nothing for a minute | `IdleLocks` |
 //! | the lag shrinks | `CatchingUp` |
 //! | one partition has most of the lag, and far more writes than the others | `HotPartition` |
@@ -67,7 +68,8 @@ const HOT_FACTOR_MIN: i64 = 2;
 const FINISHED_PER_EXPIRED_MAX: u64 = 9;
 
 const LOST_LOCKS_REMEDY: &str = "These jobs run again or die, even if they have succeeded. Unless a worker has \
-     crashed, lengthen the lock with `thalweg queue alter --lock`, or let the workers renew their locks.";
+     crashed, lengthen the lock with `thalweg queue alter --lock`, or let the workers renew their locks or take fewer \
+     jobs at a time (`max.poll.records`).";
 
 /// The figures of a group with their diagnosis.
 #[derive(Debug, Serialize, JsonSchema)]
@@ -157,6 +159,9 @@ impl Diagnosed {
             Status::CaughtUp if self.limit() == Some(QueueLimit::Paused) => {
                 Some(words(QueueLimit::Paused).remedy)
             }
+            Status::Working => Some(
+                "That is normal for long jobs. `thalweg queue jobs` shows their attempts, and when their locks expire.",
+            ),
             Status::LocksExpire => Some(LOST_LOCKS_REMEDY),
             Status::IdleLocks | Status::Behind if has_only_locks(self) => Some(
                 "The workers that hold the locks are no members: they are gone, or receive over HTTP. `thalweg queue jobs` \
@@ -270,6 +275,8 @@ fn decide(group: &Group) -> (Status, Option<&Followed>) {
         (cause, Some(worst))
     } else if keeps_up(group, &partitions) {
         (Status::KeepingUp, None)
+    } else if has_only_running_jobs(group) {
+        (Status::Working, None)
     } else if has_only_locks(group) && group.commits_per_minute == 0 {
         (Status::IdleLocks, None)
     } else if group.steady_trend.is_some_and(|trend| trend.tenths() < 0) {
@@ -294,6 +301,12 @@ fn keeps_up(group: &Group, partitions: &[&Followed]) -> bool {
     let is_finishing = group.commits_per_minute > 0;
     partitions.iter().all(|it| is_recent(it) || (is_finishing && is_served(it)))
         || (is_finishing && group.queue.is_some_and(|it| it.ready == 0))
+}
+
+/// A long job on a quiet queue is no trouble, as long as its worker keeps the lock.
+fn has_only_running_jobs(group: &Group) -> bool {
+    let only_locked = |locked| QueueRecords { locked, ..QueueRecords::default() };
+    group.lost_locks.expired == 0 && group.queue.is_some_and(|it| it == only_locked(it.locked))
 }
 
 /// Whether nothing but its locks shows that a queue has workers.

@@ -51,6 +51,10 @@ fn general_sentence(group: &Group, status: Status, culprit: Option<&Followed>) -
             with_verb(records.ready, "is", "are"),
             values::grouped(records.locked)
         ),
+        Status::Working => format!(
+            "{} with the workers, who have finished nothing in the last minute; no record waits",
+            with_verb(records.locked, "is", "are")
+        ),
         Status::LocksExpire => lost_locks_sentence(group),
         Status::NoOffsets => format!("The {noun} has not read anything yet"),
         Status::RecordsDeleted => deleted_sentence(group, culprit),

@@ -36,6 +36,7 @@ pub enum Status {
     Unreadable,
     IdleLocks,
     LocksExpire,
+    Working,
 }
 
 /// The urgency of a status, from harmless to grave.
@@ -49,7 +50,7 @@ pub enum Severity {
 }
 
 impl Status {
-    pub const ALL: [Self; 26] = [
+    pub const ALL: [Self; 27] = [
         Self::RecordsDeleted,
         Self::BeyondEnd,
         Self::NoLeader,
@@ -71,6 +72,7 @@ impl Status {
         Self::SlowConsumers,
         Self::Behind,
         Self::CatchingUp,
+        Self::Working,
         Self::KeepingUp,
         Self::CaughtUp,
         Self::AtSource,
@@ -107,6 +109,7 @@ impl Status {
             Self::Unreadable => "unreadable",
             Self::IdleLocks => "idle-locks",
             Self::LocksExpire => "locks-expire",
+            Self::Working => "working",
         }
     }
 
@@ -116,6 +119,7 @@ impl Status {
             | Self::HiddenTopics
             | Self::CaughtUp
             | Self::KeepingUp
+            | Self::Working
             | Self::AtSource => Severity::Fine,
             Self::NoMembers
             | Self::Paused

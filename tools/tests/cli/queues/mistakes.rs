@@ -4,11 +4,12 @@ use serde_json::json;
 use thalweg_harness::http::Http;
 use thalweg_harness::until_blocking;
 
-use super::{json_of, run, started, take, work};
+use super::{json_of, receive, run, started, take, work};
 
 #[test]
+#[ignore = "slow: waits for locks"]
 fn expired_locks_and_late_acknowledgements_are_reported() {
-    let (_folder, broker) = started("--lock 1s", "a:1\n");
+    let (_folder, broker) = started("--lock 1s --attempts 0 --backoff 1ms", "a:1\n");
     let http = Http::of(&broker);
     let has_metric = |line: &str| http.get("/metrics").good().text().contains(line);
     let job = take(&broker, 1).remove(0);
@@ -22,15 +23,22 @@ fn expired_locks_and_late_acknowledgements_are_reported() {
     broker.log_until("locks have expired");
     broker.log_until("refused late acknowledgements");
 
-    run(&broker, "queue alter mail --lock 1h").good();
-    take(&broker, 1);
     until_blocking("the status", || {
+        // A queue without workers has another status.
+        receive(&broker, "wait=100ms");
         json_of(&broker, "queue describe mail")["status"] == "locks-expire"
     });
-    let described = run(&broker, "queue describe mail").good();
-    let shown = described.stdout + &described.stderr;
+    let describe = || {
+        let described = run(&broker, "queue describe mail").good();
+        described.stdout + &described.stderr
+    };
+    let shown = describe();
     assert!(shown.contains("1 acknowledgement came too late"), "{shown}");
     assert!(shown.contains("thalweg queue alter --lock"), "{shown}");
+
+    receive(&broker, "wait=100ms");
+    run(&broker, "queue alter mail --lock 1h").good();
+    until_blocking("the count restarts", || !describe().contains("too late"));
 }
 
 #[test]

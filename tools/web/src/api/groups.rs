@@ -41,7 +41,7 @@ pub(super) struct Selection {
     /// Only groups with one of these statuses.
     #[serde(default)]
     #[schemars(inner(pattern(
-        r"^(records-deleted|beyond-end|no-leader|full-disk|unreadable|open-transaction|paused|at-limit|no-members|locks-expire|idle-locks|unattended|rebalancing|unwritten-letters|held-by-key|retrying|behind|keeping-up|caught-up|at-source|no-offsets|hidden-topics)$"
+        r"^(records-deleted|beyond-end|no-leader|full-disk|unreadable|open-transaction|paused|at-limit|no-members|locks-expire|idle-locks|unattended|rebalancing|unwritten-letters|held-by-key|retrying|behind|working|keeping-up|caught-up|at-source|no-offsets|hidden-topics)$"
     )))]
     status: Vec<String>,
     /// The order of the groups; by default `name`.

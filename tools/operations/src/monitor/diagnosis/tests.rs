@@ -143,14 +143,15 @@ fn queue([ready, locked, delayed, waiting, dead]: [u64; 5]) -> Group {
 #[test]
 fn queue_that_finishes_nothing_does_not_keep_up() {
     let due = QueueFindings { oldest_due_ms: Some(300), ..QueueFindings::default() };
-    for counts in [[0, 200, 0, 0, 0], [1, 1, 0, 0, 0], [0, 1, 1, 0, 0], [3, 0, 0, 0, 0]] {
+    for counts in [[1, 1, 0, 0, 0], [0, 1, 1, 0, 0], [3, 0, 0, 0, 0]] {
         let status = |commits_per_minute| {
             with_findings(Group { commits_per_minute, ..queue(counts) }, [due; 2]).status
         };
         assert_eq!(status(10), Status::KeepingUp, "{counts:?}");
         assert_eq!(status(0).severity(), Severity::Lagging, "{counts:?}");
     }
-    let found = Diagnosed::of(Group { commits_per_minute: 0, ..queue([0, 200, 0, 0, 0]) });
+    check(&Group { commits_per_minute: 0, ..queue([0, 200, 0, 0, 0]) }, Status::Working, None);
+    let found = Diagnosed::of(Group { commits_per_minute: 0, ..queue([5, 200, 0, 0, 0]) });
     assert!(found.diagnosis.ends_with("have finished nothing in the last minute"), "{found:?}");
 }
 

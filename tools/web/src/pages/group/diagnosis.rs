@@ -87,6 +87,7 @@ fn detail(group: &Diagnosed) -> Markup {
         | Status::Unreadable
         | Status::IdleLocks
         | Status::LocksExpire
+        | Status::Working
         | Status::HiddenTopics
         | Status::AtSource
         | Status::Unattended => advice(),
