@@ -81,6 +81,7 @@ pub(super) const HABITS: &[Habit] = &[
     row("--consumer-property|--command-property|-X auto.offset.reset=*", "consume", Implies("--from=*")),
     row("--consumer-property|--command-property|-X isolation.level=*", "consume", Means("--isolation=*")),
     row("--property|--formatter-property print.key=true", "consume", Implies("--format=%k\\t%v")),
+    row("--property|--formatter-property key.separator=*", "consume", Means("--format=%k*%v")),
     row("--property|--formatter-property|--formatter|-K|-D *", "consume", Hint("--format chooses the fields and their separators, such as --format '%p %o %k:%v'")),
     row("-f *%*", "consume", Clash("-f means --follow here; --format takes a pattern, with %v for the value")),
     row("-f *", "find", Means("--format=*")),

@@ -34,6 +34,10 @@ fn lines_of_other_tools_become_valid_lines() {
         ),
         ("consume --topic=a --timeout-ms 50", "consume a --exit-when-idle=50ms"),
         ("consume -t a -p 0 --offset 7 --from-beginning", "consume a -p 0 --from=7"),
+        (
+            "consume a --property print.key=true --property key.separator=:",
+            "consume a --format=%k:%v",
+        ),
         ("consume -t a --property print.key=true", r"consume a --format=%k\t%v"),
         ("consume a -X group.id=g", "consume a --group=g"),
         ("-b h:1 -Ceq -ta -o -5 -J", "consume a --broker=h:1 --last=5 --format=json"),

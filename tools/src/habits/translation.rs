@@ -118,7 +118,7 @@ impl<'a> Line<'a> {
     fn enter(&mut self, subcommand: &'a Command) {
         let name = subcommand.get_name();
         self.command = subcommand;
-        self.path = format!("{} {name}", self.path).trim_start().to_owned();
+        format!("{} {name}", self.path).trim_start().clone_into(&mut self.path);
         self.head.push(name.into());
     }
 
