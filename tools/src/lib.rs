@@ -1,6 +1,6 @@
 //! The command line of Thalweg: the broker, and tools for its users and operators.
 //!
-//! Owns arguments, output, exit codes and log output. The broker is a library that [`serve`] runs;
+//! Owns arguments, output, exit codes and log output. The broker is a library that `serve` runs;
 //! all other commands except `log`, `completions` and `man` use the client library. Exit codes: 0
 //! success, 1 a failed operation, 2 bad usage, 124 the deadline of `consume`.
 //!
