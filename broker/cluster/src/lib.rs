@@ -112,8 +112,8 @@ pub use metadata::record::{
     PartitionChanged, PartitionsAdded, ProducerIdsGranted, ProducerIdsReserved, QUEUES_SINCE,
     QUORUM_SINCE, QuotaChanged, REGISTRY_SINCE, Record, RequestsAnswered, SaltKeyChosen,
     SettingsChanged, SicknessChanged, StoreClaimChanged, StoreProblemChanged, TIERING_SINCE,
-    TopicConfigChanged, TopicCreated, TopicDeleted, TopicsGone, VotersChanged, VotersChosen,
-    WITNESSES_SINCE,
+    TopicConfigChanged, TopicCreated, TopicDeleted, TopicsGone, UPKEEP_SINCE, VotersChanged,
+    VotersChosen, WITNESSES_SINCE,
 };
 pub use metadata::record_error::RecordError;
 pub use metadata::replay_error::ReplayError;

@@ -32,7 +32,7 @@ use super::voters::Voters;
 
 /// The newest version of the metadata's records that this release supports. Version 1 was for
 /// single brokers; the constants below say what each later version adds.
-pub const METADATA_VERSION: u16 = 6;
+pub const METADATA_VERSION: u16 = 7;
 
 /// The first version for several brokers.
 pub(crate) const SEVERAL_BROKERS_SINCE: u16 = 2;
@@ -68,6 +68,10 @@ pub const MIRRORS_SINCE: u16 = 5;
 /// The first version in which brokers ask each other before they delete records or call the cluster
 /// healthy. All records, calls and files that release 0.3.0 cannot read wait for this version.
 pub const WITNESSES_SINCE: u16 = 6;
+
+/// The first version with the facts that a cluster needs for its upkeep, such as the age of copied
+/// records. All records, calls and files that release 0.4.0 cannot read wait for this version.
+pub const UPKEEP_SINCE: u16 = 7;
 
 /// The minimum size of an encoded record: kind, version and length.
 pub(crate) const RECORD_BYTES_MIN: usize = 8;
