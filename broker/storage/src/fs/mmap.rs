@@ -151,7 +151,7 @@ impl AsRef<[u8]> for Region {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::fs::system::report_missing;
+    use crate::fs::system::{EVICTIONS_MAX, report_missing};
 
     fn mapped(bytes: usize) -> (Arc<fs::File>, Arc<FileMap>) {
         let file = Arc::new(tempfile::tempfile().expect("a temporary file"));
@@ -168,8 +168,11 @@ mod tests {
         if !system().knows_residency(&file) {
             return report_missing("reads from the page cache only");
         }
-        system().forget(&file, 0, 1 << 20);
-        assert!(!map.is_resident(0, 400_000));
+        let is_evicted = (0..EVICTIONS_MAX).any(|_| {
+            system().forget(&file, 0, 1 << 20);
+            !map.is_resident(0, 400_000)
+        });
+        assert!(is_evicted);
         map.populate(0, 400_000).unwrap();
         assert!(map.is_resident(0, 400_000));
     }

@@ -265,7 +265,7 @@ mod tests {
     use std::os::unix::fs::MetadataExt;
 
     use super::*;
-    use crate::fs::system::report_missing;
+    use crate::fs::system::{EVICTIONS_MAX, report_missing};
 
     #[test]
     fn set_length_releases_preallocated_blocks() {
@@ -294,9 +294,11 @@ mod tests {
         if !system().knows_residency(&fs::File::open(folder.path()).unwrap()) {
             return report_missing("reads from the page cache only");
         }
-        file.forget(0, 100_000);
-        let refused = file.read_nonblocking(50_000, &mut buffer).unwrap_err();
-        assert_eq!(refused.kind(), io::ErrorKind::WouldBlock);
+        let refused = (0..EVICTIONS_MAX).find_map(|_| {
+            file.forget(0, 100_000);
+            file.read_nonblocking(50_000, &mut buffer).err()
+        });
+        assert_eq!(refused.expect("a refused read").kind(), io::ErrorKind::WouldBlock);
         assert_eq!(file.read_at(50_000, &mut buffer).unwrap(), 8_000);
         assert_eq!(file.read_nonblocking(50_000, &mut buffer).unwrap(), 8_000);
     }

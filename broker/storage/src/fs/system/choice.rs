@@ -19,6 +19,11 @@ pub(in crate::fs) fn system() -> &'static dyn System {
     }
 }
 
+/// How often a test evicts pages in order to see them missing. The question whether a page is in
+/// memory makes the kernel read ahead, and on a busy machine the page can arrive before the answer.
+#[cfg(test)]
+pub(in crate::fs) const EVICTIONS_MAX: usize = 100;
+
 /// Reports that a test leaves out its checks of a feature. In CI that is a failure, unless the
 /// fallbacks are under test.
 #[cfg(test)]

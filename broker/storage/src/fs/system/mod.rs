@@ -11,6 +11,6 @@ mod linux;
 #[cfg(target_os = "linux")]
 mod syncfs;
 
-#[cfg(test)]
-pub(super) use choice::report_missing;
 pub(super) use choice::system;
+#[cfg(test)]
+pub(super) use choice::{EVICTIONS_MAX, report_missing};
