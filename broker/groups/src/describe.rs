@@ -5,9 +5,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use thalweg_base::SavedProgress;
-use thalweg_protocol::{GroupEpoch, LeaderEpoch, Offset, TopicPartition};
+use thalweg_protocol::{GroupEpoch, LeaderEpoch, Offset, TimestampMs, TopicPartition};
 
 use crate::error::GroupError;
+use crate::former_topics::former_topics;
 use crate::group::Group;
 use crate::member::Member;
 use crate::offsets::own_epoch;
@@ -21,20 +22,43 @@ use crate::request::{
 };
 use crate::state::Groups;
 
+/// How much a group is used. The liveliest groups sort first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Activity {
+    HasMembers,
+    /// A queue without members, which may have workers that use HTTP.
+    Queue,
+    /// The whole minutes since the last member or commit.
+    Unused {
+        minutes: u64,
+    },
+}
+
+impl Activity {
+    fn of(group: &Group, wall: TimestampMs) -> Self {
+        match group.unused_ms(wall) {
+            None => Self::HasMembers,
+            Some(_) if group.is_queue() => Self::Queue,
+            Some(ms) => Self::Unused { minutes: ms / 60_000 },
+        }
+    }
+}
+
 /// The figures of one group, for the metrics.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GroupFigures {
     pub group: Name,
     pub state: GroupState,
     pub members: usize,
+    pub activity: Activity,
     /// The number of times that its partitions were reassigned.
     pub rebalances: u64,
     /// The total time for which partitions had no owner.
     pub stall: Duration,
     pub commits: u64,
     /// The committed offset of each partition that it reads; [`Offset::NONE`] if there is none.
-    /// Leaves out the copied offsets in mirrors: the group runs at the source, so its lag here is
-    /// no reason for an alert.
+    /// Leaves out former topics, and the copied offsets in mirrors: the group runs at the source,
+    /// so its lag here is no reason for an alert.
     pub offsets: Vec<(TopicPartition, Offset)>,
     /// For a queue, its progress in each of those partitions.
     pub queue: Option<Vec<SavedProgress>>,
@@ -72,6 +96,10 @@ pub(crate) fn describe(
     let described = |(id, member): (&Name, &Member)| describe_member(id, member, context);
     let assignor = group.stored.as_ref().map(|stored| stored.assignor.clone());
     let members = group.members.iter().map(described);
+    let mut former = former_topics(group, context.topics);
+    former.retain(|topic| context.topics.name_of(*topic).is_some());
+    let has_pending = groups.pending_offsets.count(name) > 0;
+    let unused_ms = |time| group.unused_ms(time).filter(|_| !has_pending).unwrap_or(0);
     Ok(DescribedGroup {
         group: name.to_owned(),
         kind: group.kind(),
@@ -81,6 +109,8 @@ pub(crate) fn describe(
         protocol_type: group.classic.protocol_type().to_owned(),
         members: members.chain(group.describe_classic(context)).collect(),
         offsets: group.describe_offsets(context.topics),
+        former_topics: former.into_iter().collect(),
+        unused_ms: context.expiry_time().map(unused_ms),
         rebalances: group.figures.rebalances,
         stall_ms: u64::try_from(stall_ms).unwrap_or(u64::MAX),
         commits_per_minute,
@@ -92,14 +122,17 @@ pub(crate) fn describe(
 pub(crate) fn figures(groups: &Groups, context: &GroupContext<'_>) -> Vec<GroupFigures> {
     let figures = |(name, group): (&Name, &Group)| {
         let read = group.read_partitions(&group.classic_owners(context.topics), context.topics);
-        let is_here =
-            |at: &TopicPartition| !(group.is_copied(*at) && context.topics.is_mirror(at.topic));
-        let read: Partitions = read.iter().filter(is_here).collect();
+        let former = former_topics(group, context.topics);
+        let is_read_here = |at: &TopicPartition| {
+            !former.contains(&at.topic) && !group.is_at_source(*at, context.topics)
+        };
+        let read: Partitions = read.iter().filter(is_read_here).collect();
         let committed = |at| (at, group.committed(at).map_or(Offset::NONE, |it| it.offset));
         let progress = || read.iter().filter_map(|at| group.progress(at)).collect();
         GroupFigures {
             group: Arc::clone(name),
             state: group.state(),
+            activity: Activity::of(group, context.wall),
             members: group.count(),
             rebalances: group.figures.rebalances,
             stall: group.figures.stall(context.now),

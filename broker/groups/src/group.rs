@@ -43,6 +43,8 @@ pub(crate) struct Group {
     pub(crate) stored: Option<StoredGroup>,
     pub(crate) members: BTreeMap<Name, Member>,
     pub(crate) offsets: HashMap<TopicPartition, CommittedOffset>,
+    /// The wall-clock time at which the group left each of its former topics.
+    pub(crate) departures: BTreeMap<TopicId, TimestampMs>,
     /// The owner of each partition, including revoked ones that were not released yet.
     pub(crate) owners: HashMap<TopicPartition, Owner>,
     /// The number of entries in `owners` for each topic that has any.
@@ -158,6 +160,13 @@ impl Group {
         self.stored.as_ref().map(|stored| stored.empty_since.unwrap_or(wall))
     }
 
+    /// The time until `wall` without a member and without a commit; `None` if it has members.
+    pub(crate) fn unused_ms(&self, wall: TimestampMs) -> Option<u64> {
+        let commits = self.offsets.values().map(|offset| offset.commit_time);
+        let last_use = commits.fold(self.empty_since(wall)?, Ord::max);
+        Some(wall.since(last_use).max(0).unsigned_abs())
+    }
+
     /// The names of some members with their clients, so that an operator can find them.
     pub(crate) fn named_members(&self) -> Vec<String> {
         let named = |(id, member): (&Name, &Member)| {
@@ -189,6 +198,11 @@ impl Group {
     pub(crate) fn is_copied(&self, at: TopicPartition) -> bool {
         self.committed(at).is_some_and(|committed| committed.leader_epoch == LeaderEpoch::COPIED)
             && !self.has_own_save(at)
+    }
+
+    /// Whether the offset is a copy in a mirror, so that the group reads in another cluster.
+    pub(crate) fn is_at_source(&self, at: TopicPartition, topics: &dyn Topics) -> bool {
+        self.is_copied(at) && topics.is_mirror(at.topic)
     }
 
     /// Whether the stored state of a queue is *outdated*: it may count records as finished that

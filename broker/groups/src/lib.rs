@@ -25,6 +25,7 @@ mod describe;
 mod ended;
 mod error;
 mod figures;
+mod former_topics;
 mod group;
 mod invariants;
 mod kind;
@@ -59,7 +60,7 @@ pub use classic::{
     StoredAssignment, StoredClassicMember, StoredGeneration, SyncGroup, Synced,
 };
 pub use client_info::ClientInfo;
-pub use describe::GroupFigures;
+pub use describe::{Activity, GroupFigures};
 pub use error::GroupError;
 pub use kind::{GroupKind, Role};
 pub use limits::{check_group, check_queue_name};

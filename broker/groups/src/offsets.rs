@@ -4,7 +4,6 @@
 //! offset belongs to a transaction that has not ended. An *empty entry* only notes that the group
 //! reads a partition, in which it has committed nothing.
 
-use std::collections::HashMap;
 use std::sync::Arc;
 
 use thalweg_base::Monotonic;
@@ -229,17 +228,14 @@ pub(crate) fn delete_offsets(
     let (name, group) =
         found.ok_or_else(|| GroupError::UnknownGroup { group: delete.group.clone() })?;
     let name = Arc::clone(name);
-    let reads = |topic: TopicId| {
-        group.subscribed.topics().contains_key(&topic) || group.may_read(topic, context.topics)
+    let subscribed = group.subscribed_topics(context.topics);
+    let is_read = |topic: TopicId| match &subscribed {
+        Some(subscribed) => subscribed.contains(&topic),
+        None => context.topics.name_of(topic).is_some(),
     };
-    // Once for each topic: the subscriptions of all classic members have to be decoded for it.
-    let mut topics: HashMap<TopicId, bool> = HashMap::new();
-    for at in &delete.partitions {
-        topics.entry(at.topic).or_insert_with_key(|topic| reads(*topic));
-    }
     let mut each = Vec::with_capacity(delete.partitions.len());
     for at in delete.partitions.iter().copied() {
-        if topics.get(&at.topic).is_some_and(|is_read| *is_read) {
+        if is_read(at.topic) {
             let group = shortened(&delete.group);
             let topic = context.name_of_topic(at.topic);
             each.push((at, Err(GroupError::Subscribed { group, topic })));
@@ -252,22 +248,29 @@ pub(crate) fn delete_offsets(
     Ok(each)
 }
 
-/// Deletes the offsets of groups that have had no members for longer than the retention time.
-pub(crate) fn expire_offsets(groups: &mut Groups, wall: TimestampMs) {
+/// Deletes the offsets that nobody has used for longer than the retention time: those of groups
+/// without members, and those of former topics.
+pub(crate) fn expire_offsets(groups: &mut Groups, expiry_time: TimestampMs) {
     let mut expired = Vec::new();
     for (name, group) in groups.table.iter().filter(|(_, group)| !group.is_queue()) {
         let kept = groups.options.retention_of(name);
         let kept_ms = i64::try_from(kept.as_millis()).unwrap_or(i64::MAX);
-        let Some(empty_since) = group.empty_since(wall) else { continue };
+        let is_old = |time: TimestampMs| expiry_time.since(time) > kept_ms;
         let mut has_pending = groups.pending_offsets.count(name) > 0;
         if planted(Defect::ExpireWithPendingOffsets) {
             has_pending = false;
         }
-        if has_pending || wall.since(empty_since) <= kept_ms {
-            continue;
+        let is_abandoned = !has_pending && group.empty_since(expiry_time).is_some_and(is_old);
+        // A live group may always have a pending offset in some other partition.
+        let is_left = |at: TopicPartition| {
+            group.departures.get(&at.topic).copied().is_some_and(is_old)
+                && groups.pending_offsets.list(name, at).is_empty()
+        };
+        for (at, offset) in &group.offsets {
+            if is_old(offset.commit_time) && (is_abandoned || is_left(*at)) {
+                expired.push((Arc::clone(name), *at));
+            }
         }
-        let old = group.offsets.iter().filter(|(_, o)| wall.since(o.commit_time) > kept_ms);
-        expired.extend(old.map(|(at, _)| (Arc::clone(name), *at)));
     }
     forget_all(groups, expired);
 }

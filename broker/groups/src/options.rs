@@ -36,7 +36,7 @@ pub struct GroupOptions {
     pub metadata_bytes_max: usize,
     /// The size of all saves of one broker beyond which the scans of their queues pause.
     pub save_bytes_max: usize,
-    /// The retention time of offsets in a group without members.
+    /// The retention time of offsets in a group without members, and in former topics.
     pub offsets_retention: Duration,
     /// Retention times of single groups. A name that ends in `*` is a prefix. The first match
     /// applies.
@@ -75,7 +75,7 @@ impl GroupOptions {
         }
     }
 
-    /// The retention time of the offsets of `group` once it has no members.
+    /// The retention time of the offsets of `group` once nobody uses them.
     pub fn retention_of(&self, group: &str) -> Duration {
         let fits = |(name, _): &&(String, Duration)| match name.strip_suffix('*') {
             Some(start) => group.starts_with(start),
@@ -167,6 +167,7 @@ pub trait Topics: Sync {
 
 /// The context of a request: the time, the topics, and the sizes of other shards.
 #[derive(Clone, Copy)]
+#[expect(clippy::struct_excessive_bools, reason = "facts about the cluster, not states")]
 pub struct GroupContext<'a> {
     /// The time for sessions.
     pub now: Monotonic,
@@ -197,6 +198,8 @@ pub struct GroupContext<'a> {
     pub is_upgraded: bool,
     /// Whether the cluster has metadata version 5, which queues and copied offsets need.
     pub has_queues: bool,
+    /// Whether the cluster has metadata version 7, which stores when a group has left a topic.
+    pub stores_departures: bool,
 }
 
 impl GroupContext<'_> {

@@ -24,6 +24,7 @@ use thalweg_protocol::{GroupEpoch, MemberEpoch, TopicPartition};
 use crate::assignor::{Assignor, Candidate, assignor, default_assignor};
 use crate::classic::try_complete_rebalance;
 use crate::error::GroupError;
+use crate::former_topics::note_departures;
 use crate::group::Group;
 use crate::member::Member;
 use crate::membership::EpochClaim;
@@ -52,6 +53,10 @@ pub(crate) fn settle(groups: &mut Groups, context: &GroupContext<'_>) {
         }
         if let Some(group) = groups.table.get_mut(&name) {
             group.changed = false;
+            // Otherwise each join of a rebalance would decode the subscriptions of all members.
+            if group.classic.is_empty() || !group.classic.is_rebalancing() {
+                note_departures(groups, &name, context);
+            }
         }
         count_unowned(groups, &name, context);
     }

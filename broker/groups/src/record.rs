@@ -6,13 +6,14 @@
 //! share kinds 1 and 2. Kinds 3 to 5 are for consumer groups, 6 to 8 for classic ones. Kinds 9 to
 //! 12 are for transactions, and exist only from metadata version 4 on. Kinds 13 and 14 name
 //! creators, and kinds 15 and 16 are the saves and the topics of a queue, from version 5 on.
+//! Kind 17 is the departure of a group from a topic, from version 7 on.
 
 use std::sync::Arc;
 
 use bytes::Bytes;
 use thalweg_protocol::codec::{DecodeError, Reader, Writer};
 use thalweg_protocol::native::Wire;
-use thalweg_protocol::{ProducerId, TopicId, TopicPartition};
+use thalweg_protocol::{ProducerId, TimestampMs, TopicId, TopicPartition};
 
 use crate::classic::{
     StoredAssignment, StoredClassicMember, StoredGeneration, put_assignment, put_classic_member,
@@ -70,6 +71,8 @@ pub enum Record {
     Save(Name, TopicPartition, u8, Option<Save>),
     /// The id of the topic with this name that a queue reads.
     QueueTopic(Name, Name, Option<TopicId>),
+    /// The time at which a group left a topic in which it has offsets.
+    Departure(Name, TopicId, Option<TimestampMs>),
 }
 
 /// Why a record cannot be read.
@@ -99,6 +102,7 @@ const GROUP_CREATOR: u16 = 13;
 const TRANSACTION_CREATOR: u16 = 14;
 const SAVE: u16 = 15;
 const QUEUE_TOPIC: u16 = 16;
+const DEPARTURE: u16 = 17;
 
 /// The version of all values so far.
 const VERSION: u16 = 0;
@@ -123,6 +127,7 @@ impl Record {
                 | Self::TransactionCreator(_, None)
                 | Self::Save(_, _, _, None)
                 | Self::QueueTopic(_, _, None)
+                | Self::Departure(_, _, None)
         )
     }
 
@@ -162,6 +167,10 @@ impl Record {
                 put_key(&mut writer, QUEUE_TOPIC, group);
                 writer.text(topic);
             }
+            Self::Departure(group, topic, _) => {
+                put_key(&mut writer, DEPARTURE, group);
+                writer.put(topic.as_bytes());
+            }
             Self::Barrier => writer.u16(BARRIER),
             Self::GroupCreator(group, _) => put_key(&mut writer, GROUP_CREATOR, group),
             Self::TransactionCreator(id, _) => put_key(&mut writer, TRANSACTION_CREATOR, id),
@@ -187,6 +196,7 @@ impl Record {
             Self::LastMarker(_, value) => put_last_marker(&mut writer, (*value)?),
             Self::Save(_, _, _, value) => value.as_ref()?.encode(&mut writer),
             Self::QueueTopic(_, _, id) => writer.put(id.as_ref()?.as_bytes()),
+            Self::Departure(_, _, time) => put_i64(&mut writer, (*time)?.get()),
             Self::Barrier => {}
             Self::GroupCreator(_, user) | Self::TransactionCreator(_, user) => {
                 writer.text(user.as_ref()?);
@@ -199,7 +209,7 @@ impl Record {
     pub fn decode(key: Bytes, value: Option<Bytes>) -> Result<Option<Self>, RecordError> {
         let mut key = Reader::new(key);
         let kind = key.u16("key.kind")?;
-        if !(OFFSET..=QUEUE_TOPIC).contains(&kind) {
+        if !(OFFSET..=DEPARTURE).contains(&kind) {
             return Ok(None);
         }
         let mut value = value.map(|value| open(kind, value)).transpose()?;
@@ -244,6 +254,10 @@ impl Record {
             QUEUE_TOPIC => {
                 let id = take(value, |reader| reader.array("topic").map(TopicId::from_bytes))?;
                 Self::QueueTopic(group, key.text("key.topic")?.into(), id)
+            }
+            DEPARTURE => {
+                let time = take(value, |reader| take_i64(reader, "time").map(TimestampMs::new))?;
+                Self::Departure(group, TopicId::from_bytes(key.array("key.topic")?), time)
             }
             PENDING_OFFSETS => {
                 Self::PendingOffsets(group, take_partition(key)?, take(value, take_pending)?)

@@ -43,7 +43,7 @@ pub(crate) fn follow_replaced_topics(
 }
 
 /// Notes that the group reads the partition of a newer topic that corresponds to `at`, if there
-/// is one.
+/// is one, and unless the group had left the old topic.
 fn read_replacement(
     groups: &mut Groups,
     name: &Name,
@@ -53,7 +53,7 @@ fn read_replacement(
 ) {
     let replacement = TopicPartition::new(newer.id, at.partition);
     let exists = usize::try_from(at.partition.get()).is_ok_and(|it| it < newer.partitions);
-    let group = groups.table.get(name);
+    let group = groups.table.get(name).filter(|group| !group.departures.contains_key(&at.topic));
     if exists && group.is_some_and(|group| !group.offsets.contains_key(&replacement)) {
         let none = CommittedOffset { commit_time: context.wall, ..CommittedOffset::NONE };
         groups.write(Record::Offset(Arc::clone(name), replacement, Some(none)));

@@ -267,8 +267,13 @@ pub struct DescribedGroup {
     /// The purpose of a classic group, such as `consumer`; empty for other groups.
     pub protocol_type: String,
     pub members: Vec<DescribedMember>,
-    /// The partitions that the group reads, by topic id and number.
+    /// The partitions that the group reads or has read, by topic id and number.
     pub offsets: Vec<DescribedOffset>,
+    /// Those topics of `offsets` that the group has left.
+    pub former_topics: Vec<TopicId>,
+    /// The time for which it has certainly had neither a member nor a commit; `None` while the
+    /// clock is in doubt.
+    pub unused_ms: Option<u64>,
     /// The number of reassignments since this coordinator loaded the group.
     pub rebalances: u64,
     /// The time for which partitions had no owner while the group had members, summed over all

@@ -9,6 +9,7 @@ use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::{GroupEpoch, MemberEpoch, TimestampMs};
 
 use crate::error::GroupError;
+use crate::former_topics::note_all_departures;
 use crate::group::new_consumer_group;
 use crate::member::Member;
 use crate::membership::{self, EpochClaim, Fenced};
@@ -109,6 +110,7 @@ pub(crate) fn topics_changed(
 
 /// Deletes expired offsets. Checks all groups, so call it rarely.
 pub(crate) fn clean(groups: &mut Groups, context: &GroupContext<'_>) -> Round {
+    note_all_departures(groups, context);
     if let Some(time) = context.expiry_time() {
         offsets::expire_offsets(groups, time);
     }

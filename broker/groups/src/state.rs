@@ -235,6 +235,11 @@ impl Groups {
         offset: CommittedOffset,
         context: &GroupContext<'_>,
     ) {
+        // Without members, only commits show what a group reads.
+        let returns = |group: &Group| group.is_empty() && group.departures.contains_key(&at.topic);
+        if self.table.get(name).is_some_and(returns) {
+            self.write(Record::Departure(Arc::clone(name), at.topic, None));
+        }
         self.write(Record::Offset(Arc::clone(name), at, Some(offset)));
         self.table.offset_topics.remember_name(at.topic, context.topics);
         match self.table.get_mut(name) {
@@ -300,6 +305,10 @@ impl Groups {
 
     /// Removes a group without members and offsets.
     pub(crate) fn forget_group(&mut self, name: &Name) {
+        let departures = self.table.get(name).map(|group| group.departures.clone());
+        for topic in departures.unwrap_or_default().into_keys() {
+            self.write(Record::Departure(Arc::clone(name), topic, None));
+        }
         if self.table.get(name).is_some_and(|group| group.classic.generation.is_some()) {
             self.write(Record::Generation(Arc::clone(name), None));
         }

@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, HashMap, hash_map};
 use std::sync::Arc;
 
-use thalweg_protocol::{MemberEpoch, TopicId, TopicPartition};
+use thalweg_protocol::{MemberEpoch, TimestampMs, TopicId, TopicPartition};
 
 use crate::classic::ClassicMember;
 use crate::group::Group;
@@ -122,6 +122,7 @@ impl GroupTable {
             }
             Record::Save(group, at, slot, save) => self.replay_save(group, at, slot, save),
             Record::QueueTopic(group, topic, id) => self.replay_topic_name(group, topic, id),
+            Record::Departure(group, topic, time) => self.replay_departure(group, topic, time),
             Record::PendingOffsets(..)
             | Record::LastMarker(..)
             | Record::GroupCreator(..)
@@ -222,6 +223,14 @@ impl GroupTable {
         }
     }
 
+    fn replay_departure(&mut self, name: Name, topic: TopicId, time: Option<TimestampMs>) {
+        if let Some(time) = time {
+            self.group(name).departures.insert(topic, time);
+        } else if let Some(group) = self.groups.get_mut(&name) {
+            group.departures.remove(&topic);
+        }
+    }
+
     fn group(&mut self, name: Name) -> &mut Group {
         self.groups.entry(name).or_default()
     }
@@ -250,6 +259,9 @@ impl GroupTable {
             records.extend(group.classic.stored(&name()));
             for (at, offset) in group.offsets.iter().collect::<BTreeMap<_, _>>() {
                 records.push(Record::Offset(name(), *at, Some(offset.clone())));
+            }
+            for (topic, time) in &group.departures {
+                records.push(Record::Departure(name(), *topic, Some(*time)));
             }
             for (topic, id) in &group.topic_names {
                 records.push(Record::QueueTopic(name(), Arc::clone(topic), Some(*id)));

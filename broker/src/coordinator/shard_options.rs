@@ -13,7 +13,7 @@ use super::shares::{BrokerShares, ShardShares};
 use super::topics::ImageTopics;
 use super::writer::Released;
 use crate::base::{Clock, Readiness, Tasks};
-use crate::cluster::{Heartbeats, MetadataHandle, OPERATIONS_SINCE, QUEUES_SINCE};
+use crate::cluster::{Heartbeats, MetadataHandle, OPERATIONS_SINCE, QUEUES_SINCE, UPKEEP_SINCE};
 use crate::metrics::CoordinatorMetrics;
 use crate::partition::Table;
 use thalweg_groups::{GroupContext, GroupOptions, ShardState, TransactionOptions};
@@ -76,6 +76,7 @@ impl ShardOptions {
             transactional_ids_elsewhere: elsewhere.transactional_ids,
             save_bytes_elsewhere: elsewhere.save_bytes,
             has_queues: topics.image.metadata_version() >= QUEUES_SINCE,
+            stores_departures: topics.image.metadata_version() >= UPKEEP_SINCE,
             other_shards: Some(shares),
             user: None,
             is_upgraded: topics.image.metadata_version() >= OPERATIONS_SINCE,

@@ -49,7 +49,8 @@ settings! {
         groups_max: u32 = 20_000, Allowed::Count(1, 10_000_000);
         /// The longest commit metadata, in bytes.
         metadata_bytes_max: u32 = 4_096, Allowed::Count(0, 32_768);
-        /// How long the offsets of a group are kept after its last member has left.
+        /// How long the offsets of a group are kept after its last member has left, or after its
+        /// members have stopped reading their topic.
         offsets_retention_ms: Millis = Millis::hours(7 * 24),
             Allowed::Time(Millis::new(1), Millis::hours(24 * 365 * 100));
         /// Retention times of single groups, each GROUP=TIME. A name that ends in * means all

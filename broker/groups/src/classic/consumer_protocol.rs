@@ -1,5 +1,6 @@
 //! The subscriptions and assignments of consumers, which are opaque to the protocol of groups. Read
-//! only to describe groups and to compare subscriptions, so invalid bytes do no harm.
+//! only to describe groups, to compare subscriptions, and to find the topics that nobody reads.
+//! Invalid bytes do no harm.
 
 use std::collections::BTreeSet;
 

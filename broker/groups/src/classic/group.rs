@@ -90,18 +90,15 @@ impl Group {
         assigned.into_iter().flatten().flat_map(of_topic).collect()
     }
 
-    /// Whether a classic member may read the topic. Subscriptions that cannot be read may contain
-    /// any topic.
-    pub(crate) fn may_read(&self, topic: TopicId, topics: &dyn Topics) -> bool {
-        let Some(name) = topics.name_of(topic) else { return false };
-        let reads = |stored: &StoredClassicMember| {
-            let subscriptions = stored.protocols.iter().map(|protocol| &protocol.subscription);
-            let read: Option<Vec<BTreeSet<String>>> =
-                subscriptions.map(subscribed_topics).collect();
-            let read = read.filter(|_| self.is_consumer());
-            read.is_none_or(|read| read.iter().any(|topics| topics.contains(name)))
-        };
-        self.classic.newest().any(|(_, stored)| reads(stored))
+    /// The existing topics to which members of either protocol are subscribed. `None` if a
+    /// subscription cannot be decoded, and so may contain any topic.
+    pub(crate) fn subscribed_topics(&self, topics: &dyn Topics) -> Option<BTreeSet<TopicId>> {
+        let mut names = BTreeSet::new();
+        for protocol in self.classic.newest().flat_map(|(_, stored)| &stored.protocols) {
+            names.extend(subscribed_topics(&protocol.subscription).filter(|_| self.is_consumer())?);
+        }
+        let classic = names.iter().filter_map(|name| topics.named(name)).map(|facts| facts.id);
+        Some(classic.chain(self.subscribed.topics().keys().copied()).collect())
     }
 
     /// The response to the join of a member of the current generation.

@@ -169,7 +169,7 @@ impl Classic {
         self.rebalance.iter().flat_map(|rebalance| &rebalance.joiners)
     }
 
-    pub(super) fn is_rebalancing(&self) -> bool {
+    pub(crate) fn is_rebalancing(&self) -> bool {
         self.generation.as_ref().is_some_and(|stored| stored.is_rebalancing)
     }
 

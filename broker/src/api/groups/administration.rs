@@ -110,6 +110,8 @@ fn withhold_topics(view: &View, group: &mut DescribedGroup) -> Result<(), Failur
     // A deleted topic has no name any more.
     let hidden: BTreeSet<_> = hidden.map(|it| it.topic).filter(|name| !name.is_empty()).collect();
     group.hidden_topics = hidden.len();
+    let shown: BTreeSet<_> = group.offsets.iter().map(|offset| offset.partition.topic).collect();
+    group.former_topics.retain(|topic| shown.contains(topic));
     Ok(())
 }
 

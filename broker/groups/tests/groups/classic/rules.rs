@@ -843,3 +843,38 @@ fn transaction_of_a_replaced_instance_commits_no_offset() {
     assert!(matches!(refused, Err(GroupError::FencedInstance { .. })), "{refused:?}");
     assert_eq!(tester.commit_in_transaction(current), Ok(()));
 }
+
+#[test]
+fn only_offsets_of_former_topics_expire_with_members() {
+    type Change = fn(&mut Tester, JoinGroup);
+    let cases: [(&str, bool, Change); 5] = [
+        ("left", false, |tester, other| drop(tester.join(other))),
+        ("unknown protocol", true, |tester, other| {
+            tester.join(JoinGroup { protocol_type: "connect".to_owned(), ..other });
+        }),
+        ("assigned without a subscription", true, |tester, other| {
+            let leader = tester.join(other);
+            tester.sync(&leader, vec![("a".to_owned(), encode(1, &[0]))]);
+        }),
+        ("a reader is joining", true, |tester, other| {
+            tester.join(other);
+            tester.begin_join(join("b"));
+        }),
+        ("pending", true, |tester, other| {
+            tester.join(other);
+            tester.commit_in_transaction(tester.commit_of("", -1, 6)).unwrap();
+        }),
+    ];
+    for (name, is_kept, change) in cases {
+        let mut tester = Tester::new();
+        tester.world.create("other", 1);
+        tester.commit("", -1, 5).unwrap();
+        let protocols = vec![protocol("range", &["other"])];
+        change(&mut tester, JoinGroup { protocols, ..join("a") });
+        tester.now += 8 * 24 * 3_600_000;
+        with_context(&tester.world, tester.now, |context| tester.state.clean(context));
+        let offsets = tester.describe().offsets;
+        let has_offset = offsets.iter().any(|it| it.committed.offset == Offset::new(5));
+        assert_eq!(has_offset, is_kept, "{name}");
+    }
+}

@@ -13,6 +13,7 @@ mod client;
 mod costs;
 mod defects;
 mod described;
+mod former_topics;
 mod limits;
 mod network;
 mod queues;

@@ -4,11 +4,11 @@ use bytes::Bytes;
 use thalweg_base::QueueProgress;
 use thalweg_groups::{
     Answer, Basis, Commit, CommitItem, DeleteOffsets, GroupContext, GroupOptions, QueueCall,
-    QueueReply, QueueStart, QueueStep, Record, Request, Save, StepOutcome,
+    QueueReply, QueueStart, QueueStep, Record, Request, Role, Save, StepOutcome,
 };
 use thalweg_protocol::{LeaderEpoch, MemberEpoch, Offset, TopicId, TopicPartition};
 
-use super::rules::Tester;
+use super::rules::{Tester, join};
 use super::sim::with_context;
 use super::world::at;
 
@@ -162,4 +162,16 @@ fn saves_of_all_shards_share_their_memory() {
         let expected = QueueReply { outcomes: vec![StepOutcome::Confirmed], is_full };
         assert_eq!(reply(round.answers.remove(0).unwrap()), expected);
     }
+}
+
+#[test]
+fn queue_has_no_former_topics() {
+    let mut tester = Tester::new();
+    let topic = create_queue(&mut tester);
+    tester.topic("other", 1);
+    tester.ask(Request::QueueHeartbeat(join("a", &["other"]), Role::ShareConsumer)).unwrap();
+    tester.now += 30 * 24 * 3_600_000;
+    tester.clean();
+    assert!(tester.describe().unwrap().former_topics.is_empty());
+    assert_eq!(tester.committed(at(topic, 0)).offset, Offset::new(5));
 }

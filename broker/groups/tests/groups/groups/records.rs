@@ -66,6 +66,8 @@ fn every_kind() -> Vec<(&'static str, Record)> {
         ("save_gone", Record::Save(group(), at(topic, 3), 1, None)),
         ("queue_topic", Record::QueueTopic(group(), "jobs".into(), Some(topic))),
         ("queue_topic_gone", Record::QueueTopic(group(), "jobs".into(), None)),
+        ("departure", Record::Departure(group(), topic, Some(TIME))),
+        ("departure_gone", Record::Departure(group(), topic, None)),
     ]
 }
 

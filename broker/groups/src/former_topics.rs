@@ -1,0 +1,67 @@
+//! The *former topics* of a group: it has offsets in them, but has left them for other topics.
+//!
+//! They are no part of its lag, and their offsets expire although the group has members. The
+//! *departure*, which is the time at which the group left a topic, is stored, so that a load does
+//! not restart the retention.
+//!
+//! ```text
+//! read   -> former: the members read other topics, and no member reads this topic
+//! former -> read:   a member subscribes to it; or the group has no members, and commits in it or
+//!                   has no other offsets
+//! ```
+//!
+//! A queue has no former topics: its jobs wait for a worker, which need not be a member.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use thalweg_protocol::TopicId;
+
+use crate::group::Group;
+use crate::options::{GroupContext, Topics};
+use crate::record::{Name, Record};
+use crate::state::Groups;
+
+/// Makes the stored departures of a group match its former topics.
+pub(crate) fn note_departures(groups: &mut Groups, name: &Name, context: &GroupContext<'_>) {
+    if !context.stores_departures {
+        return;
+    }
+    let Some(group) = groups.table.get(name) else { return };
+    let former = former_topics(group, context.topics);
+    let stored: BTreeSet<TopicId> = group.departures.keys().copied().collect();
+    for topic in former.symmetric_difference(&stored) {
+        let time = former.contains(topic).then_some(context.wall);
+        groups.write(Record::Departure(Arc::clone(name), *topic, time));
+    }
+}
+
+/// Does the same for all groups, including those that an upgrade or a rebalance has left outdated.
+pub(crate) fn note_all_departures(groups: &mut Groups, context: &GroupContext<'_>) {
+    // In order, so that equal histories write equal records.
+    let names: BTreeSet<Name> = groups.table.iter().map(|(name, _)| Arc::clone(name)).collect();
+    for name in &names {
+        note_departures(groups, name, context);
+    }
+}
+
+pub(crate) fn former_topics(group: &Group, topics: &dyn Topics) -> BTreeSet<TopicId> {
+    if group.is_queue() {
+        return BTreeSet::new();
+    }
+    let Some(mut read) = group.subscribed_topics(topics) else { return BTreeSet::new() };
+    // The leader of a classic group may assign topics to which nobody has subscribed.
+    read.extend(group.classic_owners(topics).keys().map(|at| at.topic));
+    let own = group.offsets.keys().filter(|at| !group.is_at_source(**at, topics));
+    let with_offsets: BTreeSet<TopicId> = own.map(|at| at.topic).collect();
+    let was_left = |topic: &TopicId| group.departures.contains_key(topic);
+    if group.is_empty() && with_offsets.iter().all(was_left) {
+        return BTreeSet::new();
+    }
+    let is_former = |topic: &TopicId| {
+        // Members that read nothing prove no change, and neither does metadata without the topic.
+        let is_unknown = read.is_empty() || topics.name_of(*topic).is_none();
+        if is_unknown { was_left(topic) } else { !read.contains(topic) }
+    };
+    with_offsets.into_iter().filter(is_former).collect()
+}
