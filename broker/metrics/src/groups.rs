@@ -193,13 +193,15 @@ pub(crate) struct Current {
     updates: u64,
 }
 
-/// An update of all groups.
+/// An update of all groups. Those that come first in it get the series.
 #[derive(Debug)]
 pub struct GroupUpdate<'a> {
     series: &'a GroupSeries,
     current: MutexGuard<'a, Current>,
     count: u64,
     left_out: u64,
+    groups_shown: usize,
+    partitions_shown: usize,
 }
 
 impl GroupSeries {
@@ -221,19 +223,31 @@ impl GroupSeries {
         // After a panic during an update, this one ends the series that are no longer needed.
         let mut current = self.current.locked();
         current.updates += 1;
-        GroupUpdate { series: self, current, count: 0, left_out: 0 }
+        GroupUpdate {
+            series: self,
+            current,
+            count: 0,
+            left_out: 0,
+            groups_shown: 0,
+            partitions_shown: 0,
+        }
     }
 }
 
 impl GroupUpdate<'_> {
+    pub fn has_series(&self, group: &str) -> bool {
+        self.current.groups.contains_key(group)
+    }
+
     pub fn group(&mut self, name: &str, group: &GroupShown<'_>) {
         self.count += 1;
         let update = self.current.updates;
-        if !self.current.groups.contains_key(name) {
-            if self.current.groups.len() >= self.series.groups_max || name.len() > NAME_BYTES_MAX {
-                self.left_out += 1;
-                return;
-            }
+        if self.groups_shown >= self.series.groups_max || name.len() > NAME_BYTES_MAX {
+            self.left_out += 1;
+            return;
+        }
+        self.groups_shown += 1;
+        if !self.has_series(name) {
             let metrics = GroupMetrics::new(&self.series.registry, name);
             self.current.groups.insert(name.to_owned(), metrics);
         }
@@ -251,16 +265,15 @@ impl GroupUpdate<'_> {
         partition: PartitionIndex,
         lag: LagShown,
     ) {
+        if self.partitions_shown >= self.series.partitions_max || group.len() > NAME_BYTES_MAX {
+            self.left_out += 1;
+            return;
+        }
+        self.partitions_shown += 1;
         let update = self.current.updates;
         let labels = [group, topic.as_str(), &partition.to_string()];
         let key = PartitionKey { group: group.to_owned(), topic: topic.clone(), partition };
         if !self.current.partitions.contains_key(&key) {
-            if self.current.partitions.len() >= self.series.partitions_max
-                || group.len() > NAME_BYTES_MAX
-            {
-                self.left_out += 1;
-                return;
-            }
             let records = self.series.lag_records.get(&labels);
             let metrics = LagGauges { records, seconds: None, last_update: update };
             self.current.partitions.insert(key.clone(), metrics);
@@ -273,11 +286,13 @@ impl GroupUpdate<'_> {
 
     /// Ends the series of groups and partitions that are missing in this update. If it is not
     /// `complete`, because some shards did not respond, their series are kept for up to
-    /// `INCOMPLETE_UPDATES_MAX` updates.
+    /// `INCOMPLETE_UPDATES_MAX` updates, unless that would exceed a maximum.
     pub fn end(mut self, complete: bool) {
         let registry = &self.series.registry;
         let Current { groups, partitions, updates } = &mut *self.current;
-        let age_max = if complete { 0 } else { INCOMPLETE_UPDATES_MAX };
+        let is_crowded =
+            groups.len() > self.series.groups_max || partitions.len() > self.series.partitions_max;
+        let age_max = if complete || is_crowded { 0 } else { INCOMPLETE_UPDATES_MAX };
         let stays = |last: u64| *updates - last <= age_max;
         groups.retain(|name, metrics| {
             let stays = stays(metrics.last.number);
@@ -409,6 +424,19 @@ mod tests {
         assert_eq!(number(&registry, "thalweg_group_series_left_out"), Some(0.0));
         let text = registry.render();
         assert!(!text.contains("flood"), "{text}");
+    }
+
+    #[test]
+    fn first_groups_of_an_update_displace_others() {
+        for complete in [true, false] {
+            let (registry, series) = series(2, 2);
+            let lag = behind(1, Some(1));
+            show(&series, &[("a", lag), ("b", lag)], true);
+            show(&series, &[("live", lag), ("a", lag), ("b", lag)], complete);
+            assert_eq!(number(&registry, "thalweg_group_members{group=\"live\""), Some(1.0));
+            assert_eq!(number(&registry, "thalweg_group_lag_records{group=\"live\""), Some(1.0));
+            assert!(lines(&registry, "b").is_empty());
+        }
     }
 
     #[test]

@@ -263,7 +263,12 @@ impl Lag {
         let wall = self.clock.wall();
         let image = self.metadata.image();
         let mut showing = series.begin();
-        for group in groups {
+        // The series are limited. Among equally lively groups they stay where they are.
+        let mut ranked: Vec<_> = groups.iter().collect();
+        ranked.sort_by_cached_key(|&group| {
+            (group.activity, !showing.has_series(&group.group), &group.group)
+        });
+        for group in ranked {
             let state = match group.state {
                 GroupState::Empty => "empty",
                 GroupState::Assigning => "assigning",
