@@ -71,6 +71,7 @@ pub struct Metrics {
     registry: Registry,
     topics: Topics,
     partitions: Partitions,
+    lazy_request_histograms: bool,
     pub broker: BrokerMetrics,
     pub connections: Arc<ConnectionMetrics>,
     pub http: Arc<HttpMetrics>,
@@ -144,6 +145,7 @@ impl Metrics {
         Arc::new(Self {
             topics: Topics::new(registry.clone(), config.topic_series_max),
             partitions: Partitions::new(&registry, config.partition_series_max),
+            lazy_request_histograms: config.lazy_request_histograms,
             broker,
             connections: Arc::new(ConnectionMetrics::new(&registry)),
             http: Arc::new(HttpMetrics::register(&registry, &[])),
@@ -178,7 +180,11 @@ impl Metrics {
 
     /// One kind of request of one protocol, such as `("native", "produce")`.
     pub fn request(&self, door: &'static str, request: &'static str) -> Arc<RequestMetrics> {
-        Arc::new(RequestMetrics::new(&self.registry, door, request))
+        let metrics = RequestMetrics::new(&self.registry, door, request);
+        if !self.lazy_request_histograms {
+            metrics.times();
+        }
+        Arc::new(metrics)
     }
 
     /// All callers share a topic's series, which end when the last one drops them. Topics beyond

@@ -19,9 +19,10 @@ declare_metrics! {
         error_series: Labelled<Counter> =
             "thalweg_request_errors_total", Count, ["door", "request", "code"],
             "Errors in answers, one for each partition or topic that failed.";
-        seconds: Histogram = "thalweg_request_seconds", Seconds in LATENCIES, ["door", "request"],
+        time_series: Labelled<Histogram> =
+            "thalweg_request_seconds", Seconds in LATENCIES, ["door", "request"],
             "From the whole request read to the last byte of its answer handed to the socket.";
-        phases for PHASES: [Histogram; PHASES.len()] =
+        phase_series: Labelled<Histogram> =
             "thalweg_request_phase_seconds", Seconds in PARTS, ["door", "request", "phase"],
             "The time of requests by phase: queue, handling, waiting, sending.";
         waiting: Gauge = "thalweg_requests_waiting", Count, ["door", "request"],
@@ -30,7 +31,15 @@ declare_metrics! {
         /// In the order of [`ErrorCode::ALL`], then one for unknown codes. Most are created with
         /// their first error: two thousand zeros would make up most of the text.
         errors: Vec<OnceLock<Counter>>,
+        times: OnceLock<RequestTimes>,
     }
+}
+
+/// The histograms of one kind of request, which appear together.
+#[derive(Debug)]
+pub(crate) struct RequestTimes {
+    whole: Histogram,
+    phases: [Histogram; PHASES.len()],
 }
 
 /// Codes that alerts watch. Their series exist from the start, because `rate` misses the first
@@ -66,16 +75,24 @@ const PHASES: [&str; 4] = ["queue", "handling", "waiting", "sending"];
 impl RequestMetrics {
     pub(crate) fn new(registry: &Registry, door: &'static str, request: &'static str) -> Self {
         let errors = (0..=ErrorCode::ALL.len()).map(|_| OnceLock::new()).collect();
-        let metrics = Self::register(registry, &[door, request], errors);
+        let metrics = Self::register(registry, &[door, request], errors, OnceLock::new());
         for code in WATCHED_CODES {
             metrics.errors(code);
         }
         metrics
     }
 
+    /// Creates the histograms if they do not exist.
+    pub(crate) fn times(&self) -> &RequestTimes {
+        self.times.get_or_init(|| RequestTimes {
+            whole: self.time_series.get(&[]),
+            phases: PHASES.map(|phase| self.phase_series.get(&[phase])),
+        })
+    }
+
     /// A request has left a phase after this time.
     pub fn spent(&self, phase: Phase, took: Duration) {
-        self.phases[phase as usize].record_time(took);
+        self.times().phases[phase as usize].record_time(took);
     }
 
     /// A request waits until the returned guard is dropped.
@@ -90,7 +107,7 @@ impl RequestMetrics {
 
     /// The response was sent, `took` after the request was read.
     pub fn ended(&self, took: Duration) {
-        self.seconds.record_time(took);
+        self.times().whole.record_time(took);
     }
 
     /// A request, or one partition or topic of it, failed.

@@ -343,10 +343,14 @@ settings! {
         partition_series_max: u32 = 2_000, Allowed::Count(0, 1_000_000);
         /// Topics with series of their own; the others count together as "(other)".
         topic_series_max: u32 = 1_000, Allowed::Count(0, 1_000_000);
-        /// Groups with series of their own. The series of a deleted group make room for others.
+        /// Groups with series of their own. Groups with members come first, then queues, then the
+        /// groups that were used last.
         group_series_max: u32 = 500, Allowed::Count(0, 1_000_000);
         /// Partitions of groups with series for their lag.
         group_partition_series_max: u32 = 2_000, Allowed::Count(0, 1_000_000);
+        /// Whether the histograms of a kind of request appear only at its first use. That saves
+        /// thousands of series, but `rate` misses the requests before their first scrape.
+        lazy_request_histograms: bool = false, Allowed::Form("true or false");
     }
 }
 

@@ -52,14 +52,17 @@ fn uncommented(text: &str) -> String {
 }
 
 #[test]
-fn unchanged_sample_equals_the_defaults() {
+fn unchanged_sample_only_makes_histograms_lazy() {
     let text = std::fs::read_to_string(path()).unwrap();
-    assert_eq!(BrokerConfig::from_toml(&path(), &text).unwrap(), BrokerConfig::default());
+    let mut expected = BrokerConfig::default();
+    expected.metrics.lazy_request_histograms = true;
+    assert_eq!(BrokerConfig::from_toml(&path(), &text).unwrap(), expected);
 }
 
 #[test]
 fn uncommented_sample_equals_the_defaults() {
-    let text = uncommented(&std::fs::read_to_string(path()).unwrap());
+    let text = std::fs::read_to_string(path()).unwrap();
+    let text = uncommented(&text.replace("\nlazy_request_histograms = true", ""));
     let config = BrokerConfig::from_toml(&path(), &text).unwrap();
     let defaults = BrokerConfig::default();
     let topics = config.topic_defaults.clone();

@@ -22,6 +22,24 @@ fn has(text: &str, line: &str) {
 }
 
 #[test]
+fn lazy_histograms_appear_with_their_first_sample() {
+    let config = MetricsConfig { lazy_request_histograms: true, ..MetricsConfig::default() };
+    let lazy = Metrics::of(&config, "1.2.3", TimestampMs::new(0));
+    let eager = metrics(10, 10);
+    let requests = [&lazy, &eager].map(|metrics| metrics.request("native", "Produce"));
+    let histograms = |metrics: &Metrics| -> Vec<String> {
+        let is_wanted = |line: &&str| line.contains("Produce") && line.contains("_seconds");
+        metrics.render().lines().filter(is_wanted).map(str::to_owned).collect()
+    };
+    assert!(histograms(&lazy).is_empty());
+    assert!(!histograms(&eager).is_empty());
+    for request in requests {
+        request.ended(Duration::from_millis(1));
+    }
+    assert_eq!(histograms(&lazy), histograms(&eager));
+}
+
+#[test]
 fn text_of_one_request() {
     let metrics = metrics(10, 10);
     metrics.connections.accepted();
