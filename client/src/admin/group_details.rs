@@ -1,10 +1,9 @@
 //! The description of a group together with the figures that only a queue has.
 
+use std::collections::HashMap;
 use std::time::Duration;
 
-use thalweg_protocol::native::{
-    DescribedGroup, DescribedQueue, DescribedQueuePartition, FilteredGroup,
-};
+use thalweg_protocol::native::{DescribeGroupsResponse, DescribedGroup, DescribedQueuePartition};
 use thalweg_protocol::{Offset, PartitionIndex, TopicId};
 
 use super::job_states::QueueLimit;
@@ -21,6 +20,12 @@ pub struct GroupDetails {
     pub queue: Option<Vec<QueuePartition>>,
     /// The number of its topics that are left out, because the user may not describe them.
     pub hidden_topics: u32,
+    /// The topics that the group has left. `group` has their offsets until they expire; leave them
+    /// out of its lag. Brokers up to release 0.4 name none.
+    pub former_topics: Vec<TopicId>,
+    /// The time for which the group has had neither a member nor a commit; `None` if its
+    /// coordinator doubts its clock, or is of release 0.4 or earlier.
+    pub unused_for: Option<Duration>,
 }
 
 /// The unfinished records of a queue in one partition. They add up to its lag.
@@ -63,19 +68,29 @@ pub struct QueuePartition {
 }
 
 impl GroupDetails {
-    /// Takes the group's figures from those of a response.
-    pub(super) fn new(
-        group: DescribedGroup,
-        queues: &[DescribedQueue],
-        filtered: &[FilteredGroup],
-    ) -> Self {
-        let filtered = filtered.iter().find(|filtered| filtered.group == group.group);
-        let queue = queues.iter().find(|queue| queue.group == group.group);
-        Self {
-            group,
-            queue: queue.map(|queue| queue.partitions.iter().map(QueuePartition::of).collect()),
-            hidden_topics: filtered.map_or(0, |filtered| filtered.hidden_topics),
-        }
+    /// A description without further figures.
+    pub(super) const fn plain(group: DescribedGroup) -> Self {
+        Self { group, queue: None, hidden_topics: 0, former_topics: Vec::new(), unused_for: None }
+    }
+
+    /// The groups of a response, each with its figures.
+    pub(super) fn all_of(response: DescribeGroupsResponse) -> Vec<Self> {
+        let DescribeGroupsResponse { groups, queues, filtered, usage } = response;
+        let usage: HashMap<_, _> =
+            usage.iter().map(|usage| (usage.group.as_str(), usage)).collect();
+        let details = |group: DescribedGroup| {
+            let filtered = filtered.iter().find(|filtered| filtered.group == group.group);
+            let queue = queues.iter().find(|queue| queue.group == group.group);
+            let usage = usage.get(group.group.as_str());
+            Self {
+                queue: queue.map(|queue| queue.partitions.iter().map(QueuePartition::of).collect()),
+                hidden_topics: filtered.map_or(0, |filtered| filtered.hidden_topics),
+                former_topics: usage.map(|usage| usage.former_topics.clone()).unwrap_or_default(),
+                unused_for: usage.and_then(|usage| usage.unused_ms).map(Duration::from_millis),
+                group,
+            }
+        };
+        groups.into_iter().map(details).collect()
     }
 }
 

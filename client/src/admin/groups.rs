@@ -137,10 +137,10 @@ impl Admin {
             let request = DescribeGroupsRequest { groups: vec![group.to_owned()] };
             self.router
                 .ask_coordinator(&operation, group, &request, |answer, _| {
-                    let described = only(answer.groups)?;
-                    match described.error {
+                    let details = only(GroupDetails::all_of(answer))?;
+                    match details.group.error {
                         Some(error) => Err(error),
-                        None => Ok(GroupDetails::new(described, &answer.queues, &answer.filtered)),
+                        None => Ok(details),
                     }
                 })
                 .await
@@ -179,11 +179,7 @@ impl Admin {
                 let Ok(answer) = self.router.ask_once(&address, &request).await else {
                     return Vec::new();
                 };
-                answer
-                    .groups
-                    .into_iter()
-                    .map(|group| GroupDetails::new(group, &answer.queues, &answer.filtered))
-                    .collect()
+                GroupDetails::all_of(answer)
             });
             let described = futures_util::future::join_all(asked).await.into_iter().flatten();
             let mut known: BTreeMap<String, GroupDetails> =
@@ -199,11 +195,7 @@ impl Admin {
                         Some(found) => Ok(found),
                         None => match self.ask_about(group).await {
                             Err(AdminError::Refused { code, message, .. }) => {
-                                Ok(GroupDetails::new(
-                                    missing(group, ApiError { code, message }),
-                                    &[],
-                                    &[],
-                                ))
+                                Ok(GroupDetails::plain(missing(group, ApiError { code, message })))
                             }
                             other => other,
                         },

@@ -73,6 +73,20 @@ message! {
         pub queues: Vec<DescribedQueue> where version >= 1,
         /// The groups and queues whose descriptions leave out topics.
         pub filtered: Vec<FilteredGroup> where version >= 2,
+        /// The usage of each group that has a description.
+        pub usage: Vec<GroupUsage> where version >= 3,
+    }
+
+    /// The parts of a group that nobody uses.
+    pub struct GroupUsage {
+        /// The group.
+        pub group: String,
+        /// The topics that the group has left. Its description has their offsets until they expire,
+        /// but they are no part of its lag.
+        pub former_topics: Vec<TopicId>,
+        /// The time for which the group has had neither a member nor a commit, in milliseconds;
+        /// absent while the coordinator doubts its clock.
+        pub unused_ms: Option<u64>,
     }
 
     /// A group or queue with topics that the caller may not describe.

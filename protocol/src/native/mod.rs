@@ -128,7 +128,7 @@ pub use describe_cluster::{
 pub use describe_groups::{
     DescribeGroupsRequest, DescribeGroupsResponse, DescribedGroup, DescribedMember,
     DescribedOffset, DescribedQueue, DescribedQueuePartition, DescribedTopicOffsets, FilteredGroup,
-    QueueLimit,
+    GroupUsage, QueueLimit,
 };
 pub use describe_lost_locks::{
     DescribeLostLocksRequest, DescribeLostLocksResponse, QueueLostLocks,

@@ -109,6 +109,7 @@ fn load(line: &str) -> Vector {
         "response" => Kind::Response(0),
         "response-1" => Kind::Response(1),
         "response-2" => Kind::Response(2),
+        "response-3" => Kind::Response(3),
         "response-error" => Kind::ResponseError,
         "response-newer" => Kind::ResponseNewer,
         other => panic!("{file}: unknown kind {other}"),

@@ -148,16 +148,12 @@ impl Translate for native::DescribeGroupsRequest {
     fn translate(self, context: &RequestContext<'_, Self>) -> Decoded {
         context.read(groups::Describe(self.groups), |described| {
             let codes = error_codes(&described);
-            let queues = described
-                .iter()
-                .filter_map(|(_, group)| described_queue(group.as_ref().ok()?))
-                .collect();
-            let filtered = described
-                .iter()
-                .filter_map(|(_, group)| filtered_group(group.as_ref().ok()?))
-                .collect();
+            let found = || described.iter().filter_map(|(_, group)| group.as_ref().ok());
+            let queues = found().filter_map(described_queue).collect();
+            let filtered = found().filter_map(filtered_group).collect();
+            let usage = found().map(group_usage).collect();
             let groups = described.into_iter().map(described_group).collect();
-            Reply::new(codes, native::DescribeGroupsResponse { groups, queues, filtered })
+            Reply::new(codes, native::DescribeGroupsResponse { groups, queues, filtered, usage })
         })
     }
 }
@@ -362,6 +358,14 @@ fn described_queue(group: &DescribedGroup) -> Option<native::DescribedQueue> {
         group: group.group.clone(),
         partitions: group.offsets.iter().filter_map(partition).collect(),
     })
+}
+
+fn group_usage(group: &DescribedGroup) -> native::GroupUsage {
+    native::GroupUsage {
+        group: group.group.clone(),
+        former_topics: group.former_topics.clone(),
+        unused_ms: group.unused_ms,
+    }
 }
 
 fn filtered_group(group: &DescribedGroup) -> Option<native::FilteredGroup> {
