@@ -7,6 +7,7 @@ use super::delete::{DeleteArgs, DeleteOffsetsArgs};
 use super::describe::DescribeArgs;
 use super::kinds::Kinds;
 use super::list::ListArgs;
+use super::prune::PruneArgs;
 use super::reset::ResetArgs;
 use crate::console::Console;
 use crate::runtime::runtime;
@@ -25,6 +26,8 @@ pub(crate) enum GroupCommand {
     Delete(DeleteArgs),
     /// Delete a group's committed offsets of some partitions
     DeleteOffsets(DeleteOffsetsArgs),
+    /// Delete many unused groups at once; --dry-run only lists them
+    Prune(PruneArgs),
 }
 
 impl GroupCommand {
@@ -36,6 +39,7 @@ impl GroupCommand {
             Self::Reset(args) => runtime.block_on(args.run(console)),
             Self::Delete(args) => runtime.block_on(args.run(Kinds::All, console)),
             Self::DeleteOffsets(args) => runtime.block_on(args.run(console)),
+            Self::Prune(args) => runtime.block_on(args.run(console)),
         }
     }
 }

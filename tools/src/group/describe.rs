@@ -9,9 +9,9 @@ use thalweg_client::{DescribedGroup, TimestampMs};
 use thalweg_operations::clock::wall_clock;
 use thalweg_operations::failure::Failure;
 use thalweg_operations::groups::{
-    self, GroupDescription, Inspected, Lag, Names, behind, committed, owns, subscribed,
+    self, GroupDescription, Inspected, Names, behind, committed, owns, subscribed,
 };
-use thalweg_operations::monitor::{Diagnosed, Status};
+use thalweg_operations::monitor::Status;
 use thalweg_operations::timestamp;
 use thalweg_operations::values::{self, grouped};
 
@@ -86,10 +86,8 @@ impl DescribeArgs {
     }
 }
 
-fn print(
-    Inspected { group, diagnosed, .. }: &Inspected,
-    console: &mut Console,
-) -> Result<(), Failure> {
+fn print(inspected: &Inspected, console: &mut Console) -> Result<(), Failure> {
+    let group = &inspected.group;
     console.heading(&format!(
         "group {}   {}   kind {}   assignor {}   epoch {}",
         group.group,
@@ -109,18 +107,18 @@ fn print(
         console.table(&members(group, &names))?;
         console.line("")?;
     }
-    console.table(&partitions(group, diagnosed, &names))?;
+    console.table(&partitions(inspected, &names))?;
     Ok(())
 }
 
 fn print_verdict(
-    Inspected { group, diagnosed, .. }: &Inspected,
+    Inspected { lag, diagnosed, .. }: &Inspected,
     console: &mut Console,
 ) -> Result<(), Failure> {
     if diagnosed.status == Status::HiddenTopics {
         console.line("\nlag not known")?;
     } else {
-        console.line(&format!("\n{}", Lag::of(group)))?;
+        console.line(&format!("\n{lag}"))?;
     }
     console.heading(&format!("{}.", diagnosed.diagnosis))?;
     if let Some(advice) = diagnosed.advice() {
@@ -132,7 +130,7 @@ fn print_verdict(
     Ok(())
 }
 
-fn partitions(group: &DescribedGroup, diagnosed: &Diagnosed, names: &Names) -> Table {
+fn partitions(inspected: &Inspected, names: &Names) -> Table {
     let heads = [
         "topic",
         "#partition",
@@ -146,10 +144,12 @@ fn partitions(group: &DescribedGroup, diagnosed: &Diagnosed, names: &Names) -> T
     ];
     let mut table = Table::new(&heads);
     let number = |number: i64| if number < 0 { "-".to_owned() } else { number.to_string() };
-    let offsets = group.offsets.iter().flat_map(|topic| &topic.partitions);
-    for (offset, followed) in offsets.zip(&diagnosed.partitions) {
-        let topic = if followed.topic.is_empty() { "(deleted)" } else { &followed.topic };
-        let mut notes = vec![followed.findings.note(), offset.metadata.clone()];
+    let offsets = inspected.group.offsets.iter().flat_map(|topic| &topic.partitions);
+    for (offset, shown) in offsets.zip(inspected.partitions()) {
+        let topic = if shown.topic.is_empty() { "(deleted)" } else { &shown.topic };
+        let finding =
+            if shown.is_former { "no longer read".to_owned() } else { shown.findings.note() };
+        let mut notes = vec![finding, offset.metadata.clone()];
         notes.retain(|note| !note.is_empty());
         table.row([
             topic.to_owned(),

@@ -13,7 +13,7 @@ use crate::console::Console;
 use crate::table::Table;
 
 pub(super) fn print(inspected: &Inspected, console: &mut Console) -> Result<(), Failure> {
-    let Inspected { group, diagnosed, settings } = inspected;
+    let Inspected { group, diagnosed, settings, .. } = inspected;
     let name = printable(&group.group);
     let state = groups::state(group.state);
     console.heading(&format!("group {name}   {state}   kind queue"))?;

@@ -11,6 +11,7 @@ mod describe_queue;
 mod file;
 mod kinds;
 mod list;
+mod prune;
 mod reset;
 
 pub(crate) use command::GroupCommand;

@@ -75,6 +75,7 @@ pub(super) fn all() -> Vec<(&'static str, Vec<Output>)> {
                 .note("A line for each group."),
             output::<Warned<groups::ResetPlan>>(&["group reset"]),
             output::<groups::GroupDone>(&["group delete", "group delete-offsets", "queue delete"]),
+            output::<groups::Pruning>(&["group prune"]),
         ]),
         ("Queues", vec![
             output::<queues::QueueDone>(&["queue create", "queue alter"]),

@@ -24,10 +24,28 @@ const CAUSES_MAX: Duration = Duration::from_secs(5);
 /// A group with its diagnosis.
 #[derive(Debug)]
 pub struct Inspected {
+    /// Includes the former topics, which lag and diagnosis leave out.
     pub group: DescribedGroup,
+    pub lag: Lag,
     pub diagnosed: Diagnosed,
     /// For a queue, its settings or the reason why they are not known.
     pub settings: Option<Result<QueueSettings, String>>,
+}
+
+impl Inspected {
+    /// All partitions, including those of former topics.
+    pub fn partitions(&self) -> Vec<GroupPartition> {
+        let mut followed = self.diagnosed.partitions.iter();
+        let mut partitions = Vec::new();
+        for topic in &self.group.offsets {
+            let is_former = self.diagnosed.former_topics.contains(&topic.name);
+            for offset in &topic.partitions {
+                let figures = if is_former { None } else { followed.next() };
+                partitions.push(shown_partition(&topic.name, offset, figures));
+            }
+        }
+        partitions
+    }
 }
 
 /// Describes and diagnoses a group of any kind.
@@ -36,10 +54,13 @@ pub fn inspect<'a>(admin: &'a Admin, name: &'a str) -> BoxFuture<'a, Result<Insp
         let details = admin.describe_group_or_queue(name).await?;
         let group = details.group.clone();
         let is_queue = details.queue.is_some();
-        let (_, mut queues) = Queues::split(vec![details]);
+        let (read, mut queues) = Queues::split(vec![details]);
         let settings = if is_queue { Some(QueueSettings::find(admin, name).await) } else { None };
-        let holds = find_causes(admin, std::slice::from_ref(&group), &mut queues).await;
-        Ok(Inspected { diagnosed: Diagnosed::once(&group, &queues, &holds), group, settings })
+        let holds = find_causes(admin, &read, &mut queues).await;
+        let read = read.first().unwrap_or(&group);
+        let diagnosed = Diagnosed::once(read, &queues, &holds);
+        let lag = Lag::of(read);
+        Ok(Inspected { group, lag, diagnosed, settings })
     })
 }
 
@@ -130,11 +151,13 @@ pub struct TopicPartitions {
     pub partitions: Vec<i32>,
 }
 
-/// A partition that a group reads; unknown numbers are null.
+/// A partition that a group reads or has read; unknown numbers are null.
 #[derive(Clone, Debug, Serialize, JsonSchema)]
 pub struct GroupPartition {
     pub topic: String,
     pub partition: i32,
+    /// Whether the group has left the topic. The group's lag and status then leave it out.
+    pub is_former: bool,
     pub committed: Option<i64>,
     pub log_start: Option<i64>,
     pub high_watermark: Option<i64>,
@@ -157,10 +180,10 @@ pub struct GroupPartition {
 }
 
 impl GroupDescription {
-    pub fn of(Inspected { group, diagnosed, settings }: Inspected) -> Self {
-        let lag = Some(Lag::of(&group)).filter(|_| diagnosed.status != Status::HiddenTopics);
-        let offsets = group.offsets.iter().flat_map(|topic| &topic.partitions);
-        let partitions = offsets.zip(&diagnosed.partitions).map(shown_partition).collect();
+    pub fn of(inspected: Inspected) -> Self {
+        let partitions = inspected.partitions();
+        let Inspected { group, lag, diagnosed, settings } = inspected;
+        let lag = Some(lag).filter(|_| diagnosed.status != Status::HiddenTopics);
         Self {
             state: show::state(group.state),
             status: diagnosed.status,
@@ -205,10 +228,16 @@ fn shown_topic(topic: AssignedTopic) -> TopicPartitions {
     TopicPartitions { topic: topic.name, partitions }
 }
 
-fn shown_partition((it, followed): (&DescribedOffset, &Followed)) -> GroupPartition {
+/// `followed` is `None` in a former topic.
+fn shown_partition(
+    topic: &str,
+    it: &DescribedOffset,
+    followed: Option<&Followed>,
+) -> GroupPartition {
     let known = |number: i64| (number >= 0).then_some(number);
     GroupPartition {
-        topic: followed.topic.clone(),
+        topic: topic.to_owned(),
+        is_former: followed.is_none(),
         partition: it.partition.get(),
         committed: known(it.committed.get()),
         log_start: known(it.log_start.get()),
@@ -216,9 +245,9 @@ fn shown_partition((it, followed): (&DescribedOffset, &Followed)) -> GroupPartit
         log_end: known(it.high_watermark.get()),
         lag_records: known(it.lag_records),
         lag_ms: known(it.lag_ms),
-        queue: followed.queue,
-        queue_findings: followed.queue_findings,
-        findings: followed.findings.clone(),
+        queue: followed.and_then(|followed| followed.queue),
+        queue_findings: followed.and_then(|followed| followed.queue_findings),
+        findings: followed.map(|followed| followed.findings.clone()).unwrap_or_default(),
         owner: (!it.owner.is_empty()).then(|| it.owner.clone()),
         committed_at: known(it.commit_time.get()),
         metadata: it.metadata.clone(),

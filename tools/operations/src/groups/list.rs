@@ -15,7 +15,7 @@ use crate::results::Listing;
 use crate::sorting::sort_by_key;
 
 /// The most groups that one request describes, so that its response stays small.
-const DESCRIBED_MAX: usize = 100;
+pub(super) const DESCRIBED_MAX: usize = 100;
 
 /// A group in a list. Status and lag are null if the user may list the group, but not describe it.
 #[derive(Clone, Debug, Serialize, JsonSchema)]

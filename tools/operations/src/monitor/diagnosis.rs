@@ -213,6 +213,13 @@ impl Diagnosed {
             remarks.push(format!("{}. {LOST_LOCKS_REMEDY}", lost_locks_sentence(self)));
         }
         remarks.extend(self.queue_findings.unwrap_or_default().remarks());
+        if !self.former_topics.is_empty() {
+            remarks.push(format!(
+                "The lag leaves out {}, which the group no longer reads. These offsets expire, or \
+                 `thalweg group delete-offsets` deletes them now.",
+                values::names(self.former_topics.iter().cloned())
+            ));
+        }
         if self.hidden_topics > 0 && self.status != Status::HiddenTopics {
             let topics = values::count(self.hidden_topics, "topic");
             remarks.push(if self.figures.queue.is_some() {

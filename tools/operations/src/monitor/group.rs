@@ -43,6 +43,8 @@ pub struct Group {
     pub queue_findings: Option<QueueFindings>,
     /// The number of its topics that the user may not describe. All figures leave them out.
     pub hidden_topics: u32,
+    /// The topics that it has left, and whose offsets have not expired. All figures leave them out.
+    pub former_topics: Vec<String>,
     /// For a queue with a lag, its coordinator if that has a full disk.
     #[serde(skip)]
     pub full_broker: Option<i32>,
@@ -155,6 +157,7 @@ impl Group {
             queue: queue.map(Queue::records),
             queue_findings: queue.map(Queue::findings),
             hidden_topics: queues.hidden_topics(&it.group),
+            former_topics: queues.former_topics(&it.group),
             full_broker: queue.and_then(|it| it.full_broker).map(BrokerId::get),
             lost_locks: queue.map(|it| it.lost_locks).unwrap_or_default(),
             is_copied: offsets().next().is_some()

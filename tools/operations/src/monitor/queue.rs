@@ -67,11 +67,12 @@ impl fmt::Display for QueueRecords {
     }
 }
 
-/// The queues among some described groups, and the hidden topics of all these groups.
+/// The queues among some described groups, and the hidden and former topics of all these groups.
 #[derive(Clone, Debug, Default)]
 pub struct Queues {
     by_name: BTreeMap<String, Queue>,
     hidden_topics: BTreeMap<String, u32>,
+    former_topics: BTreeMap<String, Vec<String>>,
 }
 
 #[derive(Clone, Debug)]
@@ -85,11 +86,12 @@ pub(super) struct Queue {
 }
 
 impl Queues {
-    /// Separates the descriptions from the figures of those groups that are queues.
+    /// Separates the descriptions from the figures of those groups that are queues. Removes their
+    /// former topics, so that no lag and no diagnosis counts them.
     pub(crate) fn split(details: Vec<GroupDetails>) -> (Vec<DescribedGroup>, Self) {
         let mut groups = Vec::new();
         let mut queues = Self::default();
-        for GroupDetails { group, queue, hidden_topics, .. } in details {
+        for GroupDetails { mut group, queue, hidden_topics, former_topics, .. } in details {
             if let Some(figures) = queue {
                 let partitions =
                     figures.iter().map(|entry| ((entry.topic, entry.partition), *entry)).collect();
@@ -101,6 +103,11 @@ impl Queues {
             if hidden_topics > 0 {
                 queues.hidden_topics.insert(group.group.clone(), hidden_topics);
             }
+            if !former_topics.is_empty() {
+                let former = group.offsets.extract_if(.., |it| former_topics.contains(&it.topic));
+                let names = former.map(|topic| topic.name).collect();
+                queues.former_topics.insert(group.group.clone(), names);
+            }
             groups.push(group);
         }
         (groups, queues)
@@ -109,6 +116,11 @@ impl Queues {
     /// The number of the group's topics that the user may not describe.
     pub(super) fn hidden_topics(&self, group: &str) -> u32 {
         self.hidden_topics.get(group).copied().unwrap_or(0)
+    }
+
+    /// The names of the topics that the group has left.
+    pub(super) fn former_topics(&self, group: &str) -> Vec<String> {
+        self.former_topics.get(group).cloned().unwrap_or_default()
     }
 
     pub(super) fn get(&self, group: &str) -> Option<&Queue> {

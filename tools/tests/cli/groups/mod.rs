@@ -6,6 +6,7 @@ mod outage;
 mod patterns;
 mod reset;
 mod terminals;
+mod unused;
 pub mod worker;
 
 use tempfile::TempDir;

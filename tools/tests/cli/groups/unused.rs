@@ -1,0 +1,104 @@
+//! Topics that a group has left, and groups that nobody uses: their lag, their series, and
+//! `thalweg group prune`.
+
+use serde_json::Value;
+use tempfile::TempDir;
+use thalweg_harness::ask::describe;
+use thalweg_harness::member::Member;
+use thalweg_harness::{Broker, Ran};
+
+const LAG: &str = "thalweg_group_lag_records";
+
+const SETTINGS: [&str; 3] = [
+    "groups.lag_interval_ms=50",
+    "metrics.group_series_max=2",
+    "metrics.group_partition_series_max=2",
+];
+
+/// A broker with series for two groups, and with one record in each of `v1` and `v2`.
+fn broker() -> (TempDir, Broker) {
+    let folder = tempfile::tempdir().unwrap();
+    let broker = Broker::start_set(&folder.path().join("data"), &SETTINGS, &[]);
+    for topic in ["v1", "v2"] {
+        broker.run(&["topic", "create", topic, "-p", "1"]).good();
+        broker.run_with(&["produce", topic], b"record\n").good();
+    }
+    (folder, broker)
+}
+
+fn run(broker: &Broker, line: &str) -> Ran {
+    broker.run(&line.split(' ').collect::<Vec<_>>())
+}
+
+/// Creates a group without members, which has a lag in `v1`.
+fn create_group(broker: &Broker, group: &str) {
+    run(broker, &format!("group reset {group} --topic v1 --to-earliest --execute")).good();
+}
+
+fn start_member(broker: &Broker, group: &str) -> Member {
+    let member = Member::start(broker, "v2", group, &["--session-timeout", "10min"]);
+    member.wait_for("its record", |output| !output.out.is_empty());
+    member
+}
+
+fn names(groups: &Value) -> Vec<&str> {
+    groups.as_array().unwrap().iter().map(|group| group["group"].as_str().unwrap()).collect()
+}
+
+#[test]
+fn former_topic_is_shown_but_is_no_lag() {
+    let (folder, mut first) = broker();
+    create_group(&first, "app");
+    run(&first, "topic delete-records v1 --before 1").good();
+    first.run_with(&["produce", "v1"], b"unread\n").good();
+    assert_eq!(describe(&first, "app")["status"], "records-deleted");
+    run(&first, "consume v2 --group app").good();
+    first.stop();
+    let broker = Broker::start_set(&folder.path().join("data"), &SETTINGS, &[]);
+
+    let described = describe(&broker, "app");
+    let listed = run(&broker, "group list --output json").good().json();
+    for group in [&described, &listed[0]] {
+        assert_eq!(group["status"], "caught-up", "{group}");
+        assert_eq!(group["lag_records"], 0);
+    }
+    assert_eq!(described["partitions"][0]["is_former"], true);
+    assert_eq!(described["partitions"][1]["is_former"], false);
+    assert!(run(&broker, "group describe app").good().stdout.contains("The lag leaves out v1"));
+    assert!(run(&broker, "group describe app --export -").good().stdout.contains("v1,0,0"));
+    broker.metrics_until("only v2 has a lag", |now| now.by_label(LAG, "topic").keys().eq(["v2"]));
+}
+
+#[test]
+fn live_group_takes_the_series_of_an_unused_group() {
+    let (_folder, broker) = broker();
+    create_group(&broker, "a");
+    create_group(&broker, "b");
+    broker.metrics_until("all series are taken", |now| now.by_label(LAG, "group").len() == 2);
+    let _member = start_member(&broker, "live");
+    broker.metrics_until("the live group has series", |now| {
+        let series = [LAG, "thalweg_group_members"].map(|name| now.by_label(name, "group"));
+        series.iter().all(|groups| groups.len() == 2 && groups.contains_key("live"))
+    });
+}
+
+#[test]
+fn prune_deletes_only_the_selected_unused_groups() {
+    let (_folder, broker) = broker();
+    for group in ["other", "test-1", "test-2"] {
+        create_group(&broker, group);
+    }
+    run(&broker, "queue create test-queue --topic v1").good();
+    let _member = start_member(&broker, "test-live");
+    let prune = |options: &str| run(&broker, &format!("group prune --output json {options}"));
+
+    assert!(names(&prune("--yes").good().json()["groups"]).is_empty(), "all were used today");
+    prune("--unused-for 0").failed(2, &["--yes"]);
+    for (option, is_deleted) in [("--dry-run", false), ("--yes", true)] {
+        let result = prune(&format!("--prefix test- --unused-for 0 {option}")).good().json();
+        assert_eq!(names(&result["groups"]), ["test-1", "test-2"]);
+        assert_eq!(result["groups"][0]["deleted"], is_deleted);
+    }
+    let listed = run(&broker, "group list --output json").good().json();
+    assert_eq!(names(&listed), ["other", "test-live", "test-queue"]);
+}
