@@ -1,4 +1,4 @@
-//! Reads record batches, and waits until there are enough.
+//! Reads record batches, and waits until there are enough or no more fit into the response.
 
 mod attempt;
 

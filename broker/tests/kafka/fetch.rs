@@ -231,3 +231,18 @@ async fn reading_goes_on_in_the_next_segment() {
     }
     assert_eq!(read, written);
 }
+
+#[tokio::test]
+async fn end_of_a_segment_does_not_delay_a_backlog() {
+    let fixture = Fixture::start();
+    create(&fixture.client(), "events", 1, &[("segment.bytes", "200")]).await;
+    let mut client = KafkaClient::connect(&fixture).await;
+    let value = "x".repeat(100);
+    for _ in 0..3 {
+        client.produce(7, "events", batch(&[&value])).await;
+    }
+    // The wait ends after the test's deadline.
+    let request = FetchRequest { min_bytes: 300, ..fetch("events", 0, LONG_MS) };
+    let response = client.call(11, &request).await;
+    assert_eq!(fetched_values(&response.responses[0].partitions[0]), [value]);
+}

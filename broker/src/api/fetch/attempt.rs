@@ -227,9 +227,31 @@ impl Attempt {
     }
 
     /// Whether the fetch has no reason to wait.
-    pub(super) const fn is_final(&self, request: &Request) -> bool {
+    pub(super) fn is_final(&self, request: &Request) -> bool {
         let has_enough = self.bytes >= request.bytes_min || request.wait_max.is_zero();
-        self.failed || matches!(self.remote, Remote::Served) || has_enough && !self.awaits_load()
+        self.failed
+            || matches!(self.remote, Remote::Served)
+            || has_enough && !self.awaits_load()
+            || self.is_at_limit(request)
+    }
+
+    /// Whether a limit keeps further records out of the response, so that a wait would only delay
+    /// the next fetch. One partition with a backlog suffices, even if others are idle.
+    fn is_at_limit(&self, request: &Request) -> bool {
+        // After a response without records, the client would send the same fetch again at once.
+        if self.bytes == 0 {
+            return false;
+        }
+        let mut full_items = 0;
+        for &place in &self.active {
+            let item = &request.items[place];
+            let Ok(fetched) = &self.items[place].1 else { continue };
+            if fetched.is_partial(item.offset) {
+                return true;
+            }
+            full_items += usize::from(fetched.bytes() >= item.bytes_max);
+        }
+        full_items == self.items.len() || self.bytes >= request.bytes_max
     }
 
     /// Whether the fetch has no records, but will have after a load from the store.

@@ -108,6 +108,13 @@ impl Fetched {
         self.records.as_ref().map_or(0, |records| records.read.bytes().len())
     }
 
+    /// Whether the result, which was read at `offset`, ends before the readable end: at a limit of
+    /// bytes, or at the end of a segment. A read that awaits the store has not ended yet.
+    pub fn is_partial(&self, offset: Offset) -> bool {
+        let next = self.records.as_ref().map_or(offset, |records| records.read.next());
+        next < self.readable_end && self.remote().is_none()
+    }
+
     /// The offset at which to read on, if compaction has removed all records of these batches.
     pub fn next_if_emptied(&self) -> Option<Offset> {
         let read = &self.records.as_ref()?.read;

@@ -158,3 +158,25 @@ fn commit_wakes_a_later_fetch() {
         attempt.into_response(&standing);
     }
 }
+
+#[test]
+fn fetch_waits_only_for_records_that_fit() {
+    let broker = broker(3);
+    (0..4).for_each(|_| broker.append(partition(0), &[7; 300]));
+    broker.append(partition(1), &[7; 1_200]);
+    let waits = |request: Request| {
+        let request = Request { bytes_min: 1 << 20, ..request };
+        let mut attempt = Attempt::new(&request, StandingFetch::default().take());
+        attempt.update_blocking(&broker.table, &request);
+        !attempt.is_final(&request)
+    };
+    assert!(!waits(request([(0, 0)])), "the partition's limit ends the read");
+    assert!(!waits(request([(2, 0), (0, 0)])), "a backlog beside an idle partition");
+    assert!(!waits(request([(0, 3), (1, 0)])), "a batch of the second partition does not fit");
+    assert!(!waits(Request { bytes_max: 500, ..request([(0, 2)]) }), "the request's limit");
+    assert!(!waits(Request { bytes_max: 100, ..request([(0, 3)]) }), "the response is full");
+    assert!(!waits(request([(1, 0)])), "the only partition is full");
+    assert!(waits(request([(1, 0), (2, 0)])), "records of the second partition would fit");
+    assert!(waits(request([(0, 3)])), "another batch would fit");
+    assert!(waits(request([(0, 4)])), "there are no records");
+}
