@@ -25,6 +25,7 @@ mod many_topics;
 mod messages;
 mod metadata;
 mod operations;
+mod pipelining;
 mod positions;
 mod produce;
 mod racks;

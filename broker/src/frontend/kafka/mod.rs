@@ -8,8 +8,9 @@
 //!
 //! - `context.begin` takes the request for `api` and the closure. Use `context.respond` if no
 //!   handler is needed, such as for a feature that the broker lacks.
-//! - `within` passes the timeout of the message on. `exclusive` keeps the next request of the
-//!   connection waiting; use it if the request changes topics or settings.
+//! - `within` passes the timeout of the message on.
+//! - The next request of the connection waits until this request is complete, unless `may_overlap`
+//!   in `request.rs` lists the API.
 //! - Error codes come from [`kafka_error`](error::kafka_error), the only table of them.
 //!
 //! Advertise the versions with topic ids for all APIs or for none: clients that know an id use it

@@ -103,9 +103,33 @@ fn incoming(api: ApiKey, version: i16, work: Work) -> IncomingRequest {
         version: Some(version),
         software: None,
         timeout: None,
-        is_exclusive: false,
+        is_exclusive: !may_overlap(api),
         work,
     }
+}
+
+/// Whether later requests of the connection may begin while this request waits. Every other request
+/// is completed first, as in Kafka, so that later requests see its changes.
+const fn may_overlap(api: ApiKey) -> bool {
+    // These take their place in the log or the shard's queue when they begin, and then share syncs.
+    let is_pipelined = matches!(api, ApiKey::Produce | ApiKey::OffsetCommit);
+    let awaits_other_clients =
+        matches!(api, ApiKey::Fetch | ApiKey::ShareFetch | ApiKey::JoinGroup | ApiKey::SyncGroup);
+    // Lookups may wait for other brokers or the store. Two of them create missing topics, which
+    // Kafka does in the background, too.
+    let is_lookup = matches!(
+        api,
+        ApiKey::Metadata
+            | ApiKey::FindCoordinator
+            | ApiKey::ListOffsets
+            | ApiKey::OffsetForLeaderEpoch
+            | ApiKey::OffsetFetch
+            | ApiKey::DescribeGroups
+            | ApiKey::ConsumerGroupDescribe
+            | ApiKey::ShareGroupDescribe
+            | ApiKey::DescribeShareGroupOffsets
+    );
+    is_pipelined || awaits_other_clients || is_lookup
 }
 
 /// Not inlined, because most messages are answered in several places.
@@ -138,12 +162,6 @@ impl IncomingRequest {
     #[must_use]
     pub(super) fn by_software(self, name: String) -> Self {
         Self { software: Some(name), ..self }
-    }
-
-    /// Has the request completed before the next one of its connection begins.
-    #[must_use]
-    pub(super) fn exclusive(self) -> Self {
-        Self { is_exclusive: true, ..self }
     }
 }
 

@@ -295,5 +295,5 @@ fn alter<R: kafka::Request>(
         Reply::new(error_codes, response(results.into_iter().map(result).collect()))
     };
     let request = alter_configs::Request { changes, validate_only };
-    context.begin(request, respond).exclusive()
+    context.begin(request, respond)
 }

@@ -48,7 +48,7 @@ impl Translate for CreateTopicsRequest {
             let topics = topics.into_iter().map(refused).collect();
             Reply::new(error_codes, CreateTopicsResponse { topics, ..Default::default() })
         };
-        context.begin(request, respond).within(self.timeout_ms).exclusive()
+        context.begin(request, respond).within(self.timeout_ms)
     }
 }
 
@@ -137,7 +137,7 @@ impl Translate for DeleteTopicsRequest {
             let responses = topics.into_iter().map(deleted_topic).collect();
             Reply::new(error_codes, DeleteTopicsResponse { responses, ..Default::default() })
         };
-        context.begin(Delete { topics }, respond).within(self.timeout_ms).exclusive()
+        context.begin(Delete { topics }, respond).within(self.timeout_ms)
     }
 }
 
@@ -176,7 +176,7 @@ impl Translate for CreatePartitionsRequest {
             Reply::new(error_codes, CreatePartitionsResponse { results, ..Default::default() })
         };
         let request = Alter { topics, validate_only: self.validate_only };
-        context.begin(request, respond).within(self.timeout_ms).exclusive()
+        context.begin(request, respond).within(self.timeout_ms)
     }
 }
 

@@ -39,7 +39,7 @@ pub(super) fn alter<R: Request, K: Send + 'static>(
     };
     let is_of_quotas = api == ApiKey::AlterClientQuotas;
     let request = alter::Request { lists, validate_only, fails_as_a_whole: false, is_of_quotas };
-    context.begin(request, respond).exclusive()
+    context.begin(request, respond)
 }
 
 fn entry_result<K>(api: ApiKey, key: K, result: Result<Vec<Acl>, Failure>) -> EntryResult<K> {

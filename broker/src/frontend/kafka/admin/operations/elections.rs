@@ -35,7 +35,7 @@ impl Translate for ElectLeadersRequest {
             Ok(elections) => describe(kind, elections),
             Err(failure) => refuse(asked, &failure),
         };
-        context.begin(Request { kind, topics }, respond).within(self.timeout_ms).exclusive()
+        context.begin(Request { kind, topics }, respond).within(self.timeout_ms)
     }
 }
 

@@ -73,7 +73,7 @@ impl Translate for UpdateFeaturesRequest {
         }
         let request = Request { version: wanted.cast_unsigned(), validate_only };
         let respond = move |result: Result<Upgrade, Failure>| reply(updates, result.map(drop));
-        context.begin(request, respond).within(timeout_ms).exclusive()
+        context.begin(request, respond).within(timeout_ms)
     }
 }
 

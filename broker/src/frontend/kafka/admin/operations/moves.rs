@@ -53,7 +53,7 @@ impl Translate for AlterPartitionReassignmentsRequest {
         };
         let keeps_factor = !allow_replication_factor_change;
         let request = move_replicas::Request { moves, keeps_factor, validate_only: false };
-        context.begin(request, respond).within(timeout_ms).exclusive()
+        context.begin(request, respond).within(timeout_ms)
     }
 }
 

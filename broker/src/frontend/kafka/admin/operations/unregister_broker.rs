@@ -30,7 +30,7 @@ impl Translate for UnregisterBrokerRequest {
                 UnregisterBrokerResponse { throttle_time_ms: 0, error_code, error_message };
             Reply::new(vec![failure.code], response)
         };
-        context.begin(Request { broker, accept_loss: false }, respond).exclusive()
+        context.begin(Request { broker, accept_loss: false }, respond)
     }
 }
 
