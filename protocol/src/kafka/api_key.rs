@@ -68,14 +68,15 @@ macro_rules! apis {
 
 // Message, number, advertised versions, decoded versions, first flexible version. Produce is
 // advertised from version 0, because older releases of librdkafka do not compress otherwise.
-// Version 1 of `CreateTopics`, which Kafka 4 has dropped, is for Faust: it sends it without asking.
+// The versions that Kafka 4 has removed are served for the clients of Kafka 3, unless they carry
+// records in the format before Kafka 0.11.
 apis! {
     Produce(produce::ProduceRequest) = 0, 0..=13, 3..=13, 9;
     Fetch(fetch::FetchRequest) = 1, 4..=18, 4..=18, 12;
-    ListOffsets(list_offsets::ListOffsetsRequest) = 2, 1..=11, 1..=11, 6;
+    ListOffsets(list_offsets::ListOffsetsRequest) = 2, 0..=11, 0..=11, 6;
     Metadata(metadata::MetadataRequest) = 3, 0..=13, 0..=13, 9;
-    OffsetCommit(offset_commit::OffsetCommitRequest) = 8, 2..=10, 2..=10, 8;
-    OffsetFetch(offset_fetch::OffsetFetchRequest) = 9, 1..=10, 1..=10, 6;
+    OffsetCommit(offset_commit::OffsetCommitRequest) = 8, 0..=10, 0..=10, 8;
+    OffsetFetch(offset_fetch::OffsetFetchRequest) = 9, 0..=10, 0..=10, 6;
     FindCoordinator(find_coordinator::FindCoordinatorRequest) = 10, 0..=5, 0..=5, 3;
     JoinGroup(join_group::JoinGroupRequest) = 11, 0..=9, 0..=9, 6;
     Heartbeat(heartbeat::HeartbeatRequest) = 12, 0..=4, 0..=4, 4;
@@ -85,22 +86,22 @@ apis! {
     ListGroups(list_groups::ListGroupsRequest) = 16, 0..=5, 0..=5, 3;
     SaslHandshake(sasl_handshake::SaslHandshakeRequest) = 17, 0..=1, 0..=1, never;
     ApiVersions(api_versions::ApiVersionsRequest) = 18, 0..=4, 0..=4, 3;
-    CreateTopics(create_topics::CreateTopicsRequest) = 19, 2..=7, 1..=7, 5;
-    DeleteTopics(delete_topics::DeleteTopicsRequest) = 20, 1..=6, 1..=6, 4;
+    CreateTopics(create_topics::CreateTopicsRequest) = 19, 0..=7, 0..=7, 5;
+    DeleteTopics(delete_topics::DeleteTopicsRequest) = 20, 0..=6, 0..=6, 4;
     DeleteRecords(delete_records::DeleteRecordsRequest) = 21, 0..=2, 0..=2, 2;
     InitProducerId(init_producer_id::InitProducerIdRequest) = 22, 0..=5, 0..=5, 2;
-    OffsetForLeaderEpoch(offset_for_leader_epoch::OffsetForLeaderEpochRequest) = 23, 2..=4, 2..=4, 4;
+    OffsetForLeaderEpoch(offset_for_leader_epoch::OffsetForLeaderEpochRequest) = 23, 0..=4, 0..=4, 4;
     AddPartitionsToTxn(add_partitions_to_txn::AddPartitionsToTxnRequest) = 24, 0..=3, 0..=3, 3;
     AddOffsetsToTxn(add_offsets_to_txn::AddOffsetsToTxnRequest) = 25, 0..=4, 0..=4, 3;
     EndTxn(end_txn::EndTxnRequest) = 26, 0..=5, 0..=5, 3;
     WriteTxnMarkers(write_txn_markers::WriteTxnMarkersRequest) = 27, 1..=1, 1..=1, 1;
     TxnOffsetCommit(txn_offset_commit::TxnOffsetCommitRequest) = 28, 0..=5, 0..=5, 3;
-    DescribeAcls(describe_acls::DescribeAclsRequest) = 29, 1..=3, 1..=3, 2;
-    CreateAcls(create_acls::CreateAclsRequest) = 30, 1..=3, 1..=3, 2;
-    DeleteAcls(delete_acls::DeleteAclsRequest) = 31, 1..=3, 1..=3, 2;
-    DescribeConfigs(describe_configs::DescribeConfigsRequest) = 32, 1..=4, 1..=4, 4;
+    DescribeAcls(describe_acls::DescribeAclsRequest) = 29, 0..=3, 0..=3, 2;
+    CreateAcls(create_acls::CreateAclsRequest) = 30, 0..=3, 0..=3, 2;
+    DeleteAcls(delete_acls::DeleteAclsRequest) = 31, 0..=3, 0..=3, 2;
+    DescribeConfigs(describe_configs::DescribeConfigsRequest) = 32, 0..=4, 0..=4, 4;
     AlterConfigs(alter_configs::AlterConfigsRequest) = 33, 0..=2, 0..=2, 2;
-    DescribeLogDirs(describe_log_dirs::DescribeLogDirsRequest) = 35, 1..=5, 1..=5, 2;
+    DescribeLogDirs(describe_log_dirs::DescribeLogDirsRequest) = 35, 0..=5, 0..=5, 2;
     SaslAuthenticate(sasl_authenticate::SaslAuthenticateRequest) = 36, 0..=2, 0..=2, 2;
     CreatePartitions(create_partitions::CreatePartitionsRequest) = 37, 0..=3, 0..=3, 2;
     DeleteGroups(delete_groups::DeleteGroupsRequest) = 42, 0..=2, 0..=2, 2;

@@ -13,7 +13,7 @@ message! {
     pub struct AclCreation {
         pub resource_type: i8,
         pub resource_name: String,
-        pub resource_pattern_type: i8 = 3,
+        pub resource_pattern_type: i8 [1+] = 3,
         pub principal: String,
         pub host: String,
         pub operation: i8,

@@ -9,7 +9,7 @@ message! {
     pub struct CreateTopicsRequest {
         pub topics: Vec<CreatableTopic>,
         pub timeout_ms: i32 = 60_000,
-        pub validate_only: bool,
+        pub validate_only: bool [1+],
     }
 
     /// A new topic.
@@ -47,7 +47,7 @@ message! {
         pub name: String,
         pub topic_id: TopicId [7+],
         pub error_code: ErrorCode,
-        pub error_message: Option<String>,
+        pub error_message: Option<String> [1+],
         /// Why `configs` is null.
         pub topic_config_error_code: ErrorCode [5+, tag 0],
         pub num_partitions: i32 [5+] = -1,

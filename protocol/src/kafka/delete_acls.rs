@@ -13,7 +13,7 @@ message! {
     pub struct DeleteAclsFilter {
         pub resource_type_filter: i8,
         pub resource_name_filter: Option<String>,
-        pub pattern_type_filter: i8 = 3,
+        pub pattern_type_filter: i8 [1+] = 3,
         pub principal_filter: Option<String>,
         pub host_filter: Option<String>,
         pub operation: i8,
@@ -39,7 +39,7 @@ message! {
         pub error_message: Option<String>,
         pub resource_type: i8,
         pub resource_name: String,
-        pub pattern_type: i8 = 3,
+        pub pattern_type: i8 [1+] = 3,
         pub principal: String,
         pub host: String,
         pub operation: i8,

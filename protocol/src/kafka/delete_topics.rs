@@ -8,7 +8,7 @@ message! {
     /// Names the topics.
     pub struct DeleteTopicsRequest {
         pub topics: Vec<DeletableTopic> [6+],
-        pub topic_names: Vec<String> [1-5],
+        pub topic_names: Vec<String> [0-5],
         pub timeout_ms: i32,
     }
 
@@ -20,13 +20,13 @@ message! {
 
     /// The result for each topic.
     pub struct DeleteTopicsResponse {
-        pub throttle_time_ms: i32,
+        pub throttle_time_ms: i32 [1+],
         pub responses: Vec<DeletedTopic>,
     }
 
     /// The result for one topic.
     pub struct DeletedTopic {
-        pub name: Option<String> [1+, null 6+],
+        pub name: Option<String> [0+, null 6+],
         pub topic_id: TopicId [6+],
         pub error_code: ErrorCode,
         pub error_message: Option<String> [5+],

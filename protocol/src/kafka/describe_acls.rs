@@ -8,7 +8,7 @@ message! {
     pub struct DescribeAclsRequest {
         pub resource_type_filter: i8,
         pub resource_name_filter: Option<String>,
-        pub pattern_type_filter: i8 = 3,
+        pub pattern_type_filter: i8 [1+] = 3,
         pub principal_filter: Option<String>,
         pub host_filter: Option<String>,
         pub operation: i8,
@@ -27,7 +27,7 @@ message! {
     pub struct AclResource {
         pub resource_type: i8,
         pub resource_name: String,
-        pub pattern_type: i8 = 3,
+        pub pattern_type: i8 [1+] = 3,
         pub acls: Vec<AclDescription>,
     }
 

@@ -7,7 +7,7 @@ message! {
     /// Names the resources.
     pub struct DescribeConfigsRequest {
         pub resources: Vec<DescribeConfigsResource>,
-        pub include_synonyms: bool,
+        pub include_synonyms: bool [1+],
         pub include_documentation: bool [3+],
     }
 
@@ -40,10 +40,11 @@ message! {
         pub name: String,
         pub value: Option<String>,
         pub read_only: bool,
+        pub is_default: bool [0-0],
         /// 1: topic, 2: broker, 3: default of all brokers, 4: static, 5: default.
-        pub config_source: i8 = -1,
+        pub config_source: i8 [1+] = -1,
         pub is_sensitive: bool,
-        pub synonyms: Vec<ConfigSynonym>,
+        pub synonyms: Vec<ConfigSynonym> [1+],
         /// 1: bool, 2: string, 3: int, 4: short, 5: long, 6: double, 7: list, 8: class,
         /// 9: password.
         pub config_type: i8 [3+],

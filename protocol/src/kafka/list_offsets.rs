@@ -28,6 +28,8 @@ message! {
         /// The first record at or after this time, or one of: -1 log end, -2 log start, -3 record
         /// with the largest timestamp, -4 start of the local log, -5 and -6 for tiered storage.
         pub timestamp: i64,
+        /// Ignored: a response has at most one offset.
+        pub max_num_offsets: i32 [0-0] = 1,
     }
 
     /// The offsets.
@@ -46,10 +48,12 @@ message! {
     pub struct ListedPartition {
         pub partition_index: PartitionIndex,
         pub error_code: ErrorCode,
+        /// Empty if there is no such record.
+        pub old_style_offsets: Vec<Offset> [0-0],
         /// -1 for the ends of the log.
-        pub timestamp: i64 = -1,
+        pub timestamp: i64 [1+] = -1,
         /// -1 if there is no such record.
-        pub offset: Offset = -1,
+        pub offset: Offset [1+] = -1,
         pub leader_epoch: LeaderEpoch [4+] = -1,
     }
 }

@@ -9,8 +9,8 @@ message! {
     pub struct OffsetCommitRequest {
         pub group_id: String,
         /// -1 from outside of the group.
-        pub generation_id_or_member_epoch: i32 = -1,
-        pub member_id: String,
+        pub generation_id_or_member_epoch: i32 [1+] = -1,
+        pub member_id: String [1+],
         pub group_instance_id: Option<String> [7+],
         /// Ignored: the retention is a setting of the broker.
         pub retention_time_ms: i64 [2-4] = -1,
@@ -19,7 +19,7 @@ message! {
 
     /// The offsets of one topic.
     pub struct CommitTopic {
-        pub name: String [2-9],
+        pub name: String [0-9],
         pub topic_id: TopicId [10+],
         pub partitions: Vec<CommitPartition>,
     }
@@ -30,6 +30,8 @@ message! {
         pub committed_offset: Offset,
         /// The epoch of the last processed record, or -1.
         pub committed_leader_epoch: LeaderEpoch [6+] = -1,
+        /// Ignored: the broker's clock dates a commit.
+        pub commit_timestamp: i64 [1-1] = -1,
         pub committed_metadata: Option<String>,
     }
 
@@ -41,7 +43,7 @@ message! {
 
     /// The results of one topic.
     pub struct CommittedTopic {
-        pub name: String [2-9],
+        pub name: String [0-9],
         pub topic_id: TopicId [10+],
         pub partitions: Vec<CommittedPartition>,
     }

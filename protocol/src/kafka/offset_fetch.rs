@@ -7,9 +7,9 @@ use crate::{LeaderEpoch, MemberEpoch, Offset, PartitionIndex, TopicId};
 message! {
     /// Asks for the offsets of one group, from version 8 on of any number of groups.
     pub struct OffsetFetchRequest {
-        pub group_id: String [1-7],
+        pub group_id: String [0-7],
         /// Null: all.
-        pub topics: Option<Vec<OffsetFetchTopic>> [1-7, null 2+],
+        pub topics: Option<Vec<OffsetFetchTopic>> [0-7, null 2+],
         pub groups: Vec<OffsetFetchGroup> [8+],
         /// Whether to fail while a transaction with offsets of the group is open.
         pub require_stable: bool [7+],
@@ -17,7 +17,7 @@ message! {
 
     /// The partitions of one topic.
     pub struct OffsetFetchTopic {
-        pub name: String [1-9],
+        pub name: String [0-9],
         pub topic_id: TopicId [10+],
         pub partition_indexes: Vec<PartitionIndex>,
     }
@@ -34,14 +34,14 @@ message! {
     /// The offsets of one group, from version 8 on of each group.
     pub struct OffsetFetchResponse {
         pub throttle_time_ms: i32 [3+],
-        pub topics: Vec<FetchedTopicOffsets> [1-7],
+        pub topics: Vec<FetchedTopicOffsets> [0-7],
         pub error_code: ErrorCode [2-7],
         pub groups: Vec<FetchedGroupOffsets> [8+],
     }
 
     /// The offsets of one topic.
     pub struct FetchedTopicOffsets {
-        pub name: String [1-9],
+        pub name: String [0-9],
         pub topic_id: TopicId [10+],
         pub partitions: Vec<FetchedOffset>,
     }

@@ -22,13 +22,13 @@ message! {
     pub struct EpochPartition {
         pub partition: PartitionIndex,
         /// The epoch that the client knows, or -1.
-        pub current_leader_epoch: LeaderEpoch = -1,
+        pub current_leader_epoch: LeaderEpoch [2+] = -1,
         pub leader_epoch: LeaderEpoch,
     }
 
     /// The end offsets.
     pub struct OffsetForLeaderEpochResponse {
-        pub throttle_time_ms: i32,
+        pub throttle_time_ms: i32 [2+],
         pub topics: Vec<EpochTopicResult>,
     }
 
@@ -42,7 +42,7 @@ message! {
     pub struct EpochEndOffset {
         pub error_code: ErrorCode,
         pub partition: PartitionIndex,
-        pub leader_epoch: LeaderEpoch = -1,
+        pub leader_epoch: LeaderEpoch [1+] = -1,
         pub end_offset: Offset = -1,
     }
 }

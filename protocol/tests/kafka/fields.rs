@@ -94,8 +94,7 @@ fn all_apis_have_messages() {
         let advertised = api.advertised_versions();
         let decoded = api.versions();
         assert_eq!(advertised.end(), decoded.end(), "{api:?}");
-        let is_all_advertised = advertised.start() <= decoded.start();
-        assert_eq!(is_all_advertised, *api != ApiKey::CreateTopics, "{api:?}");
+        assert!(advertised.start() <= decoded.start(), "{api:?}");
     }
 }
 

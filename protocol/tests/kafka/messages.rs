@@ -10,6 +10,9 @@ use thalweg_protocol::kafka::{
 };
 use thalweg_protocol::with_kafka_request;
 
+/// One message of Kafka 3.9 for each version that Kafka 4 has removed.
+pub(crate) const REMOVED: &str = include_str!("../golden/kafka/removed-messages.txt");
+
 /// One direction of one API.
 pub(crate) struct Message {
     pub(crate) api: ApiKey,
@@ -55,11 +58,12 @@ impl Message {
         }
     }
 
-    /// The versions that Kafka's classes have, too: those that are both advertised and decoded.
+    /// The versions that the classes of Kafka 4 have, too.
     pub(crate) fn shared_versions(&self) -> RangeInclusive<i16> {
-        let advertised = self.api.advertised_versions();
-        let decoded = self.api.versions();
-        *advertised.start().max(decoded.start())..=*decoded.end()
+        let title = self.title();
+        let removed = REMOVED.lines().filter(|line| line.starts_with(&title)).count();
+        let (first, last) = self.api.versions().into_inner();
+        first + i16::try_from(removed).unwrap()..=last
     }
 
     /// For example `Produce request`.

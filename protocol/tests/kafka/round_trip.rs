@@ -35,7 +35,11 @@ pub(crate) fn golden() -> Vec<Golden> {
             frame: (0..hex.len()).step_by(2).map(byte).collect(),
         }
     };
-    include_str!("../golden/kafka/messages.txt").lines().map(parse).collect()
+    include_str!("../golden/kafka/messages.txt")
+        .lines()
+        .chain(messages::REMOVED.lines())
+        .map(parse)
+        .collect()
 }
 
 fn check(message: &Message, version: i16, frame: &Bytes) {
@@ -57,7 +61,7 @@ fn kafkas_messages_keep_their_bytes() {
     for Golden { message, version, frame } in &golden {
         check(message, *version, frame);
     }
-    let versions = messages::all().into_iter().map(|message| message.shared_versions().count());
+    let versions = messages::all().into_iter().map(|message| message.api.versions().count());
     assert_eq!(golden.len(), versions.sum::<usize>());
     if let Some(folder) = oracle() {
         let count = check_file(fs::read(folder.join("kafka.bin")).unwrap().into());

@@ -17,9 +17,16 @@ fetch_kafka || { echo "Kafka oracle: did not run: $missing"; exit 1; }
 
 oracle() { KAFKA_LOG_LEVEL=error kafka tools/support/interop/oracle/KafkaOracle.java protocol/src/kafka/api_key.rs "$@"; }
 
+# write_golden <folder>: Kafka 3 writes the versions that Kafka 4 has removed.
+write_golden() (
+    oracle golden "$1"
+    KAFKA_VERSION=3.9.2 fetch_kafka || { echo "Kafka oracle: did not run: $missing"; exit 1; }
+    oracle removed "$1"
+)
+
 golden=protocol/tests/golden/kafka
 if [ "${1:-}" = --write ]; then
-    oracle golden "$golden"
+    write_golden "$golden"
     wc -l "$golden"/*.txt
     exit
 fi
@@ -28,7 +35,7 @@ work=$PWD/target/kafka-oracle
 rm -rf "$work"
 mkdir -p "$work"
 echo "Kafka oracle: Kafka $kafka_version"
-oracle golden "$work/golden"
+write_golden "$work/golden"
 diff -r "$work/golden" "$golden" || { echo "FAILED: $golden is not what Kafka says; see --write"; exit 1; }
 oracle write "$work/kafka.bin" "${N:-1000}" "${SEED:-1}"
 # Compares the fields, decodes Kafka's messages, and writes as many of ours.

@@ -1,9 +1,8 @@
 //! The first request of most clients: which APIs this broker serves, in which versions, and the
 //! features of its cluster.
 //!
-//! `CreateTopics` 1 is served but not advertised, for Faust with aiokafka 0.12. A later version of
-//! `ApiVersions`, such as the 5 of franz-go 1.22, gets error 35 with the versions of that API only.
-//! The client then asks again, as with Kafka 4.3.
+//! A later version of `ApiVersions`, such as the 5 of franz-go 1.22, gets error 35 with the
+//! versions of that API only. The client then asks again, as with Kafka 4.3.
 
 use thalweg_protocol::ErrorCode::{InvalidRequest, UnsupportedVersion};
 use thalweg_protocol::kafka::api_versions::{ApiVersion, ApiVersionsRequest, ApiVersionsResponse};

@@ -17,7 +17,7 @@
 use thalweg_protocol::kafka::list_offsets::{
     ListOffsetsRequest, ListOffsetsResponse, ListedPartition, ListedTopic,
 };
-use thalweg_protocol::{TimestampMs, TopicId};
+use thalweg_protocol::{Offset, TimestampMs, TopicId};
 
 use super::asked::{AskedTopic, Refused, RequestedPartitions};
 use super::cluster::{isolation, read_from};
@@ -45,12 +45,14 @@ impl Translate for ListOffsetsRequest {
                 isolation: isolation(self.isolation_level),
             }));
         }
+        let version = context.version;
         let respond = move |result: Result<Response, Failure>| {
             let entries = asked.respond(
                 result.map(|response| response.items),
                 |partition_index, result| match result {
                     Ok(found) => ListedPartition {
                         partition_index,
+                        old_style_offsets: old_style_offsets(version, found.offset),
                         timestamp: found.timestamp.get(),
                         offset: found.offset,
                         leader_epoch: found.next_epoch.unwrap_or(found.leader_epoch),
@@ -70,6 +72,11 @@ impl Translate for ListOffsetsRequest {
             .begin(Request { items, for_lag: Some(false) }, respond)
             .within(asked_ms.min(WAIT_MS_MAX))
     }
+}
+
+/// Version 0 has a list in place of the offset.
+fn old_style_offsets(version: i16, offset: Offset) -> Vec<Offset> {
+    if version == 0 && offset != Offset::NONE { vec![offset] } else { Vec::new() }
 }
 
 /// The query that a timestamp stands for. Negative ones have meanings of their own.

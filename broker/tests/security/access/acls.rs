@@ -85,7 +85,8 @@ async fn acl_is_created_described_and_deleted_in_each_version() {
         permission_type: ALLOW,
         ..Default::default()
     }];
-    for version in ApiKey::CreateAcls.versions() {
+    // Version 0 has no prefixes.
+    for version in ApiKey::CreateAcls.versions().skip(1) {
         let request = CreateAclsRequest { creations: vec![creation.clone(); 2] };
         let results = setup.kafka.kafka(version, &request).await.results;
         assert_eq!(results, [AclCreationResult::default(), AclCreationResult::default()]);
@@ -102,6 +103,21 @@ async fn acl_is_created_described_and_deleted_in_each_version() {
         assert_eq!(results[0].matching_acls, deleted);
         assert_eq!(setup.stored().await.acls, []);
     }
+}
+
+/// Such a client would take a prefix for a whole name.
+#[tokio::test]
+async fn version_0_sees_and_deletes_only_literal_acls() {
+    let mut setup = Setup::start().await;
+    create(&mut setup, vec![read("a", "pay.", PREFIXED)]).await;
+    let prefixed = setup.stored().await.acls;
+    let request = CreateAclsRequest { creations: vec![read("a", "orders", LITERAL)] };
+    setup.kafka.kafka(0, &request).await;
+    let resources = setup.kafka.kafka(0, &all()).await.resources;
+    let names: Vec<_> = resources.iter().map(|resource| resource.resource_name.as_str()).collect();
+    assert_eq!(names, ["orders"]);
+    setup.kafka.kafka(0, &DeleteAclsRequest { filters: vec![of_principal("User:a")] }).await;
+    assert_eq!(setup.stored().await.acls, prefixed);
 }
 
 #[tokio::test]

@@ -28,7 +28,7 @@ import org.apache.kafka.common.protocol.ApiKeys;
 import org.apache.kafka.common.protocol.ApiMessage;
 import org.apache.kafka.common.protocol.ByteBufferAccessor;
 import org.apache.kafka.common.protocol.Errors;
-import org.apache.kafka.common.protocol.MessageUtil;
+import org.apache.kafka.common.protocol.ObjectSerializationCache;
 import org.apache.kafka.common.requests.RequestHeader;
 import org.apache.kafka.common.requests.ResponseHeader;
 
@@ -36,6 +36,7 @@ import org.apache.kafka.common.requests.ResponseHeader;
  * Kafka's half of `make kafka-oracle`: its schemas as a table, and messages encoded by its own classes.
  *
  *   golden FOLDER        the table of fields, the error codes, and one message of each API, direction and version
+ *   removed FOLDER       with the classes of Kafka 3: one message of each version that `golden` has left out
  *   write FILE N SEED    N random messages of each, for our decoder
  *   read FILE            decodes messages that we encoded, and encodes them again
  *
@@ -73,25 +74,25 @@ public final class KafkaOracle {
     static final Pattern API = Pattern.compile("    (\\w+)\\(\\S+\\) = (\\d+), (\\d+)\\S+ (\\d+)\\.\\.=(\\d+), (\\w+);");
 
     public static void main(String[] args) throws Exception {
-        List<Message> messages = messages(Path.of(args[0]));
+        List<Message> messages = messages(Path.of(args[0]), args[1].equals("removed"));
         switch (args[1]) {
             case "golden" -> golden(messages, Path.of(args[2]));
+            case "removed" -> removed(messages, Path.of(args[2]));
             case "write" -> write(messages, Path.of(args[2]), Integer.parseInt(args[3]), Long.parseLong(args[4]));
             case "read" -> read(Path.of(args[2]));
             default -> throw new IllegalArgumentException(args[1]);
         }
     }
 
-    static List<Message> messages(Path table) throws Exception {
+    /** The messages in the versions that both sides have. Only an older Kafka may lack APIs or our newest versions. */
+    static List<Message> messages(Path table, boolean isOlder) throws Exception {
         List<Message> found = new ArrayList<>();
         for (String line : Files.readAllLines(table)) {
             Matcher api = API.matcher(line);
-            if (!api.matches()) {
+            if (!api.matches() || isOlder && !hasSchema(api.group(1))) {
                 continue;
             }
-            // Kafka has only the versions that are both advertised and decoded.
-            int first = Math.max(Integer.parseInt(api.group(3)), Integer.parseInt(api.group(4)));
-            Range versions = new Range(first, Integer.parseInt(api.group(5)));
+            Range ours = new Range(Integer.parseInt(api.group(4)), Integer.parseInt(api.group(5)));
             for (boolean isRequest : new boolean[] {true, false}) {
                 String name = api.group(1) + (isRequest ? "Request" : "Response");
                 JsonNode schema;
@@ -99,7 +100,8 @@ public final class KafkaOracle {
                     schema = JSON.readTree(file);
                 }
                 Range valid = Range.parse(schema.get("validVersions").asText());
-                if (!valid.and(versions).equals(versions)) {
+                Range versions = valid.and(ours);
+                if (versions.max < ours.max && !isOlder) {
                     throw new IllegalStateException(name + " has versions " + valid + " only");
                 }
                 Class<?> converter = Class.forName("org.apache.kafka.common.message." + name + "DataJsonConverter");
@@ -111,6 +113,10 @@ public final class KafkaOracle {
             throw new IllegalStateException("no table of APIs in " + table);
         }
         return found;
+    }
+
+    static boolean hasSchema(String api) {
+        return ApiMessageType.class.getResource("/common/message/" + api + "Request.json") != null;
     }
 
     // The table of fields.
@@ -132,13 +138,25 @@ public final class KafkaOracle {
                 out.println(error.code() + " " + error.name());
             }
         }
-        try (var out = new PrintStream(folder.resolve("messages.txt").toFile(), StandardCharsets.UTF_8)) {
+        printMessages(messages, folder.resolve("messages.txt"), List.of());
+    }
+
+    static void removed(List<Message> messages, Path folder) throws Exception {
+        List<String> current = Files.readAllLines(folder.resolve("messages.txt"));
+        printMessages(messages, folder.resolve("removed-messages.txt"), current);
+    }
+
+    /** One message of each version, unless `known` has a line for that version. */
+    static void printMessages(List<Message> messages, Path file, List<String> known) throws Exception {
+        try (var out = new PrintStream(file.toFile(), StandardCharsets.UTF_8)) {
             for (Message message : messages) {
                 for (int version = message.versions.min; version <= message.versions.max; version++) {
-                    // A seed for each message, so that another API changes no other line.
-                    RandomJson random = new RandomJson(message.key * 100L + version, version, false);
-                    String hex = HexFormat.of().formatHex(encode(message, random));
-                    out.println((message.title() + " " + version + " " + hex).stripTrailing());
+                    String start = message.title() + " " + version + " ";
+                    if (known.stream().noneMatch(line -> line.startsWith(start))) {
+                        // A seed for each message, so that another API changes no other line.
+                        RandomJson random = new RandomJson(message.key * 100L + version, version, false);
+                        out.println(start + HexFormat.of().formatHex(encode(message, random)));
+                    }
                 }
             }
         }
@@ -227,10 +245,10 @@ public final class KafkaOracle {
     }
 
     static byte[] encode(ApiMessage value, short version) {
-        ByteBuffer buffer = MessageUtil.toByteBufferAccessor(value, version).buffer();
-        byte[] bytes = new byte[buffer.remaining()];
-        buffer.get(bytes);
-        return bytes;
+        var cache = new ObjectSerializationCache();
+        ByteBuffer buffer = ByteBuffer.allocate(value.size(cache, version));
+        value.write(new ByteBufferAccessor(buffer), cache, version);
+        return buffer.array();
     }
 
     static byte[] concat(byte[] header, byte[] body) {

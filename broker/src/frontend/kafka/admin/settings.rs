@@ -95,6 +95,7 @@ pub(super) fn of_topic(setting: DescribedSetting) -> DescribedConfig {
         name: setting.key.to_owned(),
         value: Some(setting.value),
         read_only: false,
+        is_default: setting.source != SettingSource::Topic,
         config_source: source(setting.source),
         is_sensitive: false,
         synonyms: synonyms.collect(),
@@ -195,7 +196,8 @@ fn of_default(mut setting: DescribedSetting) -> DescribedConfig {
     if read_only && setting.source == SettingSource::Cluster {
         setting.source = SettingSource::Broker;
     }
-    DescribedConfig { name, read_only, ..of_topic(setting) }
+    let is_default = setting.source == SettingSource::Default;
+    DescribedConfig { name, read_only, is_default, ..of_topic(setting) }
 }
 
 /// The setting `auto_create_topics` with its sources, under Kafka's name.
@@ -260,6 +262,7 @@ fn read_only(
         name: name.to_owned(),
         value: Some(value),
         read_only: true,
+        is_default: from == SettingSource::Default,
         config_source: source(from),
         is_sensitive: false,
         synonyms: vec![synonym],
