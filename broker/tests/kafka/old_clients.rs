@@ -1,7 +1,7 @@
 //! Clients of Kafka 3, with the versions of requests that Kafka 4 has removed.
 
-use thalweg_harness::until_async;
-use thalweg_protocol::kafka::ErrorCode;
+use thalweg_harness::{Log, until, until_async};
+use thalweg_protocol::codec::Writer;
 use thalweg_protocol::kafka::create_topics::{
     CreatableConfig, CreatableTopic, CreateTopicsRequest,
 };
@@ -12,6 +12,7 @@ use thalweg_protocol::kafka::list_offsets::{
 };
 use thalweg_protocol::kafka::offset_commit::{CommitPartition, CommitTopic, OffsetCommitRequest};
 use thalweg_protocol::kafka::offset_fetch::{OffsetFetchRequest, OffsetFetchTopic};
+use thalweg_protocol::kafka::{ApiKey, ErrorCode};
 use thalweg_protocol::{BrokerId, Offset, PartitionIndex};
 use thalweg_test::internal::one_broker::{Fixture, create};
 
@@ -81,4 +82,27 @@ async fn old_admin_creates_describes_and_deletes_a_topic() {
     let request = DeleteTopicsRequest { topic_names: vec!["t".to_owned()], ..Default::default() };
     let deleted = client.call(0, &request).await.responses.remove(0);
     assert_eq!((deleted.error_code, deleted.name.as_deref()), (ErrorCode::NONE, Some("t")));
+}
+
+#[tokio::test]
+async fn log_names_the_setting_for_the_old_format() {
+    let fixture = Fixture::start();
+    let log = Log::of_process();
+    for (name, api, acks) in [
+        ("old-reader", ApiKey::Fetch, 0),
+        ("old-writer", ApiKey::Produce, 1),
+        ("old-writer-without-acks", ApiKey::Produce, 0),
+    ] {
+        // Version 2, a correlation id, and the body of a produce request without topics.
+        let mut frame = Writer::framed();
+        frame.put(&api.number().to_be_bytes());
+        frame.u16(2);
+        frame.u32(1);
+        frame.text(name);
+        frame.u16(acks);
+        frame.put(&[0; 8]);
+        let mut client = KafkaClient::connect(&fixture).await;
+        client.send_bytes(&frame.finish()).await;
+        until(name, || log.has_line(&["WARN", name, "Telegraf: kafka_version"])).await;
+    }
 }

@@ -11,6 +11,7 @@ use thalweg_protocol::kafka::{ApiKey, decode_request_header};
 
 use super::api_versions::{is_unknown_version, refuse_version};
 use super::damage_log::DamageLog;
+use super::old_format::OLD_FORMAT_ADVICE;
 use super::old_produce::{is_old_produce, refuse};
 use super::request::{RequestContext, translator_for};
 use super::session::{FetchSession, SessionSize};
@@ -90,7 +91,7 @@ impl Codec {
             return Ok(refuse_version(&context.of()));
         }
         if is_old_produce(&header) {
-            return refuse(&header, body).map_err(|error| error.to_string());
+            return refuse(&header, body).map_err(|error| format!("{error}; {OLD_FORMAT_ADVICE}"));
         }
         let translate = translator_for(&header)?;
         translate(context, body).map_err(|error| match error {

@@ -46,6 +46,7 @@ mod list_config_resources;
 mod list_offsets;
 mod metadata;
 mod offset_for_leader_epoch;
+mod old_format;
 mod old_produce;
 mod produce;
 mod request;
@@ -56,5 +57,6 @@ mod transactions;
 
 pub(crate) use codec::Codec;
 pub(crate) use first_request::first_client_id;
+pub(crate) use old_format::{OLD_FORMAT_ADVICE, has_old_format};
 pub(crate) use session::SessionSize;
 pub(crate) use share_sessions::ShareSessions;

@@ -11,6 +11,7 @@ use thalweg_protocol::frame::frame;
 use thalweg_protocol::kafka::produce::ProduceTopic;
 use thalweg_protocol::kafka::{ApiKey, ErrorCode, RequestHeader, Wire};
 
+use super::old_format::has_old_format;
 use crate::frontend::{EncodedResponse, IncomingRequest, RequestKind, Work};
 
 /// The version whose topics have the same form.
@@ -18,7 +19,8 @@ const SIMILAR_VERSION: u16 = 3;
 
 /// Whether the request has one of these versions.
 pub(super) fn is_old_produce(header: &RequestHeader) -> bool {
-    header.api_key == ApiKey::Produce.number() && (0..3).contains(&header.api_version)
+    header.api_key == ApiKey::Produce.number()
+        && has_old_format(ApiKey::Produce, header.api_version)
 }
 
 /// Refuses each partition.

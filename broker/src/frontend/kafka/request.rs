@@ -14,6 +14,7 @@ use thalweg_protocol::with_kafka_request;
 
 use super::damage_log::DamageLog;
 use super::error::report_internal;
+use super::old_format::{OLD_FORMAT_ADVICE, has_old_format};
 use super::session::FetchSession;
 use super::share_sessions::SessionHolder;
 use crate::api::{Call, Failure, View};
@@ -178,6 +179,12 @@ pub(super) fn translator_for(header: &RequestHeader) -> Result<Translator, Strin
             "client {client:?} sent API {api_key} version {api_version}, which this broker does not serve"
         ));
     };
+    if has_old_format(api, *api_version) {
+        let name = api.name();
+        return Err(format!(
+            "client {client:?} sent {name} version {api_version}; {OLD_FORMAT_ADVICE}"
+        ));
+    }
     let versions = api.versions();
     if !versions.contains(api_version) {
         return Err(format!(

@@ -25,6 +25,7 @@ use super::standing_memory::{NotKept, charged_bytes};
 use super::throttling::Throttling;
 use crate::api::Context;
 use crate::base::Monotonic;
+use crate::frontend::kafka::{OLD_FORMAT_ADVICE, has_old_format};
 use crate::frontend::native::ErrorEncoder;
 use crate::frontend::{
     ConnectionCodec, EncodedResponse, IncomingRequest, Progress, RequestKind, Work,
@@ -102,6 +103,7 @@ impl Connection {
                 self.send(sequence, errors.encode(failure), Some(errors), timer)
             }
             Work::Respond(response) => {
+                self.log_old_format(kind, incoming.version);
                 let sequence = self.order.begin();
                 self.send(sequence, response, None, timer)
             }
@@ -121,6 +123,16 @@ impl Connection {
             self.log_not_kept(reason);
         }
         charged_bytes(size)
+    }
+
+    /// The refusal of an old produce request has no place for a message.
+    fn log_old_format(&self, kind: Option<RequestKind>, version: Option<i16>) {
+        if let Some((RequestKind::Kafka(api), version)) = kind.zip(version)
+            && has_old_format(api, version)
+            && self.log_limiter.permit_new(OLD_FORMAT_ADVICE, self.clock.now())
+        {
+            tracing::warn!(client = %self.peer, version, reason = OLD_FORMAT_ADVICE, "records refused");
+        }
     }
 
     fn log_not_kept(&self, reason: NotKept) {
