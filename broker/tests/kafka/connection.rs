@@ -2,7 +2,12 @@
 
 use bytes::Bytes;
 use thalweg_broker::config::{Address, Listener, Protocol};
+use thalweg_protocol::PartitionIndex;
+use thalweg_protocol::kafka::alter_replica_log_dirs::{
+    AlterReplicaLogDirsRequest, MovingTopic, TargetDir,
+};
 use thalweg_protocol::kafka::api_versions::{ApiVersion, ApiVersionsRequest};
+use thalweg_protocol::kafka::delegation_tokens::CreateDelegationTokenRequest;
 use thalweg_protocol::kafka::{ApiKey, ErrorCode, request_frame};
 use thalweg_test::internal::one_broker::Fixture;
 
@@ -113,4 +118,20 @@ async fn only_used_apis_have_metrics() {
     let text = metrics(&fixture).await;
     assert!(text.contains("door=\"kafka\",request=\"ApiVersions\""), "{text}");
     assert!(!text.contains("door=\"kafka\",request=\"Produce\""), "{text}");
+}
+
+/// franz-go takes the oldest missing API for the age of the broker.
+#[tokio::test]
+async fn old_apis_are_advertised_even_if_they_are_refused() {
+    let (_fixture, mut client) = start_connected().await;
+    let served = client.call(0, &ApiVersionsRequest::default()).await.api_keys;
+    let missing = (0..=51).filter(|key| served.iter().all(|api| api.api_key != *key));
+    assert_eq!(missing.collect::<Vec<i16>>(), [4, 5, 6, 7], "only Kafka's controllers send these");
+
+    let token = client.call(3, &CreateDelegationTokenRequest::default()).await;
+    assert_eq!(token.error_code, ErrorCode::DELEGATION_TOKEN_AUTH_DISABLED);
+    let topic = MovingTopic { name: "t".to_owned(), partitions: vec![PartitionIndex::new(0)] };
+    let dirs = vec![TargetDir { path: "/disk-2".to_owned(), topics: vec![topic] }];
+    let moved = client.call(2, &AlterReplicaLogDirsRequest { dirs }).await;
+    assert_eq!(moved.results[0].partitions[0].error_code, ErrorCode::UNSUPPORTED_VERSION);
 }

@@ -101,9 +101,14 @@ apis! {
     DeleteAcls(delete_acls::DeleteAclsRequest) = 31, 0..=3, 0..=3, 2;
     DescribeConfigs(describe_configs::DescribeConfigsRequest) = 32, 0..=4, 0..=4, 4;
     AlterConfigs(alter_configs::AlterConfigsRequest) = 33, 0..=2, 0..=2, 2;
+    AlterReplicaLogDirs(alter_replica_log_dirs::AlterReplicaLogDirsRequest) = 34, 0..=2, 0..=2, 2;
     DescribeLogDirs(describe_log_dirs::DescribeLogDirsRequest) = 35, 0..=5, 0..=5, 2;
     SaslAuthenticate(sasl_authenticate::SaslAuthenticateRequest) = 36, 0..=2, 0..=2, 2;
     CreatePartitions(create_partitions::CreatePartitionsRequest) = 37, 0..=3, 0..=3, 2;
+    CreateDelegationToken(delegation_tokens::CreateDelegationTokenRequest) = 38, 0..=3, 0..=3, 2;
+    RenewDelegationToken(delegation_tokens::RenewDelegationTokenRequest) = 39, 0..=2, 0..=2, 2;
+    ExpireDelegationToken(delegation_tokens::ExpireDelegationTokenRequest) = 40, 0..=2, 0..=2, 2;
+    DescribeDelegationToken(delegation_tokens::DescribeDelegationTokenRequest) = 41, 0..=3, 0..=3, 2;
     DeleteGroups(delete_groups::DeleteGroupsRequest) = 42, 0..=2, 0..=2, 2;
     ElectLeaders(elect_leaders::ElectLeadersRequest) = 43, 0..=2, 0..=2, 2;
     IncrementalAlterConfigs(incremental_alter_configs::IncrementalAlterConfigsRequest) = 44, 0..=1, 0..=1, 1;

@@ -32,6 +32,7 @@ pub fn all() -> Vec<Row> {
         groups(),
         share_groups(),
         cluster(),
+        missing_features(),
         access(),
     ]
     .into_iter()
@@ -360,6 +361,17 @@ fn share_groups() -> Vec<Row> {
             });
             with!(alter_configs::AlterConfigsRequest { resources: vec![resource] })
         }),
+    ]
+}
+
+/// These requests fail in the same way for every caller.
+fn missing_features() -> Vec<Row> {
+    vec![
+        kafka(&[], |_| with!(alter_replica_log_dirs::AlterReplicaLogDirsRequest {})),
+        kafka(&[], |_| with!(delegation_tokens::CreateDelegationTokenRequest {})),
+        kafka(&[], |_| with!(delegation_tokens::RenewDelegationTokenRequest {})),
+        kafka(&[], |_| with!(delegation_tokens::ExpireDelegationTokenRequest {})),
+        kafka(&[], |_| with!(delegation_tokens::DescribeDelegationTokenRequest {})),
     ]
 }
 

@@ -6,6 +6,7 @@ mod configs;
 mod delete_records;
 mod entries;
 mod log_dirs;
+mod missing_features;
 mod operations;
 mod security;
 mod settings;
