@@ -49,7 +49,9 @@ pub use group_settings::{
 };
 pub use groups::{GroupRetention, GroupsConfig, TransactionsConfig};
 pub use http::{HttpApiMode, SchemaRegistryConfig};
-pub use kafka::{Machine, Property, counterparts_table, is_named_properties, parse_properties};
+pub use kafka::{
+    KafkaSetting, Machine, Property, counterparts_table, is_named_properties, parse_properties,
+};
 pub use likely_seconds::LikelySeconds;
 pub use listener::{Address, AddressError, Listener, Protocol, Voter};
 pub use nearest::nearest;

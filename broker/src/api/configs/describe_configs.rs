@@ -64,9 +64,10 @@ pub(crate) struct BrokerSettings {
 }
 
 /// Upper estimates of sizes in a response: a resource without its name and settings, all settings
-/// of a broker, and a setting or one of its sources without name and value.
+/// of a broker or a group, and a setting or one of its sources without name and value.
 const RESOURCE_BYTES: usize = 64;
-const BROKER_BYTES: usize = 8 * 1024;
+const BROKER_BYTES: usize = 12 * 1024;
+const GROUP_BYTES: usize = 8 * 1024;
 const SETTING_BYTES: usize = 12;
 
 impl Call for Request {
@@ -175,7 +176,8 @@ fn size(
     };
     let content = match described {
         Ok(Settings::Topic(settings)) => settings.iter().map(of_setting).sum(),
-        Ok(Settings::Broker(_) | Settings::Group(..)) => BROKER_BYTES,
+        Ok(Settings::Broker(_)) => BROKER_BYTES,
+        Ok(Settings::Group(..)) => GROUP_BYTES,
         Err(failure) => failure.message.len(),
     };
     RESOURCE_BYTES + name + content

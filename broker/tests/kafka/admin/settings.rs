@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use thalweg_broker::base::ByteSize;
-use thalweg_broker::config::TopicOverrides;
+use thalweg_broker::config::{TopicOverrides, counterparts_table};
 use thalweg_protocol::TimestampMs;
 use thalweg_protocol::batch::{BatchBuilder, Compression, NO_HEADERS};
 use thalweg_protocol::kafka::find_coordinator::FindCoordinatorRequest;
@@ -93,6 +93,30 @@ async fn topic_with_the_settings_of_production_takes_records() {
         assert_eq!((produced.error_code, produced.base_offset.get()), (ErrorCode::NONE, offset));
     }
     assert_eq!(fetched_values(&client.fetch(11, "events", 2).await), [value]);
+}
+
+#[tokio::test]
+async fn broker_describes_each_setting_that_it_reads() {
+    const INT: i8 = 3;
+    const LONG: i8 = 5;
+    let (_fixture, mut client) = start_connected().await;
+    let broker = describe(&mut client, BROKER, "1", None).await;
+    for row in counterparts_table().lines().skip(2) {
+        let [_, kafkas, _, ours, _] = row.split('`').collect::<Vec<_>>()[..] else {
+            panic!("{row}")
+        };
+        // Kafka has several notations for these settings, and the broker describes one.
+        if ["listeners", "join"].contains(&ours) {
+            continue;
+        }
+        let described = config(&broker, kafkas);
+        let is_number = described.value.as_ref().unwrap().parse::<i64>().is_ok();
+        assert!(is_number || ![INT, LONG].contains(&described.config_type), "{described:?}");
+    }
+    let value = |name| config(&broker, name).value.clone().unwrap();
+    assert_eq!(value("log.retention.hours"), "168");
+    // kafka-ui reads the release in this way.
+    assert!(value("inter.broker.protocol.version").parse::<f32>().unwrap() >= 4.0);
 }
 
 fn batch_at(timestamp: i64) -> Bytes {

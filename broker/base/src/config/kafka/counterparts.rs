@@ -6,6 +6,7 @@ use super::given::Property;
 use crate::config::broker::keys;
 use crate::config::error::ConfigError;
 use crate::config::setting::Raw;
+use crate::config::topic_values::SettingType::{self, Boolean, Double, Int, List, Long, Text};
 
 use Conversion::{Hours, Id, Limit, Minutes, Paths, Same, Signed, Switch};
 
@@ -31,77 +32,84 @@ pub(super) enum Conversion {
 /// A setting of Kafka, and the setting that it stands for.
 pub(super) struct Counterpart {
     pub(super) kafkas: &'static str,
+    /// The type of Kafka's setting.
+    pub(super) kind: SettingType,
     pub(super) ours: &'static str,
     pub(super) conversion: Conversion,
 }
 
-const fn row(kafkas: &'static str, ours: &'static str, conversion: Conversion) -> Counterpart {
-    Counterpart { kafkas, ours, conversion }
+const fn row(
+    kafkas: &'static str,
+    kind: SettingType,
+    ours: &'static str,
+    conversion: Conversion,
+) -> Counterpart {
+    Counterpart { kafkas, kind, ours, conversion }
 }
 
 /// Of several rows for one setting of Thalweg, the first that is set applies, as in Kafka.
 #[rustfmt::skip]
 pub(super) const COUNTERPARTS: &[Counterpart] = &[
-    row("node.id", "node_id", Id),
-    row("broker.id", "node_id", Id),
-    row("broker.rack", "rack", Same),
-    row("log.dirs", "data_dirs", Paths),
-    row("log.dir", "data_dirs", Paths),
-    row("num.partitions", "default_partitions", Same),
-    row("default.replication.factor", "default_replication_factor", Same),
-    row("auto.create.topics.enable", "auto_create_topics", Same),
-    row("delete.topic.enable", "delete_topics", Switch),
-    row("create.topics", "create_topics", Same),
-    row("broker.session.timeout.ms", "broker_session_timeout_ms", Limit),
-    row("replica.lag.time.max.ms", "replica_lag_ms_max", Limit),
-    row("socket.request.max.bytes", "limits.frame_bytes_max", Limit),
-    row("fetch.max.bytes", "limits.fetch_bytes_max", Limit),
-    row("max.connections", "limits.connections_max", Limit),
-    row("max.connections.per.ip", "limits.connections_per_address_max", Limit),
-    row("connections.max.idle.ms", "limits.connection_idle_ms_max", Signed),
-    row("log.retention.check.interval.ms", "storage.retention_check_interval_ms", Limit),
-    row("log.cleaner.backoff.ms", "storage.compaction_check_interval_ms", Limit),
-    row("log.cleaner.dedupe.buffer.size", "storage.compaction_memory_max", Limit),
-    row("log.cleaner.io.max.bytes.per.second", "storage.compaction_bytes_per_second_max", Limit),
-    row("group.initial.rebalance.delay.ms", "groups.initial_delay_ms", Limit),
-    row("group.min.session.timeout.ms", "groups.classic_session_timeout_ms_min", Limit),
-    row("group.max.session.timeout.ms", "groups.session_timeout_ms_max", Limit),
-    row("group.consumer.session.timeout.ms", "groups.consumer_session_timeout_ms", Limit),
-    row("group.max.size", "groups.members_max", Limit),
-    row("offset.metadata.max.bytes", "groups.metadata_bytes_max", Limit),
-    row("offsets.topic.num.partitions", "groups.offsets_partitions", Same),
-    row("offsets.retention.minutes", "groups.offsets_retention_ms", Minutes),
-    row("offsets.retention.check.interval.ms", "groups.cleanup_interval_ms", Limit),
-    row("transaction.max.timeout.ms", "transactions.timeout_ms_max", Limit),
-    row("transactional.id.expiration.ms", "transactions.id_expiration_ms", Limit),
-    row("log.retention.ms", "topic_defaults.retention.ms", Signed),
-    row("log.retention.minutes", "topic_defaults.retention.ms", Minutes),
-    row("log.retention.hours", "topic_defaults.retention.ms", Hours),
-    row("log.retention.bytes", "topic_defaults.retention.bytes", Signed),
-    row("log.local.retention.ms", "topic_defaults.local.retention.ms", Same),
-    row("log.local.retention.bytes", "topic_defaults.local.retention.bytes", Same),
-    row("log.roll.ms", "topic_defaults.segment.ms", Same),
-    row("log.roll.hours", "topic_defaults.segment.ms", Hours),
-    row("log.segment.bytes", "topic_defaults.segment.bytes", Same),
-    row("log.index.interval.bytes", "topic_defaults.index.interval.bytes", Same),
-    row("log.preallocate", "topic_defaults.preallocate", Same),
-    row("log.flush.interval.ms", "topic_defaults.flush.ms", Same),
-    row("log.cleanup.policy", "topic_defaults.cleanup.policy", Same),
-    row("log.cleaner.delete.retention.ms", "topic_defaults.delete.retention.ms", Same),
-    row("log.cleaner.min.cleanable.ratio", "topic_defaults.min.cleanable.dirty.ratio", Same),
-    row("log.cleaner.min.compaction.lag.ms", "topic_defaults.min.compaction.lag.ms", Same),
-    row("log.cleaner.max.compaction.lag.ms", "topic_defaults.max.compaction.lag.ms", Same),
-    row("log.message.timestamp.type", "topic_defaults.message.timestamp.type", Same),
-    row("log.message.timestamp.before.max.ms", "topic_defaults.message.timestamp.before.max.ms", Same),
-    row("log.message.timestamp.after.max.ms", "topic_defaults.message.timestamp.after.max.ms", Same),
-    row("log.message.timestamp.difference.max.ms", "topic_defaults.message.timestamp.before.max.ms", Same),
-    row("log.message.timestamp.difference.max.ms", "topic_defaults.message.timestamp.after.max.ms", Same),
-    row("message.max.bytes", "topic_defaults.max.message.bytes", Same),
-    row("min.insync.replicas", "topic_defaults.min.insync.replicas", Same),
-    row("compression.type", "topic_defaults.compression.type", Same),
-    row("compression.gzip.level", "topic_defaults.compression.gzip.level", Same),
-    row("compression.zstd.level", "topic_defaults.compression.zstd.level", Same),
-    row("producer.id.expiration.ms", "topic_defaults.producer.id.expiration.ms", Same),
+    row("node.id", Int, "node_id", Id),
+    row("broker.id", Int, "node_id", Id),
+    row("broker.rack", Text, "rack", Same),
+    row("log.dirs", List, "data_dirs", Paths),
+    row("log.dir", Text, "data_dirs", Paths),
+    row("num.partitions", Int, "default_partitions", Same),
+    row("default.replication.factor", Int, "default_replication_factor", Same),
+    row("auto.create.topics.enable", Boolean, "auto_create_topics", Same),
+    row("delete.topic.enable", Boolean, "delete_topics", Switch),
+    row("create.topics", List, "create_topics", Same),
+    row("broker.session.timeout.ms", Int, "broker_session_timeout_ms", Limit),
+    row("replica.lag.time.max.ms", Long, "replica_lag_ms_max", Limit),
+    row("socket.request.max.bytes", Int, "limits.frame_bytes_max", Limit),
+    row("fetch.max.bytes", Int, "limits.fetch_bytes_max", Limit),
+    row("max.connections", Int, "limits.connections_max", Limit),
+    row("max.connections.per.ip", Int, "limits.connections_per_address_max", Limit),
+    row("connections.max.idle.ms", Long, "limits.connection_idle_ms_max", Signed),
+    row("log.retention.check.interval.ms", Long, "storage.retention_check_interval_ms", Limit),
+    row("log.cleaner.backoff.ms", Long, "storage.compaction_check_interval_ms", Limit),
+    row("log.cleaner.dedupe.buffer.size", Long, "storage.compaction_memory_max", Limit),
+    row("log.cleaner.io.max.bytes.per.second", Double, "storage.compaction_bytes_per_second_max", Limit),
+    row("group.initial.rebalance.delay.ms", Int, "groups.initial_delay_ms", Limit),
+    row("group.min.session.timeout.ms", Int, "groups.classic_session_timeout_ms_min", Limit),
+    row("group.max.session.timeout.ms", Int, "groups.session_timeout_ms_max", Limit),
+    row("group.consumer.session.timeout.ms", Int, "groups.consumer_session_timeout_ms", Limit),
+    row("group.max.size", Int, "groups.members_max", Limit),
+    row("offset.metadata.max.bytes", Int, "groups.metadata_bytes_max", Limit),
+    row("offsets.topic.num.partitions", Int, "groups.offsets_partitions", Same),
+    row("offsets.retention.minutes", Int, "groups.offsets_retention_ms", Minutes),
+    row("offsets.retention.check.interval.ms", Long, "groups.cleanup_interval_ms", Limit),
+    row("transaction.max.timeout.ms", Int, "transactions.timeout_ms_max", Limit),
+    row("transactional.id.expiration.ms", Int, "transactions.id_expiration_ms", Limit),
+    row("log.retention.ms", Long, "topic_defaults.retention.ms", Signed),
+    row("log.retention.minutes", Int, "topic_defaults.retention.ms", Minutes),
+    row("log.retention.hours", Int, "topic_defaults.retention.ms", Hours),
+    row("log.retention.bytes", Long, "topic_defaults.retention.bytes", Signed),
+    row("log.local.retention.ms", Long, "topic_defaults.local.retention.ms", Same),
+    row("log.local.retention.bytes", Long, "topic_defaults.local.retention.bytes", Same),
+    row("log.roll.ms", Long, "topic_defaults.segment.ms", Same),
+    row("log.roll.hours", Int, "topic_defaults.segment.ms", Hours),
+    row("log.segment.bytes", Int, "topic_defaults.segment.bytes", Same),
+    row("log.index.interval.bytes", Int, "topic_defaults.index.interval.bytes", Same),
+    row("log.preallocate", Boolean, "topic_defaults.preallocate", Same),
+    row("log.flush.interval.ms", Long, "topic_defaults.flush.ms", Same),
+    row("log.cleanup.policy", List, "topic_defaults.cleanup.policy", Same),
+    row("log.cleaner.delete.retention.ms", Long, "topic_defaults.delete.retention.ms", Same),
+    row("log.cleaner.min.cleanable.ratio", Double, "topic_defaults.min.cleanable.dirty.ratio", Same),
+    row("log.cleaner.min.compaction.lag.ms", Long, "topic_defaults.min.compaction.lag.ms", Same),
+    row("log.cleaner.max.compaction.lag.ms", Long, "topic_defaults.max.compaction.lag.ms", Same),
+    row("log.message.timestamp.type", Text, "topic_defaults.message.timestamp.type", Same),
+    row("log.message.timestamp.before.max.ms", Long, "topic_defaults.message.timestamp.before.max.ms", Same),
+    row("log.message.timestamp.after.max.ms", Long, "topic_defaults.message.timestamp.after.max.ms", Same),
+    row("log.message.timestamp.difference.max.ms", Long, "topic_defaults.message.timestamp.before.max.ms", Same),
+    row("log.message.timestamp.difference.max.ms", Long, "topic_defaults.message.timestamp.after.max.ms", Same),
+    row("message.max.bytes", Int, "topic_defaults.max.message.bytes", Same),
+    row("min.insync.replicas", Int, "topic_defaults.min.insync.replicas", Same),
+    row("compression.type", Text, "topic_defaults.compression.type", Same),
+    row("compression.gzip.level", Int, "topic_defaults.compression.gzip.level", Same),
+    row("compression.zstd.level", Int, "topic_defaults.compression.zstd.level", Same),
+    row("producer.id.expiration.ms", Int, "topic_defaults.producer.id.expiration.ms", Same),
 ];
 
 /// Kafka's settings that only make a setting of Thalweg together with others, each with that
@@ -146,6 +154,15 @@ pub fn counterparts_table() -> String {
 }
 
 impl Conversion {
+    /// The size of Kafka's unit in Thalweg's unit.
+    pub(super) const fn factor(self) -> i64 {
+        match self {
+            Minutes => 60_000,
+            Hours => 3_600_000,
+            _ => 1,
+        }
+    }
+
     /// The value for the setting `key`. Adds a warning if a number had to be changed to fit.
     pub(super) fn apply(
         self,
@@ -165,9 +182,7 @@ impl Conversion {
                 let paths = property.items().map(|path| Raw::Text(path.to_owned()));
                 return Ok(Raw::List(paths.collect()));
             }
-            Limit | Signed => 1,
-            Minutes => 60_000,
-            Hours => 3_600_000,
+            Limit | Signed | Minutes | Hours => self.factor(),
         };
         let number = whole_number(text).ok_or_else(|| property.invalid(text, "a whole number"))?;
         if number == 0

@@ -106,7 +106,7 @@ impl Translation<'_> {
     /// remains as ignored.
     fn counterparts(&mut self) {
         let mut applied = Vec::new();
-        for &Counterpart { kafkas: name, ours: key, conversion } in COUNTERPARTS {
+        for &Counterpart { kafkas: name, ours: key, conversion, .. } in COUNTERPARTS {
             let is_set = self.own(key).is_some() || applied.iter().any(|(_, set)| *set == key);
             let Some(property) = self.given.get(name).filter(|_| !is_set) else { continue };
             let raw = if key == "create_topics" {
