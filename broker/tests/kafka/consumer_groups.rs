@@ -370,7 +370,7 @@ async fn tools_list_and_describe_consumer_groups() {
     // Java's admin client then asks for a classic group.
     let request = DescribeGroupsRequest { groups: group_ids, ..Default::default() };
     let groups = client.call(6, &request).await.groups;
-    assert_eq!(groups[0].error_code, ErrorCode::GROUP_ID_NOT_FOUND);
+    assert_eq!(groups[2].error_code, ErrorCode::GROUP_ID_NOT_FOUND);
     assert_eq!((groups[1].error_code, &*groups[1].group_state), (ErrorCode::NONE, "Empty"));
     let consumers =
         ListGroupsRequest { types_filter: vec!["consumer".to_owned()], ..Default::default() };
@@ -461,4 +461,21 @@ async fn consumer_subscribes_to_name_that_no_topic_can_have() {
     assert_eq!(consumer.heartbeat().await.error_code, ErrorCode::NONE);
     consumer.next.subscribed_topic_names = Some(vec!["no#topic".to_owned(), "t".to_owned()]);
     consumer.until_assigned(&[0, 1]).await;
+}
+
+#[tokio::test]
+async fn tools_for_classic_groups_see_the_members() {
+    let fixture = start().await;
+    let mut consumer = Consumer::new(&fixture, "g", "a").await;
+    consumer.until_assigned(&[0, 1]).await;
+    let request = DescribeGroupsRequest { groups: vec!["g".to_owned()], ..Default::default() };
+    for version in 0..=6 {
+        let group = consumer.client.call(version, &request).await.groups.remove(0);
+        assert_eq!((group.error_code, &*group.group_state), (ErrorCode::NONE, "Stable"));
+        assert_eq!((&*group.protocol_type, &*group.protocol_data), ("consumer", "uniform"));
+        let subscription = b"\0\0\0\0\0\x01\0\x01t\xff\xff\xff\xff";
+        assert_eq!(group.members[0].member_metadata, subscription[..]);
+        let assignment = b"\0\0\0\0\0\x01\0\x01t\0\0\0\x02\0\0\0\0\0\0\0\x01\xff\xff\xff\xff";
+        assert_eq!(group.members[0].member_assignment, assignment[..]);
+    }
 }

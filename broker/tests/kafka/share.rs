@@ -13,6 +13,7 @@ use thalweg_protocol::kafka::delete_share_group_offsets::{
     DeleteShareGroupOffsetsRequest, DeleteShareTopic,
 };
 use thalweg_protocol::kafka::describe_configs::{DescribeConfigsRequest, DescribeConfigsResource};
+use thalweg_protocol::kafka::describe_groups::DescribeGroupsRequest;
 use thalweg_protocol::kafka::describe_share_group_offsets::{
     DescribeShareGroupOffsetsRequest, ShareOffsetsGroup,
 };
@@ -325,6 +326,17 @@ async fn job_that_closes_each_session_runs_out_of_attempts() {
         member.epoch = -1;
         assert_eq!(member.acknowledge(&[]).await, ErrorCode::NONE);
     }
+}
+
+#[tokio::test]
+async fn tools_for_classic_groups_see_the_workers() {
+    let fixture = start().await;
+    let mut member = Member::new(&fixture, "q", "1").await;
+    assert_eq!(member.heartbeat(MemberEpoch::JOIN).await.error_code, ErrorCode::NONE);
+    let request = DescribeGroupsRequest { groups: vec!["q".to_owned()], ..Default::default() };
+    let group = member.client.call(5, &request).await.groups.remove(0);
+    assert_eq!((&*group.group_state, &*group.protocol_type), ("Stable", "share"));
+    assert_eq!(group.members[0].member_id, "1");
 }
 
 #[tokio::test]

@@ -2,7 +2,6 @@
 
 use std::collections::HashSet;
 
-use thalweg_protocol::access::ResourceKind;
 use thalweg_protocol::kafka::consumer_group_describe::{
     Assignment, ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse,
     DescribedGroup as DescribedConsumerGroup, Member, TopicPartitions,
@@ -17,8 +16,9 @@ use thalweg_protocol::kafka::list_groups::{ListGroupsRequest, ListGroupsResponse
 use thalweg_protocol::kafka::{self, ApiKey};
 use thalweg_protocol::{ErrorCode, GroupEpoch};
 
+use super::classic_bytes;
 use super::consumer::kafka_assignor;
-use crate::api::{Failure, Hint, Resource, groups};
+use crate::api::{Failure, Resource, groups};
 use crate::coordinator::{self, AssignedTopic, DescribedMember, GroupKind, GroupState};
 use crate::frontend::kafka::cluster::operations;
 use crate::frontend::kafka::error::{error_code, kafka_error};
@@ -54,6 +54,8 @@ pub(in crate::frontend::kafka) fn distinct(mut names: Vec<String>) -> Vec<String
     names
 }
 
+/// Describes a group of any kind as a classic group. Kafka reports the other kinds as missing, so
+/// that tools which know only this request take them for dead.
 fn describe(
     version: i16,
     group_id: String,
@@ -71,28 +73,21 @@ fn describe(
         let error_message = Some(failure.message);
         DescribedGroup { error_code, error_message, group_id, group_state, ..Default::default() }
     };
-    let not_classic =
-        || Failure::new(ErrorCode::GroupKind, format!("group {group_id:?} is not a classic group"));
     let group = match group {
-        // Clients describe the groups of the newer protocol with another request. Older tools do
-        // not know it, but may reset the offsets of empty groups.
-        Ok(group)
-            if group.kind == GroupKind::Queue
-                || group.kind == GroupKind::Consumer && group.state != GroupState::Empty =>
-        {
-            return missing(not_classic());
-        }
-        // Only a group of the newer protocol is refused because of its topics.
-        Err(failure) if failure.hint == Hint::Denied(ResourceKind::Topic) => {
-            return missing(not_classic());
-        }
-        Err(failure) => return missing(failure),
         Ok(group) => group,
+        Err(failure) => return missing(failure),
     };
+    let kind = kafka_kind(group.kind, group.epoch);
+    let (protocol_type, assignor) = match kind {
+        GroupKind::Classic => (group.protocol_type, group.assignor),
+        _ => (kind.to_string(), kafka_assignor(group.assignor)),
+    };
+    // These tools do not know the states of the newer protocol.
+    let states_of = if kind == GroupKind::Consumer { GroupKind::Classic } else { kind };
     DescribedGroup {
-        group_state: state(GroupKind::Classic, group.state).to_owned(),
-        protocol_type: group.protocol_type,
-        protocol_data: if group.members.is_empty() { String::new() } else { group.assignor },
+        group_state: state(states_of, group.state).to_owned(),
+        protocol_type,
+        protocol_data: if group.members.is_empty() { String::new() } else { assignor },
         members: group.members.into_iter().map(classic_member).collect(),
         authorized_operations,
         group_id,
@@ -101,8 +96,10 @@ fn describe(
 }
 
 fn classic_member(member: DescribedMember) -> DescribedGroupMember {
-    let (member_metadata, member_assignment) =
-        member.classic.map(|bytes| (bytes.subscription, bytes.assignment)).unwrap_or_default();
+    let (member_metadata, member_assignment) = match member.classic {
+        Some(bytes) => (bytes.subscription, bytes.assignment),
+        None => (classic_bytes::subscription(&member), classic_bytes::assignment(&member)),
+    };
     DescribedGroupMember {
         member_id: member.member,
         group_instance_id: member.instance,
@@ -146,6 +143,15 @@ impl Translate for ConsumerGroupDescribeRequest {
 /// one.
 fn is_consumer_group(kind: GroupKind, epoch: GroupEpoch) -> bool {
     kind == GroupKind::Consumer && epoch > GroupEpoch::new(0)
+}
+
+/// The kind that a group would have in Kafka.
+fn kafka_kind(kind: GroupKind, epoch: GroupEpoch) -> GroupKind {
+    if kind == GroupKind::Queue || is_consumer_group(kind, epoch) {
+        kind
+    } else {
+        GroupKind::Classic
+    }
 }
 
 fn describe_consumer_group(
@@ -232,8 +238,8 @@ impl Translate for ListGroupsRequest {
 }
 
 fn listed(group: coordinator::ListedGroup) -> ListedGroup {
-    let is_classic = group.kind != GroupKind::Queue && !is_consumer_group(group.kind, group.epoch);
-    let kind = if is_classic { GroupKind::Classic } else { group.kind };
+    let kind = kafka_kind(group.kind, group.epoch);
+    let is_classic = kind == GroupKind::Classic;
     ListedGroup {
         group_id: group.group,
         protocol_type: if is_classic { group.protocol_type } else { kind.to_string() },
