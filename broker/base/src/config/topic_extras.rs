@@ -56,24 +56,28 @@ pub(super) struct ExtraKey {
 }
 
 const NO_THROTTLE: &str = "Without effect: in-sync replicas are never slowed down.";
+const NO_UPLOAD_LAG: &str = "Without effect: a topic cannot postpone its uploads to the store.";
 const ONE_FORMAT: &str = "Without effect: all batches have the format of Kafka 0.11 and later.";
 
 /// The settings ordered by name.
 #[rustfmt::skip]
 pub(super) const EXTRA_KEYS: &[ExtraKey] = &[
     key("compression.lz4.level", Values::Int(1, 17), Some("9"), "Without effect: Thalweg compresses lz4 at its fastest level."),
-    key("errors.deadletterqueue.group.enable", Values::Boolean, None, "Without effect: any topic that is not compacted may take the dead letters of queues."),
+    key("errors.deadletterqueue.group.enable", Values::Boolean, Some("false"), "Without effect: any topic that is not compacted may take the dead letters of queues."),
     key("file.delete.delay.ms", Values::Long(0), Some("60000"), "Without effect: a deleted segment frees its space once nobody reads it."),
     key(FLUSH_MESSAGES, Values::Long(1), Some("1"), "9223372036854775807 means durability=replicated, any other value durability=synced."),
     key("follower.replication.throttled.replicas", Values::Replicas, Some(""), NO_THROTTLE),
     key(INTERNAL_SEGMENT_BYTES, Values::Int(i32::MIN, i32::MAX), None, "Replaces segment.bytes, if it is in the range of that setting."),
     key("leader.replication.throttled.replicas", Values::Replicas, Some(""), NO_THROTTLE),
+    key("max.decompressed.message.bytes", Values::Int(1, 2_147_483_639), Some("2147483639"), "Without effect: a batch may decompress to 32 MiB, or to max.message.bytes if that is more."),
     key("message.downconversion.enable", Values::Boolean, None, ONE_FORMAT),
     key("message.format.version", Values::Release, None, ONE_FORMAT),
     key(TIMESTAMP_DIFFERENCE, Values::Long(0), None, "The limit for timestamps in each direction for which the topic sets no other, in ms."),
     key(MIRROR_END_EPOCH, Values::Int(0, i32::MAX), None, "The leader epoch that the promotion of this mirror has started. Cannot be set."),
     key(MIRROR_FIRST_EPOCH, Values::Int(0, FIRST_EPOCH_MAX), None, "The first leader epoch of this mirror; lower epochs are those of its source. Cannot be changed."),
     key(MIRROR_SOURCE, Values::Text, None, "The source of which this topic is a read-only mirror, until `thalweg migrate promote` removes the setting."),
+    key("remote.copy.lag.bytes", Values::Long(-1), Some("-1"), NO_UPLOAD_LAG),
+    key("remote.copy.lag.ms", Values::Long(-1), Some("0"), NO_UPLOAD_LAG),
     key(SCHEMA_REGISTRY, Values::Boolean, None, "Whether the built-in schema registry owns this topic, which then refuses producers. Only for _schemas."),
     key("segment.index.bytes", Values::Int(4, i32::MAX), Some("10485760"), "Without effect: indexes grow with their segments."),
     key("segment.jitter.ms", Values::Long(0), Some("0"), "Without effect: a segment is closed when segment.ms or segment.bytes is reached."),

@@ -15,11 +15,16 @@ use super::topic_settings::{
 use super::{NewTopic, Refusal, Rules, TopicChange};
 use crate::metadata::image::{Configs, Image, MIN_INSYNC_REPLICAS, Topic};
 use crate::metadata::record::{
-    OPERATIONS_SINCE, QUEUES_SINCE, Record, TIERING_SINCE, TopicConfigChanged,
+    OPERATIONS_SINCE, QUEUES_SINCE, Record, TIERING_SINCE, TopicConfigChanged, UPKEEP_SINCE,
 };
 
-/// The releases before [`QUEUES_SINCE`] do not know this setting.
-const TAKES_DEAD_LETTERS: &str = "errors.deadletterqueue.group.enable";
+/// Settings that earlier releases do not know, each with the metadata version that it needs.
+const NEWER_SETTINGS: [(&str, u16); 4] = [
+    ("errors.deadletterqueue.group.enable", QUEUES_SINCE),
+    ("max.decompressed.message.bytes", UPKEEP_SINCE),
+    ("remote.copy.lag.bytes", UPKEEP_SINCE),
+    ("remote.copy.lag.ms", UPKEEP_SINCE),
+];
 
 /// The new values of settings; `None` restores the default.
 type Values<'a> = Vec<(&'a str, Option<String>)>;
@@ -198,15 +203,15 @@ impl TopicFacts<'_> {
             let name = self.name.clone();
             return Err(Refusal::ConfigNotUpgraded { name, setting, found, needed });
         }
-        let takes_letters = values.iter().find(|(name, _)| *name == TAKES_DEAD_LETTERS);
-        if self.metadata_version < QUEUES_SINCE
-            && let Some((key, Some(value))) = takes_letters
-        {
+        for (key, needed) in NEWER_SETTINGS {
             let found = self.metadata_version;
-            let needed = QUEUES_SINCE;
-            let name = self.name.clone();
-            let setting = format!("{key}={value}");
-            return Err(Refusal::ConfigNotUpgraded { name, setting, found, needed });
+            if found < needed
+                && let Some(value) = settings.sources.own.get(key)
+            {
+                let name = self.name.clone();
+                let setting = format!("{key}={value}");
+                return Err(Refusal::ConfigNotUpgraded { name, setting, found, needed });
+            }
         }
         Ok(settings.to_stored(self.minimum_max, self.metadata_version))
     }

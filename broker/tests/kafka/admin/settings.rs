@@ -13,7 +13,7 @@ use crate::kafka::data::fetched_values;
 const INT_MAX: &str = "2147483647";
 const LONG_MAX: &str = "9223372036854775807";
 
-/// Every setting of Kafka 3.9 and 4.3, with the edges of its range and unusual spellings.
+/// Every setting of Kafka 3.9 and 4.4, with the edges of its range and unusual spellings.
 const KAFKA_SETTINGS: &[(&str, &[&str])] = &[
     ("cleanup.policy", &["delete,compact", " compact , delete "]),
     ("compression.gzip.level", &["-1", "9"]),
@@ -21,6 +21,7 @@ const KAFKA_SETTINGS: &[(&str, &[&str])] = &[
     ("compression.type", &["producer", " lz4"]),
     ("compression.zstd.level", &["-131072", "22"]),
     ("delete.retention.ms", &["0", LONG_MAX]),
+    ("errors.deadletterqueue.group.enable", &["false", "true"]),
     ("file.delete.delay.ms", &["0", LONG_MAX]),
     ("flush.messages", &["10000", LONG_MAX]),
     ("flush.ms", &["0", LONG_MAX]),
@@ -31,6 +32,7 @@ const KAFKA_SETTINGS: &[(&str, &[&str])] = &[
     ("local.retention.bytes", &["-2", LONG_MAX]),
     ("local.retention.ms", &["-2", "1000"]),
     ("max.compaction.lag.ms", &["1", LONG_MAX]),
+    ("max.decompressed.message.bytes", &["1", "2147483639"]),
     ("max.message.bytes", &["0", INT_MAX]),
     ("message.downconversion.enable", &["TRUE", "false"]),
     ("message.format.version", &["0.10.2", "3.0-IV1"]),
@@ -42,6 +44,8 @@ const KAFKA_SETTINGS: &[(&str, &[&str])] = &[
     ("min.compaction.lag.ms", &["0", LONG_MAX]),
     ("min.insync.replicas", &["1", INT_MAX]),
     ("preallocate", &["TRUE", "False"]),
+    ("remote.copy.lag.bytes", &["-1", LONG_MAX]),
+    ("remote.copy.lag.ms", &["-1", LONG_MAX]),
     ("remote.log.copy.disable", &["false", "true"]),
     ("remote.log.delete.on.disable", &["false", "true"]),
     ("remote.storage.enable", &["false", "FALSE"]),

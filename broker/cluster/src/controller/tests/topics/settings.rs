@@ -207,6 +207,18 @@ fn setting_for_dead_letters_waits_for_queues() {
 }
 
 #[test]
+fn settings_of_kafka_4_4_wait_for_the_upgrade() {
+    for key in ["max.decompressed.message.bytes", "remote.copy.lag.bytes", "remote.copy.lag.ms"] {
+        let mut cluster = Cluster::before_upgrade(1);
+        cluster.submit(&ControllerRequest::Upgrade { version: crate::WITNESSES_SINCE }).unwrap();
+        let refused = create(&mut cluster, with_config(key, "1"));
+        assert!(matches!(refused, Err(Refusal::ConfigNotUpgraded { .. })), "{key}");
+        cluster.submit(&ControllerRequest::Upgrade { version: crate::UPKEEP_SINCE }).unwrap();
+        create(&mut cluster, with_config(key, "1")).unwrap();
+    }
+}
+
+#[test]
 fn settings_keep_their_earlier_form_until_the_upgrade() {
     let mut cluster = Cluster::before_upgrade(3);
     cluster.create(new_topic("t", 1, 3));
