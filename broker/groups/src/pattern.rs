@@ -3,6 +3,8 @@
 //! Patterns come from untrusted clients. So matching takes linear time, the compiled size is
 //! limited, and no pattern is compiled again when other members or topics come and go.
 
+mod re2;
+
 use std::collections::HashMap;
 use std::sync::{Arc, Weak};
 
@@ -75,7 +77,13 @@ impl Patterns {
     }
 }
 
+/// Accepts the syntax of `regex`, or else that of Kafka. In this order, no stored pattern changes
+/// its meaning. An error quotes the pattern as it was written.
 fn compile(pattern: &str) -> Result<Regex, regex::Error> {
+    compile_whole(pattern).or_else(|error| compile_whole(&re2::rewrite(pattern)).or(Err(error)))
+}
+
+fn compile_whole(pattern: &str) -> Result<Regex, regex::Error> {
     let build = |text: &str| {
         let mut builder = RegexBuilder::new(text);
         builder.size_limit(COMPILED_BYTES_MAX).dfa_size_limit(COMPILED_BYTES_MAX).nest_limit(64);
@@ -99,6 +107,29 @@ mod tests {
         }
         for bad in ["(", "a{1000}{1000}", "(?P<x>a)(?P<x>b)", "x)|(y", &"a".repeat(2_000)] {
             assert!(patterns.compiled(bad).is_err(), "{bad:?}");
+        }
+    }
+
+    #[test]
+    fn patterns_of_kafka_keep_their_meaning() {
+        for (pattern, matching, other) in [
+            (r"orders[\w-.]*", "orders-eu.1", "orders/"),
+            (r"[^\d-_]+", "a.b", "a-b"),
+            (r"[\pL-.x-z-]+", "a-.", "1"),
+            (r"[][:digit:]\s-\x61-\x{63}]+", "]1-b", "d"),
+            (r"\Qshop.eu\E-\d{2,}", "shop.eu-12", "shopxeu-12"),
+            (r"a|\Qb.)", "b.)", "bc"),
+            ("orders|{env}|a{,2}", "a{,2}", "aa"),
+            (r"\141\0561", "a.1", "ab1"),
+            ("[[a]", "[", "b"),
+            (r"\p{^L}", "1", "a"),
+            (r"[\w.]{1,249}", "shop.eu", "shop-eu"),
+        ] {
+            let regex = compile(pattern).unwrap();
+            assert!(regex.is_match(matching) && !regex.is_match(other), "{pattern}");
+        }
+        for bad in [r"(a)\1", r"\8", r"a\E", r"[\Qa\E]", r"[.-\w]", "[a-", "{2}", r"a\", "(?!a)b"] {
+            assert!(compile(bad).is_err(), "{bad}");
         }
     }
 
