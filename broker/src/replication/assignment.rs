@@ -39,7 +39,9 @@ use self::folders::{Folders, OpenLog, Removal};
 pub(super) use self::job::{FinishedJob, Job};
 use self::plan::{Local, Plan, Wanted};
 use crate::base::Clock;
-use crate::cluster::{ControllerRequest, Image, OPERATIONS_SINCE, Topic, WITNESSES_SINCE};
+use crate::cluster::{
+    ControllerRequest, Image, OPERATIONS_SINCE, Topic, UPKEEP_SINCE, WITNESSES_SINCE,
+};
 use crate::config::{BrokerConfig, Defaults, TopicConfig, TopicOverrides};
 use crate::metrics::Metrics;
 use crate::partition::{
@@ -236,6 +238,9 @@ impl Assignment {
             directory.dir().set_producer_next(image.producer_next());
             if image.metadata_version() >= WITNESSES_SINCE {
                 directory.dir().allow_appended_checkpoints();
+            }
+            if image.metadata_version() >= UPKEEP_SINCE {
+                directory.dir().allow_append_times();
             }
             if image.metadata_version() >= OPERATIONS_SINCE && image.topics().next().is_some() {
                 directory.allow_journal(self.journal_limits(directory.dir()));

@@ -88,8 +88,9 @@ async fn run(repair: Repair, options: FetcherOptions) -> Repaired {
                 high_watermark: range.leaders.high_watermark,
                 log_start: Offset::ZERO,
                 tombstones_kept_from: range.leaders.tombstones_kept_from,
-                // The leader sends the real one with its next records.
+                // The leader sends these two with its next records.
                 discarded_producers_end: ProducerId::new(0),
+                append_times: Vec::new(),
             };
             FollowerStep::Append(epoch, records)
         }

@@ -92,8 +92,8 @@ pub use search::{
 };
 pub use segment::{BadRange, RecentBudget, SegmentAge, TroubledLogs};
 pub use state::{
-    COMPACTION_COPY_FILE, COMPACTION_FILE, EPOCH_FILE, EpochEnd, EpochError, EpochStart,
-    EpochTable, FileKind, FileName, FileTag, FolderName, FolderState, METADATA_FILE,
+    AppendTime, COMPACTION_COPY_FILE, COMPACTION_FILE, EPOCH_FILE, EpochEnd, EpochError,
+    EpochStart, EpochTable, FileKind, FileName, FileTag, FolderName, FolderState, METADATA_FILE,
     PartitionMetadata, PartitionMetadataError, StartMark, checkpoint, outdated_segments,
 };
 pub use sync::{Flush, FlushLimits, GroupCommit, SyncResult, Urgency};

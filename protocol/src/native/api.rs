@@ -133,7 +133,7 @@ apis! {
     /// Deletes committed offsets.
     DeleteOffsets(DeleteOffsetsRequest) = 37, "delete_offsets", 0..=0;
     /// Copies logs to a follower.
-    ReplicaFetch(ReplicaFetchRequest) = 40, "replica_fetch", 0..=0;
+    ReplicaFetch(ReplicaFetchRequest) = 40, "replica_fetch", 0..=1;
     /// Reports the synced offsets of a follower.
     ReplicaSynced(ReplicaSyncedRequest) = 41, "replica_synced", 0..=0;
     /// Heartbeats, forwarded requests and metadata between brokers.

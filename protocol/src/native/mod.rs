@@ -214,9 +214,9 @@ pub use receive::{
 };
 pub use remove_broker::{LastCopy, RemoveBrokerRequest, RemoveBrokerResponse};
 pub use replica_fetch::{
-    ForgottenTopic, ReplicaBatches, ReplicaDamage, ReplicaFetchPartition, ReplicaFetchRequest,
-    ReplicaFetchResponse, ReplicaFetchTopic, ReplicaFetchedPartition, ReplicaFetchedTopic,
-    ReplicaStart,
+    ForgottenTopic, ReplicaAppendTime, ReplicaBatches, ReplicaDamage, ReplicaFetchPartition,
+    ReplicaFetchRequest, ReplicaFetchResponse, ReplicaFetchTopic, ReplicaFetchedPartition,
+    ReplicaFetchedTopic, ReplicaStart,
 };
 pub use replica_read::{ReplicaReadRequest, ReplicaReadResponse};
 pub use replica_synced::{

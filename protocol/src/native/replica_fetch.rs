@@ -7,7 +7,9 @@ use bytes::Bytes;
 
 use super::wire::message;
 use super::{Api, ApiError, EpochEnd, Request};
-use crate::{BrokerEpoch, BrokerId, LeaderEpoch, Offset, PartitionIndex, ProducerId, TopicId};
+use crate::{
+    BrokerEpoch, BrokerId, LeaderEpoch, Offset, PartitionIndex, ProducerId, TimestampMs, TopicId,
+};
 
 message! {
     /// Requests the records that a follower lacks.
@@ -147,6 +149,18 @@ message! {
         pub discarded_end: ProducerId,
         /// Complete batches as they are stored; empty if only the offsets have changed.
         pub records: Bytes,
+        /// When these batches and the record before them were appended, oldest first. Empty below
+        /// metadata version 7.
+        pub append_times: Vec<ReplicaAppendTime> where version >= 1,
+    }
+
+    /// The time from which the retention of some records counts.
+    #[derive(Copy)]
+    pub struct ReplicaAppendTime {
+        /// The offset after these records.
+        pub end: Offset,
+        /// The time by which all records below `end` were appended.
+        pub time: TimestampMs,
     }
 }
 

@@ -200,17 +200,19 @@ topic_settings! {
     /// and the disks keep only the newest. As a default, it applies only to new topics that can be
     /// tiered, and is stored in them.
     remote_storage_enable: bool = "remote.storage.enable", false, Count ANY, "true or false";
-    /// The size above which a partition's oldest segments are deleted, in bytes; a negative number
+    /// The size above which a partition's oldest records are deleted, in bytes; a negative number
     /// means no limit.
     retention_bytes: i64 = "retention.bytes", -1, Bytes ANY,
         "a size of 0 bytes or more (such as 10GiB), or -1 for no bound";
-    /// The time since its last append after which a segment is deleted, in ms; -1 means no limit.
+    /// How long a record is kept, in ms, from the later of its timestamp and its append; -1 means
+    /// no limit. It is deleted at most a tenth of this time and three minutes later.
     retention_ms: i64 = "retention.ms", 7 * DAY_MS, Ms (-1, i64::MAX),
         "a time of 0 ms or more (such as 604800000 or 7d), or -1 for no bound";
     /// The size at which a segment is closed and the next one started, in bytes.
     segment_bytes: u32 = "segment.bytes", 1_073_741_824, Bytes (SEGMENT_BYTES_MIN, I32_MAX),
         "a size from 14 to 2147483647 bytes (such as 1073741824 or 1GiB)";
-    /// The age at which a segment is closed and the next one started, in ms.
+    /// The age at which a segment is closed and the next one started, in ms. Retention closes
+    /// segments earlier if it needs to.
     segment_ms: i64 = "segment.ms", 7 * DAY_MS, Ms (1, i64::MAX),
         "a time of 1 ms or more (such as 604800000 or 7d)";
     /// Accepted for Kafka's tools, without effect. `thalweg cluster elect --unclean` elects a

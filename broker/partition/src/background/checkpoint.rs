@@ -52,8 +52,8 @@ impl Table {
         report(directory, "checkpoint", written);
     }
 
-    /// Writes the time of the last append to each segment in `directory` if it has changed.
-    /// Retention counts from this time.
+    /// Writes the times of the appends in `directory` if they have changed. Retention counts from
+    /// these times.
     pub fn note_appends(&self, directory: &Directory) {
         let dir = directory.dir();
         if matches!(dir.state(), DirState::Offline { .. }) {
@@ -61,8 +61,12 @@ impl Table {
         }
         let held = self.held_by(dir.directory_id());
         let living = held.iter().filter(|partition| !partition.is_deleted());
-        let appends = living.map(|partition| (partition.at(), partition.segment_appends()));
+        let appends = living.clone().map(|partition| (partition.at(), partition.segment_appends()));
         report(directory, "times of last appends", dir.write_last_appends(appends));
+        let times = living.map(|partition| {
+            (partition.at(), partition.reader().lasting_append_times(partition.high_watermark()))
+        });
+        report(directory, "times of appends", dir.write_append_times(held.len(), times));
     }
 
     /// Closes the logs in `directory` on up to `threads_max` threads. Returns whether all were

@@ -1,5 +1,7 @@
 //! Frees space on full disks: applies retention inside segments, and removes deleted records that
 //! share a segment with others. Does not wait for the interval of retention.
+//!
+//! On a disk with space, it removes such records only from the partitions that retention names.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -57,6 +59,11 @@ impl Emptying {
             }
         }
         self.begun.append(&mut waiting);
+    }
+
+    /// Has the next rounds free the deleted records of this partition.
+    pub(crate) fn begin(&mut self, partition: Arc<Partition>) {
+        self.begun.insert(partition.at(), partition);
     }
 
     fn retain(&mut self, partition: Arc<Partition>, table: &Table, clock: &dyn Clock) {

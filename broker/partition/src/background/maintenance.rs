@@ -120,13 +120,16 @@ impl Rounds {
         }
     }
 
-    /// Rolls old segments, and deletes those past their retention.
-    fn retain(&self) {
+    /// Deletes the records that are past their retention.
+    fn retain(&mut self) {
         for partition in self.table.held_by(self.directory.dir().directory_id()) {
             match partition.clean(&*self.clock) {
                 Ok(0) => {}
                 Ok(segments) => tracing::info!(%partition, segments, "old segments deleted"),
                 Err(error) => tracing::warn!(%partition, %error, "retention failed; trying again"),
+            }
+            if partition.has_overdue_bytes(&*self.clock) {
+                self.emptying.begin(partition);
             }
         }
         self.table.note_appends(&self.directory);

@@ -12,7 +12,7 @@
 //! follower truncates there. The comparison is repeated until the histories match.
 
 use thalweg_protocol::{BrokerEpoch, BrokerId, LeaderEpoch, Offset, ProducerId};
-use thalweg_storage::{EpochEnd, EpochTable, LogSlice};
+use thalweg_storage::{AppendTime, EpochEnd, EpochTable, LogSlice};
 
 use super::following::LeaderOffsets;
 
@@ -85,6 +85,8 @@ pub enum HistoryCheck {
 pub struct ReplicaRecords {
     /// Whole batches; empty if there are no new ones.
     pub records: LogSlice,
+    /// When these batches and the record before them were appended; empty if that is unknown.
+    pub append_times: Vec<AppendTime>,
     /// The leader's high watermark.
     pub high_watermark: Offset,
     /// The leader's log start.

@@ -43,6 +43,7 @@ fn records(high_watermarks: &[(i32, i64)]) -> ReplicaFetched {
             log_start: Offset::ZERO,
             tombstones_kept_from: Offset::ZERO,
             discarded_producers_end: ProducerId::new(0),
+            append_times: Vec::new(),
         };
         (partition(*index), ReplicaAnswer::Records(records))
     };

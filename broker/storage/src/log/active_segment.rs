@@ -22,7 +22,7 @@ pub(crate) struct ActiveSegment {
     pub(crate) segment: Arc<Segment>,
     /// The written length: the next batch goes here.
     pub(crate) position: u64,
-    /// When the segment got its first batch, by the broker's clock.
+    /// When the segment got its first batch, by the leader's clock.
     pub(crate) first_append: Option<TimestampMs>,
     /// The largest timestamp so far and the batch that has it.
     pub(crate) newest: TimeEntry,
@@ -63,7 +63,7 @@ impl ActiveSegment {
     pub(crate) fn record_batch(
         &mut self,
         found: &LocatedBatch,
-        now: TimestampMs,
+        appended: TimestampMs,
         interval_bytes: u32,
     ) {
         let header = &found.header;
@@ -72,8 +72,12 @@ impl ActiveSegment {
             self.newest = TimeEntry { timestamp: header.max_timestamp, relative };
         }
         self.segment.checksums().add(ListedBatch::of(header));
-        self.first_append.get_or_insert(now);
-        self.segment.record_times(header.max_timestamp, now);
+        self.first_append.get_or_insert(appended);
+        if found.position == 0 {
+            // An empty segment has the time of its opening, and a copied batch may be older.
+            self.segment.lower_last_append(appended);
+        }
+        self.segment.record_times(header.max_timestamp, appended);
         if self.since_entry > u64::from(interval_bytes) {
             self.segment.index(found, self.newest);
             self.since_entry = 0;

@@ -21,6 +21,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
+use thalweg_foundation::MutexExt;
 use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::batch::control::{ControlRecord, Marker};
 use thalweg_protocol::batch::{
@@ -44,6 +45,7 @@ use crate::producer::{
 };
 use crate::read::is_as_written;
 use crate::segment::{LocatedBatch, Segments, total_bytes};
+use crate::state::AppendTime;
 
 impl Log {
     /// Appends a producer's batch under the leader epoch `epoch`. `now` is the broker's clock.
@@ -144,7 +146,7 @@ impl Log {
             heads.push(head);
         }
         self.roll_if_due(&headers[0], now)?;
-        headers.truncate(run_length(&self.active, &headers, &self.options, now));
+        headers.truncate(run_length(self.fill(), &headers, &self.options, now));
         self.reserve(headers.iter().map(total_bytes).sum())?;
         let written = heads.iter().zip(run).take(headers.len());
         let parts = written.flat_map(|(head, batch)| [&head[..], &batch.bytes()[HEADER_BYTES..]]);
@@ -273,8 +275,20 @@ impl Log {
         AppendedMarker { offset, number, epoch, duplicate }
     }
 
+    /// Like [`append_copied`](Self::append_copied), for batches whose age counts from `now`.
+    pub fn append_replicated(
+        &mut self,
+        batches: &Bytes,
+        now: TimestampMs,
+    ) -> Result<usize, AppendError> {
+        self.append_copied(batches, &[], now)
+    }
+
     /// Appends batches as the leader stored them, and returns how many there were. Stops with an
     /// error at the first batch that does not continue the log; the batches before it are appended.
+    ///
+    /// The batches get the leader's `times`, which also decide where segments end. The age of a
+    /// batch without such a time counts from `now`.
     ///
     /// Only a log without records accepts a batch that begins below its end: it starts over at a
     /// leader's log start, and that may lie inside a batch.
@@ -286,12 +300,16 @@ impl Log {
     ///     from the leader:   |100|103|104|110|112|    fit into the active segment: 100 to 109
     ///     written:           |100 103 104| roll |110 112|
     /// ```
-    pub fn append_replicated(
+    pub fn append_copied(
         &mut self,
         batches: &Bytes,
+        times: &[AppendTime],
         now: TimestampMs,
     ) -> Result<usize, AppendError> {
         self.check_writable()?;
+        self.correct_last_times(times);
+        let time_of =
+            |header: &BatchHeader| AppendTime::find(times, header.next_offset()).unwrap_or(now);
         let mut rest = batches.clone();
         let mut appended = 0;
         if let Some(first) = first_within(&self.shared, batches)? {
@@ -303,28 +321,42 @@ impl Log {
             }
             let epochs = self.shared.epochs.load_full();
             check_fits(&first.header, &mut Cow::Borrowed(&*epochs))?;
-            self.begin_within(&first, now)?;
+            self.begin_within(&first, time_of(&first.header), now)?;
             rest = batches.slice(first.bytes().len()..);
             appended = 1;
         }
         let (headers, refused) = check_replicated(&self.shared, &rest);
         let mut left = headers.as_slice();
         while let Some(first) = left.first() {
-            self.roll_if_due(first, now)?;
-            let (run, behind) = left.split_at(run_length(&self.active, left, &self.options, now));
+            let time = time_of(first);
+            self.roll_if_due(first, time)?;
+            let fitting = run_length(self.fill(), left, &self.options, time);
+            let count = left[..fitting].iter().take_while(|next| time_of(next) == time).count();
+            let (run, behind) = left.split_at(count);
             let bytes = run.iter().map(BatchHeader::total_bytes).sum();
             let written = rest.split_to(bytes);
-            self.write_run(run, &written, now)?;
+            self.write_run(run, &written, time, now)?;
             appended += run.len();
             left = behind;
         }
         refused.map_or(Ok(appended), Err)
     }
 
+    /// Takes the leader's time for the last records of this log, if that is earlier. Their own time
+    /// is only an estimate after a crash, or if they came from another follower.
+    fn correct_last_times(&mut self, times: &[AppendTime]) {
+        let Some(time) = AppendTime::find(times, self.log_end()) else { return };
+        let has_changed = self.shared.append_times.locked().lower(time);
+        if has_changed {
+            self.lower_segment_times(time);
+        }
+    }
+
     fn write_run(
         &mut self,
         run: &[BatchHeader],
         bytes: &Bytes,
+        appended: TimestampMs,
         now: TimestampMs,
     ) -> Result<(), AppendError> {
         self.reserve(u64::try_from(bytes.len()).unwrap_or(u64::MAX))?;
@@ -333,7 +365,7 @@ impl Log {
         for header in run {
             let is_control = header.attributes.is_control();
             let marker = is_control.then(|| marker_in(&bytes.slice(position..))).flatten();
-            self.publish(header, marker, now);
+            self.publish(header, marker, appended, now);
             position += header.total_bytes();
         }
         Ok(())
@@ -341,7 +373,12 @@ impl Log {
 
     /// Begins the log with `first`, in a segment named by its base offset, and removes all other
     /// segments, which are empty. The log start stays where it is, inside the batch.
-    fn begin_within(&mut self, first: &Batch, now: TimestampMs) -> Result<(), AppendError> {
+    fn begin_within(
+        &mut self,
+        first: &Batch,
+        appended: TimestampMs,
+        now: TimestampMs,
+    ) -> Result<(), AppendError> {
         let shared = Arc::clone(&self.shared);
         let reader = self.reader();
         let _withdrawal = reader.leave_journal().map_err(|error| self.as_append_error(error))?;
@@ -379,7 +416,7 @@ impl Log {
         self.active = ActiveSegment::new(segment, 0);
         older.iter().chain([&empty]).for_each(|segment| drop(segment.remove()));
         // A marker has one offset, so the log cannot begin inside it.
-        self.publish(&first.header, None, now);
+        self.publish(&first.header, None, appended, now);
         Ok(())
     }
 
@@ -411,7 +448,7 @@ impl Log {
             self.roll().map_err(|error| self.as_append_error(error))?;
             self.make_ready(&header, now)?;
             self.write(&[&head])?;
-            self.publish(&header, None, now);
+            self.publish(&header, None, now, now);
         }
         Ok(())
     }
@@ -483,8 +520,12 @@ impl Log {
         self.reserve(total_bytes(next))
     }
 
+    fn fill(&self) -> SegmentFill {
+        SegmentFill::of(&self.active, &self.shared)
+    }
+
     fn roll_if_due(&mut self, next: &BatchHeader, now: TimestampMs) -> Result<(), AppendError> {
-        if roll_cause(&SegmentFill::of(&self.active), next, &self.options, now).is_some() {
+        if roll_cause(&self.fill(), next, &self.options, now).is_some() {
             self.roll().map_err(|error| self.as_append_error(error))?;
         }
         self.producers.snapshot_if_due(&self.active);
@@ -529,7 +570,7 @@ impl Log {
         marker: Option<ControlRecord>,
         now: TimestampMs,
     ) -> Appended {
-        self.publish(header, marker, now);
+        self.publish(header, marker, now, now);
         let is_stamped = self.options.timestamp_type == TimestampType::LogAppendTime;
         Appended {
             base_offset: header.base_offset,
@@ -539,16 +580,24 @@ impl Log {
         }
     }
 
-    /// Makes a written batch part of the log.
-    fn publish(&mut self, header: &BatchHeader, marker: Option<ControlRecord>, now: TimestampMs) {
+    /// Makes a written batch part of the log. Its age counts from `appended`, and the idle time of
+    /// its producer from `now`.
+    fn publish(
+        &mut self,
+        header: &BatchHeader,
+        marker: Option<ControlRecord>,
+        appended: TimestampMs,
+        now: TimestampMs,
+    ) {
         let found = LocatedBatch { position: self.active.position, header: *header };
-        self.active.record_batch(&found, now, self.options.index_interval_bytes);
+        self.active.record_batch(&found, appended, self.options.index_interval_bytes);
         self.shared.assign_epoch(header);
         self.producers.apply(header, marker, &mut self.active, &self.options, now);
         self.active.position = found.end();
         self.active.segment.publish(found.end());
         let shared = &self.shared;
         shared.last_append.fetch_max(now.get(), Ordering::AcqRel);
+        shared.append_times.locked().record(header.next_offset(), appended);
         // Last, so that a reader that sees this log end finds the batch.
         shared.ends.publish(header.next_offset());
     }

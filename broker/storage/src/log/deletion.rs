@@ -4,18 +4,23 @@
 //! whole segments, oldest first. Needs no free space for that. Their bytes stay readable for
 //! responses that still hold them.
 //!
-//! On a full disk a whole segment is too coarse a unit. Retention then ends inside a segment, and
-//! [`Log::reclaim`] frees the deleted records of the oldest segment (`split.rs`). Each of its steps
-//! is short, so that the log's lock is soon released.
+//! A segment usually has the records of one period (`state/periods.rs`), and is deleted whole.
+//! Records are *overdue* if their whole period is due, or if the log is too large by more than a
+//! tenth. That happens in longer segments, such as those from before a retention was shortened.
+//!
+//! For overdue records, and on a full disk, retention ends inside a segment. [`Log::reclaim`] then
+//! frees the deleted records of the oldest segment (`split.rs`). Each of its steps is short, so
+//! that the log's lock is soon released.
 
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use thalweg_foundation::MutexExt;
 use thalweg_protocol::{Offset, TimestampMs};
 
 use super::log::Log;
-use super::retention::{ActivePolicy, RetentionLimits, RetentionState, expired};
+use super::retention::{ActivePolicy, RetentionLimits, RetentionState, expired, surplus_bytes_max};
 use super::split::Piece;
 use crate::error::LogError;
 use crate::fs::is_full;
@@ -208,11 +213,58 @@ impl Log {
         Ok(removed)
     }
 
-    /// Notes that all records were appended by `now`. Call this regularly.
-    pub fn sample_append_time(&mut self, now: TimestampMs) {
-        // The caller may have read the clock before the last append.
-        let last_append = TimestampMs::new(self.shared.last_append.load(Ordering::Acquire));
-        self.append_times.add(self.local_start(), self.log_end(), now.max(last_append));
+    /// Drops the times of appends that no retention needs at the expiry time `now`. Call this
+    /// regularly.
+    pub fn thin_append_times(&mut self, now: TimestampMs) {
+        let segments = self.shared.segments.load();
+        let first = segments.get(0).map_or(Offset::ZERO, |oldest| oldest.base_offset());
+        self.shared.append_times.locked().thin(first, now);
+    }
+
+    /// Deletes the overdue records below the high watermark. Call it after
+    /// [`apply_retention`](Self::apply_retention). A tiered log deletes only whole segments, whose
+    /// objects were checked. May block on the disk.
+    pub fn delete_overdue(
+        &mut self,
+        now: Option<TimestampMs>,
+        high_watermark: Offset,
+    ) -> Result<DeletedSegments, LogError> {
+        if self.options.is_tiered {
+            return Ok(DeletedSegments::default());
+        }
+        let log_bytes = self.shared.segments.load().bytes();
+        let is_exceeded =
+            |bytes: &u64| log_bytes.saturating_sub(*bytes) > surplus_bytes_max(*bytes);
+        let exceeded = self.options.retention_bytes.filter(is_exceeded);
+        let by_size = exceeded.and_then(|bytes| self.start_by_size(bytes));
+        let by_age = self.overdue_before(now).and_then(|time| self.start_by_age(time));
+        self.delete_below(by_age.max(by_size).unwrap_or(Offset::ZERO).min(high_watermark))
+    }
+
+    /// Whether the oldest segment still has deleted records that are overdue, so that
+    /// [`reclaim`](Self::reclaim) should run although the disk has space.
+    pub fn has_overdue_bytes(&self, now: Option<TimestampMs>) -> bool {
+        let segments = self.shared.segments.load();
+        let Some((oldest, share)) = segments.get(0).zip(self.deleted_share()) else { return false };
+        let needs_split = segments.end_of(0, self.log_end()) > self.local_start();
+        if needs_split && self.options.is_tiered {
+            return false;
+        }
+        let is_too_old = self.overdue_before(now).is_some_and(|time| {
+            let overdue_end = self.shared.append_times.locked().end_before(time);
+            // Do not copy records that the leader deletes with its next check.
+            let is_rest_kept = oldest.last_append().max(oldest.newest_given()) >= time;
+            overdue_end > Some(oldest.base_offset()) && (is_rest_kept || !needs_split)
+        });
+        let deleted_bytes = oldest.visible() * share / 1000;
+        let bytes_max = self.options.retention_bytes.map(surplus_bytes_max);
+        is_too_old || bytes_max.is_some_and(|bytes_max| deleted_bytes > bytes_max)
+    }
+
+    /// The time before which records are overdue.
+    fn overdue_before(&self, now: Option<TimestampMs>) -> Option<TimestampMs> {
+        let retention_ms = self.options.retention_ms?;
+        Some(self.shared.periods.for_retention(retention_ms).start_of(now?.plus(-retention_ms)))
     }
 
     /// The first offset that retention keeps if it need not keep whole segments. It is at most the
@@ -233,8 +285,8 @@ impl Log {
 
     /// The end of the oldest records whose timestamps and appends are both before `time`.
     fn start_by_age(&self, time: TimestampMs) -> Option<Offset> {
-        let appended =
-            self.append_times.end_before(time).filter(|end| *end > self.local_start())?;
+        let appended = self.shared.append_times.locked().end_before(time);
+        let appended = appended.filter(|end| *end > self.local_start())?;
         // Keep the records if the search fails. Reads and the scrub report the cause.
         let younger = self.reader().offset_at_time(time, Offset::ZERO..appended).ok()?;
         Some(younger.map_or(appended, |record| record.offset))

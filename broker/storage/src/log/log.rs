@@ -21,14 +21,13 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use thalweg_foundation::invariant;
 use thalweg_foundation::invariants::Violation;
+use thalweg_foundation::{MutexExt, invariant};
 use thalweg_protocol::batch::BatchHeader;
 use thalweg_protocol::{LeaderEpoch, Offset, ProducerId, TimestampMs, TopicPartition};
 
 use super::active_segment::ActiveSegment;
 use super::allocator::Allocator;
-use super::append_times::AppendTimes;
 use super::folder::Folder;
 use super::options::LogOptions;
 use super::producers::Producers;
@@ -49,7 +48,6 @@ pub struct Log {
     pub(super) active: ActiveSegment,
     pub(super) allocator: Allocator,
     pub(super) producers: Producers,
-    pub(super) append_times: AppendTimes,
     pub(super) splitter: Splitter,
     /// The identity of the segment that was active at the last costly check of the invariants.
     checked_segment: Option<u64>,
@@ -69,7 +67,6 @@ impl Log {
             active,
             allocator: Allocator::new(&shared),
             producers: Producers::new(&shared),
-            append_times: AppendTimes::default(),
             splitter: Splitter::new(&shared),
             checked_segment: None,
             shared,
@@ -232,13 +229,18 @@ impl Log {
     /// the expiry of producers until the true time reaches them. Timestamps that producers have
     /// given stay as they are.
     pub fn lower_future_times(&mut self, now: TimestampMs) {
-        for segment in self.shared.segments.load().as_slice() {
-            segment.lower_last_append(now);
-        }
+        self.shared.append_times.locked().lower(now);
+        self.lower_segment_times(now);
         self.shared.last_append.fetch_min(now.get(), Ordering::AcqRel);
-        self.active.first_append = self.active.first_append.map(|first| first.min(now));
-        self.append_times.lower(now);
         self.producers.lower_times(now);
+    }
+
+    /// Notes in each segment that its records were appended by `time`.
+    pub(super) fn lower_segment_times(&mut self, time: TimestampMs) {
+        for segment in self.shared.segments.load().as_slice() {
+            segment.lower_last_append(time);
+        }
+        self.active.first_append = self.active.first_append.map(|first| first.min(time));
     }
 
     /// Ends the disagreement between the table of epochs and one of the

@@ -15,14 +15,13 @@
 //! | `allocator.rs` | reserving blocks, and creating the files of segments |
 //! | `producers.rs`, `snapshots.rs` | producers and transactions, and their files |
 //! | `folder.rs` | the marks for the next start |
-//! | `append_times.rs`, `split.rs` | retention inside a segment |
+//! | `split.rs` | freeing the deleted records inside a segment |
 
 mod active_segment;
 mod allocator;
 mod append;
 mod append_error;
 mod append_outcome;
-mod append_times;
 mod checked_batch;
 mod checks;
 mod comparison;

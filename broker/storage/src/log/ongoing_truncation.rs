@@ -13,6 +13,7 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use thalweg_foundation::MutexExt;
 use thalweg_protocol::{Offset, TimestampMs};
 
 use super::active_segment::ActiveSegment;
@@ -242,11 +243,12 @@ impl<'a> OngoingTruncation<'a> {
     pub(super) fn forget(&mut self, now: TimestampMs) -> Result<(), LogError> {
         let log = &mut *self.log;
         let end = self.plan.end;
-        log.append_times.clear();
+        let first_changed = if self.plan.is_emptying() { Offset::ZERO } else { end };
+        log.shared.append_times.locked().truncate(first_changed);
         if self.plan.is_emptying() {
             log.splitter.cancel();
         }
-        log.shared.skipped.forget_from(if self.plan.is_emptying() { Offset::ZERO } else { end });
+        log.shared.skipped.forget_from(first_changed);
         if let Some(state) = self.plan.start_state.take() {
             log.shared.change_epochs(|epochs| std::mem::take(epochs) != EpochTable::new());
             log.producers.start_over(state.producers);

@@ -8,6 +8,11 @@ use thalweg_protocol::{Offset, TimestampMs};
 
 use crate::segment::SegmentAge;
 
+/// The bytes by which a log may exceed `retention.bytes`, so that whole segments can be deleted.
+pub(super) fn surplus_bytes_max(retention_bytes: u64) -> u64 {
+    (retention_bytes / 10).max(1024 * 1024)
+}
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RetentionLimits {
     /// Segments older than this are deleted (`retention.ms`); `None` keeps them forever.

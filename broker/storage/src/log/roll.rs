@@ -6,7 +6,10 @@ use thalweg_protocol::{Offset, TimestampMs};
 
 use super::active_segment::ActiveSegment;
 use super::options::LogOptions;
+use super::retention::surplus_bytes_max;
+use crate::read::Shared;
 use crate::segment::total_bytes;
+use crate::state::Periods;
 
 /// The size of an entry in the offset index.
 const INDEX_ENTRY_BYTES: u64 = 8;
@@ -18,12 +21,19 @@ const INDEX_ROOM_BYTES: u64 = 16;
 /// them.
 const ABORTS_MAX: usize = 100_000;
 
+/// A log with this many segments gets no further small ones for retention. So it makes no flood of
+/// files while it cannot delete, or when it gets many times its `retention.bytes` between checks.
+const SMALL_SEGMENTS_MAX: usize = 32;
+const SMALL_BYTES_MAX: u64 = 64 * 1024 * 1024;
+
 /// Why the active segment is closed before a batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum RollCause {
     Size,
     /// The first batch is too old.
     Age,
+    /// The batch would keep the earlier records for too long.
+    Retention,
     IndexFull,
     /// The last offset is too far from the base offset for the index.
     Offset,
@@ -37,17 +47,25 @@ pub(crate) struct SegmentFill {
     pub(crate) aborts: usize,
     /// When the first batch was appended; `None` in an empty segment.
     pub(crate) first_append: Option<TimestampMs>,
+    /// `None` in an empty segment.
+    pub(crate) last_append: Option<TimestampMs>,
     pub(crate) base_offset: Offset,
+    /// The number of segments in the log.
+    pub(crate) segments: usize,
+    pub(crate) periods: Periods,
 }
 
 impl SegmentFill {
-    pub(super) fn of(active: &ActiveSegment) -> Self {
+    pub(super) fn of(active: &ActiveSegment, shared: &Shared) -> Self {
         Self {
             bytes: active.position,
             index_bytes: active.segment.offsets().bytes(),
             aborts: active.aborts,
             first_append: active.first_append,
+            last_append: (active.position > 0).then(|| active.segment.last_append()),
             base_offset: active.segment.base_offset(),
+            segments: shared.segments.load().as_slice().len(),
+            periods: shared.periods,
         }
     }
 }
@@ -74,20 +92,38 @@ pub(crate) fn roll_cause(
     if is_index_full || fill.aborts >= ABORTS_MAX {
         return Some(RollCause::IndexFull);
     }
+    if delays_retention(fill, next, options, now) {
+        return Some(RollCause::Retention);
+    }
     // The age is negative if the clock was set back; that is no reason to roll.
     let age_ms = fill.first_append.map_or(0, |first| now.since(first));
     (age_ms >= options.segment_ms).then_some(RollCause::Age)
 }
 
+/// Whether `next` begins another period, or makes the segment too large for `retention.bytes`.
+fn delays_retention(
+    fill: &SegmentFill,
+    next: &BatchHeader,
+    options: &LogOptions,
+    now: TimestampMs,
+) -> bool {
+    if fill.segments >= SMALL_SEGMENTS_MAX && fill.bytes < SMALL_BYTES_MAX {
+        return false;
+    }
+    let period_start = options.retention_ms.map(|ms| fill.periods.for_retention(ms).start_of(now));
+    let bytes_max = options.retention_bytes.map(surplus_bytes_max);
+    fill.last_append.zip(period_start).is_some_and(|(last, start)| last < start)
+        || bytes_max.is_some_and(|bytes_max| fill.bytes + total_bytes(next) > bytes_max)
+}
+
 /// How many of the batches fit into the active segment and can be written together; at least
 /// one.
 pub(super) fn run_length(
-    active: &ActiveSegment,
+    mut fill: SegmentFill,
     batches: &[BatchHeader],
     options: &LogOptions,
     now: TimestampMs,
 ) -> usize {
-    let mut fill = SegmentFill::of(active);
     let fits = |(place, next): &(usize, &BatchHeader)| {
         let fits = *place == 0 || roll_cause(&fill, next, options, now).is_none();
         fill.bytes += total_bytes(next);
@@ -100,7 +136,9 @@ pub(super) fn run_length(
 #[cfg(test)]
 mod tests {
     use thalweg_protocol::batch::Attributes;
-    use thalweg_protocol::{LeaderEpoch, ProducerEpoch, ProducerId, Sequence};
+    use thalweg_protocol::{
+        LeaderEpoch, PartitionIndex, ProducerEpoch, ProducerId, Sequence, TopicId, TopicPartition,
+    };
 
     use super::*;
 
@@ -122,6 +160,20 @@ mod tests {
         }
     }
 
+    fn small_fill() -> SegmentFill {
+        let at = TopicPartition::new(TopicId::from_bytes([7; 16]), PartitionIndex::new(0));
+        SegmentFill {
+            bytes: 100,
+            index_bytes: 0,
+            aborts: 0,
+            first_append: None,
+            last_append: None,
+            base_offset: Offset::new(10),
+            segments: 1,
+            periods: Periods::shortest(at),
+        }
+    }
+
     fn check(bytes: u64, index_bytes: u64, age_ms: i64, next: &BatchHeader) -> Option<RollCause> {
         let options = LogOptions {
             segment_bytes: 1000,
@@ -132,9 +184,8 @@ mod tests {
         let fill = SegmentFill {
             bytes,
             index_bytes,
-            aborts: 0,
             first_append: (bytes > 0).then_some(TimestampMs::new(100)),
-            base_offset: Offset::new(10),
+            ..small_fill()
         };
         roll_cause(&fill, next, &options, TimestampMs::new(100 + age_ms))
     }
@@ -155,6 +206,19 @@ mod tests {
     }
 
     #[test]
+    fn roll_for_retention_makes_few_small_segments() {
+        let options = LogOptions { retention_bytes: Some(1), ..LogOptions::default() };
+        let rolls = |bytes, segments| {
+            let fill = SegmentFill { bytes, segments, ..small_fill() };
+            roll_cause(&fill, &batch(20, 100, 1), &options, TimestampMs::new(0)).is_some()
+        };
+        assert!(!rolls(1_000_000, 1));
+        assert!(rolls(1 << 20, SMALL_SEGMENTS_MAX - 1));
+        assert!(!rolls(1 << 20, SMALL_SEGMENTS_MAX));
+        assert!(rolls(SMALL_BYTES_MAX, SMALL_SEGMENTS_MAX));
+    }
+
+    #[test]
     fn roll_when_index_is_full() {
         assert_eq!(check(100, 48, 0, &batch(20, 100, 1)), None);
         assert_eq!(check(100, 56, 0, &batch(20, 100, 1)), Some(RollCause::IndexFull));
@@ -163,10 +227,7 @@ mod tests {
     #[test]
     fn roll_when_many_transactions_are_aborted() {
         let cause = |aborts| {
-            let first_append = None;
-            let base_offset = Offset::ZERO;
-            let fill =
-                SegmentFill { bytes: 100, index_bytes: 0, aborts, first_append, base_offset };
+            let fill = SegmentFill { aborts, ..small_fill() };
             roll_cause(&fill, &batch(20, 100, 1), &LogOptions::default(), TimestampMs::new(0))
         };
         assert_eq!([cause(ABORTS_MAX - 1), cause(ABORTS_MAX)], [None, Some(RollCause::IndexFull)]);

@@ -30,7 +30,7 @@ use crate::segment::{
 };
 use crate::state::{FileKind, checkpoint};
 
-/// Fewer deleted bytes are not worth a split.
+/// On a full disk, fewer deleted bytes are not worth the space that a split needs.
 const DELETED_BYTES_MIN: u64 = 64 * 1024;
 
 /// The largest piece, unless a single batch is larger. The log is locked while a piece is copied.
@@ -127,7 +127,8 @@ impl Splitter {
         else {
             return Ok(None);
         };
-        if first.position < DELETED_BYTES_MIN {
+        let deleted_bytes_min = if self.shared.dir.is_full() { DELETED_BYTES_MIN } else { 1 };
+        if first.position < deleted_bytes_min {
             return Ok(None);
         }
         // Each piece may waste a block. Do not use up the space for a split that cannot end.

@@ -15,6 +15,7 @@ use crate::fs::FileSystem;
 use crate::fs::sim::{Crash, SimDisk, Survivors};
 use crate::*;
 
+mod ages;
 mod deletion;
 mod foreign;
 mod full_disk;

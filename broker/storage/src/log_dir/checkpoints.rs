@@ -22,7 +22,11 @@ use super::open::LogDir;
 use super::points::{LoweredPoints, RecoveryMark, SegmentAppend, Writer};
 use super::state::{MARKED, OFFLINE};
 use crate::fs::is_full;
+use crate::state::AppendTime;
 use crate::state::checkpoint::{self, CheckpointError, CheckpointFormat};
+
+/// Keeps the file of append times readable. Some 7,000 logs that are busy for a week reach it.
+const APPEND_TIMES_MAX: usize = 1_000_000;
 
 impl LogDir {
     /// Has the next checkpoint visit this log.
@@ -108,6 +112,7 @@ impl LogDir {
         self.synced_ends.forget(Some(self), &partitions)?;
         let recovery_points =
             lowered.iter().map(|points| (points.partition, points.recovery_point));
+        self.append_times.remove_above(self, recovery_points.clone())?;
         self.recovery_points.lower(self, recovery_points)?;
         let log_starts = lowered.iter().map(|points| (points.partition, points.log_start));
         self.log_starts.lower(self, log_starts)
@@ -149,6 +154,41 @@ impl LogDir {
         let rows =
             appends.into_iter().map(|(partition, all)| (partition, all.into_iter().map(row)));
         self.last_appends.replace_partitions(self, rows)
+    }
+
+    /// Lets the logs store their times of appends, and send them to followers. Releases up to 0.4.0
+    /// would truncate a log and keep its stored times.
+    pub fn allow_append_times(&self) {
+        self.keeps_append_times.store(true, Ordering::Relaxed);
+    }
+
+    pub(crate) fn keeps_append_times(&self) -> bool {
+        self.keeps_append_times.load(Ordering::Relaxed)
+    }
+
+    /// The stored times of a log's appends, oldest first.
+    pub fn append_times(&self, partition: TopicPartition) -> Vec<AppendTime> {
+        let rows = self.append_times.of(partition).into_iter();
+        rows.map(|(end, ms)| AppendTime { end, time: TimestampMs::new(ms) }).collect()
+    }
+
+    /// Writes the times of appends if that is allowed, and if they changed. Each of the directory's
+    /// `logs` keeps its newest times, up to an equal share of the file. As for the recovery points,
+    /// `times` must read the current values while it is iterated.
+    pub fn write_append_times(
+        &self,
+        logs: usize,
+        times: impl IntoIterator<Item = (TopicPartition, Vec<AppendTime>)>,
+    ) -> Result<(), CheckpointError> {
+        if !self.keeps_append_times() {
+            return Ok(());
+        }
+        let share = APPEND_TIMES_MAX / logs.max(1);
+        let rows = times.into_iter().map(|(partition, entries)| {
+            let newest = entries.into_iter().rev().take(share);
+            (partition, newest.map(|entry| (entry.end, entry.time.get())))
+        });
+        self.append_times.replace_partitions(self, rows)
     }
 
     /// The metadata that the broker had synced at the last checkpoint; `None` if that is unknown.
@@ -194,6 +234,7 @@ impl LogDir {
         self.log_starts.forget(Some(self), partitions)?;
         self.high_watermarks.forget(Some(self), partitions)?;
         self.lost_frames.forget(Some(self), partitions)?;
+        self.append_times.forget(None, partitions)?;
         self.last_appends.forget(None, partitions)
     }
 
@@ -254,9 +295,13 @@ impl LogDir {
             return Ok(());
         }
         self.close_journal()?;
-        for points in
-            [&self.recovery_points, &self.synced_ends, &self.high_watermarks, &self.last_appends]
-        {
+        for points in [
+            &self.recovery_points,
+            &self.synced_ends,
+            &self.high_watermarks,
+            &self.last_appends,
+            &self.append_times,
+        ] {
             // The amended file is valid, too, so a full disk does not prevent the mark.
             points
                 .consolidate(self)

@@ -9,7 +9,7 @@
 //!     <log directory>/.lock  .reserve  meta.properties  clean-stop
 //!                     recovery-point.checkpoint  log-start.checkpoint  boot.checkpoint
 //!                     high-watermark.checkpoint  last-append.checkpoint  synced-end.checkpoint
-//!                     metadata.checkpoint  metadata.lost
+//!                     append-times.checkpoint  metadata.checkpoint  metadata.lost
 //!                     peers.checkpoint                      unless the broker is alone
 //!                     journal.checkpoint  journal/...       until a clean stop
 //!                     <topic id>-<partition>/...            a partition

@@ -86,6 +86,8 @@ pub struct LogDir {
     pub(super) log_starts: Points,
     pub(super) high_watermarks: Points,
     pub(super) last_appends: Points,
+    pub(super) append_times: Points,
+    pub(super) keeps_append_times: AtomicBool,
     /// Logs for which the controller does not know of a lost frame of the journal.
     pub(super) lost_frames: Points,
     pub(super) metadata: MetadataWitness,
@@ -147,6 +149,8 @@ impl LogDir {
                 &mut ignored,
             )?,
             last_appends: Points::load_or_none(&*fs, path, RowKind::LastAppend, &mut ignored)?,
+            append_times: Points::load_or_none(&*fs, path, RowKind::AppendTime, &mut ignored)?,
+            keeps_append_times: AtomicBool::new(false),
             synced_ends: Points::load_or_none(&*fs, path, RowKind::SyncedEnd, &mut ignored)?,
             metadata: MetadataWitness::load(&*fs, path, &mut ignored)?,
             lost_frames,

@@ -50,7 +50,7 @@ pub struct LoweredPoints {
     pub log_start: Offset,
 }
 
-/// The time of the last append to a segment, by the broker's clock.
+/// The time of the last append to a segment, by the leader's clock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SegmentAppend {
     /// The segment's base offset.
@@ -84,7 +84,7 @@ struct Rows {
     values: Values,
     /// The rows that differ from the file.
     changed: BTreeSet<Key>,
-    /// The partitions that were removed from `values`, but not yet from the file.
+    /// The partitions with rows that were removed from `values`, but not yet from the file.
     forgotten: BTreeSet<TopicPartition>,
     /// The next write replaces the file.
     is_outdated: bool,
@@ -233,6 +233,26 @@ impl Points {
         }
         // Also write if an earlier call lowered the values but failed to write them.
         self.write(&mut rows, writer)
+    }
+
+    /// Removes the rows whose keys have a higher offset than the given one. Writes the file if it
+    /// may have such rows.
+    pub(super) fn remove_above(
+        &self,
+        writer: &dyn Writer,
+        ends: impl IntoIterator<Item = (TopicPartition, Offset)>,
+    ) -> Result<(), CheckpointError> {
+        let mut rows = self.rows.locked();
+        let mut is_affected = false;
+        for (partition, end) in ends {
+            for key in keys(&rows.values, partition).into_iter().filter(|key| key.1 > end) {
+                rows.values.remove(&key);
+                rows.forgotten.insert(partition);
+            }
+            is_affected |= rows.forgotten.contains(&partition);
+        }
+        rows.is_outdated |= is_affected;
+        if is_affected { self.write(&mut rows, writer) } else { Ok(()) }
     }
 
     /// Removes partitions. Writes the file at once if `writer` is given and it has rows of them.

@@ -40,6 +40,8 @@ pub enum RowKind {
     HighWatermark,
     /// A row has a segment's base offset and a time in milliseconds.
     LastAppend,
+    /// A row has an offset, and the time by which the records below it were appended.
+    AppendTime,
     /// All values are 0.
     LostFrame,
     /// A row has the recovery point and the synced end.
@@ -106,6 +108,7 @@ impl RowKind {
             Self::LogStart => "log-start.checkpoint",
             Self::HighWatermark => "high-watermark.checkpoint",
             Self::LastAppend => "last-append.checkpoint",
+            Self::AppendTime => "append-times.checkpoint",
             Self::LostFrame => "lost-frame.checkpoint",
             Self::SyncedEnd => "synced-end.checkpoint",
         }
@@ -117,6 +120,7 @@ impl RowKind {
             Self::LogStart => *b"LOGS",
             Self::HighWatermark => *b"HIGH",
             Self::LastAppend => *b"LAST",
+            Self::AppendTime => *b"AGES",
             Self::LostFrame => *b"LOST",
             Self::SyncedEnd => *b"SYNC",
         };
@@ -125,7 +129,7 @@ impl RowKind {
 
     /// Whether the keys of the rows have an offset.
     const fn has_offset(self) -> bool {
-        matches!(self, Self::LastAppend | Self::SyncedEnd)
+        matches!(self, Self::LastAppend | Self::AppendTime | Self::SyncedEnd)
     }
 
     const fn row_bytes(self) -> usize {

@@ -25,7 +25,9 @@ use crate::segment::{
     BadRange, NEXT_SEGMENT_FILE, PartitionDir, Preallocation, PreparedFile, RESERVE_FIRST_BYTES,
     RecentBatches, Segment, Segments,
 };
-use crate::state::{CompactionProgress, EpochEnd, EpochTable, FileKind, FileName};
+use crate::state::{
+    AppendTimes, CompactionProgress, EpochEnd, EpochTable, FileKind, FileName, Periods,
+};
 use crate::sync::{FolderNames, LogEnds};
 
 /// State shared by the writer of a log and its readers.
@@ -60,6 +62,10 @@ pub(crate) struct Shared {
     pub(crate) syncing: Mutex<()>,
     /// The time of the last append, by the broker's clock.
     pub(crate) last_append: AtomicI64,
+    /// No other lock is taken while this one is held.
+    pub(crate) append_times: Mutex<AppendTimes>,
+    /// The partition's shortest periods.
+    pub(crate) periods: Periods,
     /// The cleaned end that the latest pass of compaction records after replacing its segments.
     pub(crate) pass_end: AtomicI64,
     /// The progress of compaction. Written while `exchange` is locked.

@@ -12,6 +12,7 @@ use std::ops::{ControlFlow, Range};
 use std::sync::Arc;
 
 use bytes::Bytes;
+use thalweg_foundation::MutexExt;
 use thalweg_protocol::batch::{Batch, BatchHeader, TimestampType};
 use thalweg_protocol::{Isolation, LeaderEpoch, Offset, TimestampMs};
 
@@ -20,6 +21,7 @@ use super::verifier::Verifier;
 use super::visit::visit;
 use crate::error::ReadError;
 use crate::segment::{LocatedBatch, Lookup, Segment, SegmentAge, Segments, total_bytes};
+use crate::state::AppendTime;
 
 /// Timestamps that are ahead by less are usual, and not worth a walk through their segment.
 const PRODUCER_AHEAD_MS_MAX: i64 = 60 * 60 * 1000;
@@ -200,6 +202,24 @@ impl LogReader {
             (bytes > 0).then_some(SegmentAge { end, bytes, largest_timestamp, last_append })
         };
         segments.as_slice().iter().enumerate().filter_map(age).collect()
+    }
+
+    /// The times that a follower gets with the records at `offsets`.
+    pub fn append_times(&self, offsets: &Range<Offset>) -> Vec<AppendTime> {
+        if !self.dir().keeps_append_times() {
+            return Vec::new();
+        }
+        self.shared.append_times.locked().covering(offsets)
+    }
+
+    /// The times for the directory's checkpoint. Leaves out the records that a crash or an election
+    /// may replace.
+    pub fn lasting_append_times(&self, high_watermark: Offset) -> Vec<AppendTime> {
+        // Before the times, because a truncation lowers the synced end first.
+        let end = high_watermark.min(self.synced_end());
+        let mut times = self.shared.append_times.locked().clone();
+        times.truncate(end);
+        times.entries().to_vec()
     }
 
     /// The size of the batches from `from` on. May block on the disk.

@@ -1,6 +1,7 @@
 //! Opening a log. The table in `decision.rs` decides what a restart keeps; the other files carry it
 //! out.
 
+mod ages;
 mod checkpointed_state;
 mod decision;
 mod entry_point;

@@ -4,7 +4,6 @@
 //! (see `recover.rs` and `start.rs`), then epochs and producers. A missing folder is an error and
 //! never created again.
 
-use std::collections::BTreeMap;
 use std::io;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
@@ -13,11 +12,12 @@ use std::sync::{Arc, Mutex};
 use arc_swap::ArcSwap;
 use thalweg_protocol::{Offset, TimestampMs, TopicPartition};
 
+use super::ages::restore_ages;
 use super::checkpointed_state::CheckpointedState;
 use super::epochs::StoredEpochs;
 use super::inventory::Inventory;
 use super::recover::{DataFile, Recovery, RecoveryReport};
-use super::start::{age_gaps, missing_segment};
+use super::start::missing_segment;
 use crate::error::LogError;
 use crate::fs::{Syncs, is_full};
 use crate::log::{ActiveSegment, Log, LogOptions};
@@ -25,7 +25,8 @@ use crate::log_dir::LogDir;
 use crate::read::{Shared, SkippedMarks, Unstable};
 use crate::segment::{PartitionDir, Preallocation, RecentBatches, Segment, Segments};
 use crate::state::{
-    CompactionProgress, EPOCH_FILE, EpochTable, METADATA_FILE, PartitionMetadata, checkpoint,
+    AppendTimes, CompactionProgress, EPOCH_FILE, EpochTable, METADATA_FILE, PartitionMetadata,
+    Periods, checkpoint,
 };
 use crate::sync::{FolderNames, LogEnds};
 
@@ -84,13 +85,12 @@ impl Opening {
             recover(&partition_dir, found, &inventory, &stored, options, checkpointed, syncs);
         let Recovered { segments, log_start, log_end, epochs, suspects, names_synced, mut report } =
             recovered.map_err(failed)?;
-        note_last_appends(segments.as_slice(), checkpointed, now);
-        age_gaps(segments.as_slice());
         let tag = partition_dir.tag(Offset::ZERO);
         let compaction_progress =
             CompactionProgress::load(&*partition_dir.fs, &partition_dir.path, tag, log_end)
                 .map_err(failed)?;
         let shared = share(dir, partition, &partition_dir, segments, log_start, log_end, epochs);
+        restore_ages(&shared, checkpointed, now);
         shared.set_compaction_progress(compaction_progress);
         if !names_synced {
             shared.folder_names.changed();
@@ -264,26 +264,6 @@ fn recover(
     Ok(Recovered { segments, log_start, log_end, epochs, suspects, names_synced, report })
 }
 
-fn note_last_appends(
-    segments: &[Arc<Segment>],
-    checkpointed: &CheckpointedState,
-    now: TimestampMs,
-) {
-    let newest = segments.last().map(|segment| segment.base_offset());
-    let appends = checkpointed.last_appends.iter();
-    let times: BTreeMap<_, _> =
-        appends.map(|known| (known.base_offset, known.last_append)).collect();
-    for segment in segments {
-        let base = segment.base_offset();
-        // If the time is unknown, or a crash may have prevented its update, assume a recent append:
-        // records are then kept longer, never shorter.
-        let grew_since = !checkpointed.clean && newest == Some(base);
-        let known = times.get(&base).copied().unwrap_or(now);
-        let last_append = if grew_since { known.max(now) } else { known };
-        segment.record_times(segment.newest(), last_append);
-    }
-}
-
 /// Builds the state that the writer shares with the readers.
 fn share(
     dir: &Arc<LogDir>,
@@ -294,7 +274,7 @@ fn share(
     log_end: Offset,
     epochs: EpochTable,
 ) -> Arc<Shared> {
-    let last_append = segments.active().map_or(TimestampMs::NONE, |active| active.last_append());
+    let periods = Periods::shortest(partition);
     Arc::new(Shared {
         dir: Arc::clone(dir),
         partition,
@@ -313,7 +293,9 @@ fn share(
         was_truncated: AtomicBool::new(false),
         has_unexplained_gap: AtomicBool::new(false),
         syncing: Mutex::new(()),
-        last_append: AtomicI64::new(last_append.get()),
+        last_append: AtomicI64::new(TimestampMs::NONE.get()),
+        append_times: Mutex::new(AppendTimes::new(periods)),
+        periods,
         pass_end: AtomicI64::new(0),
         cleaned_end: AtomicI64::new(0),
         removed_tombstones_end: AtomicI64::new(0),

@@ -115,15 +115,3 @@ pub(super) fn missing_segment(
     segment.aborted().set(None);
     Ok(Arc::new(segment))
 }
-
-/// Gives each segment that ends in damage the age of the next segment. The missing records may be
-/// far younger than the others, and retention would delete them early on all replicas.
-pub(super) fn age_gaps(segments: &[Arc<Segment>]) {
-    for pair in segments.windows(2).rev() {
-        if let [segment, next] = pair
-            && segment.bad().containing(next.base_offset().plus(-1)).is_some()
-        {
-            segment.record_times(segment.newest(), next.last_append());
-        }
-    }
-}

@@ -62,7 +62,7 @@ pub struct SegmentAge {
     pub bytes: u64,
     /// [`TimestampMs::NONE`] without records.
     pub largest_timestamp: TimestampMs,
-    /// By the broker's clock.
+    /// By the leader's clock.
     pub last_append: TimestampMs,
 }
 

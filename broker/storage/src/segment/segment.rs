@@ -410,7 +410,7 @@ impl Segment {
         self.given_times.walk(&*self.file_to_read()?, self.base_offset, end)
     }
 
-    /// The time of the last append, by the broker's clock; [`TimestampMs::NONE`] if unknown.
+    /// The time of the last append, by the leader's clock; [`TimestampMs::NONE`] if unknown.
     pub(crate) fn last_append(&self) -> TimestampMs {
         TimestampMs::new(self.last_append.load(Ordering::Acquire))
     }

@@ -21,9 +21,9 @@ use thalweg_protocol::{
 use thalweg_storage::fs::FileSystem;
 use thalweg_storage::fs::sim::SimDisk;
 use thalweg_storage::{
-    CheckedBatch, Continuation, EpochTable, FileKind, FileName, Identity, LastStop, Log, LogDir,
-    LogDirOptions, LogOptions, Membership, OpenFiles, Owner, PartitionMetadata, ProducerBatch,
-    ProducerTable, RecoveryMark, SegmentAppend,
+    AppendTime, CheckedBatch, Continuation, EpochTable, FileKind, FileName, Identity, LastStop,
+    Log, LogDir, LogDirOptions, LogOptions, Membership, OpenFiles, Owner, PartitionMetadata,
+    ProducerBatch, ProducerTable, RecoveryMark, SegmentAppend,
 };
 
 const DIR: &str = "/data";
@@ -305,6 +305,25 @@ fn golden_files_are_reproduced() {
     for (name, bytes) in &written {
         assert_eq!(bytes, &golden[name], "{name} is written otherwise than before");
     }
+}
+
+#[test]
+fn append_times_are_written_once_they_are_allowed() {
+    let golden = include_bytes!("../golden/ages/append-times.checkpoint");
+    let times = [(4000, 1_700_000_000_000), (4700, 1_700_000_060_000)]
+        .map(|(end, ms)| AppendTime { end: Offset::new(end), time: TimestampMs::new(ms) });
+    let path = Path::new(DIR).join("append-times.checkpoint");
+    let disk = load("v3");
+    let dir = open(&disk);
+    dir.write_append_times(1, [(partition(0), times.to_vec())]).unwrap();
+    assert!(disk.read_small(&path, 1 << 20).is_err());
+    dir.allow_append_times();
+    dir.write_append_times(1, [(partition(0), times.to_vec())]).unwrap();
+    assert_eq!(disk.read_small(&path, 1 << 20).unwrap(), golden);
+
+    let other = load("v3");
+    put(&other, &path, golden);
+    assert_eq!(open(&other).append_times(partition(0)), times);
 }
 
 #[test]

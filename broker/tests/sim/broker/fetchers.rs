@@ -102,6 +102,7 @@ impl Fetchers {
                             log_start: Offset::ZERO,
                             tombstones_kept_from: range.leaders.tombstones_kept_from,
                             discarded_producers_end: ProducerId::new(0),
+                            append_times: Vec::new(),
                         };
                         FollowerStep::Append(epoch, records)
                     }

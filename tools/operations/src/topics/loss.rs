@@ -1,7 +1,7 @@
 //! Says which records a change of settings deletes, so that people can be asked first.
 //!
 //! A change counts if it keeps less than before and the topic has records, even if none of them is
-//! due yet. Retention deletes whole segments, so all numbers are upper bounds.
+//! due yet. Retention may keep a tenth more, so all numbers are upper bounds.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

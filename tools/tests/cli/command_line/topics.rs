@@ -1,9 +1,28 @@
 //! `thalweg topic`: creates, lists, describes, alters and deletes topics, and explains refusals.
 
-use thalweg_harness::Broker;
+use thalweg_harness::{Broker, until};
 
 use super::broker;
 use crate::cli::transcripts::play;
+
+#[tokio::test]
+async fn smaller_retention_frees_the_active_segment() {
+    let folder = tempfile::tempdir().unwrap();
+    let settings = ["storage.retention_check_interval_ms=50ms"];
+    let broker = Broker::start_set(&folder.path().join("data"), &settings, &[]);
+    broker.run(&["topic", "create", "events", "-c", "compression.type=uncompressed"]).good();
+    let mut rng = fastrand::Rng::with_seed(1);
+    let line: String = (0..600_000).map(|_| rng.alphanumeric()).chain(['\n']).collect();
+    broker.run_with(&["produce", "events"], line.repeat(5).as_bytes()).good();
+    let log_bytes = || {
+        let topic = broker.run(&["topic", "describe", "events", "--output", "json"]).good().json();
+        topic["partitions"][0]["log_bytes"].as_u64().unwrap()
+    };
+    assert!(log_bytes() > 3_000_000, "vacuous");
+    broker.run(&["topic", "alter", "events", "-c", "retention.bytes=1MiB"]).good();
+    until("the space is free", || log_bytes() < 1_300_000).await;
+    assert_eq!(broker.run(&["consume", "events"]).good().stdout.lines().count(), 2);
+}
 
 #[test]
 fn topics_are_created_changed_and_deleted() {

@@ -174,7 +174,7 @@ impl Partition {
 
 /// Retention.
 impl Partition {
-    /// Rolls and deletes segments by age and size. Returns the number of deleted segments.
+    /// Deletes records by age and size. Returns the number of deleted segments.
     pub fn clean(&self, clock: &dyn Clock) -> Result<usize, PartitionError> {
         // Before the lock, because it may read a whole segment.
         self.reader.examine_future_times(clock.stamp(), self.settings().log.timestamp_type);
@@ -183,6 +183,7 @@ impl Partition {
         let now = prepare_expiry(log, clock);
         if let Some(now) = now {
             log.expire_producers(now);
+            log.thin_append_times(now);
         }
         self.traffic.displaced_producers.increment(log.take_displaced_producers());
         if !self.leads_in(LeaderEpoch::FIRST) {
@@ -202,6 +203,7 @@ impl Partition {
         let retention_end = self.limit_to_confirmed(log, now, bounds.retention_end);
         let expired = log.apply_retention(now, retention_end).map_err(failed)?;
         removed.segments += expired.segments;
+        removed.segments += log.delete_overdue(now, retention_end).map_err(failed)?.segments;
         drop(guard);
         if removed.segments > 0 || self.reader.local_start() > local_start {
             self.count_removed(&removed);
@@ -307,8 +309,14 @@ impl Partition {
         self.lock_log().ok()?.as_ref()?.deleted_share()
     }
 
+    /// See [`Log::has_overdue_bytes`].
+    pub fn has_overdue_bytes(&self, clock: &dyn Clock) -> bool {
+        let now = clock.expiry_time();
+        self.log.lock().is_ok_and(|log| log.as_ref().is_some_and(|log| log.has_overdue_bytes(now)))
+    }
+
     /// Takes one step to free the space of deleted records. Blocks on the disk.
-    pub(crate) fn reclaim(&self) -> Result<Reclaiming, PartitionError> {
+    pub fn reclaim(&self) -> Result<Reclaiming, PartitionError> {
         let mut guard = self.lock_log()?;
         let reclaimed = self.open(&mut guard)?.reclaim();
         drop(guard);
@@ -387,11 +395,9 @@ impl Partition {
 /// Brings the log's times up to date, and returns the time against which its records and producers
 /// may expire. The caller holds the log, so no append has a later time.
 pub(crate) fn prepare_expiry(log: &mut Log, clock: &dyn Clock) -> Option<TimestampMs> {
-    let trusted = clock.trusted_time();
-    if let Some(now) = trusted {
+    if let Some(now) = clock.trusted_time() {
         log.lower_future_times(now);
     }
-    log.sample_append_time(trusted.unwrap_or_else(|| clock.stamp()));
     clock.expiry_time()
 }
 

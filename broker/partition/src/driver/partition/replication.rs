@@ -409,6 +409,7 @@ impl Partition {
         let read =
             read().map_err(|error| PartitionError::Read { name: self.to_string(), error })?;
         let Some(read) = read else { return Ok(None) };
+        let append_times = self.reader.append_times(&(position.log_end..read.next()));
         // Check again: if the role has changed during the read, the log may have been truncated.
         self.check_leads_exactly(epoch)?;
         // Check this after the read: compaction records which tombstones it removes before it
@@ -429,6 +430,7 @@ impl Partition {
             // contain it.
             discarded_producers_end: self.reader.discarded_producers_end(),
             records: read.into_bytes(),
+            append_times,
         }))
     }
 
@@ -537,7 +539,7 @@ impl Partition {
             records.map_err(|error| PartitionError::Read { name: self.to_string(), error })?;
         self.append_as_follower(epoch, leaders, |log| {
             log.raise_discarded_producers_end(fetched.discarded_producers_end);
-            log.append_replicated(&records, now).map(drop)
+            log.append_copied(&records, &fetched.append_times, now).map(drop)
         })
     }
 

@@ -2,9 +2,10 @@
 
 use thalweg_protocol::TopicPartition;
 use thalweg_protocol::native::{
-    ApiError, EpochEnd, ReplicaBatches, ReplicaDamage, ReplicaFetchResponse,
+    ApiError, EpochEnd, ReplicaAppendTime, ReplicaBatches, ReplicaDamage, ReplicaFetchResponse,
     ReplicaFetchedPartition, ReplicaFetchedTopic, ReplicaStart,
 };
+use thalweg_storage::AppendTime;
 
 use super::by_topic;
 use crate::frontend::LogSlices;
@@ -42,16 +43,19 @@ fn from_answer(
     match answer {
         ReplicaAnswer::Records(ReplicaRecords {
             records,
+            append_times,
             high_watermark,
             log_start,
             tombstones_kept_from,
             discarded_producers_end,
         }) => {
+            let from_time = |AppendTime { end, time }| ReplicaAppendTime { end, time };
             partition.records = Some(ReplicaBatches {
                 high_watermark,
                 log_start,
                 tombstones_kept_from,
                 discarded_end: discarded_producers_end,
+                append_times: append_times.into_iter().map(from_time).collect(),
                 records: slices.add(records),
             });
         }
@@ -109,8 +113,10 @@ fn to_answer(partition: ReplicaFetchedPartition) -> Option<ReplicaAnswer> {
     let start_over =
         start_over.map(|ReplicaStart { at, state }| ReplicaAnswer::StartOver { at, state });
     let records = records.map(|batches| {
+        let to_time = |ReplicaAppendTime { end, time }| AppendTime { end, time };
         ReplicaAnswer::Records(ReplicaRecords {
             records: batches.records.into(),
+            append_times: batches.append_times.into_iter().map(to_time).collect(),
             high_watermark: batches.high_watermark,
             log_start: batches.log_start,
             tombstones_kept_from: batches.tombstones_kept_from,

@@ -82,6 +82,10 @@ fn answers_of_leaders_read_back() {
                     log_start: Offset::new(30),
                     tombstones_kept_from: Offset::new(35),
                     discarded_producers_end: ProducerId::new(7),
+                    append_times: vec![thalweg_storage::AppendTime {
+                        end: Offset::new(43),
+                        time: thalweg_protocol::TimestampMs::new(9),
+                    }],
                 }),
             ),
         ],

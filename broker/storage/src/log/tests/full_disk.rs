@@ -329,14 +329,15 @@ fn retention_by_size_ends_inside_a_segment() {
 
 #[test]
 fn retention_by_age_ends_inside_a_segment() {
-    let mut it = one_segment(LogOptions { retention_ms: Some(1_000), ..LogOptions::default() });
-    it.log().sample_append_time(NOW);
+    let mut it = one_segment(LogOptions { retention_ms: None, ..LogOptions::default() });
     // These records have old timestamps, but count from their append.
-    (100..110).for_each(|sequence| it.append_value(sequence, NOW.plus(5_000)));
+    (100..110).for_each(|sequence| it.append_value(sequence, NOW.plus(8_000)));
+    let options = LogOptions { retention_ms: Some(1_000), ..it.options.clone() };
+    it.log().set_options(options);
     let mut start = |ms, end| it.log().retention_start(NOW.plus(ms), offset(end)).get();
-    assert_eq!([1_000, 1_001, 6_000, 6_001].map(|ms| start(ms, 110)), [0, 100, 100, 110]);
-    assert_eq!(start(6_001, 105), 105, "only committed records");
+    assert_eq!([1_000, 1_001, 9_000, 9_001].map(|ms| start(ms, 110)), [0, 100, 100, 110]);
+    assert_eq!(start(9_001, 105), 105, "only committed records");
     it.log().truncate(offset(50), NOW).unwrap();
-    it.append_value(50, NOW.plus(5_000));
-    assert!(it.log().retention_start(NOW.plus(5_000), offset(51)) <= offset(50));
+    it.append_value(50, NOW.plus(8_000));
+    assert_eq!(it.log().retention_start(NOW.plus(8_000), offset(51)), offset(50));
 }

@@ -111,7 +111,7 @@ fn folder_without_a_mark_gets_one_at_its_first_start() {
 #[test]
 fn retention_keeps_a_gap_as_long_as_the_next_segment() {
     let mut it = Fixture::of_three_segments();
-    let ages = [(0, -9_000), (6, -10), (12, -10)]
+    let ages = [(0, -9_000), (6, -10), (12, -10), (18, -5)]
         .map(|(base, ms)| SegmentAppend { base_offset: offset(base), last_append: NOW.plus(ms) });
     it.dir.write_last_appends([(partition(), ages.to_vec())]).unwrap();
     it.disk.remove(&it.path(6, FileKind::Log)).unwrap();
