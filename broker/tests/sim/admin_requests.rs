@@ -67,11 +67,13 @@ impl World {
             return;
         }
         let machine = &self.machines[index];
-        let Some(process) = &machine.process else { return };
+        if machine.process.is_none() {
+            return;
+        }
         machine.set_now(self.now);
         for partition in self.partitions.iter().filter_map(|at| machine.partition(*at)) {
             // A failure changes the state of the directory.
-            drop(partition.clean(&*process.clock));
+            drop(machine.apply_retention(&partition));
             self.invariants.deleted(partition.at(), partition.reader().local_start());
         }
     }

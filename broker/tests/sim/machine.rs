@@ -9,11 +9,11 @@ use thalweg_broker::base::{Clock, Monotonic, StoredClock};
 use thalweg_broker::cluster::Probed;
 use thalweg_broker::config::BrokerConfig;
 use thalweg_broker::metrics::Metrics;
-use thalweg_broker::partition::Partition;
+use thalweg_broker::partition::{Partition, PartitionError};
 use thalweg_protocol::{BrokerId, DirectoryId, TimestampMs, TopicPartition};
 use thalweg_storage::fs::FileSystem;
 use thalweg_storage::fs::sim::{SimDisk, SimStats};
-use thalweg_storage::{DirState, Identity};
+use thalweg_storage::{DirState, Identity, Reclaiming};
 
 use crate::broker::{Process, Replicas};
 use crate::defects::DriverDefect;
@@ -228,6 +228,20 @@ impl Machine {
     /// `None` unless the partition's log is open here.
     pub fn partition(&self, at: TopicPartition) -> Option<Arc<Partition>> {
         self.replicas()?.table.get(at).ok()
+    }
+
+    /// The substitute for the maintenance thread's check of one replica.
+    pub fn apply_retention(&self, partition: &Partition) -> Result<(), PartitionError> {
+        let clock = &*self.process.as_ref().unwrap().clock;
+        partition.clean(clock)?;
+        let table = &self.replicas().unwrap().table;
+        for directory in table.directories() {
+            table.note_appends(directory);
+        }
+        if partition.has_overdue_bytes(clock) {
+            while partition.reclaim()? == Reclaiming::Continues {}
+        }
+        Ok(())
     }
 
     pub fn node(&self) -> Node {

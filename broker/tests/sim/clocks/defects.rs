@@ -41,7 +41,7 @@ impl Script {
             let node = machine.node();
             let before = partition.reader().local_start();
             machine.set_now(world.now);
-            partition.clean(&*machine.process.as_ref().unwrap().clock).unwrap();
+            machine.apply_retention(&partition).unwrap();
             let log_start = partition.reader().local_start();
             let invariants = &mut world.invariants;
             if before < log_start {
@@ -80,6 +80,17 @@ impl Script {
         self.kill(machine);
         self.run_for(WHILE);
         self.start(machine);
+        self.await_isr(&REPLICAS);
+    }
+
+    /// Replaces the log of a follower by a new copy.
+    fn copy_again(&mut self, machine: usize) {
+        self.await_isr(&REPLICAS);
+        let former = self.replica(machine);
+        self.rebuild(machine);
+        self.run_until("the log is dropped", |_| former.is_deleted());
+        drop(former);
+        self.run_for(WHILE / 4);
         self.await_isr(&REPLICAS);
     }
 
@@ -166,6 +177,24 @@ fn records_of_a_clock_ahead_expire_in_time() {
     }
 }
 
+#[test]
+fn new_replica_expires_records_with_the_others() {
+    for error_ms in [0, MINUTES_MS, -MINUTES_MS] {
+        let mut script = Script::with_retention();
+        script.commit();
+        let due = script.world.now + RETENTION;
+        script.retain_for(RETENTION / 2);
+        script.world.set_clock(B, error_ms);
+        script.copy_again(B);
+        script.world.set_clock(B, 0);
+        script.lead_on(B);
+        script.retain_for(due.saturating_sub(script.world.now) + WHILE);
+        let log_start = script.replica(B).reader().local_start().get();
+        assert_eq!(usize::try_from(log_start), Ok(script.committed_end()), "{error_ms}");
+        script.expire_all();
+    }
+}
+
 /// Up to two of five clocks are wrong. `N` sets the number of histories.
 #[test]
 #[ignore = "slow: tries many cases"]
@@ -179,10 +208,11 @@ fn random_clocks_delete_nothing_early() {
             let machine = rng.choice(unreliable).unwrap();
             let replica = rng.choice(REPLICAS).unwrap();
             let error_ms = rng.choice([0, 200_000, MONTH_MS, -200_000, -MONTH_MS]).unwrap();
-            match rng.u8(..6) {
+            match rng.u8(..7) {
                 0 => script.world.set_clock(machine, 0),
                 1 | 2 => script.world.set_wrong_clock(machine, error_ms),
                 3 => script.restart(replica),
+                4 if script.leader_of(script.at) != Some(replica) => script.copy_again(replica),
                 _ => script.lead_on(replica),
             }
             script.commit();

@@ -6,6 +6,7 @@
 
 mod queues;
 mod raising;
+mod retention;
 mod rolling;
 mod securing;
 mod standby;
