@@ -45,6 +45,7 @@ use std::time::Duration;
 
 use thalweg_protocol::TimestampMs;
 
+pub use self::steps::StoredStep;
 use self::steps::{DIFFERENCE_MAX_MS, Steps, is_small};
 use crate::clock::Monotonic;
 
@@ -178,14 +179,16 @@ impl fmt::Display for ClockDoubt {
 }
 
 /// The part of the state that survives a restart.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StoredClock {
     /// The reference when this was stored. The true time of the next start is not earlier.
     pub reference: TimestampMs,
     /// How far the wall clock was ahead of the reference; 0 without a jump.
     pub jump_ms: i64,
-    /// The part of the 24 hours of a doubt that had passed.
+    /// The part of the 24 hours of the newest step that had passed.
     pub waited: Duration,
+    /// The other steps that wait, the oldest first. Without them, they wait with the newest step.
+    pub earlier_steps: Vec<StoredStep>,
 }
 
 impl StoredClock {
@@ -272,16 +275,21 @@ impl ClockTrust {
             // The jump stays in doubt, and the rest of the lead is the downtime.
             self.reference_ms = sample.offset_ms().saturating_sub(stored.jump_ms);
         }
-        self.steps = Steps::single(sample.offset_ms(), stored.waited);
+        let newest = StoredStep { jump_ms: stored.jump_ms, waited: stored.waited };
+        let steps = stored.earlier_steps.iter().chain([&newest]);
+        self.steps = Steps::restored(self.reference_ms, steps);
         self.observe(sample);
     }
 
     pub(crate) fn stored(&self, sample: ClockSample) -> StoredClock {
         let jump_ms = self.jump_ms(sample);
+        let mut earlier_steps = self.steps.stored(self.reference_ms);
+        let newest = earlier_steps.pop();
         StoredClock {
             reference: sample.wall.plus(jump_ms.saturating_neg()),
             jump_ms: if is_small(jump_ms) { 0 } else { jump_ms },
-            waited: self.steps.mean_wait(self.reference_ms),
+            waited: newest.map_or(Duration::ZERO, |step| step.waited),
+            earlier_steps,
         }
     }
 

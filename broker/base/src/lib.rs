@@ -34,7 +34,9 @@ mod units;
 
 pub use blocking::{block_here, run_blocking, run_blocking_unboxed};
 pub use clock::{Clock, ManualClock, Monotonic, SystemClock};
-pub use clock_trust::{CLOCK_DIFFERENCE_MAX, ClockDoubt, PeerTime, PeerTimes, StoredClock};
+pub use clock_trust::{
+    CLOCK_DIFFERENCE_MAX, ClockDoubt, PeerTime, PeerTimes, StoredClock, StoredStep,
+};
 pub use future_set::FutureSet;
 pub use group_position::GroupPosition;
 pub use guarded_clock::GuardedClock;

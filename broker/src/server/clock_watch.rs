@@ -172,7 +172,8 @@ impl ClockWatch {
 
     /// Stores the state if it has changed. Returns false after an error. Blocks on the disk.
     pub(super) fn save(&self) -> bool {
-        let saved = self.file.update(|| self.options.clock.observe());
+        let metadata_version = self.options.service.image().metadata_version();
+        let saved = self.file.update(metadata_version, || self.options.clock.observe());
         saved
             .inspect_err(|error| tracing::warn!(%error, "the state of the clock is not stored"))
             .is_ok()

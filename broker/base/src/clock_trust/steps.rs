@@ -33,14 +33,30 @@ struct Step {
     waited: Duration,
 }
 
+/// A step in the form that survives a restart.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct StoredStep {
+    /// How far the wall clock was ahead of the reference after this step.
+    pub jump_ms: i64,
+    /// The part of its 24 hours that had passed.
+    pub waited: Duration,
+}
+
 /// The oldest step is first, and nearest to the reference. A clock that only lacks a confirmation
 /// waits as a step of no size.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Steps(Vec<Step>);
 
 impl Steps {
-    pub(super) fn single(offset_ms: i64, waited: Duration) -> Self {
-        Self(vec![Step { offset_ms, waited }])
+    pub(super) fn restored<'a>(
+        reference_ms: i64,
+        stored: impl Iterator<Item = &'a StoredStep>,
+    ) -> Self {
+        let restore = |step: &StoredStep| Step {
+            offset_ms: reference_ms.saturating_add(step.jump_ms),
+            waited: step.waited,
+        };
+        Self(stored.map(restore).collect())
     }
 
     /// Lets time pass, after which the wall clock has the offset `wall_ms`.
@@ -64,19 +80,11 @@ impl Steps {
         self.0.drain(..lasting).next_back().map(|step| step.offset_ms)
     }
 
-    /// One wait for all steps, because the checkpoint stores no more. Each step counts by its size,
-    /// so a large new step gains little from small old steps, and they lose little by a small step.
-    pub(super) fn mean_wait(&self, reference_ms: i64) -> Duration {
-        let mut former_ms = reference_ms;
-        let mut sizes = 0;
-        let mut weighted_ms = 0;
-        for step in &self.0 {
-            let size = u128::from(step.offset_ms.abs_diff(former_ms).max(1));
-            sizes += size;
-            weighted_ms += size * step.waited.min(WAIT).as_millis();
-            former_ms = step.offset_ms;
-        }
-        let mean_ms = weighted_ms.checked_div(sizes).and_then(|ms| u64::try_from(ms).ok());
-        Duration::from_millis(mean_ms.unwrap_or(0))
+    pub(super) fn stored(&self, reference_ms: i64) -> Vec<StoredStep> {
+        let store = |step: &Step| StoredStep {
+            jump_ms: step.offset_ms.saturating_sub(reference_ms),
+            waited: step.waited,
+        };
+        self.0.iter().map(store).collect()
     }
 }

@@ -293,7 +293,7 @@ fn unconfirmed_clock_adopts_no_late_step() {
 /// A virtual machine on a laptop runs for 8 hours a day, and is stepped by the other 16.
 #[test]
 fn daily_steps_keep_the_delay_bounded() {
-    for (restarts, nights_max) in [(false, 3), (true, 6)] {
+    for restarts in [false, true] {
         let mut broker = Broker::single();
         for _ in 0..60 {
             broker.set_clock(broker.error_ms + 16 * HOUR);
@@ -302,7 +302,7 @@ fn daily_steps_keep_the_delay_bounded() {
                 broker.restart(60_000, broker.error_ms);
             }
             let delay_ms = broker.error_ms - broker.expiry_error_ms().unwrap();
-            assert!((0..=nights_max * 16 * HOUR).contains(&delay_ms), "{delay_ms}");
+            assert!((0..=3 * 16 * HOUR).contains(&delay_ms), "{delay_ms}");
         }
     }
 }
@@ -324,7 +324,32 @@ fn restart_gives_a_large_step_no_older_wait() {
     broker.set_clock(MONTH);
     broker.restart(HOUR, MONTH);
     broker.run(23);
-    assert_eq!(broker.expiry_error_ms(), Some(0));
+    assert_eq!(broker.expiry_error_ms(), Some(60_000), "only the small step has lasted");
+}
+
+#[test]
+fn restart_keeps_the_wait_of_each_step() {
+    let mut broker = Broker::single();
+    broker.set_clock(MONTH);
+    broker.run(23);
+    broker.set_clock(MONTH + HOUR);
+    broker.restart(HOUR, MONTH + HOUR);
+    broker.run(1);
+    assert_eq!(broker.expiry_error_ms(), Some(MONTH));
+    broker.run(22);
+    assert_eq!(broker.expiry_error_ms(), Some(MONTH));
+    broker.run(1);
+    assert_eq!(broker.doubt(), None);
+}
+
+#[test]
+fn step_back_during_a_stop_gets_no_older_wait() {
+    let mut broker = Broker::single();
+    broker.set_clock(-HOUR);
+    broker.run(23);
+    broker.restart(0, -MONTH);
+    broker.run(23);
+    assert_eq!(broker.stamp_error_ms(), -HOUR);
 }
 
 #[test]

@@ -8,10 +8,11 @@ use thalweg_protocol::TimestampMs;
 use thalweg_storage::LogDir;
 use thalweg_storage::checkpoint::{self, CheckpointError, CheckpointFormat};
 
-use crate::base::StoredClock;
+use crate::base::{StoredClock, StoredStep};
+use crate::cluster::UPKEEP_SINCE;
 
 const FILE: &str = "clock.checkpoint";
-const FORMAT: CheckpointFormat = CheckpointFormat { tag: *b"CLCK", version: 1, bytes_max: 256 };
+const FORMAT: CheckpointFormat = CheckpointFormat { tag: *b"CLCK", version: 2, bytes_max: 1_024 };
 
 pub(super) struct ClockFile {
     dir: Arc<LogDir>,
@@ -34,7 +35,7 @@ impl ClockFile {
     }
 
     pub(super) fn stored(&self) -> Option<StoredClock> {
-        *self.stored.locked()
+        self.stored.locked().clone()
     }
 
     pub(super) fn is_outdated_by(&self, current: &StoredClock) -> bool {
@@ -44,30 +45,50 @@ impl ClockFile {
     /// Replaces the file if it is outdated. Calls `current` after an earlier write has ended.
     pub(super) fn update(
         &self,
+        metadata_version: u16,
         current: impl FnOnce() -> StoredClock,
     ) -> Result<(), CheckpointError> {
         let _writing = self.writing.locked();
         let current = current();
         if self.is_outdated_by(&current) {
-            self.dir.write_checkpoint(&self.dir.path().join(FILE), &FORMAT, &encode(&current))?;
+            let (format, content) = encode(&current, metadata_version);
+            self.dir.write_checkpoint(&self.dir.path().join(FILE), &format, &content)?;
             *self.stored.locked() = Some(current);
         }
         Ok(())
     }
 }
 
-fn encode(clock: &StoredClock) -> Vec<u8> {
-    let waited_ms = i64::try_from(clock.waited.as_millis()).unwrap_or(i64::MAX);
-    [clock.reference.get(), clock.jump_ms, waited_ms].map(i64::to_be_bytes).concat()
+/// Version 1 lacks the earlier steps. Earlier releases read no other version.
+fn encode(clock: &StoredClock, metadata_version: u16) -> (CheckpointFormat, Vec<u8>) {
+    let mut steps = vec![StoredStep { jump_ms: clock.jump_ms, waited: clock.waited }];
+    if metadata_version >= UPKEEP_SINCE {
+        steps.extend(&clock.earlier_steps);
+    }
+    let mut content = clock.reference.get().to_be_bytes().to_vec();
+    for step in &steps {
+        content.extend(step.jump_ms.to_be_bytes());
+        content.extend(i64::try_from(step.waited.as_millis()).unwrap_or(i64::MAX).to_be_bytes());
+    }
+    let version = if steps.len() == 1 { 1 } else { FORMAT.version };
+    (CheckpointFormat { version, ..FORMAT }, content)
 }
 
 fn decode(content: &[u8]) -> Option<StoredClock> {
-    let (&[reference, jump_ms, waited_ms], []) = content.as_chunks::<8>() else { return None };
+    let ([reference, steps @ ..], []) = content.as_chunks::<8>() else { return None };
+    let ([newest, earlier @ ..], []) = steps.as_chunks::<2>() else { return None };
+    let StoredStep { jump_ms, waited } = decode_step(newest)?;
     Some(StoredClock {
-        reference: TimestampMs::new(i64::from_be_bytes(reference)),
-        jump_ms: i64::from_be_bytes(jump_ms),
-        waited: Duration::from_millis(u64::try_from(i64::from_be_bytes(waited_ms)).ok()?),
+        reference: TimestampMs::new(i64::from_be_bytes(*reference)),
+        jump_ms,
+        waited,
+        earlier_steps: earlier.iter().map(decode_step).collect::<Option<_>>()?,
     })
+}
+
+fn decode_step(&[jump_ms, waited_ms]: &[[u8; 8]; 2]) -> Option<StoredStep> {
+    let waited = Duration::from_millis(u64::try_from(i64::from_be_bytes(waited_ms)).ok()?);
+    Some(StoredStep { jump_ms: i64::from_be_bytes(jump_ms), waited })
 }
 
 #[cfg(test)]
@@ -78,17 +99,29 @@ mod tests {
 
     use super::*;
 
-    #[test]
-    fn golden_file_is_read_and_written() {
-        let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden").join(FILE);
+    /// Compares the encoded clock with a golden file, and returns the file's clock.
+    fn check_golden(file: &str, clock: &StoredClock, metadata_version: u16) -> StoredClock {
+        let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden").join(file);
         let golden = checkpoint::read(&OsFileSystem, &path, &FORMAT).unwrap().unwrap();
-        let clock = StoredClock {
+        let (format, content) = encode(clock, metadata_version);
+        assert_eq!((format.version, &content), (golden.version, &golden.content));
+        decode(&golden.content).unwrap()
+    }
+
+    #[test]
+    fn golden_files_are_read_and_written() {
+        let one_step = StoredClock {
             reference: TimestampMs::new(1_800_000_000_000),
             jump_ms: -3_600_000,
             waited: Duration::from_mins(10),
+            earlier_steps: Vec::new(),
         };
-        assert_eq!(decode(&golden.content), Some(clock));
-        assert_eq!((FORMAT.version, encode(&clock)), (golden.version, golden.content));
+        let earlier = StoredStep { jump_ms: -60_000, waited: Duration::from_hours(2) };
+        let two_steps = StoredClock { earlier_steps: vec![earlier], ..one_step };
+        assert_eq!(check_golden(FILE, &one_step, UPKEEP_SINCE), one_step);
+        assert_eq!(check_golden(FILE, &two_steps, UPKEEP_SINCE - 1), one_step);
+        assert_eq!(check_golden("clock-steps.checkpoint", &two_steps, UPKEEP_SINCE), two_steps);
         assert_eq!(decode(&[0; 25]), None);
+        assert_eq!(decode(&[0; 32]), None);
     }
 }

@@ -31,7 +31,7 @@ impl World {
         let process = machine.process.as_mut().unwrap();
         process.clock.compared(&times);
         let current = process.clock.observe();
-        if machine.stored_clock.is_none_or(|stored| stored.is_outdated_by(&current)) {
+        if machine.stored_clock.as_ref().is_none_or(|stored| stored.is_outdated_by(&current)) {
             machine.stored_clock = Some(current);
         }
         let watch = &mut process.clock_watch;
