@@ -4,17 +4,19 @@
 //! A tiered partition first commits its new log start to the metadata, so it needs the controller,
 //! but not the store.
 
+mod audit;
+
 use std::sync::Arc;
 use std::time::Duration;
 
 use thalweg_protocol::{ErrorCode, Offset, TopicPartition};
 use tokio::time::Instant;
 
-use crate::api::audit::{AuditedChanges, Effect, Intent, topic_name};
+use self::audit::AuditedDeletions;
 use crate::api::in_pool::answer_in_turns;
-use crate::api::{Call, Checked, Failure, Guard, Operation, Resource, Services, Started, Verdict};
+use crate::api::{Call, Checked, Failure, Guard, Operation, Services, Started, Verdict};
 use crate::cluster::request::RaiseStarts;
-use crate::cluster::{Each, Image, StartRaise};
+use crate::cluster::{Each, StartRaise};
 use crate::partition::{Partition, PartitionError, delete_records};
 
 #[derive(Debug)]
@@ -59,23 +61,9 @@ impl Call for Request {
     /// in-sync replica has it, too: none may bring the records back when it is elected.
     fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<Response> {
         Started::pending(async move {
-            let image = services.metadata.image();
-            let mut audited = AuditedChanges::begin(
-                &context,
-                false,
-                self.items.iter().map(|item| intent(&image, item)),
-            );
-            let log_start =
-                |item: &Item| services.table.get(item.partition).map(|it| it.log_start());
-            let old: Vec<_> =
-                self.items.iter().map(|item| log_start(item).unwrap_or(Offset::NONE)).collect();
+            let audited = AuditedDeletions::begin(&services, &context, &self.items);
             let mut items = delete_all(&services, self.items, context.timeout).await;
-            audited.conclude(
-                items
-                    .iter()
-                    .zip(old)
-                    .map(|((at, result), old)| Effect::of(result, |new| effect(*at, old, *new))),
-            );
+            audited.conclude(&items);
             let deadline = Instant::now() + context.timeout;
             for (at, outcome) in &mut items {
                 if let Ok(log_start) = *outcome {
@@ -88,23 +76,6 @@ impl Call for Request {
             Ok(Response { items })
         })
     }
-}
-
-fn intent(image: &Image, Item { partition: at, before }: &Item) -> Intent {
-    let end =
-        before.map_or_else(|| "the high watermark".to_owned(), |offset| format!("offset {offset}"));
-    let detail = format!("delete the records of partition {} below {end}", at.partition);
-    Intent::new(Operation::Delete, Resource::Topic(&topic_name(image, at.topic)), detail)
-}
-
-fn effect(at: TopicPartition, old: Offset, new: Offset) -> Effect {
-    if old == new {
-        return Effect::Unchanged;
-    }
-    Effect::StoredAs(vec![format!(
-        "set the log start of partition {} to {new} (was {old})",
-        at.partition
-    )])
 }
 
 async fn replicated(

@@ -4,7 +4,13 @@
 use serde_json::Value;
 use thalweg_harness::raw::Connection;
 use thalweg_harness::{Broker, runtime};
+use thalweg_protocol::kafka::delete_records::{
+    DeleteRecordsPartition, DeleteRecordsRequest, DeleteRecordsTopic,
+};
+use thalweg_protocol::kafka::join_group::{JoinGroupProtocol, JoinGroupRequest};
+use thalweg_protocol::kafka::leave_group::{LeaveGroupRequest, LeavingMember};
 use thalweg_protocol::kafka::metadata::{MetadataRequest, MetadataTopic};
+use thalweg_protocol::{Offset, PartitionIndex};
 
 use super::broker;
 
@@ -59,6 +65,95 @@ fn old_offsets_are_logged_but_no_commit_of_a_member() {
     good(&broker, "group delete billing --yes");
     expected.push("delete the group with its offsets (was orders:0 at 2)".to_owned());
     broker.log_until("delete the group");
+    assert_eq!(changes(&broker, "group:billing"), expected);
+}
+
+#[test]
+fn partitions_share_the_line_of_a_deletion() {
+    let (_folder, broker) = broker();
+    good(&broker, "topic create orders --partitions 2");
+    for partition in ["0", "1"] {
+        broker.run_with(&["produce", "orders", "--partition", partition], b"1\n2\n").good();
+    }
+    let partitions = [0, 1].map(|index| DeleteRecordsPartition {
+        partition_index: PartitionIndex::new(index),
+        offset: Offset::new(1),
+    });
+    let name = "orders".to_owned();
+    let topic = DeleteRecordsTopic { name, partitions: partitions.into() };
+    let request = DeleteRecordsRequest { topics: vec![topic], timeout_ms: 30_000 };
+    runtime().block_on(async {
+        Connection::connect(&broker.address).await.kafka(1, &request).await;
+    });
+    broker.log_until("of partition 1 to 1");
+    let expected = ["set the log start of partition 0 to 1 (was 0), of partition 1 to 1 (was 0)"];
+    assert_eq!(changes(&broker, "topic:orders")[1..], expected);
+}
+
+#[test]
+#[ignore = "slow: runs many commands"]
+fn only_the_deletions_of_kafka_streams_are_counted() {
+    const DELETIONS: usize = 14;
+    let (_folder, broker) = broker();
+    for topic in ["words-repartition", "orders"] {
+        good(&broker, &format!("topic create {topic} --partitions 1"));
+        broker.run_with(&["produce", topic], "record\n".repeat(DELETIONS).as_bytes()).good();
+        for offset in 1..=DELETIONS {
+            good(&broker, &format!("topic delete-records {topic} --before {offset}"));
+        }
+    }
+    good(&broker, "topic create last --partitions 1");
+    broker.log_until("topic:last");
+    assert_eq!(changes(&broker, "topic:orders")[1..].len(), DELETIONS);
+    assert!((1..DELETIONS).contains(&changes(&broker, "topic:words-repartition")[1..].len()));
+}
+
+/// A reset discards the state of the jobs, also if the offset stays the same.
+#[test]
+fn each_reset_of_a_queue_is_logged() {
+    let (_folder, broker) = broker();
+    good(&broker, "topic create jobs --partitions 1");
+    broker.run_with(&["produce", "jobs"], b"1\n2\n3\n").good();
+    good(&broker, "queue create mail --topic jobs --from 1 --no-dead-letters");
+    for old in [1, 2] {
+        good(&broker, "group reset mail --to-offset 2 --execute");
+        let expected = format!("set the offset of jobs:0 to 2 (was {old})");
+        broker.log_until(&expected);
+        assert_eq!(changes(&broker, "group:mail").last(), Some(&expected));
+    }
+}
+
+#[test]
+#[ignore = "slow: waits for a rebalance"]
+fn removal_of_a_static_member_is_logged() {
+    let (_folder, broker) = broker();
+    // This waits until the group has a coordinator.
+    good(&broker, "topic create orders --partitions 1");
+    broker.run_with(&["produce", "orders"], b"1\n").good();
+    good(&broker, "consume orders --group billing --from beginning --count 1");
+    let join = JoinGroupRequest {
+        group_id: "billing".to_owned(),
+        session_timeout_ms: 60_000,
+        rebalance_timeout_ms: 60_000,
+        group_instance_id: Some("pod-1".to_owned()),
+        protocol_type: "connect".to_owned(),
+        protocols: vec![JoinGroupProtocol { name: "default".to_owned(), ..Default::default() }],
+        ..Default::default()
+    };
+    let members = ["stranger", "pod-1"].map(|instance| LeavingMember {
+        group_instance_id: Some(instance.to_owned()),
+        ..Default::default()
+    });
+    let group_id = join.group_id.clone();
+    let leave = LeaveGroupRequest { group_id, members: members.into(), ..Default::default() };
+    runtime().block_on(async {
+        let mut connection = Connection::connect(&broker.address).await;
+        let joined = connection.kafka(5, &join).await;
+        assert_eq!(joined.members.len(), 1, "{joined:?}");
+        connection.kafka(3, &leave).await;
+    });
+    broker.log_until("remove the member");
+    let expected = [r#"remove the member with the instance id "pod-1""#];
     assert_eq!(changes(&broker, "group:billing"), expected);
 }
 
