@@ -157,6 +157,10 @@ impl Liveness {
     /// `former` controller.
     pub fn succeed(&mut self, image: &Image, former: BrokerId, silence: Duration) {
         self.follow(image);
+        // A controller that has given up its vote, as for a drain, was silent on purpose.
+        if image.voters().of(former).is_none() {
+            return;
+        }
         let silence = silence.min(self.session_max.saturating_sub(FORMER_CONTROLLER_GRACE));
         if let Some(session) = self.sessions.get_mut(&former) {
             session.silence = silence;

@@ -267,6 +267,16 @@ fn unreachable_controller_fences_nobody_and_resigns() {
 }
 
 #[test]
+fn controller_that_gave_up_its_vote_gets_a_whole_session() {
+    let mut world = World::with_voters(4);
+    world.liveness.succeed(&world.image, id(4), Duration::from_secs(7));
+    world.pass(1, &[1, 2, 3]);
+    assert_eq!(world.image.live_brokers().count(), 4);
+    world.pass(2, &[1, 2, 3]);
+    assert_eq!(world.image.live_brokers().count(), 3);
+}
+
+#[test]
 fn silence_before_the_election_counts() {
     let mut world = World::with_voters(3);
     world.liveness.succeed(&world.image, id(3), Duration::from_secs(7));
