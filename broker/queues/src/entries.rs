@@ -74,6 +74,9 @@ pub(crate) struct Lock {
     pub(crate) expires: Monotonic,
     /// Whether the lock or its renewal waits for a save. It does not expire meanwhile.
     pub(crate) is_pending: bool,
+    /// Whether the lock comes from a save, and was not renewed since. The former leader may have
+    /// stopped before it sent the record, so the expiry of this lock says nothing about a worker.
+    pub(crate) is_inherited: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]

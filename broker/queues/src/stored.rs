@@ -150,7 +150,7 @@ fn take_entry(reader: &mut Reader, expires: Monotonic) -> Result<Option<Entry>, 
         }
         LOCKED => {
             let holder = member.map_or(Holder::Receipt, Holder::Former);
-            State::Locked(Lock { holder, expires, is_pending: false })
+            State::Locked(Lock { holder, expires, is_pending: false, is_inherited: true })
         }
         DEAD => {
             let reason = "rejected, or out of attempts".into();
@@ -195,7 +195,12 @@ mod tests {
     }
 
     const fn lock(holder: Holder) -> State {
-        State::Locked(Lock { holder, expires: Monotonic::ZERO, is_pending: false })
+        State::Locked(Lock {
+            holder,
+            expires: Monotonic::ZERO,
+            is_pending: false,
+            is_inherited: true,
+        })
     }
 
     fn history(count: i64) -> History {

@@ -9,7 +9,7 @@ pub struct Tally {
     pub rejected: u64,
     /// Locks that have expired, or have ended with their connection.
     pub expired: u64,
-    /// Those among them that have expired.
+    /// Those among them that have expired, and that this leader had granted or renewed.
     pub timed_out: u64,
     /// Jobs whose acknowledgement or renewal was refused, because their lock had ended.
     pub late: u64,

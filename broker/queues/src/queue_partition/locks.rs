@@ -178,7 +178,7 @@ impl QueuePartition {
             builder.add(batch, index, attempts, epoch);
             self.touch(offset);
             let holder = member.cloned().map_or(Holder::Receipt, Holder::Member);
-            let lock = Lock { holder, expires: context.now, is_pending: true };
+            let lock = Lock { holder, expires: context.now, is_pending: true, is_inherited: false };
             self.backlog.entries.change(offset, |entry| {
                 entry.attempts = attempts;
                 entry.state = State::Locked(lock);
@@ -333,6 +333,7 @@ impl QueuePartition {
             Verdict::Renew => self.backlog.entries.change(offset, |entry| {
                 if let State::Locked(lock) = &mut entry.state {
                     lock.is_pending = true;
+                    lock.is_inherited = false;
                     renewed.push((offset, entry.attempts));
                 }
             }),
@@ -413,7 +414,8 @@ impl QueuePartition {
             && expires <= context.now
         {
             self.tally.expired += 1;
-            self.tally.timed_out += 1;
+            let lock = self.backlog.entries.get(offset).and_then(Entry::lock);
+            self.tally.timed_out += u64::from(lock.is_some_and(|lock| !lock.is_inherited));
             let reason = "the lock of the last attempt has expired";
             self.fail(offset, Failure { delay: None, is_crash: true, reason }, context);
         }

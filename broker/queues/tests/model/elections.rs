@@ -50,6 +50,19 @@ fn unclean_elections_deliver_exactly_the_replaced_records() {
     assert!(revivals > 100, "{revivals}");
 }
 
+/// The former leader may have saved the lock, and never sent the record.
+#[test]
+fn lock_of_a_former_leader_blames_no_worker() {
+    let mut script = Script::new();
+    script.append(2);
+    assert_eq!(script.take(1, 1 << 20).len(), 1);
+    script.replace_leader();
+    assert_eq!(script.take(1, 1 << 20).len(), 1);
+    script.wait(2 * script.settings.lock_duration);
+    let tally = script.queue.take_tally();
+    assert_eq!([tally.expired, tally.timed_out], [2, 1]);
+}
+
 /// The reset has the leader's epoch, and the election precedes the first save.
 #[test]
 fn unsaved_queue_delivers_replacements_below_its_start() {
