@@ -12,15 +12,14 @@
 mod api;
 pub mod coordinator;
 mod frontend;
-mod log_rate_limiter;
 pub mod queues;
 pub mod replication;
 mod server;
 pub mod tiering;
 
 pub use thalweg_auth as auth;
-use thalweg_base::transport;
 pub use thalweg_base::{self as base, config};
+use thalweg_base::{log_rate_limiter, transport};
 pub use thalweg_cluster as cluster;
 pub use thalweg_metrics as metrics;
 pub use thalweg_partition as partition;

@@ -214,6 +214,19 @@ pub enum PartitionError {
 }
 
 impl PartitionError {
+    /// Whether the operation has only met an election or the broker's stop, and no fault.
+    pub const fn is_change_of_role(&self) -> bool {
+        matches!(
+            self,
+            Self::NotLeader { .. }
+                | Self::FencedEpoch { .. }
+                | Self::UnknownEpoch { .. }
+                | Self::NotFollower { .. }
+                | Self::MaybeLost { .. }
+                | Self::Stopping { .. }
+        )
+    }
+
     /// The code for clients.
     pub fn code(&self) -> ErrorCode {
         match self {

@@ -8,19 +8,29 @@ use thalweg_protocol::TopicPartition;
 use tokio::sync::watch;
 
 use super::error::CoordinatorError;
-use crate::base::{ProblemKind, Readiness};
+use super::shard_options::ShardOptions;
+use crate::base::{Clock, ProblemKind, Readiness};
+use crate::log_rate_limiter::LogRateLimiter;
 
 /// The reason why a shard cannot be loaded, if there is one. Clones share their state.
 #[derive(Clone, Debug)]
 pub(super) struct LoadFailure {
     at: TopicPartition,
     readiness: Readiness,
+    log_limiter: Arc<LogRateLimiter>,
+    clock: Arc<dyn Clock>,
     reason: Arc<watch::Sender<Option<String>>>,
 }
 
 impl LoadFailure {
-    pub(super) fn new(at: TopicPartition, readiness: Readiness) -> Self {
-        Self { at, readiness, reason: Arc::default() }
+    pub(super) fn new(at: TopicPartition, options: &ShardOptions) -> Self {
+        Self {
+            at,
+            readiness: options.readiness.clone(),
+            log_limiter: Arc::clone(&options.log_limiter),
+            clock: Arc::clone(&options.clock),
+            reason: Arc::default(),
+        }
     }
 
     /// Reports a failure, and logs it unless it is the same as before. `way_out` says what else an
@@ -31,7 +41,8 @@ impl LoadFailure {
         if self.reason.borrow().as_ref() == Some(&new) {
             return;
         }
-        tracing::error!(shard = %self.at.partition, reason = new, "groups cannot be loaded; retrying");
+        let is_new = self.log_limiter.is_new_fault("loading", error, self.clock.now());
+        thalweg_base::error_or_debug!(is_new, shard = %self.at.partition, reason = new, "groups cannot be loaded; retrying");
         // Other shards still work, so clients need not be sent to another broker.
         let problem = format!("cannot be loaded, and requests for them are refused: {new}");
         self.readiness.report(self.part(), ProblemKind::ShardNotLoaded, problem);

@@ -131,6 +131,7 @@ impl Coordinator {
             loads: Arc::new(Semaphore::new(LOADS_MAX)),
             tasks: options.tasks.clone(),
             readiness: options.readiness,
+            log_limiter: Arc::default(),
             totals: Arc::new(Totals::default()),
             shares: Arc::default(),
             markers,

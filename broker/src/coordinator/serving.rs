@@ -7,7 +7,6 @@
 
 use std::collections::HashMap;
 use std::sync::Arc;
-use std::time::Duration;
 
 use thalweg_foundation::defects::{Defect, planted};
 use thalweg_foundation::invariants::Violation;
@@ -34,8 +33,6 @@ use crate::partition::Partition;
 /// The maximum number of requests in one round.
 const ROUND_MAX: usize = 1_024;
 
-const WARNING_INTERVAL: Duration = Duration::from_mins(1);
-
 /// A shard that processes requests. Dropping it stops its writer, after that has written the rounds
 /// it received.
 pub(super) struct Serving {
@@ -51,7 +48,6 @@ pub(super) struct Serving {
     pending: HashMap<PendingId, Reply>,
     next_tick: Instant,
     next_cleanup: Instant,
-    next_warning: Instant,
     /// The image that the groups have seen last; `None` while the shard is empty.
     seen_image: Option<Arc<Image>>,
 }
@@ -106,7 +102,6 @@ impl Serving {
             pending: HashMap::new(),
             next_tick: now + SESSION_CHECK,
             next_cleanup: now + options.cleanup_interval,
-            next_warning: now,
             seen_image: Some(Arc::clone(&topics.image)),
             options,
         };
@@ -308,13 +303,12 @@ impl Serving {
 
     /// Connections log the other limits by their error codes, but this limit has no code of its
     /// own.
-    fn log_refused_participants(&mut self, round: &Round) {
+    fn log_refused_participants(&self, round: &Round) {
         for answer in &round.answers {
             if let Err(GroupError::Transaction(error)) = answer
                 && matches!(error, TransactionError::TooManyParticipants { .. })
-                && Instant::now() >= self.next_warning
+                && self.options.log_limiter.is_new("participants", self.options.clock.now())
             {
-                self.next_warning = Instant::now() + WARNING_INTERVAL;
                 tracing::warn!(%error, "a limit refuses requests");
             }
         }

@@ -91,7 +91,7 @@ impl Shard {
         stop: CancellationToken,
     ) -> Self {
         let append_permit = Arc::new(Semaphore::new(1));
-        let load_failure = LoadFailure::new(at, options.readiness.clone());
+        let load_failure = LoadFailure::new(at, &options);
         Self {
             options,
             at,

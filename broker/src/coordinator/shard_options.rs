@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use thalweg_base::log_rate_limiter::LogRateLimiter;
 use thalweg_protocol::TopicPartition;
 use thalweg_tiering::Cache;
 use tokio::runtime::Handle;
@@ -34,6 +35,7 @@ pub(super) struct ShardOptions {
     pub(super) data: Handle,
     pub(super) tasks: Tasks,
     pub(super) readiness: Readiness,
+    pub(super) log_limiter: Arc<LogRateLimiter>,
     /// Limits the number of shards that are loaded concurrently.
     pub(super) loads: Arc<Semaphore>,
     pub(super) totals: Arc<Totals>,

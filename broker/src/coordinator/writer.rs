@@ -22,7 +22,7 @@ use tokio_util::sync::CancellationToken;
 use super::batches::batches;
 use super::error::CoordinatorError;
 use crate::base::{Clock, Tasks};
-use crate::partition::{Commit, Outcome, Partition};
+use crate::partition::{Commit, Outcome, Partition, PartitionError};
 use thalweg_groups::{Answer, Markers, Record};
 
 /// The channel for the response to one request.
@@ -147,7 +147,7 @@ impl Writer {
             let batch = CheckedBatch::new(header, bytes);
             let accepted =
                 self.partition.append(&batch, self.leader_epoch, true, self.clock.stamp());
-            let accepted = accepted.map_err(|error| self.fail(&error))?;
+            let accepted = accepted.map_err(|error| self.refused(&error))?;
             let base_offset = accepted.base_offset.expect("a batch without a producer is new");
             check_order(base_offset, *end).map_err(|violation| self.fail(&violation))?;
             *end = BatchHeader { base_offset, ..header }.next_offset();
@@ -158,8 +158,17 @@ impl Writer {
         Ok(commit)
     }
 
+    fn refused(&self, error: &PartitionError) {
+        if error.is_change_of_role() {
+            self.failure.report(error.to_string());
+        } else {
+            self.fail(error);
+        }
+    }
+
     fn fail(&self, error: &dyn Display) {
-        tracing::warn!(partition = %self.partition, %error, "groups could not be written; reloading them");
+        let is_new = self.partition.is_new_fault("groups", error);
+        thalweg_base::warn_or_debug!(is_new, partition = %self.partition, %error, "groups could not be written; reloading them");
         self.failure.report(error.to_string());
     }
 }

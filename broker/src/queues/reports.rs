@@ -1,8 +1,6 @@
 //! Turns the events of one queue into metrics and warnings.
 
-use std::collections::HashMap;
 use std::sync::Mutex;
-use std::time::Duration;
 
 use thalweg_foundation::MutexExt;
 use thalweg_protocol::DELIVER_AT_HEADER;
@@ -11,89 +9,61 @@ use thalweg_queues::{QueueContext, Tally};
 use super::effects::QueueOptions;
 use super::lost_locks::LostLocks;
 use crate::base::Monotonic;
-
-const WARNING_INTERVAL: Duration = Duration::from_mins(1);
+use crate::log_rate_limiter::LogRateLimiter;
 
 const REMEDY: &str = "lengthen the lock with `thalweg queue alter --lock`, or let the workers renew \
      their locks or take fewer jobs at a time (max.poll.records)";
 
 /// Each subject has a limit of its own, so that a lasting fault hides no other fault.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(super) enum Subject {
-    Reads,
-    Letters,
-    LostJobs,
-    Estimates,
-    ExpiredLocks,
-    LateAcknowledgements,
-    UnreadableDelays,
-}
-
-#[derive(Debug, Default)]
-pub(super) struct Reports {
-    next_warnings: HashMap<Subject, Monotonic>,
-}
-
-impl Reports {
-    pub(super) fn may_warn(&mut self, subject: Subject, now: Monotonic) -> bool {
-        let next = self.next_warnings.entry(subject).or_insert(now);
-        let is_due = now >= *next;
-        if is_due {
-            *next = now.plus(WARNING_INTERVAL);
-        }
-        is_due
+pub(super) fn warn(
+    limiter: &LogRateLimiter,
+    queue: &str,
+    tally: &Tally,
+    options: &QueueOptions,
+    context: &QueueContext<'_>,
+) {
+    let now = context.now;
+    let lock = context.settings.lock_duration;
+    if tally.lost > 0 && limiter.is_new("lost jobs", now) {
+        let offsets = tally.lost;
+        tracing::warn!(queue, offsets, "retention has deleted unfinished records of a queue");
     }
-
-    pub(super) fn warn(
-        &mut self,
-        queue: &str,
-        tally: &Tally,
-        options: &QueueOptions,
-        context: &QueueContext<'_>,
-    ) {
-        let now = context.now;
-        let lock = context.settings.lock_duration;
-        if tally.lost > 0 && self.may_warn(Subject::LostJobs, now) {
-            let offsets = tally.lost;
-            tracing::warn!(queue, offsets, "retention has deleted unfinished records of a queue");
-        }
-        if tally.estimated_losses > 0 && self.may_warn(Subject::Estimates, now) {
-            tracing::warn!(
-                queue,
-                "the number of lost jobs is an estimate, because retention has deleted records \
-                 behind a blocked key"
-            );
-        }
-        if tally.timed_out > 0 && self.may_warn(Subject::ExpiredLocks, now) {
-            tracing::warn!(
-                queue,
-                jobs = tally.timed_out,
-                ?lock,
-                "locks have expired, so their jobs run again or die; unless a worker has crashed, \
-                 {REMEDY}"
-            );
-        }
-        if tally.late > 0 && self.may_warn(Subject::LateAcknowledgements, now) {
-            tracing::warn!(
-                queue,
-                jobs = tally.late,
-                ?lock,
-                "refused late acknowledgements, so jobs that have run count as failed; {REMEDY}"
-            );
-        }
-        if let Some((at, offset)) = tally.last_unreadable_delay
-            && self.may_warn(Subject::UnreadableDelays, now)
-        {
-            let image = options.metadata.image();
-            tracing::warn!(
-                queue,
-                topic = image.topic(at.topic).map(|topic| topic.name.as_str()),
-                partition = %at.partition,
-                %offset,
-                "a job runs without a delay, because its header {DELIVER_AT_HEADER} is no moment; \
-                 expected milliseconds since 1970, or a time such as 2030-02-01T12:30:00Z"
-            );
-        }
+    if tally.estimated_losses > 0 && limiter.is_new("estimates", now) {
+        tracing::warn!(
+            queue,
+            "the number of lost jobs is an estimate, because retention has deleted records \
+             behind a blocked key"
+        );
+    }
+    if tally.timed_out > 0 && limiter.is_new("expired locks", now) {
+        tracing::warn!(
+            queue,
+            jobs = tally.timed_out,
+            ?lock,
+            "locks have expired, so their jobs run again or die; unless a worker has crashed, \
+             {REMEDY}"
+        );
+    }
+    if tally.late > 0 && limiter.is_new("late acknowledgements", now) {
+        tracing::warn!(
+            queue,
+            jobs = tally.late,
+            ?lock,
+            "refused late acknowledgements, so jobs that have run count as failed; {REMEDY}"
+        );
+    }
+    if let Some((at, offset)) = tally.last_unreadable_delay
+        && limiter.is_new("unreadable delays", now)
+    {
+        let image = options.metadata.image();
+        tracing::warn!(
+            queue,
+            topic = image.topic(at.topic).map(|topic| topic.name.as_str()),
+            partition = %at.partition,
+            %offset,
+            "a job runs without a delay, because its header {DELIVER_AT_HEADER} is no moment; \
+             expected milliseconds since 1970, or a time such as 2030-02-01T12:30:00Z"
+        );
     }
 }
 

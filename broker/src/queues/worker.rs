@@ -25,10 +25,11 @@ use tokio::sync::{mpsc, oneshot};
 use super::effects::{Executor, QueueOptions};
 use super::logs::LedLogs;
 use super::lost_locks::LostLocks;
-use super::reports::{self, Reports, Subject};
+use super::reports;
 use crate::base::Monotonic;
 use crate::cluster::{ImagePart, ImageWatch, MetadataIndex, WITNESSES_SINCE};
 use crate::config::GroupSettings;
+use crate::log_rate_limiter::LogRateLimiter;
 use crate::partition::Reader;
 
 /// The most messages between two steps.
@@ -102,7 +103,7 @@ pub(super) struct Worker {
     replies: HashMap<RequestId, Reply>,
     effects: FuturesUnordered<BoxFuture<'static, Done>>,
     watched: Watched,
-    reports: Reports,
+    log_limiter: LogRateLimiter,
 }
 
 impl Worker {
@@ -118,7 +119,7 @@ impl Worker {
             settings_index: None,
             replies: HashMap::new(),
             effects: FuturesUnordered::new(),
-            reports: Reports::default(),
+            log_limiter: LogRateLimiter::default(),
         };
         options.tasks.spawn("queue", &options.data, worker.run(messages));
     }
@@ -204,7 +205,7 @@ impl Worker {
             self.start(effect);
         }
         let tally = self.queue.take_tally();
-        self.reports.warn(&self.group, &tally, options, &context);
+        reports::warn(&self.log_limiter, &self.group, &tally, options, &context);
         reports::count(&self.group, &tally, &workers.lost_locks, options, context.now);
         // A log or the image may have changed before the registration, so look again at once.
         let pause = |next: Monotonic| next.since(context.now);
@@ -239,7 +240,7 @@ impl Worker {
             Done::Read(id, chunk) => {
                 if let Err(error) = &chunk
                     && error.code == ErrorCode::StorageOffline
-                    && self.reports.may_warn(Subject::Reads, context.now)
+                    && self.log_limiter.is_new("reads", context.now)
                 {
                     tracing::warn!(queue = self.group, %error, "cannot read records of a queue; retrying");
                 }
@@ -249,7 +250,7 @@ impl Worker {
             Done::Letters(id, written) => {
                 if let Err(error) = &written {
                     self.workers.executor.options().metrics.queues.letter_failures.increment(1);
-                    if self.reports.may_warn(Subject::Letters, context.now) {
+                    if self.log_limiter.is_new("letters", context.now) {
                         tracing::warn!(queue = self.group, %error, "cannot write dead letters; their records hold back their keys; retrying");
                     }
                 }

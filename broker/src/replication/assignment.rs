@@ -388,7 +388,8 @@ impl Assignment {
         }
         self.followed.push((*at, fetch_from));
         if let Err(error) = taken {
-            tracing::error!(%partition, %error, "cannot change its role");
+            let is_new = partition.is_new_fault("role", &error);
+            thalweg_base::error_or_debug!(is_new, %partition, %error, "cannot change its role");
             // A full disk may have kept a new leader from aligning its log with the store.
             if wanted.head.is_some() && error.code() == ErrorCode::StorageFull {
                 self.pending.insert(*at);
@@ -445,7 +446,8 @@ impl Assignment {
             if partition.durability() != Durability::Synced
                 && let Err(error) = partition.require_syncs()
             {
-                tracing::error!(%partition, %error, "cannot apply the new durability");
+                let is_new = partition.is_new_fault("settings", &error);
+                thalweg_base::error_or_debug!(is_new, %partition, %error, "cannot apply the new durability");
             }
         }
     }
@@ -461,7 +463,8 @@ impl Assignment {
                 partition.resign();
             }
             if let Err(error) = partition.alter(self.settings(topic)) {
-                tracing::error!(%partition, %error, "cannot apply the new settings");
+                let is_new = partition.is_new_fault("settings", &error);
+                thalweg_base::error_or_debug!(is_new, %partition, %error, "cannot apply the new settings");
             }
         }
     }
@@ -478,7 +481,7 @@ impl Assignment {
     fn note_offline(&mut self, wanted: &Wanted, reason: &str) {
         tracing::debug!(partition = wanted.name(), id = %wanted.at, reason, "partition is offline");
         // Log a partition only once, even if opening it is tried repeatedly.
-        if self.local(wanted.at) != Local::Offline {
+        if self.local(wanted.at) != Local::Offline && !self.awaits_copy(wanted) {
             self.changes.offline(wanted.name(), reason);
         }
     }

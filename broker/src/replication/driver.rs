@@ -25,7 +25,7 @@ use super::figures::show_figures;
 use super::healer::Healer;
 use super::isr_requests::IsrRequestQueue;
 use super::leaders::Leaders;
-use crate::base::{Clock, Tasks};
+use crate::base::{Clock, Outage, Tasks};
 use crate::cluster::{ControllerRequest, MetadataHandle};
 use crate::config::BrokerConfig;
 use crate::metrics::Metrics;
@@ -77,6 +77,7 @@ pub(crate) struct AssignmentDriver {
     assigning: Option<BoxFuture<'static, ()>>,
     /// Whether another request has become due meanwhile.
     assigns_again: bool,
+    outage: Arc<Outage>,
 }
 
 /// The event that ended a wait.
@@ -140,7 +141,8 @@ impl AssignmentDriver {
         });
         let assigning = None;
         let assigns_again = false;
-        Self { broker, assignment, metadata, fetchers, catch_up, assigning, assigns_again }
+        let outage = Arc::default();
+        Self { broker, assignment, metadata, fetchers, catch_up, assigning, assigns_again, outage }
     }
 
     /// Opens every partition that the current image assigns to this broker, and creates missing
@@ -235,18 +237,25 @@ impl AssignmentDriver {
         let is_under_way = self.assigning.is_some();
         self.assigns_again = is_under_way && !requests.is_empty();
         if !is_under_way && !requests.is_empty() {
-            self.assigning = Some(submit(self.metadata.clone(), requests));
+            self.assigning =
+                Some(submit(self.metadata.clone(), requests, Arc::clone(&self.outage)));
         }
     }
 }
 
 /// Commits the directories of new replicas. Failed requests are repeated later. A refused replica
 /// was deleted or has another leader epoch meanwhile, which the next image shows.
-fn submit(metadata: MetadataHandle, requests: Vec<ControllerRequest>) -> BoxFuture<'static, ()> {
+fn submit(
+    metadata: MetadataHandle,
+    requests: Vec<ControllerRequest>,
+    outage: Arc<Outage>,
+) -> BoxFuture<'static, ()> {
     Box::pin(async move {
         for request in requests {
             if let Err(error) = metadata.submit(request, METADATA_TIMEOUT).await {
-                tracing::error!(%error, "the directories of new replicas are not committed; trying again");
+                thalweg_base::error_or_debug!(outage.failed(), %error, "the directories of new replicas are not committed; trying again");
+            } else {
+                outage.end();
             }
         }
     })

@@ -340,15 +340,8 @@ fn log_failed_step(
     error: &PartitionError,
     now: Monotonic,
 ) {
-    let is_ordinary = matches!(
-        error,
-        PartitionError::FencedEpoch { .. }
-            | PartitionError::UnknownEpoch { .. }
-            | PartitionError::NotFollower { .. }
-            | PartitionError::Stopping { .. }
-    );
     let cause = format!("{:?} {:?}", discriminant(error), error.code());
-    if !is_ordinary && limiter.is_new(&cause, now) {
+    if !error.is_change_of_role() && limiter.is_new(&cause, now) {
         tracing::warn!(
             %leader,
             %error,

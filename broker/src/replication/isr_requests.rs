@@ -8,7 +8,7 @@ use thalweg_protocol::TopicPartition;
 use tokio::sync::Notify;
 
 use super::isr_reporter::{IsrBatch, IsrReporter, isr_changes};
-use crate::base::Clock;
+use crate::base::{Clock, Outage};
 use crate::cluster::MetadataHandle;
 use crate::cluster::request::ChangeIsr;
 use crate::partition::{IsrProposal, IsrRequests, Member};
@@ -22,6 +22,7 @@ const TIMEOUT: Duration = Duration::from_secs(2);
 pub(super) struct IsrRequestQueue {
     reporter: Mutex<IsrReporter>,
     waiter: Notify,
+    outage: Outage,
 }
 
 impl IsrRequests for IsrRequestQueue {
@@ -50,6 +51,7 @@ impl IsrRequestQueue {
             let request = ChangeIsr { leader: broker, broker_epoch, changes };
             match metadata.execute(request, TIMEOUT).await {
                 Ok(results) => {
+                    self.outage.end();
                     for refusal in results.into_iter().filter_map(Result::err) {
                         tracing::debug!(%refusal, "ISR not changed");
                     }
@@ -61,7 +63,12 @@ impl IsrRequestQueue {
     }
 
     fn failed(&self, batch: IsrBatch, error: &str, clock: &dyn Clock) {
-        tracing::warn!(partitions = batch.len(), error, "cannot change the ISR; retrying");
+        thalweg_base::warn_or_debug!(
+            self.outage.failed(),
+            partitions = batch.len(),
+            error,
+            "cannot change the ISR; retrying"
+        );
         self.reporter.locked().failed(batch, clock.now());
     }
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
-use thalweg_base::run_blocking;
+use thalweg_base::{Outage, run_blocking};
 use thalweg_metrics::{BalanceMetrics, amount};
 use tokio_util::sync::CancellationToken;
 
@@ -58,6 +58,7 @@ pub fn balance_cluster<'a>(
 async fn run_term(service: &ControllerService, mut balancer: Balancer, metrics: &BalanceMetrics) {
     let mut newest = service.metadata().subscribe();
     let mut logged = Logged::default();
+    let outage = Outage::default();
     let mut covered = MetadataIndex::ZERO;
     loop {
         let image = Arc::clone(&newest.borrow_and_update());
@@ -82,7 +83,7 @@ async fn run_term(service: &ControllerService, mut balancer: Balancer, metrics: 
         }
         service.balancer.publish(covered, balancer.report().clone());
         for request in requests {
-            submit(service, request).await;
+            submit(service, request, &outage).await;
         }
         if has_work {
             tokio::time::sleep(PAUSE_MIN.max(duration * PAUSE_FACTOR)).await;
@@ -100,7 +101,7 @@ async fn run_term(service: &ControllerService, mut balancer: Balancer, metrics: 
 
 /// A request that fails is planned again. Single partitions are refused whenever they have changed
 /// since the round.
-async fn submit(service: &ControllerService, request: ControllerRequest) {
+async fn submit(service: &ControllerService, request: ControllerRequest, outage: &Outage) {
     if let ControllerRequest::RebuildInPlace { broker, partitions } = &request {
         let partitions = partitions.len();
         tracing::warn!(%broker, partitions, "copying the replicas of an offline directory to another directory of their broker");
@@ -108,13 +109,14 @@ async fn submit(service: &ControllerService, request: ControllerRequest) {
     let name = request.name();
     match service.metadata().submit(request, REQUEST_TIMEOUT).await {
         Ok(response) => {
+            outage.end();
             tracing::debug!(request = name, ?response, "the balancer has made a request");
         }
         Err(error) if error.is_lost_lead() => {
             tracing::debug!(%error, "the balancer has lost its controller");
         }
         Err(error) => {
-            tracing::warn!(request = name, %error, "a request of the balancer has failed");
+            thalweg_base::warn_or_debug!(outage.failed(), request = name, %error, "a request of the balancer has failed");
         }
     }
 }
@@ -136,6 +138,8 @@ fn show(report: &BalanceReport, metrics: &BalanceMetrics) {
 struct Logged {
     is_moving: bool,
     urgent_obstacles: usize,
+    /// Runs while there are more obstacles. They are usual for a moment when brokers come or go.
+    outage: Outage,
 }
 
 impl Logged {
@@ -150,11 +154,16 @@ impl Logged {
         }
         let urgent = report.obstacles.iter().filter(|obstacle| obstacle.is_urgent);
         let urgent_obstacles = urgent.clone().count();
+        self.is_moving = is_moving;
         if urgent_obstacles > self.urgent_obstacles {
+            if !self.outage.failed() {
+                return;
+            }
             for obstacle in urgent {
                 tracing::warn!("the balancer {}", obstacle.message);
             }
         }
-        *self = Self { is_moving, urgent_obstacles };
+        self.outage.end();
+        self.urgent_obstacles = urgent_obstacles;
     }
 }

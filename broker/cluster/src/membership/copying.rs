@@ -3,10 +3,9 @@
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
-use tokio::time::Instant;
+use thalweg_base::Outage;
 use tokio_util::sync::CancellationToken;
 
-use super::outage::Outage;
 use crate::handle::MetadataHandle;
 use crate::log::metadata_log::{MetadataLogError, MetadataPart, MetadataPosition};
 use crate::log::observer::{Observer, ObserverStep};
@@ -44,14 +43,15 @@ async fn copy(
 ) -> Result<(), MetadataError> {
     let mut newest = metadata.subscribe();
     let mut observer = Observer::new(metadata.take_over(None, STORE_TIMEOUT).await?);
-    let mut outage = Outage::default();
+    let outage = Outage::default();
+    let mut problem = String::new();
     loop {
         if !is_observer(&metadata.image()) {
             while !is_observer(&metadata.image()) {
                 drop(tokio::time::timeout(REVIEW_INTERVAL, newest.changed()).await);
             }
             observer = Observer::new(metadata.take_over(None, STORE_TIMEOUT).await?);
-            outage = Outage::default();
+            outage.end();
         }
         let (call, timeout) = observer.fetch(WAIT_MAX);
         let mut step = observer.answered(controller.call(call, timeout).await);
@@ -59,7 +59,7 @@ async fn copy(
             match store(metadata, part).await? {
                 Ok(position) => {
                     observer.took_over(position);
-                    outage = Outage::default();
+                    outage.end();
                     continue;
                 }
                 Err(problem) => {
@@ -68,8 +68,9 @@ async fn copy(
                 }
             }
         }
-        if let ObserverStep::Retry { after, problem } = step {
-            if let Some(problem) = outage.failed(problem, Instant::now()) {
+        if let ObserverStep::Retry { after, problem: new_problem } = step {
+            problem = new_problem.unwrap_or(problem);
+            if outage.failed() {
                 tracing::warn!(problem, "cannot copy the controller's metadata; retrying");
             }
             tokio::time::sleep(after).await;

@@ -10,14 +10,13 @@ use std::time::Duration;
 use futures_util::StreamExt;
 use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
-use thalweg_base::{Clock, Monotonic};
+use thalweg_base::{Clock, Monotonic, Outage};
 use thalweg_foundation::MutexExt;
 use thalweg_protocol::{BrokerId, DirectoryId};
 use tokio::sync::watch;
-use tokio::time::{Instant, MissedTickBehavior};
+use tokio::time::MissedTickBehavior;
 use tokio_util::sync::CancellationToken;
 
-use super::outage::Outage;
 use crate::handle::MetadataHandle;
 use crate::lease::{BrokerStatus, Lease};
 use crate::liveness::HEARTBEAT_INTERVAL;
@@ -50,14 +49,14 @@ pub struct Heartbeats {
     /// The lease is consistent even after a panic, because no step leaves it half changed.
     lease: Mutex<Lease>,
     status: watch::Sender<BrokerStatus>,
-    outage: Mutex<Outage>,
+    outage: Outage,
 }
 
 impl Heartbeats {
     /// Nothing is sent before [`Self::run`].
     pub fn new(options: HeartbeatsOptions) -> Self {
         let status = watch::Sender::new(BrokerStatus::NoResponse);
-        Self { options, lease: Mutex::default(), status, outage: Mutex::default() }
+        Self { options, lease: Mutex::default(), status, outage: Outage::default() }
     }
 
     /// Sends heartbeats until `stop`. A single broker sends none.
@@ -150,28 +149,31 @@ impl Heartbeats {
         };
         let before = self.status.send_replace(status);
         if before != status {
-            report(before, status);
+            report(before, status, self.is_leaving());
         }
-        self.report_outage(before, status);
+        if status != BrokerStatus::NoResponse {
+            self.outage.end();
+        } else if self.outage.failed() {
+            tracing::warn!("no response from the controller");
+        }
     }
 
-    fn report_outage(&self, before: BrokerStatus, now: BrokerStatus) {
-        let mut outage = self.outage.locked();
-        if now != BrokerStatus::NoResponse {
-            *outage = Outage::default();
-            return;
-        }
-        let problem = (before != now).then(|| "no response from the controller".to_owned());
-        if let Some(problem) = outage.failed(problem, Instant::now()) {
-            tracing::warn!("{problem}");
-        }
+    /// Whether this broker stops or retires. A heartbeat may report the removal of a drained
+    /// broker before its image does.
+    fn is_leaving(&self) -> bool {
+        let image = self.options.metadata.image();
+        let broker = self.options.broker;
+        image.is_draining(broker) || image.broker(broker).is_none_or(|known| known.stopping)
     }
 }
 
 /// Logs a change. Every broker starts without a response, and is then fenced.
-fn report(before: BrokerStatus, now: BrokerStatus) {
+fn report(before: BrokerStatus, now: BrokerStatus, is_leaving: bool) {
     match (before, now) {
         (_, BrokerStatus::Live) => tracing::info!("in the cluster: may lead and be in sync"),
+        (_, BrokerStatus::Fenced | BrokerStatus::Replaced) if is_leaving => {
+            tracing::info!("out of the cluster: others lead the partitions of this broker");
+        }
         (BrokerStatus::Live, BrokerStatus::Fenced) => {
             tracing::warn!("fenced by the controller: others lead the partitions of this broker");
         }

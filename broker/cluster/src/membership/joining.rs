@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use thalweg_base::transport::PeerError;
-use thalweg_base::{Clock, Monotonic, Readiness};
+use thalweg_base::{Clock, Monotonic, Outage, Readiness};
 use thalweg_protocol::{BrokerEpoch, BrokerId, ClusterId};
 
 use crate::controller::Registration;
@@ -17,9 +17,6 @@ use crate::metadata::entry_id::{EntryId, MetadataIndex};
 use crate::metadata::image::Image;
 use crate::peers::{ClusterReply, ControllerLink, Failure};
 use crate::registering::{Registering, RegisteringStep};
-
-/// The interval in which a persistent problem is logged.
-const LOG_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Why a broker could not join the cluster. Nothing was deleted.
 #[derive(Debug, thiserror::Error)]
@@ -206,22 +203,27 @@ fn refuse_final(error: &PeerError) -> Result<(), JoinError> {
     }
 }
 
-/// Tracks how long the attempts have failed, and when this was last logged.
+/// Tracks how long the attempts have failed.
 struct Attempts<'a> {
     options: &'a JoinOptions<'a>,
     since: Monotonic,
-    last_logged: Option<Monotonic>,
+    outage: Outage,
     problem: String,
 }
 
 impl<'a> Attempts<'a> {
     fn new(options: &'a JoinOptions<'a>) -> Self {
-        Self { options, since: options.clock.now(), last_logged: None, problem: String::new() }
+        Self {
+            options,
+            since: options.clock.now(),
+            outage: Outage::default(),
+            problem: String::new(),
+        }
     }
 
     fn succeeded(&mut self) {
         self.since = self.options.clock.now();
-        self.last_logged = None;
+        self.outage.end();
     }
 
     /// Records a failure, and returns an error once the patience has ended. `None` means the same
@@ -244,9 +246,11 @@ impl<'a> Attempts<'a> {
         };
         let reason = format!("waiting for the cluster: {}{hint}", self.problem);
         self.options.readiness.not_ready("start", reason);
-        if self.last_logged.is_none_or(|last_logged| now.since(last_logged) >= LOG_INTERVAL) {
+        if !self.outage.has_begun() {
+            tracing::info!(problem = self.problem, "waiting for the cluster");
+        }
+        if self.outage.failed() {
             tracing::warn!(problem = self.problem, "waiting for the cluster{hint}");
-            self.last_logged = Some(now);
         }
         Ok(())
     }

@@ -13,7 +13,6 @@ mod downtime;
 mod heartbeats;
 mod inquiry;
 mod joining;
-mod outage;
 mod presence;
 mod service;
 #[cfg(test)]

@@ -5,6 +5,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
+use thalweg_base::Outage;
 use thalweg_protocol::{BrokerEpoch, BrokerId};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
@@ -43,6 +44,7 @@ impl Presence {
         let mut newest = self.metadata.subscribe();
         let mut image_applied = self.image_applied.clone();
         let mut unfencing = Unfencing::default();
+        let outage = Outage::default();
         loop {
             let image = Arc::clone(&newest.borrow_and_update());
             // A removed broker retires.
@@ -57,6 +59,7 @@ impl Presence {
             }
             let Some(request) = unfencing.due(known, |is_first| (self.reports)(&image, is_first))
             else {
+                outage.end();
                 if newest.changed().await.is_err() {
                     return;
                 }
@@ -65,7 +68,7 @@ impl Presence {
             match self.metadata.submit(request, Unfencing::TIMEOUT).await {
                 Ok(_) => unfencing.accepted(),
                 Err(error) => {
-                    tracing::warn!(%error, "this broker is still fenced; retrying");
+                    thalweg_base::warn_or_debug!(outage.failed(), %error, "this broker is still fenced; retrying");
                     tokio::time::sleep(Unfencing::PAUSE).await;
                 }
             }

@@ -12,8 +12,9 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, OptionFuture, join_all};
+use thalweg_base::log_rate_limiter::LogRateLimiter;
 use thalweg_base::transport::PeerError;
-use thalweg_base::{Clock, Monotonic};
+use thalweg_base::{Clock, Monotonic, Outage, warn_or_debug};
 use thalweg_foundation::MutexExt;
 use thalweg_protocol::{BrokerId, ErrorCode};
 use tokio::sync::watch;
@@ -85,6 +86,9 @@ pub struct ControllerService {
     status: OnceLock<watch::Receiver<BrokerStatus>>,
     /// Set when the broker serves clients.
     pub(super) find_problems: OnceLock<FindProblems>,
+    /// The failed requests to change the state of a broker.
+    outage: Outage,
+    log_limiter: LogRateLimiter,
 }
 
 impl ControllerService {
@@ -92,8 +96,17 @@ impl ControllerService {
     pub fn new(options: ControllerServiceOptions) -> Self {
         let now = options.clock.now();
         let liveness = Mutex::new(Liveness::new(options.broker, options.liveness, now));
-        let (balancer, registering, status) = Default::default();
-        Self { options, liveness, balancer, registering, status, find_problems: OnceLock::new() }
+        let (balancer, registering, status, outage, log_limiter) = Default::default();
+        Self {
+            options,
+            liveness,
+            balancer,
+            registering,
+            status,
+            find_problems: OnceLock::new(),
+            outage,
+            log_limiter,
+        }
     }
 
     /// Sets the source for whether the controller answers this broker's heartbeats. Only the first
@@ -189,12 +202,14 @@ impl ControllerService {
             if let ControllerRequest::ChangeFence { broker, .. } = &request {
                 if self.image().broker(*broker).is_some_and(|known| known.stopping) {
                     tracing::info!(%broker, "broker has shut down: fencing it");
-                } else {
+                } else if self.log_limiter.is_new(&format!("fence {broker}"), self.now()) {
                     tracing::warn!(%broker, "broker is dead or unreachable: fencing it");
                 }
             }
             if let Err(error) = self.metadata().submit(request, REQUEST_TIMEOUT).await {
-                tracing::warn!(%error, "cannot change the state of a broker");
+                warn_or_debug!(self.outage.failed(), %error, "cannot change the state of a broker");
+            } else {
+                self.outage.end();
             }
         }
     }
@@ -339,7 +354,15 @@ impl ControllerService {
         };
         match self.execute(id, request, timeout).await {
             Continue(result) => self.replies().submitted(result),
-            Break(reply) => not_admitted(reply),
+            Break(reply) => {
+                // After `TimedOut`, the broker waits for its former start, and warns if that lasts.
+                if let ClusterReply::Failed(failure) = &reply
+                    && failure.code != ErrorCode::TimedOut
+                {
+                    self.log_refusal(&failure.to_string());
+                }
+                reply
+            }
         }
     }
 
@@ -393,10 +416,18 @@ impl ControllerService {
         let result = self.options.metadata.submit_as(id, request, timeout).await;
         // A quarantine has to apply to the new start before that is unfenced.
         self.submit_all(self.due()).await;
-        if let Err(error) = &result {
-            tracing::warn!(%error, "refused the registration of a broker");
+        if let Err(error) = &result
+            && !error.is_lost_lead()
+        {
+            self.log_refusal(&error.to_string());
         }
         Continue(result)
+    }
+
+    /// A refused broker may try again several times a second.
+    fn log_refusal(&self, error: &str) {
+        let is_new = self.log_limiter.is_new(error, self.now());
+        warn_or_debug!(is_new, %error, "refused the registration of a broker");
     }
 
     /// Fences the brokers that ended together with the controller. Fails if this broker does not
@@ -553,11 +584,4 @@ impl fmt::Debug for ControllerService {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("ControllerService").field("options", &self.options).finish_non_exhaustive()
     }
-}
-
-fn not_admitted(reply: ClusterReply) -> ClusterReply {
-    if let ClusterReply::Failed(failure) = &reply {
-        tracing::warn!(%failure, "refused the registration of a broker");
-    }
-    reply
 }

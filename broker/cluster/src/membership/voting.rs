@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
+use thalweg_base::Outage;
 use thalweg_protocol::{BrokerId, TopicPartition};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
@@ -41,6 +42,7 @@ pub fn take_part_in_elections<'a>(
 
 async fn take_control(service: &ControllerService) {
     let mut newest = service.metadata().subscribe();
+    let outage = Outage::default();
     loop {
         service.quorum().until_leading(true).await;
         // Raft does not notice that a recovery has ended its quorum.
@@ -49,10 +51,11 @@ async fn take_control(service: &ControllerService) {
         // controller among them.
         let request = ControllerRequest::TakeControl { broker: service.broker() };
         if let Err(error) = service.metadata().submit(request, REQUEST_TIMEOUT).await {
-            tracing::warn!(%error, "elected, but not the controller yet");
+            thalweg_base::warn_or_debug!(outage.failed(), %error, "elected, but not the controller yet");
             tokio::time::sleep(PAUSE).await;
             continue;
         }
+        outage.end();
         tracing::info!("elected: this broker is the controller now");
         tokio::select! {
             () = service.quorum().until_leading(false) => {}
@@ -101,6 +104,7 @@ pub fn choose_voters<'a>(
 async fn tend_voters(service: &ControllerService) {
     let mut choice = VoterSelection::default();
     let mut failures = 0;
+    let outage = Outage::default();
     let mut newest = service.metadata().subscribe();
     loop {
         let image = Arc::clone(&newest.borrow_and_update());
@@ -117,9 +121,10 @@ async fn tend_voters(service: &ControllerService) {
             }
         }
         if let Err(problem) = changed {
-            tracing::warn!(problem, "cannot change the voters yet");
+            thalweg_base::warn_or_debug!(outage.failed(), problem, "cannot change the voters yet");
             failures += 1;
         } else {
+            outage.end();
             failures = 0;
         }
         wait_for_review(&mut newest, failures).await;
@@ -151,7 +156,7 @@ async fn elect_coordinators(service: &ControllerService) {
         unclean: false,
     };
     if let Err(error) = service.metadata().submit(request, REQUEST_TIMEOUT).await {
-        tracing::warn!(%error, "cannot spread the coordinators of groups over the brokers");
+        thalweg_base::warn_or_debug!(!error.is_lost_lead(), %error, "cannot spread the coordinators of groups over the brokers");
     }
 }
 

@@ -12,7 +12,7 @@ use crate::controller::{Plan, Refusal, Rules};
 use crate::log::metadata_log::{
     MetadataLog, MetadataLogError, MetadataPart, MetadataPosition, Proposal,
 };
-use crate::metadata::entry_id::{EntryId, Term};
+use crate::metadata::entry_id::{EntryId, MetadataIndex, Term};
 use crate::metadata::image::Image;
 use crate::metadata::record::{Record, RequestsAnswered, SEVERAL_BROKERS_SINCE};
 use crate::metadata::replay_error::ReplayError;
@@ -36,6 +36,8 @@ pub struct ControllerCore {
     term: Term,
     /// The remembered requests, the oldest first.
     order: VecDeque<RequestId>,
+    /// The last failure, with the entry before it. Brokers repeat their failed requests.
+    logged_failure: Option<(MetadataIndex, String)>,
 }
 
 impl ControllerCore {
@@ -49,7 +51,7 @@ impl ControllerCore {
         let order = VecDeque::new();
         let log = Box::new(log);
         let random = Box::new(random);
-        Self { rules, log, random, results, term: Term::default(), order }
+        Self { rules, log, random, results, term: Term::default(), order, logged_failure: None }
     }
 
     /// The image as of the last committed entry.
@@ -101,17 +103,25 @@ impl ControllerCore {
                 // Another entry has changed the image meanwhile, so plan again.
                 Err(MetadataLogError::Superseded) => {}
                 Err(error) => {
-                    match error {
-                        MetadataLogError::NotLeader => {}
-                        // The normal state of a controller that is cut off or replaced.
-                        MetadataLogError::Unconfirmed => {
-                            tracing::warn!(%error, "a metadata change is not committed yet");
-                        }
-                        _ => tracing::error!(%error, "a metadata change failed"),
-                    }
+                    self.log_failure(&error);
                     let error = MetadataError::Log(Arc::new(error));
                     return requests.iter().map(|_| Err(error.clone())).collect();
                 }
+            }
+        }
+    }
+
+    fn log_failure(&mut self, error: &MetadataLogError) {
+        match error {
+            MetadataLogError::NotLeader => {}
+            // The normal state of a controller that is replaced. If it is cut off, its links warn.
+            MetadataLogError::Unconfirmed => {
+                tracing::debug!(%error, "a metadata change is not committed yet");
+            }
+            _ => {
+                let failure = (self.log.image().index(), error.to_string());
+                let is_new = self.logged_failure.replace(failure) != self.logged_failure;
+                thalweg_base::error_or_debug!(is_new, %error, "a metadata change failed");
             }
         }
     }

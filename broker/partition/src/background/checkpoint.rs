@@ -78,7 +78,8 @@ impl Table {
         let closed = parallel_for_each(&held, threads_max, |partition| {
             let closed = partition.close();
             if let Err(error) = &closed {
-                tracing::warn!(%partition, %error, "not closed well");
+                let is_new = partition.is_new_fault("closing", &error);
+                thalweg_base::warn_or_debug!(is_new, %partition, %error, "not closed well");
             }
             closed.is_ok()
         });
@@ -97,6 +98,7 @@ impl Table {
 fn report(directory: &Directory, file: &str, written: Result<(), CheckpointError>) {
     if let Err(error) = written {
         let dir = directory.dir().path().display();
-        tracing::warn!(%dir, %error, "{file} not written; trying again");
+        let is_new = directory.is_new_fault(file, &error);
+        thalweg_base::warn_or_debug!(is_new, %dir, %error, "{file} not written; trying again");
     }
 }

@@ -237,7 +237,8 @@ impl Worker {
                 prepare_expiry(log, &*self.clock);
             });
             if let Err(error) = partition.close_segment(self.clock.stamp(), false) {
-                tracing::warn!(%partition, %error, "no segment closed for compaction");
+                let is_new = partition.is_new_fault("rolling", &error);
+                thalweg_base::warn_or_debug!(is_new, %partition, %error, "no segment closed for compaction");
             }
             let time = self.clock.expiry_time().unwrap_or_else(|| self.clock.stamp());
             let Some(plan) = partition.plan_compaction(time) else { continue };
@@ -270,7 +271,8 @@ impl Worker {
     fn make_stable(&self, partition: &Arc<Partition>) {
         let end = partition.reader().log_end();
         if let Err(error) = partition.close_segment(self.clock.stamp(), true) {
-            tracing::warn!(%partition, %error, "no segment closed for compaction");
+            let is_new = partition.is_new_fault("rolling", &error);
+            thalweg_base::warn_or_debug!(is_new, %partition, %error, "no segment closed for compaction");
             return;
         }
         let begun = self.clock.now();
@@ -345,7 +347,8 @@ impl Worker {
             Err(error) if error.is_passing() => self.note(at, |log| log.is_asked = false),
             Err(error) => {
                 self.metrics.failed();
-                tracing::warn!(%partition, %error, retry_after = ?RETRY_AFTER, "compaction failed");
+                let is_new = partition.is_new_fault("compaction", &error);
+                thalweg_base::warn_or_debug!(is_new, %partition, %error, retry_after = ?RETRY_AFTER, "compaction failed");
                 let retry_at = self.clock.now().plus(RETRY_AFTER);
                 self.note(at, |log| {
                     log.is_asked = false;

@@ -151,7 +151,8 @@ impl Rounds {
                 let retry_after = self.options.interval.saturating_mul(RETRY_AFTER_INTERVALS);
                 self.retry_at.insert(at, self.clock.now().plus(retry_after));
                 metrics.key_index_failures.increment(1);
-                tracing::warn!(%partition, %error, ?retry_after, "keys cannot be indexed; searches scan these records");
+                let is_new = partition.is_new_fault("indexing", &error);
+                thalweg_base::warn_or_debug!(is_new, %partition, %error, ?retry_after, "keys cannot be indexed; searches scan these records");
                 // The step may have failed after all of its reads.
                 Some(self.index.run_bytes)
             }

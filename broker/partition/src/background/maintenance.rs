@@ -126,7 +126,10 @@ impl Rounds {
             match partition.clean(&*self.clock) {
                 Ok(0) => {}
                 Ok(segments) => tracing::info!(%partition, segments, "old segments deleted"),
-                Err(error) => tracing::warn!(%partition, %error, "retention failed; trying again"),
+                Err(error) => {
+                    let is_new = partition.is_new_fault("retention", &error);
+                    thalweg_base::warn_or_debug!(is_new, %partition, %error, "retention failed; trying again");
+                }
             }
             if partition.has_overdue_bytes(&*self.clock) {
                 self.emptying.begin(partition);

@@ -121,7 +121,8 @@ impl Passes {
             let Some(&from) = earlier.get(&partition.at()) else { continue };
             self.scrub(&partition, Some(from), &mut unconfirmed)?;
             if warns && unconfirmed.contains_key(&partition.at()) {
-                tracing::warn!(%partition, "no other replica confirms the batches that the checksum list lacks; see `thalweg cluster check`");
+                let is_new = partition.is_new_fault("scrub", &"unconfirmed batches");
+                thalweg_base::warn_or_debug!(is_new, %partition, "no other replica confirms the batches that the checksum list lacks; see `thalweg cluster check`");
             }
         }
         Ok(unconfirmed)
@@ -156,7 +157,8 @@ impl Passes {
             let done = match partition.reader().scrub_with(place, piece_bytes, &ask) {
                 Ok(done) => done,
                 Err(error) => {
-                    tracing::warn!(%partition, %error, "cannot be scrubbed; tried again in the next pass");
+                    let is_new = partition.is_new_fault("scrub", &error);
+                    thalweg_base::warn_or_debug!(is_new, %partition, %error, "cannot be scrubbed; tried again in the next pass");
                     return Ok(());
                 }
             };

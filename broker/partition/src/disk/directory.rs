@@ -1,9 +1,11 @@
 //! A log directory at runtime, with its flusher, its preparer and its metrics.
 
+use std::fmt::Display;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
+use thalweg_base::log_rate_limiter::LogRateLimiter;
 use thalweg_base::{Clock, Operation, Operations};
 use thalweg_metrics::{DirectoryMetrics, DirectoryState, amount};
 use thalweg_protocol::ErrorCode;
@@ -32,6 +34,7 @@ pub struct Directory {
     metrics: Arc<DirectoryMetrics>,
     /// Changes of logs, which write to the disk.
     changes: Operations,
+    fault_log: LogRateLimiter,
     /// Whether the new copy of a damaged log may wait for its compaction.
     pub(crate) has_new_copies: AtomicBool,
     /// Whether the local retention of tiered partitions waits for a check of their objects.
@@ -53,6 +56,7 @@ impl Directory {
             preparer,
             metrics,
             changes: Operations::default(),
+            fault_log: LogRateLimiter::default(),
             has_new_copies: AtomicBool::new(false),
             awaits_object_checks: AtomicBool::new(false),
             ticks: TickList::default(),
@@ -69,6 +73,12 @@ impl Directory {
         let (preparer, prepares) = Preparer::stepped();
         let stepped = SteppedDirectory { flusher: syncs, preparer: prepares };
         (Self::new(dir, flusher, preparer, metrics), stepped)
+    }
+
+    /// Whether to log that `work` has failed. A fault of a disk affects all its partitions, so they
+    /// share one line a minute for each cause.
+    pub fn is_new_fault(&self, work: &str, error: &dyn Display) -> bool {
+        self.fault_log.is_new_fault(work, error, self.flusher.now())
     }
 
     pub const fn dir(&self) -> &Arc<LogDir> {

@@ -188,7 +188,13 @@ impl Partition {
         self.directory.dir()
     }
 
-    pub(crate) const fn directory(&self) -> &Arc<Directory> {
+    /// See [`Directory::is_new_fault`]. Work on a replica that was deleted or moved meanwhile may
+    /// fail without a fault.
+    pub fn is_new_fault(&self, work: &str, error: &dyn fmt::Display) -> bool {
+        !self.is_deleted() && self.directory.is_new_fault(work, error)
+    }
+
+    pub const fn directory(&self) -> &Arc<Directory> {
         &self.directory
     }
 

@@ -4,12 +4,22 @@ use std::collections::BTreeMap;
 
 use thalweg_protocol::BrokerId;
 
+use crate::log_rate_limiter::cause_of;
+
 #[derive(Debug, Default)]
 pub(super) struct Changes {
     /// The number of partitions that this broker now leads, by former leader.
     elected: BTreeMap<BrokerId, usize>,
-    /// Unusable partitions by reason: the first one, and their number.
-    offline: BTreeMap<String, (String, usize)>,
+    /// Unusable partitions by cause.
+    offline: BTreeMap<String, Offline>,
+}
+
+#[derive(Debug)]
+struct Offline {
+    partitions: usize,
+    first: String,
+    /// The reason of the first partition, which may name its files.
+    reason: String,
 }
 
 impl Changes {
@@ -22,8 +32,8 @@ impl Changes {
 
     /// Counts an unusable partition.
     pub(super) fn offline(&mut self, partition: String, reason: &str) {
-        let (_, count) = self.offline.entry(reason.to_owned()).or_insert((partition, 0));
-        *count += 1;
+        let first = Offline { partitions: 0, first: partition, reason: reason.to_owned() };
+        self.offline.entry(cause_of(reason)).or_insert(first).partitions += 1;
     }
 
     /// Logs the changes and resets them.
@@ -35,7 +45,8 @@ impl Changes {
                 tracing::info!(partitions, %from, "leads partitions of another broker");
             }
         }
-        for (reason, (first, partitions)) in std::mem::take(&mut self.offline) {
+        for Offline { partitions, first, reason } in std::mem::take(&mut self.offline).into_values()
+        {
             tracing::error!(partitions, first, reason, "partitions are offline");
         }
     }
@@ -43,6 +54,8 @@ impl Changes {
 
 #[cfg(test)]
 mod tests {
+    use thalweg_harness::Log;
+
     use super::*;
 
     #[test]
@@ -53,12 +66,13 @@ mod tests {
         }
         assert_eq!(changes.elected, BTreeMap::from([(BrokerId::NONE, 1), (BrokerId::new(3), 2)]));
         for partition in ["a-0", "a-1"] {
-            changes.offline(partition.to_owned(), "its disk is missing");
+            changes.offline(partition.to_owned(), &format!("/data/{partition} is missing"));
         }
         changes.offline("b-0".to_owned(), "damaged");
-        assert_eq!(changes.offline["its disk is missing"], ("a-0".to_owned(), 2));
-        assert_eq!(changes.offline["damaged"], ("b-0".to_owned(), 1));
+        let log = Log::of_thread();
         changes.log();
+        assert!(log.has_line(&["partitions=2", "/data/a-0 is missing"]), "{}", log.text());
+        assert!(log.has_line(&["partitions=1", "b-0", "damaged"]), "{}", log.text());
         assert!(changes.elected.is_empty() && changes.offline.is_empty());
     }
 }

@@ -63,7 +63,8 @@ impl Removal {
             set_aside(partition.dir(), self.at);
         }
         if let Err(error) = partition.delete() {
-            tracing::warn!(%partition, %error, "cannot close a deleted partition cleanly");
+            let is_new = partition.directory().is_new_fault("deletion", &error);
+            thalweg_base::warn_or_debug!(is_new, %partition, %error, "cannot close a deleted partition cleanly");
         }
     }
 }
@@ -211,7 +212,8 @@ impl Folders {
             match dir.mark_deleted(at) {
                 Ok(folder) => deleted.extend(folder.map(|folder| (Arc::clone(dir), folder))),
                 Err(error) => {
-                    tracing::warn!(partition = %at, %error, "cannot mark the folder as deleted");
+                    let is_new = directory.is_new_fault("deletion", &error);
+                    thalweg_base::warn_or_debug!(is_new, partition = %at, %error, "cannot mark the folder as deleted");
                 }
             }
         }

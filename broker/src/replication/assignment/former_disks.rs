@@ -7,6 +7,7 @@
 use thalweg_protocol::{BrokerId, TopicPartition};
 
 use super::Assignment;
+use super::plan::Wanted;
 use crate::cluster::{ControllerRequest, Image, Partition};
 use crate::replication::lost_replicas::{is_on_missing_disk, replicas_on_former_disks};
 
@@ -15,12 +16,20 @@ impl Assignment {
     pub(super) fn find_former_disks(&mut self, image: &Image) {
         self.former_replicas = replicas_on_former_disks(image, &self.options.table);
         if !self.former_replicas.is_empty() {
-            tracing::warn!(
+            tracing::info!(
                 replicas = self.former_replicas.len(),
                 "this broker has started without its former disks, and copies its replicas from their leaders; if a disk is \
                  only unmounted, stop the broker, mount the disk, and start it again"
             );
         }
+    }
+
+    /// Whether a replica of a former disk is about to be copied again, so that its absence needs no
+    /// operator.
+    pub(super) fn awaits_copy(&self, wanted: &Wanted) -> bool {
+        self.former_replicas.contains(&wanted.at)
+            && is_on_missing_disk(&wanted.entry, &self.options.table)
+            && is_dispensable(&wanted.entry, self.options.broker)
     }
 
     /// The request for new replicas instead of those on former disks. It names the leader epochs,

@@ -107,7 +107,8 @@ impl axum::serve::Listener for Guarded {
                     return (watched, address);
                 }
                 Err(error) => {
-                    tracing::warn!(%error, "cannot accept an HTTP connection; trying again");
+                    let is_new = self.log_limiter.is_new_fault("accept", &error, self.clock.now());
+                    thalweg_base::warn_or_debug!(is_new, %error, "cannot accept an HTTP connection; trying again");
                     tokio::time::sleep(ACCEPT_RETRY).await;
                 }
             }

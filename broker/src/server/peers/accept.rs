@@ -6,10 +6,10 @@
 
 use std::net::IpAddr;
 
-use thalweg_protocol::ErrorCode;
 use thalweg_protocol::codec::{Chunks, Reader};
 use thalweg_protocol::frame::{decode_request_header, response_frame};
 use thalweg_protocol::native::{ProbeResponse, Purpose, RequestHeader, ResponseHeader, Wire};
+use thalweg_protocol::{ClusterId, ErrorCode};
 use thalweg_tls::Stream;
 
 use super::access::{Accepted, BrokerAccess};
@@ -48,8 +48,14 @@ async fn authenticate(
     let response =
         greeting.response(&BrokerIdentity::UNKNOWN, limits, &acceptor.mechanisms(), true);
     let Greeting { mut frames, purpose, peer, channel, .. } = greeting;
-    let mut caller =
-        Unproved { acceptor, address: peer.address.ip(), purpose, access, accepted: None };
+    let mut caller = Unproved {
+        acceptor,
+        address: peer.address.ip(),
+        purpose,
+        access,
+        accepted: None,
+        has_met_blank: false,
+    };
     let mut socket = FrameSocket { stream, frames: &mut frames };
     socket.send(response).await?;
     loop {
@@ -76,8 +82,8 @@ async fn authenticate(
             }
             Err(failure) => {
                 // A caller that expected another broker at this address is not worth a warning.
-                let is_for_another =
-                    failure.code == ErrorCode::NotAuthorized && caller.acceptor.is_expected();
+                let is_for_another = caller.has_met_blank
+                    || failure.code == ErrorCode::NotAuthorized && caller.acceptor.is_expected();
                 let closed = if is_for_another { Closed::OtherBroker } else { Closed::NotAccepted };
                 let closed = closed(failure.message.clone());
                 socket.send(encode_failure(header.correlation, failure)).await?;
@@ -96,6 +102,9 @@ struct Unproved<'a> {
     /// The identity that the caller was told, with its server. Both stay, even if this broker joins
     /// a cluster meanwhile.
     accepted: Option<&'a Accepted>,
+    /// Whether the caller was refused only because this broker has no cluster yet. The controller
+    /// keeps calling the address of a broker that has got a new disk.
+    has_met_blank: bool,
 }
 
 impl Unproved<'_> {
@@ -124,6 +133,8 @@ impl Unproved<'_> {
         };
         let identity = self.access.identity(accepted);
         let answer = self.acceptor.answer(&request, identity);
+        self.has_met_blank =
+            matches!(&answer, Err(Distrust::Cluster { broker, .. }) if *broker == ClusterId::NONE);
         let answer = answer.map_err(|distrust| self.refuse(&distrust))?;
         let admitted = match answer.caller {
             Some(caller) => {

@@ -17,6 +17,7 @@ use thalweg_protocol::{BrokerId, LeaderEpoch, Offset, TopicPartition};
 use tokio::time::Instant;
 
 use super::link::Link;
+use super::link_log::Callee;
 use super::links::PeerLinks;
 use crate::coordinator::{AskLogEnds, BatchRead, LogEnd};
 use crate::frontend::native::{
@@ -54,7 +55,8 @@ impl PeerLinks {
         let link = || {
             let data = self.options.data.clone();
             let tasks = self.options.tasks.clone();
-            Arc::new(Link::new(format!("broker {leader}"), Purpose::Replica, data, tasks))
+            let log = Arc::clone(&self.log);
+            Arc::new(Link::new(Callee::Broker(leader), log, Purpose::Replica, data, tasks))
         };
         let mut leaders = self.leaders.locked();
         Arc::clone(leaders.entry((leader, lane)).or_insert_with(link))

@@ -14,6 +14,7 @@ use tokio::sync::SetOnce;
 use tokio::time::{Instant, sleep_until, timeout_at};
 
 use super::connection::{IN_FLIGHT_MAX, PeerConnection};
+use super::link_log::{Callee, LinkLog};
 use super::open::{Candidate, Credentials, open};
 use crate::base::{Pauses, Tasks};
 use crate::cluster::ClusterCall;
@@ -45,8 +46,8 @@ type Attempt = Arc<SetOnce<Result<Arc<PeerConnection>, PeerError>>>;
 /// A link to one other broker, for one purpose. Clones share it.
 #[derive(Clone, Debug)]
 pub(super) struct Link {
-    /// The other broker, for messages.
-    peer: String,
+    peer: Callee,
+    log: Arc<LinkLog>,
     purpose: Purpose,
     in_flight_max: usize,
     /// Runs the connection, whichever runtime the caller is on.
@@ -74,8 +75,22 @@ struct Failure {
 }
 
 impl Link {
-    pub(super) fn new(peer: String, purpose: Purpose, runtime: Handle, tasks: Tasks) -> Self {
-        Self { peer, purpose, in_flight_max: IN_FLIGHT_MAX, runtime, tasks, state: Arc::default() }
+    pub(super) fn new(
+        peer: Callee,
+        log: Arc<LinkLog>,
+        purpose: Purpose,
+        runtime: Handle,
+        tasks: Tasks,
+    ) -> Self {
+        Self {
+            peer,
+            log,
+            purpose,
+            in_flight_max: IN_FLIGHT_MAX,
+            runtime,
+            tasks,
+            state: Arc::default(),
+        }
     }
 
     pub(super) fn with_in_flight_max(self, in_flight_max: usize) -> Self {
@@ -134,7 +149,7 @@ impl Link {
     fn attempt(&self, credentials: Credentials, candidates: Vec<Candidate>) -> Attempt {
         let mut state = self.state.locked();
         if let Some(connection) = state.connection.take_if(|connection| !connection.is_open()) {
-            tracing::debug!(peer = self.peer, purpose = ?self.purpose, broker = %connection.identity().broker, "connection to broker lost");
+            tracing::debug!(peer = %self.peer, purpose = ?self.purpose, broker = %connection.identity().broker, "connection to broker lost");
         }
         if let Some(connection) = &state.connection {
             return Arc::new(SetOnce::new_with(Some(Ok(Arc::clone(connection)))));
@@ -150,7 +165,8 @@ impl Link {
 
     async fn open(self, credentials: Credentials, candidates: Vec<Candidate>, attempt: Attempt) {
         let deadline = Instant::now() + OPENING_MAX;
-        let opening = open(&self.peer, &candidates, self.purpose, &credentials, deadline);
+        let peer = self.peer.to_string();
+        let opening = open(&peer, &candidates, self.purpose, &credentials, deadline);
         let opened = tokio::select! {
             opened = self.tasks.watch("connect", opening) => opened,
             _ = attempt.wait() => return,
@@ -161,13 +177,14 @@ impl Link {
             return;
         }
         let opened = opened.map(|(mut connection, driver)| {
+            self.log.connected(self.peer);
             connection.set_in_flight_max(self.in_flight_max);
             let driver = if self.purpose == Purpose::Broker { driver.pinging() } else { driver };
             self.tasks.spawn("peer", &self.runtime, driver.run());
             Arc::new(connection)
         });
         let last = state.failure.take();
-        state.failure = opened.clone().err().map(|error| self.failed(last, error));
+        state.failure = opened.clone().err().map(|error| self.failed(last.as_ref(), error));
         state.connection = opened.clone().ok();
         drop(attempt.set(opened));
     }
@@ -178,17 +195,15 @@ impl Link {
         last.unwrap_or_else(|| self.unreachable("the connection is still being opened"))
     }
 
-    /// Notes a failed attempt. Repetitions of the same error are not logged.
-    fn failed(&self, last: Option<Failure>, error: PeerError) -> Failure {
-        let count = last.as_ref().map_or(0, |last| last.count.saturating_add(1));
-        if last.is_none_or(|last| last.error != error) {
-            tracing::warn!(peer = self.peer, %error, "cannot call another broker; trying again");
-        }
+    /// Notes a failed attempt.
+    fn failed(&self, last: Option<&Failure>, error: PeerError) -> Failure {
+        let count = last.map_or(0, |last| last.count.saturating_add(1));
+        self.log.failed(self.peer, &error);
         Failure { error, count, retry_at: Instant::now() + pause(count, fastrand::f64()) }
     }
 
     fn unreachable(&self, reason: &str) -> PeerError {
-        PeerError::Unreachable { peer: self.peer.clone(), reason: reason.to_owned() }
+        PeerError::Unreachable { peer: self.peer.to_string(), reason: reason.to_owned() }
     }
 
     /// Sends a call to the broker at the other end of `connection`, and returns the encoded reply.
@@ -229,7 +244,8 @@ impl Link {
             ..Candidate::resolved(first.host(), first.address())
         }];
         let deadline = Instant::now() + OPENING_MAX;
-        let (second, driver) = open(&self.peer, &same, self.purpose, credentials, deadline).await?;
+        let peer = self.peer.to_string();
+        let (second, driver) = open(&peer, &same, self.purpose, credentials, deadline).await?;
         self.tasks.spawn("transfers", &self.runtime, driver.run());
         Ok(second)
     }

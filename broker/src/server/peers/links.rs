@@ -25,6 +25,7 @@ use super::announced::Announced;
 use super::connection::PeerConnection;
 use super::hello::PeerIdentity;
 use super::link::Link;
+use super::link_log::{Callee, Images, LinkLog};
 use super::loss::measure_loss;
 use super::open::{Candidate, Credentials};
 use super::probe::probe;
@@ -59,7 +60,8 @@ pub(in crate::server) struct PeerLinks {
     pub(super) options: PeerOptions,
     identity: Mutex<PeerIdentity>,
     /// Contains the addresses of the brokers.
-    images: SetOnce<watch::Receiver<Arc<Image>>>,
+    images: Images,
+    pub(super) log: Arc<LinkLog>,
     /// Addresses that the metadata does not have yet.
     pub(super) announced: Announced,
     /// The addresses of other brokers according to the disk, if the metadata is lost.
@@ -92,12 +94,15 @@ impl PeerLinks {
             incarnation: options.incarnation,
             recovery: 0,
         };
+        let images = Images::default();
+        let log = Arc::new(LinkLog::new(Arc::clone(&images)));
         Self {
             identity: Mutex::new(identity),
-            images: SetOnce::new(),
+            images,
+            log: Arc::clone(&log),
             announced: Announced::default(),
             remembered: SetOnce::new(),
-            controller: Link::new("the cluster".to_owned(), Purpose::Broker, control, tasks),
+            controller: Link::new(Callee::Cluster, log, Purpose::Broker, control, tasks),
             referral: Mutex::default(),
             named: Mutex::new(BrokerId::NONE),
             asked_in_vain: Mutex::new(BrokerId::NONE),

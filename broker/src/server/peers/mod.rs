@@ -17,6 +17,7 @@ mod greeting;
 mod hello;
 mod leaders;
 mod link;
+mod link_log;
 mod links;
 mod loss;
 mod open;

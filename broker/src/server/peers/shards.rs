@@ -4,6 +4,7 @@
 //! previous transaction, and a marker waits for replication. On the connection of a follower, such
 //! calls could take all slots, and keep out the fetch for which they wait.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
@@ -13,6 +14,7 @@ use thalweg_protocol::native::{Api, Purpose, ShardCallRequest};
 use tokio::time::Instant;
 
 use super::link::Link;
+use super::link_log::Callee;
 use super::links::PeerLinks;
 use crate::coordinator::{CallShards, ShardCall, ShardReply};
 use crate::server::capacity::limits::BROKER_REQUESTS_MAX;
@@ -23,7 +25,8 @@ impl PeerLinks {
         let link = || {
             let data = self.options.data.clone();
             let tasks = self.options.tasks.clone();
-            Link::new(format!("broker {broker}"), Purpose::Replica, data, tasks)
+            let log = Arc::clone(&self.log);
+            Link::new(Callee::Broker(broker), log, Purpose::Replica, data, tasks)
                 .with_in_flight_max(BROKER_REQUESTS_MAX)
         };
         self.shards.locked().entry(broker).or_insert_with(link).clone()

@@ -17,6 +17,7 @@ use tokio::time::{Instant, MissedTickBehavior};
 
 use super::connection::PeerConnection;
 use super::link::Link;
+use super::link_log::Callee;
 use super::links::{PeerLinks, at, decode_reply};
 use super::open::Candidate;
 use super::resolver::Resolver;
@@ -102,7 +103,8 @@ impl PeerLinks {
         let link = || {
             let control = self.options.control.clone();
             let tasks = self.options.tasks.clone();
-            Arc::new(Link::new(format!("broker {broker}"), Purpose::Broker, control, tasks))
+            let log = Arc::clone(&self.log);
+            Arc::new(Link::new(Callee::Broker(broker), log, Purpose::Broker, control, tasks))
         };
         let is_known = self.image().is_some_and(|image| image.broker(broker).is_some());
         let mut brokers = self.brokers.locked();

@@ -6,6 +6,7 @@ use std::time::Duration;
 use thalweg_protocol::{BrokerEpoch, BrokerId};
 
 use super::parts::Parts;
+use crate::base::Outage;
 use crate::cluster::{DEFAULTS_SINCE, MetadataError, MetadataHandle, request};
 use crate::config::Defaults;
 
@@ -57,8 +58,9 @@ impl Reporter {
         if images.wait_for(|image| image.metadata_version() >= DEFAULTS_SINCE).await.is_err() {
             return;
         }
+        let outage = Outage::default();
         while let Err(error) = self.report().await {
-            tracing::warn!(%error, "cannot report the defaults for topics; trying again");
+            thalweg_base::warn_or_debug!(outage.failed(), %error, "cannot report the defaults for topics; trying again");
             tokio::time::sleep(RETRY).await;
         }
     }

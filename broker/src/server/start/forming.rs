@@ -22,13 +22,17 @@ use crate::cluster::{
     BlankBroker, Forming, FormingStep, IdentityError, Image, JoinError, ListedBroker, StartRole,
     broker_count, continue_alone,
 };
+use crate::log_rate_limiter::LogRateLimiter;
 use crate::server::peers::BlankService;
 
 /// The pause before the addresses are asked again.
 const PAUSE: Duration = Duration::from_millis(250);
 
-/// The interval in which the reason for waiting is logged.
+/// The interval in which the reason for waiting is logged at first.
 const LOG_INTERVAL: Duration = Duration::from_secs(5);
+
+/// Brokers are started one after the other, so only a longer wait gets a warning.
+const WARNING_AFTER: Duration = Duration::from_mins(1);
 
 /// A new reason is logged once it has lasted for this time. Reasons change quickly while the
 /// brokers find each other.
@@ -129,9 +133,7 @@ impl Joining<'_> {
                 return Err(JoinError::NoAnswer { problem, within }.into());
             }
             let reason = format!("waiting for a cluster: {problem}");
-            if log.is_due(&reason, now) {
-                tracing::warn!("{reason}");
-            }
+            log.waits(&reason, now);
             readiness.not_ready("start", reason);
             tokio::time::sleep(PAUSE).await;
         }
@@ -170,6 +172,8 @@ impl Joining<'_> {
 /// Decides when the reason for waiting is logged.
 #[derive(Debug)]
 struct WaitingLog {
+    began: Monotonic,
+    warnings: LogRateLimiter,
     reason: String,
     /// The time since which the reason is the same.
     since: Monotonic,
@@ -179,8 +183,26 @@ struct WaitingLog {
 }
 
 impl WaitingLog {
-    const fn new(now: Monotonic) -> Self {
-        Self { reason: String::new(), since: now, is_logged: false, logged_at: now }
+    fn new(now: Monotonic) -> Self {
+        Self {
+            began: now,
+            warnings: LogRateLimiter::default(),
+            reason: String::new(),
+            since: now,
+            is_logged: false,
+            logged_at: now,
+        }
+    }
+
+    fn waits(&mut self, reason: &str, now: Monotonic) {
+        if !self.is_due(reason, now) {
+            return;
+        }
+        if now.since(self.began) < WARNING_AFTER {
+            tracing::info!("{reason}");
+        } else if self.warnings.is_new(reason, now) {
+            tracing::warn!("{reason}");
+        }
     }
 
     /// Whether to log `reason` now. If so, it counts as logged.
@@ -202,7 +224,21 @@ impl WaitingLog {
 
 #[cfg(test)]
 mod tests {
+    use thalweg_harness::Log;
+
     use super::*;
+
+    #[test]
+    fn long_wait_warns_once_a_minute() {
+        let log = Log::of_thread();
+        let mut waiting = WaitingLog::new(Monotonic::ZERO);
+        for minute in 0..3 {
+            for second in 0..60 {
+                waiting.waits("no answer", Monotonic::from_ms((minute * 60 + second) * 1_000));
+            }
+            assert_eq!(log.text().matches("WARN").count() as u64, minute);
+        }
+    }
 
     #[test]
     fn lasting_reasons_are_logged_every_five_seconds() {

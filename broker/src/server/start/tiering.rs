@@ -64,6 +64,7 @@ impl Parts {
             clock: Arc::clone(&self.listening.clock),
             metrics: Arc::clone(&self.listening.metrics.tiering),
             report: Arc::default(),
+            fault_log: Arc::default(),
         };
         let (written, to_sweep) = watch::channel(None);
         let (led, surveys) = watch::channel(Vec::new());

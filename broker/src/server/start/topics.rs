@@ -1,5 +1,6 @@
 //! Creates the missing topics of the setting `create_topics`.
 
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -9,10 +10,17 @@ use tokio::time::{sleep, timeout};
 
 use super::parts::Parts;
 use crate::api::topics::wanted_topic;
+use crate::base::Outage;
 use crate::cluster::{CreatedTopic, MetadataHandle, NewTopic, Refusal};
 
 /// How long a start waits for the topics. They may need brokers that start only after this broker.
 const START_WAIT_MAX: Duration = Duration::from_secs(3);
+
+/// A shorter wait is usual while a cluster forms.
+const WARNING_AFTER: Duration = Duration::from_mins(1);
+
+const WAITING: &str = "some topics of `create_topics` wait for the controller, or for as many \
+     brokers as they have replicas";
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -30,20 +38,23 @@ impl Parts {
         let metadata = self.membership.metadata.clone();
         let (sender, done) = oneshot::channel();
         self.spawn("create topics", async move {
-            create_all(&metadata, topics).await;
+            let mut creating = pin!(create_all(&metadata, topics));
+            if timeout(WARNING_AFTER, &mut creating).await.is_err() {
+                tracing::warn!("{WAITING}");
+                creating.await;
+            }
             // The start may have stopped waiting.
             _ = sender.send(());
         });
         if self.listening.control.block_on(async { timeout(START_WAIT_MAX, done).await }).is_err() {
-            tracing::warn!(
-                "some topics of `create_topics` wait for the controller, or for as many brokers as they have replicas"
-            );
+            tracing::info!("{WAITING}");
         }
     }
 }
 
 async fn create_all(metadata: &MetadataHandle, mut topics: Vec<NewTopic>) {
     let mut images = metadata.subscribe();
+    let outage = Outage::default();
     loop {
         let image = Arc::clone(&images.borrow_and_update());
         topics.retain(|topic| image.topic_named(&topic.name).is_none());
@@ -61,7 +72,7 @@ async fn create_all(metadata: &MetadataHandle, mut topics: Vec<NewTopic>) {
                 }
             }
             Err(error) => {
-                tracing::warn!(%error, "cannot create the topics of `create_topics`; trying again");
+                thalweg_base::warn_or_debug!(outage.failed(), %error, "cannot create the topics of `create_topics`; trying again");
                 sleep(RETRY).await;
             }
         }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::parts::Parts;
+use crate::base::Outage;
 use crate::cluster::{ControllerRequest, METADATA_VERSION, TIERING_SINCE, UpgradeTimer};
 
 /// The interval in which the delay is checked although the metadata has not changed.
@@ -23,6 +24,7 @@ impl Parts {
         self.spawn("upgrade", async move {
             let mut timer = UpgradeTimer::new(delay.duration());
             let mut newest = metadata.subscribe();
+            let outage = Outage::default();
             let mut has_warned = false;
             loop {
                 let image = Arc::clone(&newest.borrow_and_update());
@@ -44,7 +46,9 @@ impl Parts {
                             version,
                             "raised the metadata version after `upgrade_delay_ms`: brokers cannot be downgraded any more"
                         ),
-                        Err(error) => tracing::warn!(%error, "cannot raise the metadata version yet"),
+                        Err(error) => {
+                            thalweg_base::warn_or_debug!(outage.failed(), %error, "cannot raise the metadata version yet");
+                        }
                     }
                 }
                 // The channel closes only when the broker shuts down.

@@ -59,7 +59,8 @@ async fn confirm(options: &TieringOptions, objects: &Objects, led: &Led, offsets
         return;
     }
     if head.suspicion.is_none() {
-        tracing::warn!(%partition, %error, "local retention keeps records whose objects cannot be read");
+        let is_new = options.is_new_fault("confirmation", &error);
+        thalweg_base::warn_or_debug!(is_new, %partition, %error, "local retention keeps records whose objects cannot be read");
     }
     objects.known_damage().note(at, &error);
 }

@@ -32,7 +32,8 @@ pub(crate) async fn search_losses(options: TieringOptions, mut surveys: watch::R
             first_error = first_error.or(result.err());
         }
         if let Some(error) = first_error {
-            tracing::warn!(%error, "cannot search the store for lost ranges; trying again");
+            let is_new = options.is_new_fault("search", &error);
+            thalweg_base::warn_or_debug!(is_new, %error, "cannot search the store for lost ranges; trying again");
             tokio::time::sleep(options.config.tiering.interval_ms.duration()).await;
         }
     }

@@ -50,7 +50,9 @@ pub(crate) async fn mend_store(options: TieringOptions, mut surveys: watch::Rece
         }
         options.report.locked().mending_error.clone_from(&error);
         if let Some(error) = error {
-            tracing::warn!(
+            let is_new = options.is_new_fault("mending", &error);
+            thalweg_base::warn_or_debug!(
+                is_new,
                 error,
                 "cannot store missing objects again, so the disks keep their records"
             );

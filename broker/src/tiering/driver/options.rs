@@ -1,5 +1,6 @@
 //! The parts of the broker that the tasks of tiering share, and their timer.
 
+use std::fmt::Display;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -10,6 +11,7 @@ use tokio::time::{Interval, MissedTickBehavior};
 use crate::base::Clock;
 use crate::cluster::{ControllerRequest, Image, MetadataHandle};
 use crate::config::BrokerConfig;
+use crate::log_rate_limiter::LogRateLimiter;
 use crate::metrics::TieringMetrics;
 use crate::partition::Table;
 use crate::tiering::report::TieringReport;
@@ -29,6 +31,7 @@ pub(crate) struct TieringOptions {
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) metrics: Arc<TieringMetrics>,
     pub(crate) report: Arc<Mutex<TieringReport>>,
+    pub(crate) fault_log: Arc<LogRateLimiter>,
 }
 
 impl TieringOptions {
@@ -38,6 +41,11 @@ impl TieringOptions {
         if let Err(error) = Box::pin(self.metadata.submit(request, REQUEST_TIMEOUT)).await {
             tracing::debug!(request = name, %error, "a request for tiered storage has failed");
         }
+    }
+
+    /// Whether to log that `work` has failed. A fault of the store affects all partitions.
+    pub(super) fn is_new_fault(&self, work: &str, error: &dyn Display) -> bool {
+        self.fault_log.is_new_fault(work, error, self.clock.now())
     }
 
     pub(super) fn ticks(&self) -> Ticks {

@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 
 use thalweg_foundation::MutexExt;
 use thalweg_protocol::Offset;
-use thalweg_tiering::{Chain, Objects, Oldest};
+use thalweg_tiering::{Chain, Oldest};
 use tokio::sync::watch;
 
 use super::directory_reads::DirectoryReads;
@@ -39,7 +39,7 @@ pub(crate) async fn retain(options: TieringOptions, mut surveys: watch::Receiver
         while reading.len() < READS_MAX
             && let Some((_, chain)) = unread.pop_first()
         {
-            reading.push(read(options.objects.as_ref(), chain));
+            reading.push(read(&options, chain));
         }
         let mut led = tokio::select! {
             led = next_survey(&mut surveys) => led,
@@ -73,10 +73,11 @@ pub(crate) async fn retain(options: TieringOptions, mut surveys: watch::Receiver
     }
 }
 
-async fn read(objects: Option<&Objects>, chain: Chain) -> (Chain, Option<Oldest>) {
-    let Some(objects) = objects else { return (chain, None) };
+async fn read(options: &TieringOptions, chain: Chain) -> (Chain, Option<Oldest>) {
+    let Some(objects) = &options.objects else { return (chain, None) };
     let oldest = objects.oldest(&chain).await.inspect_err(|error| {
-        tracing::warn!(%error, "retention cannot read a list of objects; trying again");
+        let is_new = options.is_new_fault("retention", error);
+        thalweg_base::warn_or_debug!(is_new, %error, "retention cannot read a list of objects; trying again");
     });
     (chain, oldest.ok())
 }

@@ -113,7 +113,8 @@ async fn store(
     let name = built.object.name;
     if let Err(error) = objects.upload(built).await {
         metrics.upload_failures.increment(1);
-        tracing::warn!(%error, "an upload has failed; trying again");
+        let is_new = options.is_new_fault("upload", &error);
+        thalweg_base::warn_or_debug!(is_new, %error, "an upload has failed; trying again");
         return Err(error.to_string());
     }
     metrics.uploaded_objects.increment(1);

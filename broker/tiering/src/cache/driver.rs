@@ -17,6 +17,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use thalweg_base::Monotonic;
+use thalweg_base::log_rate_limiter::LogRateLimiter;
 use thalweg_foundation::MutexExt;
 use thalweg_foundation::invariants::Violation;
 use thalweg_metrics::{StoreMetrics, amount};
@@ -91,6 +92,8 @@ struct Shared {
     early_trailers: EarlyTrailers,
     epoch_ends: EpochEnds,
     began: Instant,
+    /// Readers repeat a read that has met damage.
+    damage_log: LogRateLimiter,
     state: Checked<State>,
     run_bytes_max: u64,
     /// Held while a run is copied into its blocks, and so is in memory twice. The ledger leaves
@@ -130,6 +133,7 @@ impl Cache {
             run_bytes_max,
             copying: Mutex::default(),
             began: Instant::now(),
+            damage_log: LogRateLimiter::default(),
             state: Checked::new(State { ledger, misses: Misses::default() }),
             line: tokio::sync::Mutex::default(),
             queue_line: tokio::sync::Mutex::default(),
@@ -446,7 +450,8 @@ impl Shared {
         self.objects.known_damage().note(position.partition, error);
         if matches!(error, RemoteError::Damaged { .. }) {
             self.count(|metrics| metrics.damaged_reads.increment(1));
-            tracing::error!("{error}");
+            let is_new = self.damage_log.is_new(&error.to_string(), self.now());
+            thalweg_base::error_or_debug!(is_new, "{error}");
         }
     }
 }

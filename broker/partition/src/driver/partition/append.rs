@@ -538,7 +538,8 @@ impl Partition {
             return;
         }
         if let Err(error) = self.lock_for_append(LeaderEpoch::UNCHECKED, false) {
-            tracing::warn!(partition = %self, %error, "cannot seal the promoted log; the next append tries again");
+            let is_new = self.is_new_fault("sealing", &error);
+            thalweg_base::warn_or_debug!(is_new, partition = %self, %error, "cannot seal the promoted log; the next append tries again");
         }
     }
 

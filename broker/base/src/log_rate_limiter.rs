@@ -1,12 +1,13 @@
-//! Limits the log lines that clients can cause. Without a limit, anybody who reaches the port could
-//! fill the disk with them. Metrics still count every event.
+//! Limits the log lines that clients and lasting faults can cause. Without a limit, anybody who
+//! reaches the port could fill the disk with them. Metrics still count every event.
 
+use std::fmt::Display;
 use std::sync::Mutex;
 use std::time::Duration;
 
 use thalweg_foundation::MutexExt;
 
-use crate::base::Monotonic;
+use crate::clock::Monotonic;
 
 /// Lines in each period.
 const LINES_MAX: u32 = 10;
@@ -15,14 +16,45 @@ const PERIOD: Duration = Duration::from_secs(1);
 
 /// The same reason is logged again after this time. A refused broker tries again several times a
 /// second.
-const REPEATED_AFTER: Duration = Duration::from_mins(1);
+pub(crate) const REPEATED_AFTER: Duration = Duration::from_mins(1);
 
 /// Reasons that are remembered.
 const REASONS_MAX: usize = 32;
 
+/// Logs a warning if the first argument is true, and otherwise the same line at the level `debug`.
+#[macro_export]
+macro_rules! warn_or_debug {
+    ($is_due:expr, $($line:tt)+) => {
+        if $is_due {
+            ::tracing::warn!($($line)+);
+        } else {
+            ::tracing::debug!($($line)+);
+        }
+    };
+}
+
+/// Logs an error if the first argument is true, and otherwise the same line at the level `debug`.
+#[macro_export]
+macro_rules! error_or_debug {
+    ($is_due:expr, $($line:tt)+) => {
+        if $is_due {
+            ::tracing::error!($($line)+);
+        } else {
+            ::tracing::debug!($($line)+);
+        }
+    };
+}
+
+/// The text of an error without the words that have a digit or a slash. Those words name the
+/// partition, the file or the offset, so the rest is equal for all errors with one cause.
+pub fn cause_of(error: &str) -> String {
+    let is_general = |word: &&str| !word.contains(|it: char| it.is_ascii_digit() || it == '/');
+    error.split_inclusive(' ').filter(is_general).collect()
+}
+
 /// Decides which lines are logged.
 #[derive(Debug, Default)]
-pub(crate) struct LogRateLimiter {
+pub struct LogRateLimiter {
     state: Mutex<State>,
 }
 
@@ -40,7 +72,7 @@ struct State {
 impl LogRateLimiter {
     /// Whether to log a line now: the number of lines that were left out since the last one, or
     /// `None` to leave out this one.
-    pub(crate) fn permit(&self, now: Monotonic) -> Option<u64> {
+    pub fn permit(&self, now: Monotonic) -> Option<u64> {
         let mut state = self.state.locked();
         if now.since(state.period_began) >= PERIOD {
             state.period_began = now;
@@ -56,7 +88,7 @@ impl LogRateLimiter {
 
     /// Whether to log a line with this reason now: once a minute. A reason that a flood of other
     /// lines keeps out is tried again at its next occurrence.
-    pub(crate) fn permit_new(&self, reason: &str, now: Monotonic) -> bool {
+    pub fn permit_new(&self, reason: &str, now: Monotonic) -> bool {
         if !self.is_new(reason, now) {
             return false;
         }
@@ -67,8 +99,13 @@ impl LogRateLimiter {
         is_permitted
     }
 
+    /// Whether to log that `work` has failed: once a minute for each [cause](cause_of).
+    pub fn is_new_fault(&self, work: &str, error: &dyn Display, now: Monotonic) -> bool {
+        self.is_new(&format!("{work}: {}", cause_of(&error.to_string())), now)
+    }
+
     /// Whether `reason` was not logged recently. If so, it counts as logged now.
-    pub(crate) fn is_new(&self, reason: &str, now: Monotonic) -> bool {
+    pub fn is_new(&self, reason: &str, now: Monotonic) -> bool {
         let mut state = self.state.locked();
         state.reasons.retain(|(_, logged)| now.since(*logged) < REPEATED_AFTER);
         if state.reasons.iter().any(|(known, _)| known == reason) {
@@ -92,6 +129,16 @@ mod tests {
         assert!(is_new("other secret", 0) && is_new("other cluster", 100));
         assert!(!is_new("other secret", 59_999));
         assert!(is_new("other secret", 60_000));
+    }
+
+    #[test]
+    fn partitions_share_the_line_of_a_cause() {
+        let limiter = LogRateLimiter::default();
+        let is_new = |work, error: &str| limiter.is_new_fault(work, &error, Monotonic::ZERO);
+        assert!(is_new("retention", "orders:0: cannot write /data/a: No space left"));
+        assert!(!is_new("retention", "mail:17: cannot write /data/b: No space left"));
+        assert!(is_new("retention", "mail:17: cannot write /data/b: Permission denied"));
+        assert!(is_new("compaction", "orders:0: cannot write /data/a: No space left"));
     }
 
     #[test]
