@@ -198,7 +198,7 @@ tests:
               state: read_only
             exp_annotations:
               summary: 'Log directory /data of one takes no writes: its disk is full.'
-              description: 'Writes are refused with a retriable error; reads go on.'
+              description: 'Writes are refused with a retriable error; consumers go on.'
 
   - name: ThalwegMetadataLost is silent
     interval: 1m

@@ -60,7 +60,7 @@ groups:
           severity: page
         annotations:
           summary: 'Log directory {{ $labels.directory }} of {{ $labels.instance }} takes no writes: its disk is full.'
-          description: 'Writes are refused with a retriable error; reads go on.'
+          description: 'Writes are refused with a retriable error; consumers go on.'
 
       - alert: ThalwegMetadataLost
         expr: 'thalweg_metadata_lost == 1'

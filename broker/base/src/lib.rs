@@ -47,7 +47,7 @@ pub use operations::{Operation, Operations};
 pub use outage::Outage;
 pub use parallel::parallel_for_each;
 pub use pauses::Pauses;
-pub use problems::{Problem, ProblemKind};
+pub use problems::{CONSUMERS_GO_ON, Problem, ProblemKind};
 pub use process::{own_cpu, process_cpu};
 pub use queue_format::{ExportHeader, Preamble, SUMMARY_MARK, ScanState};
 pub use queue_progress::{

@@ -10,6 +10,7 @@ use std::time::Duration;
 use thalweg_protocol::mirror::MIRROR_SOURCE;
 use thalweg_protocol::native::AlterTopic;
 use thalweg_protocol::{DirectoryId, ErrorCode, TopicId, TopicName, TopicPartition};
+use thalweg_storage::WritePriority;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout_at};
 
@@ -558,7 +559,9 @@ fn warn_of_seconds(topic: &str, found: &[LikelySeconds]) {
 /// In a cluster the controller chooses brokers with space.
 fn no_space(services: &Services) -> Option<Failure> {
     let is_alone = services.metadata.image().brokers().len() == 1;
-    let refusal = is_alone.then(|| refusal_of_all(services.table.directories())).flatten();
+    let refusal = is_alone
+        .then(|| refusal_of_all(services.table.directories(), WritePriority::Ordinary))
+        .flatten();
     refusal.map(|(code, reason)| Failure::new(code, reason))
 }
 

@@ -3,7 +3,7 @@
 use thalweg_protocol::batch::BatchHeader;
 use thalweg_protocol::{ErrorCode, LeaderEpoch, TopicPartition};
 use thalweg_queues::Letters;
-use thalweg_storage::CheckedBatch;
+use thalweg_storage::{CheckedBatch, WritePriority};
 
 use super::error::CoordinatorError;
 use super::shard_options::ShardOptions;
@@ -43,7 +43,8 @@ pub(super) async fn append_letters(
     let mut commit = None;
     for bytes in batches {
         let header = BatchHeader::decode(&bytes).expect("the batch was just built");
-        let accepted = partition.append(&CheckedBatch::new(header, bytes), epoch, true, now);
+        let batch = CheckedBatch::new(header, bytes).with_priority(WritePriority::Awaited);
+        let accepted = partition.append(&batch, epoch, true, now);
         commit = accepted.map_err(failed)?.commit.or(commit);
     }
     Ok(commit)

@@ -7,6 +7,7 @@ use std::time::Duration;
 use futures_util::future::Either;
 use thalweg_groups::{Answer, Request, shard_of};
 use thalweg_protocol::{BrokerId, ErrorCode, PartitionIndex, TopicPartition};
+use thalweg_storage::WritePriority;
 use tokio::sync::mpsc::error::TrySendError;
 
 use super::error::CoordinatorError;
@@ -145,7 +146,10 @@ impl Router {
         let options = self.options();
         // In a cluster, the controller chooses brokers that have space.
         let is_alone = self.image().brokers().len() == 1;
-        if is_alone && let Some((code, reason)) = refusal_of_all(options.table.directories()) {
+        if is_alone
+            && let Some((code, reason)) =
+                refusal_of_all(options.table.directories(), WritePriority::Coordinator)
+        {
             return Err(CoordinatorError::NoDirectory { code, reason });
         }
         let topic = NewTopic {

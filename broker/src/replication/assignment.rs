@@ -31,7 +31,7 @@ use std::sync::Arc;
 use thalweg_protocol::{
     BrokerEpoch, BrokerId, DirectoryId, ErrorCode, LeaderEpoch, TopicPartition,
 };
-use thalweg_storage::{JournalLimits, LogDir};
+use thalweg_storage::{JournalLimits, LogDir, WritePriority};
 
 use self::backlog::Backlog;
 use self::changes::Changes;
@@ -82,11 +82,17 @@ impl AssignmentOptions {
                 config.max_message_bytes.max(TopicConfig::default().max_message_bytes);
         }
         let mut settings = Settings::new(&self.config, &config);
+        settings.log.priority = write_priority(topic);
         if self.table.has_lost_metadata() && !topic.internal {
             settings.keep_all_records();
         }
         settings
     }
+}
+
+/// Groups go on on a full disk, even if their topic has to be created first.
+const fn write_priority(topic: &Topic) -> WritePriority {
+    if topic.internal { WritePriority::Coordinator } else { WritePriority::Ordinary }
 }
 
 /// The replicas of this broker, according to the images applied so far.

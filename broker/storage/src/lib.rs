@@ -73,7 +73,7 @@ pub use log::{
 pub use log_dir::{
     DirRefusal, DirState, FolderError, FoundFolders, Identity, LOST_METADATA_FILE, LastStop,
     LogDir, LogDirOptions, LoweredPoints, OpenDirError, Owner, RecoveryMark, RowKind,
-    SegmentAppend, SpaceShortage, SyncedMetadata,
+    SegmentAppend, SpaceShortage, SyncedMetadata, WritePriority,
 };
 pub use open_files::{OpenFileCounts, OpenFiles, Slot};
 pub use producer::{

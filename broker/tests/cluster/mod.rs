@@ -12,6 +12,7 @@ mod deletion;
 mod disks;
 mod failover;
 mod find;
+mod full_disks;
 mod groups;
 mod growth;
 mod joining;

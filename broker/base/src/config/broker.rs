@@ -268,7 +268,8 @@ settings! {
     /// Disks, files, and the threads that maintain them.
     pub struct StorageConfig in "storage" {
         /// The minimum free space on a disk. With less, its partitions are read-only until there is
-        /// enough again.
+        /// enough again. Groups, queues and open transactions go on, and may use up to seven
+        /// eighths of this space.
         free_bytes_min: ByteSize = ByteSize::gib(1),
             Allowed::Size(ByteSize::mib(1), ByteSize::gib(1024 * 1024));
         /// Log files held open at a time; 0 means half of what the system allows this process.

@@ -6,4 +6,4 @@ mod kind;
 mod problem;
 
 pub use kind::ProblemKind;
-pub use problem::Problem;
+pub use problem::{CONSUMERS_GO_ON, Problem};

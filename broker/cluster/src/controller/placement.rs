@@ -103,6 +103,16 @@ impl Placement {
         self.brokers.iter().any(|load| load.is_live)
     }
 
+    /// Lets brokers lead whose directories are troubled, but not offline.
+    pub(super) fn admit_troubled_brokers(&mut self, image: &Image) {
+        for load in &mut self.brokers {
+            load.is_live |= image.broker(load.broker).is_some_and(|broker| {
+                let has_disk = broker.directories.iter().any(|id| !broker.offline.contains(id));
+                !broker.fenced && !broker.stopping && has_disk
+            });
+        }
+    }
+
     /// Places a new partition.
     pub(super) fn place(&mut self, index: PartitionIndex, replicas: usize) -> Arc<Partition> {
         assert!(replicas <= self.brokers.len(), "the replication factor was checked before");

@@ -40,6 +40,10 @@ pub(crate) fn create(
         return Err(Refusal::TooManyTopics { name, has, max });
     }
     let mut placement = Placement::new(image);
+    // The first group must work, too, when all disks are full.
+    if asked.internal && !placement.has_live_broker() {
+        placement.admit_troubled_brokers(image);
+    }
     let partitions = if asked.replicas.is_empty() {
         let partitions = asked.partitions.unwrap_or(rules.partitions_default);
         let count = check_partitions(image, &name, 0, partitions, rules)?;

@@ -9,7 +9,7 @@ use thalweg_base::log_rate_limiter::LogRateLimiter;
 use thalweg_base::{Clock, Operation, Operations};
 use thalweg_metrics::{DirectoryMetrics, DirectoryState, amount};
 use thalweg_protocol::ErrorCode;
-use thalweg_storage::{DirState, JournalLimits, LogDir};
+use thalweg_storage::{DirState, JournalLimits, LogDir, WritePriority};
 
 use super::flusher::{Flusher, SteppedFlusher};
 use super::preparer::{Preparer, SteppedPreparer};
@@ -154,14 +154,21 @@ impl Directory {
 pub fn state_in_words(state: &DirState) -> (&'static str, String) {
     match state {
         DirState::Online => ("online", String::new()),
+        DirState::ReadOnly(shortage) if shortage.admits(WritePriority::Coordinator) => {
+            ("read-only", format!("the disk is full: {shortage}; {}", thalweg_base::CONSUMERS_GO_ON))
+        }
         DirState::ReadOnly(shortage) => ("read-only", format!("the disk is full: {shortage}")),
         DirState::Offline { reason } => ("offline", reason.to_string()),
     }
 }
 
-/// The reason why no partition can be created on this broker; `None` if a directory accepts one.
-pub fn refusal_of_all(directories: &[Arc<Directory>]) -> Option<(ErrorCode, String)> {
-    let takes_some = directories.iter().any(|it| it.dir().refusal().is_none());
+/// The reason why no partition with this priority can be created on this broker; `None` if a
+/// directory admits the partition.
+pub fn refusal_of_all(
+    directories: &[Arc<Directory>],
+    priority: WritePriority,
+) -> Option<(ErrorCode, String)> {
+    let takes_some = directories.iter().any(|it| it.dir().admits(priority));
     (!takes_some && !directories.is_empty()).then(|| no_directory(directories))
 }
 

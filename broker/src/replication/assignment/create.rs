@@ -15,12 +15,12 @@ use std::cmp::Reverse;
 use std::sync::Arc;
 
 use thalweg_protocol::{ErrorCode, TopicPartition};
-use thalweg_storage::{DirState, Log, LogError, PartitionMetadata};
+use thalweg_storage::{Log, LogError, PartitionMetadata};
 
-use super::Assignment;
 use super::folders::{Folders, OpenLog};
 use super::plan::Wanted;
 use super::strays::{has_stray, restore_metadata, restore_stray, set_aside};
+use super::{Assignment, write_priority};
 use crate::base::parallel_for_each;
 use crate::cluster::{AssignedReplica, ControllerRequest, CreatedReplica, Image, ReplicaReport};
 use crate::config::TopicOverrides;
@@ -94,14 +94,18 @@ impl Folders {
         if wanted.is_empty() {
             return Vec::new();
         }
-        let Some(placed) = self.place(wanted) else {
-            let refusal = no_directory(self.options.table.directories());
-            return wanted.iter().map(|_| Err(refusal.clone())).collect();
-        };
-        let logs = self.create_logs(&placed, defaults);
-        let results = placed.into_iter().zip(logs).map(|((_, directory), log)| match log {
-            Ok(log) => Ok(self.hold(directory, log)),
-            Err(error) => Err((error.code(), error.to_string())),
+        let directories = self.place(wanted);
+        let placed = wanted.iter().zip(&directories);
+        let placed: Vec<_> =
+            placed.filter_map(|(wanted, directory)| Some((wanted, directory.clone()?))).collect();
+        let mut logs = self.create_logs(&placed, defaults).into_iter();
+        let results = directories.into_iter().map(|directory| {
+            let directory =
+                directory.ok_or_else(|| no_directory(self.options.table.directories()))?;
+            match logs.next().expect("one result for each placed replica") {
+                Ok(log) => Ok(self.hold(directory, log)),
+                Err(error) => Err((error.code(), error.to_string())),
+            }
         });
         results.collect()
     }
@@ -174,28 +178,25 @@ impl Folders {
         Ok(None)
     }
 
-    /// Chooses a directory for each replica, if any directory is writable.
-    fn place<'a>(&self, wanted: &'a [Wanted]) -> Option<Vec<(&'a Wanted, Arc<Directory>)>> {
+    /// Chooses a directory for each replica; `None` if no directory admits the replica.
+    fn place(&self, wanted: &[Wanted]) -> Vec<Option<Arc<Directory>>> {
         let mut loads = self.loads();
-        let mut placed = Vec::with_capacity(wanted.len());
-        for wanted in wanted {
+        let place = |wanted: &Wanted| {
             let is_moving_in = wanted.entry.is_added(self.options.broker);
             let load = choose_directory(&mut loads, wanted, is_moving_in)?;
             load.partitions += 1;
-            placed.push((wanted, Arc::clone(&load.directory)));
-        }
-        Some(placed)
+            Some(Arc::clone(&load.directory))
+        };
+        wanted.iter().map(place).collect()
     }
 
-    /// The writable directories with their numbers of partitions.
+    /// The directories with their numbers of partitions.
     fn loads(&self) -> Vec<Load> {
-        let directories = self.options.table.directories().iter();
-        let usable = directories.filter(|dir| dir.dir().state() == DirState::Online);
         let load = |directory: &Arc<Directory>| Load {
             directory: Arc::clone(directory),
             partitions: self.count_in(directory.dir()),
         };
-        usable.map(load).collect()
+        self.options.table.directories().iter().map(load).collect()
     }
 }
 
@@ -207,7 +208,7 @@ struct Load {
 
 /// Chooses the directory in which a previous start created the folder before a crash or set it
 /// aside, or else the one with the fewest partitions. A replica that a move copies may be large, so
-/// it goes to the most free space, as the balancer expects.
+/// it goes to the most free space, as the balancer expects. A full disk is the last choice.
 fn choose_directory<'a>(
     loads: &'a mut [Load],
     wanted: &Wanted,
@@ -222,7 +223,9 @@ fn choose_directory<'a>(
     let free =
         |dir: &Directory| usable_bytes(dir.dir()).filter(|_| is_moving_in).map(|bytes| bytes >> 30);
     let cost = |load: &&mut Load| {
-        (!has_folder(&load.directory), Reverse(free(&load.directory)), load.partitions)
+        let is_full = load.directory.dir().is_full();
+        (!has_folder(&load.directory), is_full, Reverse(free(&load.directory)), load.partitions)
     };
-    loads.iter_mut().min_by_key(cost)
+    let priority = write_priority(&wanted.topic);
+    loads.iter_mut().filter(|load| load.directory.dir().admits(priority)).min_by_key(cost)
 }

@@ -214,7 +214,7 @@ impl Run<'_> {
             return Err(CompactionError::Interrupted);
         }
         let shared = &self.reader.shared;
-        shared.dir.before_write()?;
+        shared.dir.before_write_with(self.options.priority)?;
         let chain = FileChain::new(&shared.partition_dir, first.base_offset(), next);
         let path = chain.cleaned();
         let output = Output::create(first, &path, self.options.index_interval_bytes);

@@ -43,7 +43,7 @@ impl Allocator {
         let growth = if preallocates { active.unreserved(bytes) } else { bytes };
         let dir = &self.shared.dir;
         if growth > 0 {
-            dir.before_growth(block_end(growth))?;
+            dir.before_growth(block_end(growth), options.priority)?;
         }
         if !preallocates {
             return Ok(());

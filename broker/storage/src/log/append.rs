@@ -39,6 +39,7 @@ use super::log::Log;
 use super::mirrored::{MirroredBatches, seal_at};
 use super::roll::{SegmentFill, roll_cause, run_length};
 use crate::error::{LogError, ReadError};
+use crate::log_dir::WritePriority;
 use crate::producer::{
     Duplicate, LastMarker, Membership, OpenTransaction, PendingMarker, ProducerBatch,
     SequenceCheck, SequenceError, producer_batch,
@@ -55,11 +56,13 @@ impl Log {
         epoch: LeaderEpoch,
         now: TimestampMs,
     ) -> Result<AppendOutcome, AppendError> {
-        self.check_writable()?;
-        if let Some(outcome) = self.check_sequence(batch, now)? {
-            return Ok(outcome);
-        }
-        self.store(batch, None, epoch, now).map(AppendOutcome::Appended)
+        self.with_priority(batch.priority(), |log| {
+            log.check_writable()?;
+            if let Some(outcome) = log.check_sequence(batch, now)? {
+                return Ok(outcome);
+            }
+            log.store(batch, None, epoch, now).map(AppendOutcome::Appended)
+        })
     }
 
     /// Returns the outcome if the batch must not be written now.
@@ -256,11 +259,13 @@ impl Log {
         epoch: LeaderEpoch,
         now: TimestampMs,
     ) -> Result<AppendedMarker, AppendError> {
-        self.check_writable()?;
         let record = ControlRecord { marker, coordinator_epoch: number.get() };
         let bytes = record.to_batch(pair.id, pair.epoch, now);
         let batch = CheckedBatch::new(BatchHeader::decode(&bytes)?, bytes);
-        let appended = self.store(&batch, Some(record), epoch, now)?;
+        let appended = self.with_priority(WritePriority::Transaction, |log| {
+            log.check_writable()?;
+            log.store(&batch, Some(record), epoch, now)
+        })?;
         Ok(self.appended_marker(pair, appended.base_offset, number, false))
     }
 
@@ -478,7 +483,7 @@ impl Log {
 
     /// Fails while the directory accepts no writes.
     fn check_writable(&self) -> Result<(), AppendError> {
-        Ok(self.shared.dir.before_write()?)
+        Ok(self.shared.dir.before_write_with(self.options.priority)?)
     }
 
     /// Gives a new batch its offsets, writes it and publishes it. `marker` is its content if it is

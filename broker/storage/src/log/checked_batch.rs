@@ -4,6 +4,7 @@ use bytes::Bytes;
 use thalweg_protocol::TransactionNumber;
 use thalweg_protocol::batch::BatchHeader;
 
+use crate::log_dir::WritePriority;
 use crate::producer::{Continuation, Membership, ProducerBatch, producer_batch};
 
 /// A batch that has passed [`check_produced`](thalweg_protocol::batch::check_produced), with its
@@ -16,6 +17,7 @@ pub struct CheckedBatch {
     permit: Option<TransactionNumber>,
     /// The stored batch that is known to have the same records.
     original: Option<BatchHeader>,
+    priority: WritePriority,
 }
 
 impl CheckedBatch {
@@ -25,7 +27,25 @@ impl CheckedBatch {
     /// If `header` does not describe exactly `bytes`.
     pub fn new(header: BatchHeader, bytes: Bytes) -> Self {
         assert_eq!(header.total_bytes(), bytes.len(), "a checked batch is exactly its bytes");
-        Self { header, bytes, continuation: Continuation::Never, permit: None, original: None }
+        Self {
+            header,
+            bytes,
+            continuation: Continuation::Never,
+            permit: None,
+            original: None,
+            priority: WritePriority::Ordinary,
+        }
+    }
+
+    /// The batch, with a priority that lets [`Log::append`](crate::Log::append) store it on a full
+    /// disk.
+    #[must_use]
+    pub fn with_priority(self, priority: WritePriority) -> Self {
+        Self { priority, ..self }
+    }
+
+    pub(super) const fn priority(&self) -> WritePriority {
+        self.priority
     }
 
     /// The batch of a producer that continues its sequence after a pause, however long, like those

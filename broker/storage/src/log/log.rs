@@ -33,7 +33,7 @@ use super::options::LogOptions;
 use super::producers::Producers;
 use super::split::Splitter;
 use crate::error::LogError;
-use crate::log_dir::SegmentAppend;
+use crate::log_dir::{SegmentAppend, WritePriority};
 use crate::producer::ProducerTable;
 use crate::read::{LogReader, Shared};
 use crate::segment::Segments;
@@ -115,6 +115,33 @@ impl Log {
         self.options = options;
     }
 
+    /// Runs `append` with at least this priority, which matters only on a full disk.
+    pub fn with_priority<T>(
+        &mut self,
+        priority: WritePriority,
+        append: impl FnOnce(&mut Self) -> T,
+    ) -> T {
+        let usual = self.options.priority;
+        self.options.priority = usual.max(priority);
+        let appended = append(self);
+        self.options.priority = usual;
+        appended
+    }
+
+    /// The priority of the next batches from a leader with this high watermark. Disks do not fill
+    /// at the same moment, so a full follower may lack records that precede a marker.
+    pub fn priority_of_copies(&self, high_watermark: Offset) -> WritePriority {
+        if high_watermark > self.log_end() {
+            // The leader commits without this replica.
+            WritePriority::Ordinary
+        } else if self.shared.dir.is_full() && self.producers().oldest_open().is_some() {
+            // The search visits all producers, so only a full disk pays for it.
+            WritePriority::Transaction
+        } else {
+            WritePriority::Awaited
+        }
+    }
+
     pub const fn producers(&self) -> &ProducerTable {
         self.producers.table()
     }
@@ -164,7 +191,7 @@ impl Log {
             return Ok(());
         }
         // A new file is a change, too: the clean mark has to be removed before it.
-        self.shared.dir.before_write()?;
+        self.shared.dir.before_write_with(self.options.priority)?;
         self.open_next_segment()
     }
 

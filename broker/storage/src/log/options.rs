@@ -3,6 +3,7 @@
 
 use thalweg_protocol::batch::TimestampType;
 
+use crate::log_dir::WritePriority;
 use crate::producer::ProducerLimits;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -30,6 +31,8 @@ pub struct LogOptions {
     pub timestamp_type: TimestampType,
     /// Whether blocks are reserved ahead of the writes.
     pub preallocate: bool,
+    /// The lowest priority of the writes of this log, including its creation and compaction.
+    pub priority: WritePriority,
     /// Idempotent producers whose state is kept, at most.
     pub producers_max: usize,
     /// The state of a producer that was idle for longer is removed.
@@ -66,6 +69,7 @@ impl Default for LogOptions {
             compaction: None,
             timestamp_type: TimestampType::CreateTime,
             preallocate: true,
+            priority: WritePriority::Ordinary,
             producers_max: 10_000,
             producer_expiration_ms: DAY_MS,
             tracks_origin: false,

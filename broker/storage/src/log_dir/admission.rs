@@ -4,7 +4,7 @@
 //! The *clean mark* is a file that a clean stop leaves, and that must be removed before the first
 //! change. The *gate* (`state.rs`) has one flag for each obstacle to a write: `MARKED`, `FULL` and
 //! `OFFLINE`. The *reserve* (`reserve.rs`) is a file whose blocks are released for checkpoints and
-//! deletions on a full disk.
+//! deletions on a full disk. A write with a *priority* (`priority.rs`) may pass the flag `FULL`.
 
 use std::io;
 
@@ -13,6 +13,7 @@ use thalweg_foundation::defects::{self, Defect};
 use super::error::DirRefusal;
 use super::last_stop::distrust_page_cache;
 use super::open::LogDir;
+use super::priority::WritePriority;
 use super::space::SpaceShortage;
 use super::state::{DirState, FULL, MARKED, OFFLINE};
 use crate::fs::{Resource, Space, is_full};
@@ -42,32 +43,54 @@ impl LogDir {
     /// clean stop durably removes the clean mark.
     #[inline]
     pub fn before_write(&self) -> Result<(), DirRefusal> {
+        self.before_write_with(WritePriority::Ordinary)
+    }
+
+    /// Like [`before_write`](Self::before_write), for a write that may go on on a full disk.
+    #[inline]
+    pub(crate) fn before_write_with(&self, priority: WritePriority) -> Result<(), DirRefusal> {
         match self.gate.closed() {
             0 => Ok(()),
+            closed if self.admits(priority) => self.pass(closed, OFFLINE),
             closed => self.pass(closed, FULL | OFFLINE),
+        }
+    }
+
+    /// Whether the directory accepts writes with this priority now.
+    pub fn admits(&self, priority: WritePriority) -> bool {
+        match self.gate.state() {
+            DirState::Online => true,
+            DirState::ReadOnly(shortage) => shortage.admits(priority),
+            DirState::Offline { .. } => false,
         }
     }
 
     /// Call this before a log allocates `bytes`. A fast writer could fill the disk between two
     /// regular checks of the free space, so this repeats the check when the space that it found is
     /// used up.
-    pub(crate) fn before_growth(&self, bytes: u64) -> Result<(), DirRefusal> {
-        if !self.take_free_bytes(bytes) {
+    pub(crate) fn before_growth(
+        &self,
+        bytes: u64,
+        priority: WritePriority,
+    ) -> Result<(), DirRefusal> {
+        if !self.space.take(bytes, priority) {
             let free = self.check_space();
-            if !self.take_free_bytes(bytes)
+            if !self.space.take(bytes, priority)
                 && let Some(free) = free
             {
                 self.space.note_refusal(bytes);
                 self.set_full(free);
+                // No priority helps a write that does not fit.
+                return self.before_write();
             }
         }
-        self.before_write()
+        self.before_write_with(priority)
     }
 
     /// Takes `bytes` of the space that the last check found above the minimum. If that is not
     /// enough, takes nothing and returns false.
     pub(crate) fn take_free_bytes(&self, bytes: u64) -> bool {
-        self.space.take(bytes)
+        self.space.take(bytes, WritePriority::Ordinary)
     }
 
     /// Call this before records are deleted or truncated. Like
@@ -99,7 +122,7 @@ impl LogDir {
         Ok(())
     }
 
-    /// Whether the directory accepts no writes for lack of space.
+    /// Whether the directory accepts no ordinary writes for lack of space.
     pub fn is_full(&self) -> bool {
         self.gate.closed() & (FULL | OFFLINE) == FULL
     }

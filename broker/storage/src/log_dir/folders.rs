@@ -16,6 +16,7 @@ use thalweg_protocol::TopicPartition;
 
 use super::error::{DirRefusal, FolderError};
 use super::open::{LogDir, is_known};
+use super::priority::WritePriority;
 use crate::fs::Syncs;
 use crate::state::{FolderName, FolderState, METADATA_FILE, PartitionMetadata, checkpoint};
 
@@ -79,8 +80,17 @@ impl LogDir {
         partition: TopicPartition,
         metadata: &PartitionMetadata,
     ) -> Result<PathBuf, FolderError> {
+        self.create_folder_with(partition, metadata, WritePriority::Ordinary)
+    }
+
+    pub(crate) fn create_folder_with(
+        &self,
+        partition: TopicPartition,
+        metadata: &PartitionMetadata,
+        priority: WritePriority,
+    ) -> Result<PathBuf, FolderError> {
         let syncs = Syncs::at_once();
-        self.begin_folder(partition, metadata, &syncs)?;
+        self.begin_folder(partition, metadata, priority, &syncs)?;
         self.finish_folder(partition, &syncs)?;
         Ok(self.folder(partition))
     }
@@ -91,13 +101,14 @@ impl LogDir {
         &self,
         partition: TopicPartition,
         metadata: &PartitionMetadata,
+        priority: WritePriority,
         syncs: &Syncs,
     ) -> Result<(), FolderError> {
         let folder = self.folder(partition);
         if self.fs().exists(&folder) && !self.is_unfinished(&folder) {
             return Err(FolderError::Exists { partition, folder });
         }
-        self.before_write()?;
+        self.before_write_with(priority)?;
         // The partition may have been here before, and its old checkpoint values must not apply.
         self.forget_points(&[partition])?;
         let file = folder.join(METADATA_FILE);

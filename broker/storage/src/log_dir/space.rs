@@ -7,14 +7,15 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use thalweg_foundation::{MutexExt, readable_size};
 
-use crate::fs::{Resource, Space};
+use super::priority::WritePriority;
+use crate::fs::{BLOCK_BYTES, Resource, Space};
 
 /// Counts the space that logs take, so that a write need not ask the file system.
 pub(super) struct FreeSpace {
     /// The directory becomes read-only when less is free.
     free_bytes_min: u64,
-    /// Bytes that logs may still allocate before the free space has to be checked again.
-    free_bytes_left: AtomicU64,
+    /// The free bytes at the last check, less the bytes that logs have taken since.
+    free_bytes: AtomicU64,
     /// The result of the last check of the free space.
     last_space: Mutex<Option<Space>>,
     /// The most bytes that a log could not allocate since writes stopped.
@@ -25,7 +26,7 @@ impl FreeSpace {
     pub(super) fn new(free_bytes_min: u64) -> Self {
         Self {
             free_bytes_min,
-            free_bytes_left: AtomicU64::new(0),
+            free_bytes: AtomicU64::new(0),
             last_space: Mutex::default(),
             refused_bytes: AtomicU64::new(0),
         }
@@ -39,24 +40,22 @@ impl FreeSpace {
         *self.last_space.locked() = space;
     }
 
-    /// Lets logs take the part of `free` bytes that lies above the minimum.
     pub(super) fn set_free(&self, free: u64) {
-        let left = match self.free_bytes_min {
-            // The file system itself reports a full disk.
-            0 => u64::MAX,
-            floor => free.saturating_sub(floor),
-        };
-        self.free_bytes_left.store(left, Ordering::Relaxed);
+        // Without a minimum, the file system itself reports a full disk.
+        let free = if self.free_bytes_min == 0 { u64::MAX } else { free };
+        self.free_bytes.store(free, Ordering::Relaxed);
     }
 
+    /// The bytes above the minimum.
     pub(super) fn bytes_left(&self) -> u64 {
-        self.free_bytes_left.load(Ordering::Relaxed)
+        self.free_bytes.load(Ordering::Relaxed).saturating_sub(self.free_bytes_min)
     }
 
-    /// Takes nothing and returns false if fewer than `bytes` are left.
-    pub(super) fn take(&self, bytes: u64) -> bool {
-        let take = |left: u64| left.checked_sub(bytes);
-        self.free_bytes_left.fetch_update(Ordering::Relaxed, Ordering::Relaxed, take).is_ok()
+    /// Takes nothing and returns false if fewer than `bytes` are left for this priority.
+    pub(super) fn take(&self, bytes: u64, priority: WritePriority) -> bool {
+        let floor = priority.floor(self.free_bytes_min);
+        let take = |free: u64| (free.saturating_sub(floor) >= bytes).then(|| free - bytes);
+        self.free_bytes.fetch_update(Ordering::Relaxed, Ordering::Relaxed, take).is_ok()
     }
 
     pub(super) fn note_refusal(&self, bytes: u64) {
@@ -75,7 +74,7 @@ impl FreeSpace {
     }
 }
 
-/// Why a log directory accepts no writes, in bytes.
+/// Why a log directory accepts no ordinary writes, in bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SpaceShortage {
     /// The free space at the last check.
@@ -86,6 +85,14 @@ pub struct SpaceShortage {
     pub resume: u64,
     /// No file can be created, however many bytes are free.
     pub lacks_inodes: bool,
+}
+
+impl SpaceShortage {
+    /// Whether writes with this priority go on. Without a minimum, no space is set aside for them.
+    pub fn admits(&self, priority: WritePriority) -> bool {
+        let floor = priority.floor(self.free_min);
+        floor < self.free_min && self.free.saturating_sub(floor) >= BLOCK_BYTES as u64
+    }
 }
 
 impl fmt::Display for SpaceShortage {

@@ -19,7 +19,7 @@ use super::space::SpaceShortage;
 pub enum DirState {
     /// All operations work.
     Online,
-    /// Reads and deletions work. Writes are rejected for lack of space.
+    /// Reads and deletions work. Writes need a priority that the shortage admits.
     ReadOnly(SpaceShortage),
     /// Only records below the synced end can be read. Ends with the process.
     Offline {

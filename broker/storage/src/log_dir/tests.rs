@@ -563,13 +563,13 @@ fn refused_request_takes_no_space() {
 fn writes_resume_once_there_is_space_for_the_refused_one() {
     let disk = SimDisk::new(1);
     let (dir, left) = with_free_space(&disk);
-    dir.before_growth(left + 1).unwrap_err();
+    dir.before_growth(left + 1, WritePriority::Ordinary).unwrap_err();
     dir.check_space();
     assert!(matches!(dir.state(), DirState::ReadOnly { .. }), "{:?}", dir.state());
     disk.set_capacity(Some(5 * FLOOR));
     dir.check_space();
     assert_eq!(dir.state(), DirState::Online);
-    dir.before_growth(left + 1).unwrap();
+    dir.before_growth(left + 1, WritePriority::Ordinary).unwrap();
 }
 
 /// Its records can still be read, or deleted to free space.

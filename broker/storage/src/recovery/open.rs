@@ -38,7 +38,7 @@ impl Log {
         options: LogOptions,
         now: TimestampMs,
     ) -> Result<Self, LogError> {
-        dir.create_folder(partition, metadata)?;
+        dir.create_folder_with(partition, metadata, options.priority)?;
         let checkpointed = CheckpointedState::NEW;
         Ok(Self::open_from_state(dir, partition, options, &checkpointed, now)?.0)
     }
@@ -101,7 +101,7 @@ impl Log {
         let share_all = steps.directories.values().all(|(_, syncs)| syncs.are_shared());
         let steps = if share_all { Steps { run_jobs: &on_cores, ..steps } } else { steps };
         let begun = steps.take(metadata, |log, metadata, syncs| {
-            Ok(log.dir.begin_folder(log.partition, metadata, syncs)?)
+            Ok(log.dir.begin_folder(log.partition, metadata, log.options.priority, syncs)?)
         });
         let states = steps.take(begun, |log, (), syncs| {
             log.dir.finish_folder(log.partition, syncs)?;

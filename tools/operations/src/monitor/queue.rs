@@ -7,6 +7,7 @@ use std::iter::Sum;
 
 use schemars::JsonSchema;
 use serde::Serialize;
+use thalweg_base::CONSUMERS_GO_ON;
 use thalweg_client::{
     Admin, BrokerId, DescribedBroker, DescribedGroup, GroupDetails, LostLocks, PartitionIndex,
     QueuePartition, TopicId,
@@ -145,8 +146,8 @@ impl Queues {
         }
     }
 
-    /// Marks the queues with a lag whose coordinator has a full disk. Sends no request unless one
-    /// of `brokers` has a full disk.
+    /// Marks the queues with a lag whose coordinator has no space even for their state. Sends no
+    /// request unless one of `brokers` has a full disk.
     async fn find_full_disks(&mut self, admin: &Admin, brokers: &[DescribedBroker]) {
         if brokers.iter().all(|broker| full_directories(broker).next().is_none()) {
             return;
@@ -156,7 +157,8 @@ impl Queues {
             let Some(broker) = brokers.iter().find(|it| it.id == coordinator.broker) else {
                 continue;
             };
-            let full = full_directories(broker).count();
+            let full =
+                full_directories(broker).filter(|it| !it.reason.ends_with(CONSUMERS_GO_ON)).count();
             // It is not known which disk stores the queue's state. So if only some disks are full,
             // the queue counts as stopped only if it finishes no records.
             let is_stopped = full > 0 && (full == broker.directories.len() || !queue.is_advancing);

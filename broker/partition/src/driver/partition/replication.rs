@@ -556,7 +556,8 @@ impl Partition {
         let log = self.open(&mut guard)?;
         self.repair_state.accept_tail();
         let log_end = log.log_end();
-        let appended = append(log);
+        let priority = log.priority_of_copies(leaders.high_watermark);
+        let appended = log.with_priority(priority, append);
         let has_grown = log.log_end() > log_end;
         let wants_preparation = log.wants_preparation();
         let unprepared_appends = log.take_unprepared_appends();

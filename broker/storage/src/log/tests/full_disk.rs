@@ -5,6 +5,7 @@ use thalweg_protocol::{ProducerPair, TransactionNumber};
 
 use super::reset::power_cut;
 use super::*;
+use crate::WritePriority;
 
 const RESERVE_BYTES: u64 = 384 << 10;
 const VALUE_BYTES: usize = 10_000;
@@ -81,6 +82,37 @@ impl Fixture {
         let bytes: u64 = files.iter().map(length).sum();
         assert_eq!(bytes / BATCH_BYTES, batches, "{bytes} bytes in {files:?}");
     }
+}
+
+#[test]
+fn each_priority_stops_at_its_own_limit() {
+    use WritePriority::{Awaited, Coordinator, Ordinary, Transaction};
+    const CAPACITY: u64 = 3 << 20;
+    for preallocate in [false, true] {
+        let disk = SimDisk::new(1);
+        disk.set_capacity(Some(CAPACITY));
+        let options = LogOptions { segment_bytes: 300_000, preallocate, ..LogOptions::default() };
+        let mut it = Fixture::on(disk, options, 2 << 20);
+        for (priority, limit_kib) in
+            [(Ordinary, 2048), (Awaited, 1024), (Transaction, 512), (Coordinator, 256)]
+        {
+            let urgent = batch(1, VALUE_BYTES).with_priority(priority);
+            while it.log().append(&urgent, LeaderEpoch::FIRST, NOW).is_ok() {}
+            let free_kib = (CAPACITY - it.disk.used_bytes()) >> 10;
+            assert!(free_kib.abs_diff(limit_kib) < 64, "{priority:?} leaves {free_kib} KiB");
+            it.log().append(&batch(1, 1), LeaderEpoch::FIRST, NOW).unwrap_err();
+        }
+        assert!(it.dir.is_full());
+        assert_eq!(it.disk.stats().refused_as_full, 0);
+    }
+}
+
+#[test]
+fn follower_that_no_commit_needs_gets_no_priority() {
+    let mut it = Fixture::new();
+    it.append(3);
+    assert_eq!(it.log().priority_of_copies(offset(3)), WritePriority::Awaited);
+    assert_eq!(it.log().priority_of_copies(offset(4)), WritePriority::Ordinary);
 }
 
 #[test]
