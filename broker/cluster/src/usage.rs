@@ -80,6 +80,12 @@ impl DiskUsage {
         self.log_bytes.saturating_add(self.free_bytes)
     }
 
+    /// Whether at most a hundredth of the capacity is free. Such a disk may fill, and be freed by
+    /// retention, between two reports.
+    pub(crate) const fn is_nearly_full(&self) -> bool {
+        self.free_bytes <= self.capacity() / 100
+    }
+
     /// Whether `bytes` of logs would fill more than this share of the capacity.
     pub fn is_exceeded_by(&self, bytes: u64, percent: u8) -> bool {
         let allowed = u128::from(self.capacity()) * u128::from(percent);

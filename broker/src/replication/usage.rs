@@ -35,7 +35,8 @@ pub(crate) fn sync_median(table: &Table) -> Option<Duration> {
 /// offline.
 pub(super) fn usable_bytes(dir: &LogDir) -> Option<u64> {
     let space = dir.last_space().filter(|_| !dir.is_offline())?;
-    Some(space.free.saturating_sub(dir.free_bytes_min()))
+    // A full directory stays read-only a little above its minimum.
+    Some(if dir.is_full() { 0 } else { space.free.saturating_sub(dir.free_bytes_min()) })
 }
 
 fn empty_disk(dir: &LogDir) -> Option<DiskUsage> {

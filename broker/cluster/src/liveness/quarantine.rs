@@ -6,7 +6,7 @@
 //! | `loss` blames it for lost packets | packet loss |
 //! | it sends heartbeats, but three probes in a row of the controller fail, or two of each of two brokers | unreachable |
 //! | its median sync is above 200 ms and ten times that of the others, for 4 s | slow disk |
-//! | its second outage within ten minutes: it was fenced without a clean stop, or it alone had a troubled directory | flapping |
+//! | its second outage within ten minutes: it was fenced without a clean stop, or it alone had a troubled directory that was not full | flapping |
 //!
 //! Quarantine outlasts the last sign. That time doubles with each relapse within an hour.
 //!
@@ -26,7 +26,7 @@ use thalweg_protocol::{BrokerEpoch, BrokerId};
 use super::loss::Loss;
 use crate::metadata::image::{Broker, Image};
 use crate::metadata::sickness::Sickness;
-use crate::usage::Usage;
+use crate::usage::{DiskUsage, Usage};
 
 /// The number of failed probes in a row after which a broker is unreachable.
 const FAILED_PROBES_MAX: u32 = 3;
@@ -48,7 +48,7 @@ const SLOW_FACTOR: u32 = 10;
 /// The time for which a disk has to be slow.
 const SLOW_FOR: Duration = Duration::from_secs(4);
 
-/// The age after which a report of sync times no longer counts.
+/// The age after which a report of sync times or free space no longer counts.
 const REPORT_AGE_MAX: Duration = Duration::from_secs(10);
 
 /// Two outages within this time are a sign.
@@ -83,6 +83,8 @@ struct History {
     has_trouble: bool,
     /// When the last trouble with its directories began.
     trouble_began: Option<Duration>,
+    /// When it last reported a disk that is full, or nearly full.
+    last_full: Option<Duration>,
     last_outage: Option<Duration>,
     /// Whether an outage has followed another since the last decision.
     has_flapped: bool,
@@ -144,6 +146,10 @@ impl Quarantine {
         let Some(began) = history.trouble_began.filter(|_| had_trouble && !has_trouble) else {
             return;
         };
+        // A full disk has its own problem and remedy, and works again as soon as it has space.
+        if history.last_full.is_some_and(|full| full + REPORT_AGE_MAX >= began) {
+            return;
+        }
         let shares = |other: &&History| {
             other.trouble_began.is_some_and(|theirs| theirs + COMMON_WITHIN >= began)
         };
@@ -161,7 +167,7 @@ impl Quarantine {
         }
     }
 
-    /// Notes a broker's sync times, and those of its complaints about other brokers that count.
+    /// Notes a broker's sync times and space, and those of its complaints that count.
     pub(super) fn reported(
         &mut self,
         usage: &Usage,
@@ -172,6 +178,9 @@ impl Quarantine {
             if *broker == usage.broker {
                 history.syncs =
                     usage.sync_median.map(|median| SyncReport { median, received: now });
+                if usage.disks.iter().any(DiskUsage::is_nearly_full) {
+                    history.last_full = Some(now);
+                }
             } else if usage.unreachable.contains(broker) && counts(*broker) {
                 *history.complaints.entry(usage.broker).or_default() += 1;
             } else {

@@ -4,6 +4,7 @@
 use super::*;
 use crate::metadata::record::VotersChanged;
 use crate::metadata::voters::{VoterId, Voters};
+use crate::usage::DiskUsage;
 
 impl World {
     /// Brokers 1 to 3 are the voters.
@@ -193,6 +194,23 @@ fn disk_that_hangs_again_and_again_is_a_sign() {
     let mut world = World::with_voters(3);
     world.stall_twice(&[3]);
     assert_eq!(world.sick(), [(3, Sickness::Flapping)]);
+}
+
+#[test]
+fn disk_that_fills_again_and_again_is_no_sign() {
+    let mut world = World::with_voters(3);
+    let incarnation = world.known(3).incarnation;
+    let full = DiskUsage { directory: directory(id(3)), log_bytes: 1 << 30, free_bytes: 0 };
+    for _ in 0..2 {
+        let beat = Heartbeat { troubled: vec![full.directory], ..heartbeat(3, incarnation) };
+        world.liveness.heartbeat(&world.image, &beat);
+        world.pass(1, &[1, 2]);
+        world.liveness.reported(&Usage { disks: vec![full], ..Usage::new(id(3), incarnation) });
+        world.pass(15, &ALL);
+    }
+    assert_eq!(world.sick(), []);
+    world.stall_twice(&[3]);
+    assert_eq!(world.sick(), [(3, Sickness::Flapping)], "later stalls are not excused");
 }
 
 #[test]
