@@ -68,7 +68,7 @@ impl ShortageWaiter {
             if self.log_limiter.is_new(&resource.to_string(), now) {
                 tracing::warn!(file = %path.display(), "file operations wait: {resource}");
             }
-            if resource != Resource::Inodes {
+            if !matches!(resource, Resource::Inodes | Resource::Space) {
                 self.open_files.close_some();
             }
             std::thread::park_timeout(pause);
@@ -88,7 +88,10 @@ impl Waiter for ShortageWaiter {
         let reporting = self.reporting.locked();
         self.waiting.fetch_add(1, Ordering::Relaxed);
         let problem = format!("file operations wait: {resource}");
-        self.readiness.report(PART, ProblemKind::DescriptorsExhausted, problem);
+        // A full directory reports itself.
+        if resource != Resource::Space {
+            self.readiness.report(PART, ProblemKind::DescriptorsExhausted, problem);
+        }
         drop(reporting);
         block_here(|| self.repeat(resource, path, retry));
         let _reporting = self.reporting.locked();

@@ -24,6 +24,7 @@ use super::output::Output;
 use super::request::WithLog;
 use crate::error::LogError;
 use crate::log::Log;
+use crate::log_dir::LogDir;
 use crate::producer::Abort;
 use crate::read::LogReader;
 use crate::segment::{BadRange, IndexBuilder, PartitionDir, Segment, Segments};
@@ -137,7 +138,7 @@ pub(super) fn exchange(
         drop(shared.partition_dir.fs.remove(&path));
         return Err(if open { CompactionError::Interrupted } else { CompactionError::Closed });
     };
-    let renamed = rename_files(group, chain, &new);
+    let renamed = rename_files(&shared.dir, group, chain, &new);
     drop(exclusive);
     renamed.map_err(|error| {
         // The list of segments does not match the folder any more. Only a restart can repair that.
@@ -193,6 +194,7 @@ fn replace_in_list(log: &Log, group: &[&Arc<Segment>], new: &Arc<Segment>) -> bo
 
 /// Renames the files. Each step is durable before the next one begins.
 fn rename_files(
+    dir: &LogDir,
     group: &[&Arc<Segment>],
     chain: &FileChain<'_>,
     new: &Arc<Segment>,
@@ -200,12 +202,12 @@ fn rename_files(
     let partition_dir = chain.partition_dir;
     let sync = || partition_dir.fs.sync_folder(&partition_dir.path);
     partition_dir.withdraw_rewrite_marks(chain.base..chain.end)?;
-    mark_valid(chain, new)?;
+    mark_valid(dir, chain, new)?;
     for old in group {
-        old.retire()?;
+        dir.complete_rename(|| old.retire())?;
     }
     sync()?;
-    new.slot().rename(&chain.log())?;
+    dir.complete_rename(|| new.slot().rename(&chain.log()))?;
     sync()?;
     new.checksums().install(new.path(FileKind::Checksums));
     new.flush_indexes();
@@ -223,11 +225,11 @@ fn rename_files(
 }
 
 /// Gives the new file the name with which a start completes the swap.
-fn mark_valid(chain: &FileChain<'_>, new: &Segment) -> std::io::Result<()> {
+fn mark_valid(dir: &LogDir, chain: &FileChain<'_>, new: &Segment) -> std::io::Result<()> {
     if planted(Defect::RemoveBeforeSwap) {
         return Ok(());
     }
-    new.slot().rename(&chain.path(Stage::Swap))?;
+    dir.complete_rename(|| new.slot().rename(&chain.path(Stage::Swap)))?;
     chain.partition_dir.fs.sync_folder(&chain.partition_dir.path)
 }
 

@@ -1,4 +1,4 @@
-//! The resources other than bytes that a file system may lack for a while, and the wait for them.
+//! The resources that a file system may lack for a while, and the wait for them.
 
 use std::fmt::{self, Debug};
 use std::io;
@@ -11,6 +11,7 @@ pub enum Resource {
     ProcessDescriptors,
     SystemDescriptors,
     Inodes,
+    Space,
 }
 
 impl Resource {
@@ -39,6 +40,7 @@ impl fmt::Display for Resource {
             Self::Inodes => {
                 "the file system has no free inodes (see `df -i`); delete topics or other files"
             }
+            Self::Space => "the disk has no free block; delete topics or other files",
         })
     }
 }

@@ -39,6 +39,7 @@ use super::log::Log;
 use super::mirrored::{MirroredBatches, seal_at};
 use super::roll::{SegmentFill, roll_cause, run_length};
 use crate::error::{LogError, ReadError};
+use crate::fs::is_full;
 use crate::log_dir::WritePriority;
 use crate::producer::{
     Duplicate, LastMarker, Membership, OpenTransaction, PendingMarker, ProducerBatch,
@@ -397,7 +398,7 @@ impl Log {
         older.pop();
         // Before the new file is created, because it may need the name of one of them.
         for segment in older.iter().filter(|segment| !segment.is_retired()) {
-            let retired = segment.retire();
+            let retired = shared.dir.complete_rename(|| segment.retire());
             retired.map_err(|error| {
                 AppendError::report(&self.shared, "retire", segment.log_path(), &error)
             })?;
@@ -412,7 +413,7 @@ impl Log {
         // So that one of the two files exists after a crash.
         self.folder.sync_now().map_err(|error| self.as_append_error(error))?;
         let empty = Arc::clone(&self.active.segment);
-        let retired = empty.retire();
+        let retired = shared.dir.complete_rename(|| empty.retire());
         retired.map_err(|error| {
             AppendError::report(&self.shared, "retire", empty.log_path(), &error)
         })?;
@@ -558,8 +559,9 @@ impl Log {
         let at = self.log_end();
         // After a crash, half a batch at the end would look like a torn write. And a shorter batch
         // written over it would leave the rest of it behind.
-        let cleaned = self.active.segment.truncate_file(self.active.position);
+        let clean = || self.active.segment.truncate_file(self.active.position);
         let dir = &self.shared.dir;
+        let cleaned = dir.waiting_for_space(is_full, clean);
         if dir.failed(&format!("cannot write {}", path.display()), error) && cleaned.is_ok() {
             return AppendError::StorageFull { path, at };
         }

@@ -198,7 +198,8 @@ impl Log {
             // segment at a time, each after a sync, so that there is never a gap.
             self.folder.sync_if_dirty()?;
             let path = segment.log_path();
-            segment.retire().map_err(|error| self.failed("retire", &path, error))?;
+            let retired = shared.dir.complete_rename(|| segment.retire());
+            retired.map_err(|error| self.failed("retire", &path, error))?;
             drop(segment.remove());
             self.shared.folder_names.changed();
             removed.segments += 1;

@@ -61,6 +61,17 @@ impl Folder {
         Ok(())
     }
 
+    /// Like [`mark_start`](Self::mark_start), but waits for space. Without the mark, a start takes
+    /// the offsets that a reset has skipped for lost records.
+    pub(super) fn mark_start_after_reset(&mut self, to: Offset) -> io::Result<()> {
+        let dir = Arc::clone(&self.shared.dir);
+        let marked = dir.waiting_for_space(is_full, || {
+            self.mark_start(to)?;
+            self.start_mark.map(drop).ok_or_else(|| io::Error::from(io::ErrorKind::StorageFull))
+        });
+        marked.or_else(|error| if is_full(&error) { Ok(()) } else { Err(error) })
+    }
+
     /// Creates an empty file, unless a truncation that failed has left it.
     pub(super) fn create_mark(&self, mark: &Path) -> Result<(), LogError> {
         let fs = &self.shared.partition_dir.fs;

@@ -33,6 +33,7 @@ use super::options::LogOptions;
 use super::producers::Producers;
 use super::split::Splitter;
 use crate::error::LogError;
+use crate::fs::is_full;
 use crate::log_dir::{SegmentAppend, WritePriority};
 use crate::producer::ProducerTable;
 use crate::read::{LogReader, Shared};
@@ -211,9 +212,8 @@ impl Log {
         let path = self.active.segment.log_path();
         // The next file first: if the disk is full, nothing has changed yet.
         let next = self.allocator.create_segment(base_offset, &self.options)?;
-        if let Err(error) = self.active.finish() {
-            // Even on a full disk: the next file would hide any records that were still appended to
-            // this one.
+        if let Err(error) = self.shared.dir.waiting_for_space(is_full, || self.active.finish()) {
+            // The next file would hide any records that were still appended to this file.
             self.shared.dir.fail(&format!("cannot close {}: {error}", path.display()));
         }
         self.shared.dir.check_online()?;

@@ -24,6 +24,7 @@ use crate::fs::is_full;
 use crate::log_dir::LoweredPoints;
 use crate::producer::ProducerTable;
 use crate::segment::{AbortedIndex, Segment, Segments};
+use crate::state::checkpoint::CheckpointError;
 use crate::state::{CompactionProgress, EpochTable, FileKind, ResetMark};
 
 /// An empty file: the names in the folder may not be on stable storage, because a truncation was
@@ -139,7 +140,7 @@ impl<'a> OngoingTruncation<'a> {
             // ones.
             let log_start = self.plan.end.min(self.old_end);
             let write = || shared.dir.write_log_starts([(shared.partition, log_start)]);
-            shared.dir.waiting_for_inodes(write)?;
+            shared.dir.waiting_for_space(CheckpointError::is_full, write)?;
         }
         Ok(())
     }
@@ -164,7 +165,7 @@ impl<'a> OngoingTruncation<'a> {
     fn retire_obsolete(&self) -> Result<(), LogError> {
         let log = &*self.log;
         let retire = |segment: &Arc<Segment>| {
-            let retired = segment.retire();
+            let retired = log.shared.dir.complete_rename(|| segment.retire());
             retired.map_err(|error| log.failed("retire", &segment.log_path(), error))
         };
         let left = || self.obsolete.iter().filter(|segment| !segment.is_retired()).rev();
@@ -195,7 +196,7 @@ impl<'a> OngoingTruncation<'a> {
         drop(log.shared.partition_dir.fs.remove(&folder.join(TRUNCATION_FILE)));
         if self.plan.is_emptying() {
             // Not earlier: old segments that a crash leaves must keep their old start.
-            let marked = log.folder.mark_start(end);
+            let marked = log.folder.mark_start_after_reset(end);
             marked.map_err(|error| log.failed("record the log start in", &folder, error))?;
         }
         // Not earlier: this syncs the folder, and the new segment must not become durable together
@@ -210,7 +211,7 @@ impl<'a> OngoingTruncation<'a> {
 
     /// Handles a step that has failed. Once the new segment exists, files and memory no longer
     /// agree, and only the recovery of the next start can repair that. So the directory goes
-    /// offline, even if it is merely full.
+    /// offline. On a full disk, the steps wait for space instead of failing.
     pub(super) fn abandon(&self, error: &LogError) {
         if self.active.is_some() {
             self.log.shared.dir.fail(&format!("a truncation was interrupted: {error}"));

@@ -17,7 +17,6 @@ use super::priority::WritePriority;
 use super::space::SpaceShortage;
 use super::state::{DirState, FULL, MARKED, OFFLINE};
 use crate::fs::{Resource, Space, is_full};
-use crate::state::checkpoint::CheckpointError;
 
 /// Writes resume with this many free inodes: a segment, its two indexes and a checkpoint.
 const FREE_INODES_MIN: u64 = 4;
@@ -182,26 +181,32 @@ impl LogDir {
         }
     }
 
-    /// Runs a write of an operation that has no way back. If it finds no inode, waits for inodes.
-    pub(crate) fn waiting_for_inodes(
+    /// Runs a step of an operation that has no way back. If the disk is full, the directory becomes
+    /// read-only, and the step is repeated until there is space or the broker stops. So the step
+    /// must not sync bytes that it does not write again.
+    pub(crate) fn waiting_for_space<E>(
         &self,
-        mut write: impl FnMut() -> Result<(), CheckpointError>,
-    ) -> Result<(), CheckpointError> {
-        let is_full =
-            |written: &Result<(), _>| written.as_ref().is_err_and(CheckpointError::is_full);
-        let mut written = write();
-        if is_full(&written)
-            && self.lacks_inodes()
+        is_full: impl Fn(&E) -> bool,
+        mut step: impl FnMut() -> Result<(), E>,
+    ) -> Result<(), E> {
+        let mut result = step();
+        if result.as_ref().is_err_and(&is_full)
             && let Some(waiter) = self.fs.waiter()
         {
-            waiter.wait(Resource::Inodes, &self.path, &mut || {
-                let had_inodes = !self.lacks_inodes();
-                written = write();
-                // Also stop waiting if the write has failed for lack of bytes.
-                had_inodes || !is_full(&written)
+            self.set_full(self.free_bytes());
+            let resource = if self.lacks_inodes() { Resource::Inodes } else { Resource::Space };
+            waiter.wait(resource, &self.path, &mut || {
+                result = step();
+                !result.as_ref().is_err_and(&is_full)
             });
         }
-        written
+        result
+    }
+
+    /// Renames a file in an operation that has no way back. The new name may need a block, which
+    /// comes from the reserve or [after a wait](Self::waiting_for_space).
+    pub(crate) fn complete_rename(&self, rename: impl Fn() -> io::Result<()>) -> io::Result<()> {
+        self.waiting_for_space(is_full, || self.with_reserve(is_full, &rename))
     }
 
     fn lacks_inodes(&self) -> bool {

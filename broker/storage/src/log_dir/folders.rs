@@ -17,7 +17,7 @@ use thalweg_protocol::TopicPartition;
 use super::error::{DirRefusal, FolderError};
 use super::open::{LogDir, is_known};
 use super::priority::WritePriority;
-use crate::fs::Syncs;
+use crate::fs::{Syncs, is_full};
 use crate::state::{FolderName, FolderState, METADATA_FILE, PartitionMetadata, checkpoint};
 
 /// The content of a log directory.
@@ -224,8 +224,9 @@ impl LogDir {
         action: &'static str,
     ) -> Result<(), FolderError> {
         self.before_delete()?;
-        let renamed = self.fs().rename(folder, target).and_then(|()| self.sync_names());
-        renamed.map_err(|source| self.folder_failed(folder, action, source))
+        let renamed = self.with_reserve(is_full, || self.fs().rename(folder, target));
+        let synced = renamed.and_then(|()| self.sync_names());
+        synced.map_err(|source| self.folder_failed(folder, action, source))
     }
 
     /// Removes a folder that [`delete_folder`](Self::delete_folder) or [`folders`](Self::folders)

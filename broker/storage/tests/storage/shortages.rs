@@ -5,6 +5,7 @@
 use std::error::Error;
 use std::path::Path;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use thalweg_protocol::batch::{BatchBuilder, BatchHeader, Compression, NO_HEADERS};
 use thalweg_protocol::{
@@ -29,13 +30,19 @@ struct Relief(SimDisk);
 
 impl Waiter for Relief {
     fn wait(&self, _: Resource, _: &Path, retry: &mut dyn FnMut() -> bool) {
-        self.0.set_free_inodes(None);
+        free_space(&self.0);
         assert!(retry());
     }
 
     fn is_waiting(&self) -> bool {
         false
     }
+}
+
+fn free_space(disk: &SimDisk) {
+    disk.set_free_inodes(None);
+    disk.set_renames_left(None);
+    disk.set_capacity(None);
 }
 
 struct Broker {
@@ -200,4 +207,62 @@ fn inodes_may_end_at_every_creation() {
         }
     }
     assert!(named > 50, "only {named} runs were refused");
+}
+
+/// Runs the workload once for each number of calls after which `plan` lets the disk fill.
+fn check_full_disk_stays_online(plan: fn(&SimDisk, u64), calls_max: u64) {
+    let mut refused = 0;
+    for calls in 0..=calls_max {
+        let disk = SimDisk::new(1);
+        let mut broker = Broker::start(patient(&disk));
+        plan(&disk, calls);
+        for (number, step) in workload().into_iter().enumerate() {
+            let Err(error) = step(&mut broker) else { continue };
+            assert!(!broker.dir.is_offline(), "{calls} calls, step {number}: {error}");
+            assert!(calls < calls_max, "the workload has more calls");
+            refused += 1;
+            free_space(&disk);
+            broker.dir.check_space();
+            step(&mut broker)
+                .unwrap_or_else(|error| panic!("{calls} calls, step {number}: {error}"));
+        }
+        free_space(&disk);
+        check_after_restart(&disk);
+    }
+    assert!(refused > 20, "only {refused} runs were refused");
+}
+
+#[test]
+#[ignore = "slow: takes seconds"]
+fn space_may_end_at_every_rename() {
+    check_full_disk_stays_online(|disk, calls| disk.set_renames_left(Some(calls)), 200);
+}
+
+#[test]
+#[ignore = "slow: takes seconds"]
+fn space_may_end_at_every_write() {
+    let plan = |disk: &SimDisk, calls: u64| {
+        let filled = disk.clone();
+        let writes = AtomicU64::new(0);
+        disk.during_write(move || {
+            if writes.fetch_add(1, Ordering::Relaxed) == calls {
+                filled.set_capacity(Some(0));
+            }
+        });
+    };
+    check_full_disk_stays_online(plan, 400);
+}
+
+/// A file system that copies on write needs space even to shorten a file.
+#[test]
+fn roll_waits_for_space_to_close_its_segment() {
+    let disk = SimDisk::new(1);
+    let mut broker = Broker::start(patient(&disk));
+    broker.open().unwrap();
+    broker.append().unwrap();
+    disk.refuse_length();
+    broker.log().roll().unwrap();
+    assert!(broker.dir.is_full());
+    broker.dir.check_space();
+    broker.append().unwrap();
 }

@@ -115,6 +115,11 @@ impl SimDisk {
         self.state().plan.refused_opens = Some(BTreeSet::new());
     }
 
+    /// Sets how many more renames find space for their new name; `None` for unlimited.
+    pub fn set_renames_left(&self, renames: Option<u64>) {
+        self.state().plan.renames_left = renames;
+    }
+
     /// Sets how many more files and folders can be created; `None` for unlimited. Removals free no
     /// inode, as if another program took it at once.
     pub fn set_free_inodes(&self, inodes: Option<u64>) {

@@ -114,6 +114,11 @@ impl FileSystem for SimDisk {
         if replaced.is_some() && state.is_folder(node) {
             return Err(error(io::ErrorKind::NotADirectory, to));
         }
+        if state.plan.renames_left == Some(0) {
+            state.stats.refused_as_full += 1;
+            return Err(error(io::ErrorKind::StorageFull, to));
+        }
+        state.plan.renames_left = state.plan.renames_left.map(|left| left - 1);
         state.folder_mut(parent, from)?.rename(from_name, to_name, node);
         Ok(())
     }

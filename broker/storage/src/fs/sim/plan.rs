@@ -27,6 +27,8 @@ pub(super) struct Plan {
     pub(super) refused_opens: Option<BTreeSet<PathBuf>>,
     /// The number of files and folders that can still be created. Removals do not raise it.
     pub(super) free_inodes: Option<u64>,
+    /// The number of renames that succeed before all further renames find the disk full.
+    pub(super) renames_left: Option<u64>,
     /// Bytes of files that cannot be read.
     pub(super) unreadable: Vec<(NodeId, Range<usize>)>,
     pub(super) during_sync: Option<Hook>,
