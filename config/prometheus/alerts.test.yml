@@ -266,10 +266,8 @@ tests:
   - name: ThalwegDiskFillsSoon is silent
     interval: 1m
     input_series:
-      - series: 'thalweg_log_directory_free_bytes{job="thalweg",instance="one",directory="/data"}'
-        values: '1000000x120'
-      - series: 'thalweg_log_directory_free_min_bytes{job="thalweg",instance="one",directory="/data"}'
-        values: '1000x120'
+      - series: 'thalweg_log_directory_full_in_seconds{job="thalweg",instance="one",directory="/data"}'
+        values: '0x120'
     alert_rule_test:
       - eval_time: 90m
         alertname: ThalwegDiskFillsSoon
@@ -278,10 +276,8 @@ tests:
   - name: ThalwegDiskFillsSoon rings
     interval: 1m
     input_series:
-      - series: 'thalweg_log_directory_free_bytes{job="thalweg",instance="one",directory="/data"}'
-        values: '1000000-5000x120'
-      - series: 'thalweg_log_directory_free_min_bytes{job="thalweg",instance="one",directory="/data"}'
-        values: '1000x120'
+      - series: 'thalweg_log_directory_full_in_seconds{job="thalweg",instance="one",directory="/data"}'
+        values: '14400-60x120'
     alert_rule_test:
       - eval_time: 90m
         alertname: ThalwegDiskFillsSoon
@@ -293,7 +289,7 @@ tests:
               job: thalweg
             exp_annotations:
               summary: 'The disk of /data on one will be full within four hours.'
-              description: 'It fills as fast as in the last half hour.'
+              description: '`thalweg cluster check` names the topics that grow.'
 
   - name: ThalwegCorruption is silent
     interval: 1m

@@ -80,13 +80,13 @@ groups:
           description: '{{ $value | humanizePercentage }} are left before it takes no writes.'
 
       - alert: ThalwegDiskFillsSoon
-        expr: 'predict_linear(thalweg_log_directory_free_bytes[30m], 4 * 3600) < thalweg_log_directory_free_min_bytes'
-        for: 15m
+        expr: 'thalweg_log_directory_full_in_seconds > 0'
+        for: 2m
         labels:
           severity: ticket
         annotations:
           summary: 'The disk of {{ $labels.directory }} on {{ $labels.instance }} will be full within four hours.'
-          description: 'It fills as fast as in the last half hour.'
+          description: '`thalweg cluster check` names the topics that grow.'
 
       - alert: ThalwegCorruption
         expr: 'thalweg_corrupt_ranges_total > 0'

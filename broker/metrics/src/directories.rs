@@ -20,6 +20,8 @@ declare_metrics! {
             "The size of its disk.";
         pub free_bytes_min: Gauge = "thalweg_log_directory_free_min_bytes", Bytes, ["directory"],
             "With less free space it takes no writes: `storage.free_bytes_min`.";
+        pub full_in_seconds: Gauge = "thalweg_log_directory_full_in_seconds", Seconds, ["directory"],
+            "Time until the growth of its topics fills its disk; 0 unless that is expected within four hours.";
         pub log_bytes: Gauge = "thalweg_log_directory_log_bytes", Bytes, ["directory"],
             "Size of its logs without preallocated blocks.";
         states for STATES: [Gauge; STATES.len()] =

@@ -69,5 +69,5 @@ pub use messages::{
 pub(crate) use placement::MetadataPlacement;
 pub use repairs::uncompacted;
 pub use usage::measure_usage;
-pub(crate) use usage::sync_median;
+pub(crate) use usage::{sync_median, usable_bytes};
 pub(crate) use witnesses::Witnesses;

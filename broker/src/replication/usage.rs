@@ -33,7 +33,7 @@ pub(crate) fn sync_median(table: &Table) -> Option<Duration> {
 
 /// The bytes that can be written to the directory before it becomes read-only. `None` if it is
 /// offline.
-pub(super) fn usable_bytes(dir: &LogDir) -> Option<u64> {
+pub(crate) fn usable_bytes(dir: &LogDir) -> Option<u64> {
     let space = dir.last_space().filter(|_| !dir.is_offline())?;
     // A full directory stays read-only a little above its minimum.
     Some(if dir.is_full() { 0 } else { space.free.saturating_sub(dir.free_bytes_min()) })

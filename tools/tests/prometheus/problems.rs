@@ -30,7 +30,7 @@ const WITHOUT_ALERT: &[(&str, &[ProblemKind])] = &[
 const WITHOUT_ENTRY: &[(&str, &str)] = &[
     (
         "a rate, a trend or a past event, which needs the history that Prometheus keeps",
-        "Restarts DiskFillsSoon ProduceSlow SyncSlow Errors ConnectionsRefused MalformedRequests MovesStuck IsrUnstable \
+        "Restarts ProduceSlow SyncSlow Errors ConnectionsRefused MalformedRequests MovesStuck IsrUnstable \
          UncleanElection LoginsFailing TokenKeysStale AuditIncomplete",
     ),
     (

@@ -12,6 +12,7 @@ use thalweg_protocol::ErrorCode;
 use thalweg_storage::{DirState, JournalLimits, LogDir, WritePriority};
 
 use super::flusher::{Flusher, SteppedFlusher};
+use super::forecast::Forecast;
 use super::preparer::{Preparer, SteppedPreparer};
 use super::tick_list::TickList;
 
@@ -32,6 +33,7 @@ pub struct Directory {
     flusher: Flusher,
     preparer: Preparer,
     metrics: Arc<DirectoryMetrics>,
+    forecast: arc_swap::ArcSwapOption<Forecast>,
     /// Changes of logs, which write to the disk.
     changes: Operations,
     fault_log: LogRateLimiter,
@@ -55,6 +57,7 @@ impl Directory {
             flusher,
             preparer,
             metrics,
+            forecast: arc_swap::ArcSwapOption::empty(),
             changes: Operations::default(),
             fault_log: LogRateLimiter::default(),
             has_new_copies: AtomicBool::new(false),
@@ -121,9 +124,20 @@ impl Directory {
         &self.metrics
     }
 
+    /// `None` unless the disk will soon be full.
+    pub fn forecast(&self) -> Option<Arc<Forecast>> {
+        self.forecast.load_full().filter(|_| self.dir.state() == DirState::Online)
+    }
+
+    pub fn set_forecast(&self, forecast: Option<Forecast>) {
+        self.forecast.store(forecast.map(Arc::new));
+    }
+
     /// Updates the metrics; `log_bytes` is the size of its logs.
     pub fn show(&self, log_bytes: u64) {
         self.metrics.log_bytes.set(amount(log_bytes));
+        let full_in = self.forecast().map_or(Duration::ZERO, |forecast| forecast.full_in);
+        self.metrics.full_in_seconds.set(full_in.as_secs_f64());
         self.metrics.pinned_bytes.set(amount(self.dir.pinned_bytes()));
         self.metrics.shared_syncs.absolute(self.dir.shared_syncs());
         let journal = &self.metrics.journal;
@@ -154,9 +168,10 @@ impl Directory {
 pub fn state_in_words(state: &DirState) -> (&'static str, String) {
     match state {
         DirState::Online => ("online", String::new()),
-        DirState::ReadOnly(shortage) if shortage.admits(WritePriority::Coordinator) => {
-            ("read-only", format!("the disk is full: {shortage}; {}", thalweg_base::CONSUMERS_GO_ON))
-        }
+        DirState::ReadOnly(shortage) if shortage.admits(WritePriority::Coordinator) => (
+            "read-only",
+            format!("the disk is full: {shortage}; {}", thalweg_base::CONSUMERS_GO_ON),
+        ),
         DirState::ReadOnly(shortage) => ("read-only", format!("the disk is full: {shortage}")),
         DirState::Offline { reason } => ("offline", reason.to_string()),
     }

@@ -26,6 +26,7 @@ pub(crate) fn own_problems(services: &Services, readiness: &Readiness) -> Vec<Ow
     if image.brokers().len() == 1 {
         problems.extend(table.directories().iter().filter_map(|it| disk(me, it)));
     }
+    problems.extend(table.directories().iter().filter_map(|it| filling_disk(me, it, &image)));
     problems.extend(offline_replicas(&image, table));
     problems.extend(open_replicas(table));
     problems.extend(older_disks(&image, table));
@@ -57,6 +58,23 @@ fn disk(me: BrokerId, directory: &Directory) -> Option<OwnProblem> {
         return None;
     };
     Some(OwnProblem::new(kind, format!("broker {me} {problem}"), detail))
+}
+
+fn filling_disk(me: BrokerId, directory: &Directory, image: &Image) -> Option<OwnProblem> {
+    let forecast = directory.forecast()?;
+    let time = match forecast.full_in.as_secs() / 60 {
+        0..=1 => "a minute".to_owned(),
+        minutes @ 2..120 => format!("{minutes} minutes"),
+        minutes => format!("{} hours", minutes / 60),
+    };
+    let path = directory.dir().path().display();
+    let summary = format!("the disk of {path} on broker {me} will be full in about {time}");
+    let topics = forecast.topics.iter().filter_map(|(topic, bytes_per_second)| {
+        let hourly = thalweg_foundation::readable_size(bytes_per_second.saturating_mul(3600));
+        Some(format!("{} grows by {hourly} an hour", image.topic(*topic)?.name))
+    });
+    let detail = topics.collect::<Vec<_>>().join(", ");
+    Some(OwnProblem::new(ProblemKind::DiskFillsSoon, summary, &detail))
 }
 
 fn offline_replicas(image: &Image, table: &Table) -> Option<OwnProblem> {

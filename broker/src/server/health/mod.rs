@@ -1,12 +1,15 @@
 //! Notices that this broker is sick, reports it, and sends clients to other brokers.
 //!
 //! `diagnosis` is the pure decision and `monitor` its driver. `usage` reports to the controller,
-//! which compares the brokers. All tasks run on the runtime for control, and never touch a disk.
+//! which compares the brokers. `space` drives the forecast of full disks. All tasks run on the
+//! runtime for control, and never touch a disk.
 
 mod diagnosis;
 mod monitor;
 mod pulse;
+mod space;
 mod usage;
 
 pub(super) use monitor::{Monitor, Vitals};
+pub(super) use space::forecast_space;
 pub(super) use usage::UsageReporter;

@@ -30,7 +30,7 @@ use crate::replication::{
     AfterRestart, AssignmentDriver, FolderThread, LeaderSessions, ReplicationOptions, Witnesses,
 };
 use crate::server::clock_watch::{ClockWatch, ClockWatchOptions};
-use crate::server::health::{Monitor, UsageReporter, Vitals};
+use crate::server::health::{Monitor, UsageReporter, Vitals, forecast_space};
 use crate::server::listener_context::{BrokerIdentity, ClientService};
 use crate::server::peers::PeerLinks;
 
@@ -370,7 +370,8 @@ impl Parts {
             clock: Arc::clone(&listening.clock),
         };
         self.spawn("health", async move {
-            tokio::join!(monitor.run(), usage.run());
+            let forecasts = forecast_space(&usage.table, &usage.metadata, &*usage.clock);
+            tokio::join!(monitor.run(), usage.run(), forecasts);
         });
     }
 }

@@ -1,0 +1,38 @@
+//! Measures the logs of each disk for the forecast of its space.
+
+use crate::base::Clock;
+use crate::cluster::{Image, MetadataHandle};
+use crate::partition::{Directory, FORECAST_INTERVAL, Forecaster, MeasuredLog, Table};
+use crate::replication::usable_bytes;
+
+/// Runs as long as the broker.
+pub(in crate::server) async fn forecast_space(
+    table: &Table,
+    metadata: &MetadataHandle,
+    clock: &dyn Clock,
+) {
+    let mut disks: Vec<_> =
+        table.directories().iter().map(|directory| (directory, Forecaster::default())).collect();
+    loop {
+        for (directory, forecaster) in &mut disks {
+            let logs = logs_in_sync(table, directory, &metadata.image());
+            let usable = usable_bytes(directory.dir()).unwrap_or(0);
+            directory.set_forecast(forecaster.measure(&logs, usable, clock.now()));
+        }
+        tokio::time::sleep(FORECAST_INTERVAL).await;
+    }
+}
+
+/// A replica that catches up grows fast, but only to the size of its leader.
+fn logs_in_sync(table: &Table, directory: &Directory, image: &Image) -> Vec<MeasuredLog> {
+    let mut replicas = table.held_by(directory.dir().directory_id());
+    replicas.retain(|replica| {
+        image.partition(replica.at()).is_some_and(|entry| entry.isr.contains(&table.me()))
+    });
+    let logs = replicas.iter().map(|replica| MeasuredLog {
+        at: replica.at(),
+        bytes: replica.reader().bytes_on_disk(),
+        options: replica.settings().log.clone(),
+    });
+    logs.collect()
+}
