@@ -11,7 +11,7 @@
 //!
 //! A replica or voter *counts* if it could take over now. Its broker must run, answer, and not be
 //! the broker to stop. A replica must also be healthy and in sync; a voter needs its Raft log, and
-//! a broker that is not sick.
+//! before a stop a broker that is not sick.
 //!
 //! | after the stop | verdict |
 //! |---|---|
@@ -290,12 +290,13 @@ impl Check<'_> {
     }
 
     fn voter_counts(&self, voter: BrokerId) -> bool {
+        // Voters with full disks still vote, as a working controller proves. No stop relies on it.
+        let may_be_sick = self.stop.is_none() && self.contact.is_current;
         self.stays_reachable(voter)
             && !self.contact.without_vote.contains(&voter)
-            && self
-                .image
-                .broker(voter)
-                .is_some_and(|broker| is_well(broker) && broker.troubled.is_empty())
+            && self.image.broker(voter).is_some_and(|broker| {
+                !broker.fenced && !broker.stopping && (may_be_sick || broker.troubled.is_empty())
+            })
     }
 
     fn voters(&self, result: &mut CheckResult) {

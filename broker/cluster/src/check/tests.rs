@@ -183,6 +183,14 @@ fn unwell_broker_counts_neither_as_replica_nor_as_voter() {
 }
 
 #[test]
+fn voters_with_full_disks_are_a_majority() {
+    let mut cluster = Cluster::of_three();
+    cluster.broker(2).troubled = vec![directory(2)];
+    cluster.broker(3).troubled = vec![directory(3)];
+    assert_eq!(cluster.problems(None), ["broker-sick", "broker-sick"]);
+}
+
+#[test]
 fn replica_that_still_copies_does_not_count() {
     let mut cluster = Cluster::of_three();
     cluster.change(|partition| partition.recovering = ids(&[3]));
