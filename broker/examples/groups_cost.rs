@@ -119,7 +119,7 @@ impl Bench {
             has_current_lease: true,
             is_upgraded: true,
             has_queues: true,
-            stores_departures: true,
+            has_upkeep: true,
             doubt_ms: Some(0),
             save_bytes_elsewhere: 0,
         };

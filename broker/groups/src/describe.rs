@@ -14,11 +14,10 @@ use crate::member::Member;
 use crate::offsets::own_epoch;
 use crate::options::{GroupContext, Topics};
 use crate::partitions::Partitions;
-use crate::rebalance::by_topic;
 use crate::record::Name;
 use crate::request::{
     CommittedOffset, DescribedGroup, DescribedMember, DescribedOffset, GroupState, ListedGroup,
-    Subscription,
+    Subscription, by_topic,
 };
 use crate::state::Groups;
 
@@ -204,7 +203,7 @@ impl Group {
 fn describe_member(id: &Name, member: &Member, context: &GroupContext<'_>) -> DescribedMember {
     let stored = member.stored.as_ref();
     let age = context.now.since(member.last_heartbeat).as_millis();
-    DescribedMember {
+    let described = DescribedMember {
         member: id.to_string(),
         instance: member.instance().map(str::to_owned),
         client: stored.map(|stored| stored.client.clone()).unwrap_or_default(),
@@ -215,5 +214,6 @@ fn describe_member(id: &Name, member: &Member, context: &GroupContext<'_>) -> De
         owned: by_topic(&member.owned(), context.topics),
         target: by_topic(&member.target, context.topics),
         classic: None,
-    }
+    };
+    DescribedMember { classic: member.is_guest().then(|| described.classic_bytes()), ..described }
 }

@@ -137,10 +137,16 @@ pub enum GroupError {
     /// The group has members that are subscribed to the topic.
     #[error("group {group:?} has members and is subscribed to topic {topic}; stop them first")]
     Subscribed { group: String, topic: String },
-    /// The group has members that use the other protocol.
-    #[error("group {group:?} has members that use the {kind} protocol; stop them first")]
+    /// A member of the other protocol can join a classic group only between rebalances.
+    #[error("the classic members of group {group:?} are rebalancing; join again in a moment")]
+    AwaitsRebalance { group: String },
+    /// The group has members of the other protocol, and cannot have both kinds.
+    #[error(
+        "group {group:?} has members that use the {kind} protocol; stop them first: the protocols cannot share the group, because {reason}"
+    )]
     Kind {
         group: String,
+        reason: &'static str,
         /// The protocol of its members.
         kind: GroupKind,
     },
@@ -242,6 +248,7 @@ impl GroupError {
             Self::NotOwned { .. } => ErrorCode::NotOwned,
             Self::UnknownTopic { .. } => ErrorCode::UnknownTopic,
             Self::UnknownPartition { .. } => ErrorCode::UnknownPartition,
+            Self::AwaitsRebalance { .. } => ErrorCode::CoordinatorLoading,
             Self::Kind { .. }
             | Self::Protocols { .. }
             | Self::IsQueue { .. }

@@ -24,7 +24,7 @@ use crate::state::Groups;
 
 /// Makes the stored departures of a group match its former topics.
 pub(crate) fn note_departures(groups: &mut Groups, name: &Name, context: &GroupContext<'_>) {
-    if !context.stores_departures {
+    if !context.has_upkeep {
         return;
     }
     let Some(group) = groups.table.get(name) else { return };

@@ -122,8 +122,8 @@ pub(crate) fn check_join_limits(
         check_group_limit(groups, group, context)?;
         return check_member_limit(groups, group, context);
     };
-    if known.members.len() >= groups.options.members_max {
-        let members = known.members.len();
+    let members = known.count();
+    if members >= groups.options.members_max {
         return Err(GroupError::GroupFull { group: group.to_owned(), members });
     }
     check_member_limit(groups, group, context)

@@ -24,7 +24,7 @@ pub(crate) struct Member {
     pub(crate) deadline: Monotonic,
     /// The time of its last heartbeat.
     pub(crate) last_heartbeat: Monotonic,
-    /// The deadline for releasing revoked partitions.
+    /// The deadline for releasing revoked partitions, and for the next join of a guest.
     pub(crate) drain: Option<Monotonic>,
     /// The partitions that it last reported as owned.
     pub(crate) reported: Option<Partitions>,
@@ -98,6 +98,21 @@ impl Member {
     /// Whether it is a static member that has left temporarily.
     pub(crate) fn is_away(&self) -> bool {
         self.current.epoch == MemberEpoch::LEAVE_FOR_A_WHILE
+    }
+
+    /// The assignor that a guest was told to use; `None` for other members.
+    pub(crate) fn classic_protocol(&self) -> Option<&str> {
+        self.stored.as_ref()?.classic_protocols.first().map(String::as_str)
+    }
+
+    /// Whether it uses the classic protocol: see `classic/guests.rs`.
+    pub(crate) fn is_guest(&self) -> bool {
+        self.classic_protocol().is_some()
+    }
+
+    /// Starts the drain timeout, unless it runs already.
+    pub(crate) fn begin_drain(&mut self, now: Monotonic) {
+        self.drain = self.drain.or(Some(now.plus(self.drain_timeout())));
     }
 
     /// The instance id of a static member.

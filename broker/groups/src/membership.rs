@@ -12,17 +12,18 @@ use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::MemberEpoch;
 
 use crate::assignor::assignor;
+use crate::classic::{make_consumer, plan_guests};
 use crate::error::GroupError;
-use crate::group::new_consumer_group;
-use crate::kind::{GroupKind, Role};
+use crate::kind::Role;
 use crate::limits::{check_count, check_join_limits, check_named_group};
 use crate::member::Member;
 use crate::options::GroupContext;
+use crate::partitions::Partitions;
 use crate::queue::{existing_queue, make_queue};
 use crate::record::{Name, Record};
 use crate::request::{Heartbeat, HeartbeatAnswer, Subscription};
 use crate::state::Groups;
-use crate::stored::{Current, StoredGroup, StoredMember};
+use crate::stored::{Current, StoredMember};
 use crate::subscription::{check_names, compile_pattern, keep_pattern, note_viewer};
 
 /// The maximum length of a member or instance id, in bytes.
@@ -164,55 +165,50 @@ fn join(
         drain_timeout_ms: or_default(beat.drain_timeout_ms, groups.options.drain_timeout_ms),
         assignor: beat.assignor.clone(),
         subscription: beat.subscription(&Subscription::default()),
+        classic_protocols: Vec::new(),
     };
-    let before = predecessor(groups, beat)?;
-    if before.is_none() {
+    let guests = plan_guests(groups, &group, context)?;
+    if predecessor(groups, beat)?.is_none() {
         check_join_limits(groups, beat, context)?;
     }
     // Compile the pattern last, after every check that can reject the join.
     let pattern = compile_pattern(groups, &beat.group, &stored.subscription)?;
     if role == Role::Consumer {
-        make_consumer(groups, &group);
+        make_consumer(groups, &group, guests, context);
     } else {
         make_queue(groups, &group, context.wall);
     }
-    if let Some(before) = before {
+    // The predecessor may be among the new guests.
+    if let Some(before) = predecessor(groups, beat)? {
         take_over(groups, &group, &before, &id);
     }
-    if groups.member(&group, &id).is_none_or(|member| member.stored.as_ref() != Some(&stored)) {
-        groups.write(Record::Member(Arc::clone(&group), Arc::clone(&id), Some(stored)));
-        groups.change(&group);
-    }
-    if let Some(member) = groups.member(&group, &id) {
-        member.touch(context.now);
-        member.reported = None;
-    }
+    store_member(groups, &group, &id, stored, context);
     keep_pattern(groups, &group, &id, pattern);
     Ok(())
 }
 
-/// Creates the group, or changes the kind of an empty one. Its offsets stay.
-fn make_consumer(groups: &mut Groups, name: &Name) {
-    let stored = groups.table.get(name).and_then(|group| group.stored.as_ref());
-    let fresh = new_consumer_group(None);
-    let stored = match stored {
-        Some(stored) if stored.kind == GroupKind::Consumer => return,
-        Some(stored) => StoredGroup { epoch: stored.epoch, ..fresh },
-        None => fresh,
-    };
-    if groups.table.get(name).is_some_and(|group| group.classic.generation.is_some()) {
-        groups.write(Record::Generation(Arc::clone(name), None));
+/// Stores the properties of a joining member, and starts its session.
+pub(crate) fn store_member(
+    groups: &mut Groups,
+    group: &Name,
+    id: &Name,
+    stored: StoredMember,
+    context: &GroupContext<'_>,
+) {
+    if groups.member(group, id).is_none_or(|member| member.stored.as_ref() != Some(&stored)) {
+        groups.write(Record::Member(Arc::clone(group), Arc::clone(id), Some(stored)));
+        groups.change(group);
     }
-    groups.write(Record::Group(Arc::clone(name), Some(stored)));
+    if let Some(member) = groups.member(group, id) {
+        member.touch(context.now);
+        member.reported = None;
+    }
 }
 
 /// The member that the joining one replaces: itself if it is known, or the absent static member
 /// with the same instance.
 fn predecessor(groups: &Groups, beat: &Heartbeat) -> Result<Option<Name>, GroupError> {
     let Some(group) = groups.table.get(beat.group.as_str()) else { return Ok(None) };
-    if !group.classic.is_empty() {
-        return Err(GroupError::Kind { group: beat.group.clone(), kind: GroupKind::Classic });
-    }
     let known = group.members.get_key_value(beat.member.as_str());
     if let Some((id, member)) = known {
         if member.instance() != beat.instance.as_deref() {
@@ -226,7 +222,8 @@ fn predecessor(groups: &Groups, beat: &Heartbeat) -> Result<Option<Name>, GroupE
     if planted(Defect::TakeOverLiveInstance) {
         return Ok(Some(Arc::clone(holder)));
     }
-    if !member.is_away() {
+    // A static guest stops without leaving, so its successor cannot wait for that.
+    if !member.is_away() && !member.is_guest() {
         return Err(GroupError::InstanceInUse {
             group: beat.group.clone(),
             instance: instance.clone(),
@@ -238,7 +235,7 @@ fn predecessor(groups: &Groups, beat: &Heartbeat) -> Result<Option<Name>, GroupE
 }
 
 /// Transfers the partitions of the absent member `before`, which reads nothing at the moment.
-fn take_over(groups: &mut Groups, group: &Name, before: &Name, id: &Name) {
+pub(crate) fn take_over(groups: &mut Groups, group: &Name, before: &Name, id: &Name) {
     let Some(found) = groups.table.get(group) else { return };
     let Some(known) = found.members.get(before) else { return };
     if before == id && !known.is_away() {
@@ -251,8 +248,8 @@ fn take_over(groups: &mut Groups, group: &Name, before: &Name, id: &Name) {
     let current = Current {
         epoch: MemberEpoch::JOIN,
         previous: MemberEpoch::JOIN,
-        assigned: known.current.assigned.iter().filter(is_owned).collect(),
-        revoking: known.current.revoking.iter().filter(is_owned).collect(),
+        assigned: known.current.assigned.shared_with(&target).iter().filter(is_owned).collect(),
+        revoking: Partitions::NONE,
     };
     let stored = known.stored.clone();
     if before != id {
@@ -362,7 +359,7 @@ fn leave_for_a_while(
         epoch: MemberEpoch::LEAVE_FOR_A_WHILE,
         previous: MemberEpoch::LEAVE_FOR_A_WHILE,
         assigned: member.current.assigned.shared_with(&member.target),
-        revoking: crate::partitions::Partitions::NONE,
+        revoking: Partitions::NONE,
     };
     groups.write(Record::Current(group, id, Some(current)));
     Ok(answer_to_leave(groups, beat))
@@ -415,6 +412,8 @@ fn overdue(member: &Member, processed_until: Monotonic) -> Option<&'static str> 
     }
     if member.deadline <= processed_until {
         Some("no heartbeat within its session timeout")
+    } else if drain && member.is_guest() {
+        Some("no join within its rebalance timeout")
     } else if drain && !member.current.revoking.is_empty() {
         Some("revoked partitions not released within its drain timeout")
     } else {

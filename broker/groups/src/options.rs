@@ -198,8 +198,8 @@ pub struct GroupContext<'a> {
     pub is_upgraded: bool,
     /// Whether the cluster has metadata version 5, which queues and copied offsets need.
     pub has_queues: bool,
-    /// Whether the cluster has metadata version 7, which stores when a group has left a topic.
-    pub stores_departures: bool,
+    /// Whether the cluster has metadata version 7, which departures from topics and guests need.
+    pub has_upkeep: bool,
 }
 
 impl GroupContext<'_> {

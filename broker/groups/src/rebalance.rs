@@ -32,7 +32,7 @@ use crate::options::{GroupContext, TopicChanges, Topics};
 use crate::partitions::Partitions;
 use crate::pattern::Matched;
 use crate::record::{Name, Record};
-use crate::request::{AssignedTopic, Heartbeat, HeartbeatAnswer};
+use crate::request::{Heartbeat, HeartbeatAnswer, by_topic};
 use crate::state::Groups;
 use crate::stored::{Current, StoredGroup};
 use crate::subscribed::Subscribed;
@@ -221,7 +221,7 @@ pub(crate) fn resolve_topics(
     }
 }
 
-fn count_unowned(groups: &mut Groups, name: &Name, context: &GroupContext<'_>) {
+pub(crate) fn count_unowned(groups: &mut Groups, name: &Name, context: &GroupContext<'_>) {
     if let Some(group) = groups.table.get_mut(name) {
         let unowned = group.unowned();
         group.figures.unowned(unowned, context.now);
@@ -312,16 +312,6 @@ fn candidate<'a>(id: &'a Name, member: &'a Member) -> Candidate<'a> {
         topics: &member.topics,
         before: &member.target,
     }
-}
-
-/// Groups partitions by topic and adds the names, for members and descriptions.
-pub(crate) fn by_topic(partitions: &Partitions, topics: &dyn Topics) -> Vec<AssignedTopic> {
-    let named = |(topic, partitions)| AssignedTopic {
-        topic,
-        name: topics.name_of(topic).unwrap_or_default().to_owned(),
-        partitions,
-    };
-    partitions.by_topic().map(named).collect()
 }
 
 const fn after(epoch: GroupEpoch) -> GroupEpoch {

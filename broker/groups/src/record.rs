@@ -26,9 +26,9 @@ use crate::pending_offsets::{
 use crate::queue::Save;
 use crate::request::CommittedOffset;
 use crate::stored::{
-    Current, StoredGroup, StoredMember, put_current, put_group, put_i64, put_member, put_offset,
-    put_partition, put_partitions, take_current, take_group, take_i64, take_member, take_offset,
-    take_partition, take_partitions,
+    Current, GUEST_VERSION, StoredGroup, StoredMember, put_current, put_group, put_i64, put_member,
+    put_offset, put_partition, put_partitions, take_current, take_group, take_i64, take_member,
+    take_offset, take_partition, take_partitions,
 };
 use crate::transaction::{StoredTransaction, put_transaction, take_transaction};
 
@@ -82,7 +82,7 @@ pub enum RecordError {
     #[error(transparent)]
     Decode(#[from] DecodeError),
     /// A later release wrote the value.
-    #[error("a record of kind {kind} has version {version}; this release knows up to 0")]
+    #[error("a record of kind {kind} has version {version}, which only a later release knows")]
     Version { kind: u16, version: u16 },
 }
 
@@ -104,7 +104,7 @@ const SAVE: u16 = 15;
 const QUEUE_TOPIC: u16 = 16;
 const DEPARTURE: u16 = 17;
 
-/// The version of all values so far.
+/// The version of all values but those of guests.
 const VERSION: u16 = 0;
 
 impl Record {
@@ -181,7 +181,11 @@ impl Record {
     /// The record's value; `None` deletes the key.
     pub fn value(&self) -> Option<Bytes> {
         let mut writer = Writer::with_capacity(64);
-        writer.u16(VERSION);
+        let version = match self {
+            Self::Member(_, _, Some(it)) if !it.classic_protocols.is_empty() => GUEST_VERSION,
+            _ => VERSION,
+        };
+        writer.u16(version);
         match self {
             Self::Offset(_, _, value) => put_offset(&mut writer, value.as_ref()?),
             Self::Group(_, value) => put_group(&mut writer, value.as_ref()?),
@@ -282,6 +286,7 @@ fn open(kind: u16, value: Bytes) -> Result<Reader, RecordError> {
     let mut value = Reader::new(value);
     match value.u16("value.version")? {
         VERSION => Ok(value),
+        GUEST_VERSION if kind == MEMBER => Ok(value.in_version(GUEST_VERSION)),
         version => Err(RecordError::Version { kind, version }),
     }
 }

@@ -14,6 +14,8 @@ use crate::classic::{ClassicHeartbeat, JoinGroup, Joined, LeaveGroup, SyncGroup,
 use crate::client_info::ClientInfo;
 use crate::error::GroupError;
 use crate::kind::{GroupKind, Role};
+use crate::options::Topics;
+use crate::partitions::Partitions;
 use crate::queue::{ExportedSaves, QueueCall, QueueReply, QueueStart, Save};
 use crate::transaction::{
     Confirmation, ConnectionNumber, DescribedTransaction, Outcome, TransactionFilter,
@@ -110,6 +112,16 @@ pub struct AssignedTopic {
     pub name: String,
     /// Its partitions, in ascending order.
     pub partitions: Vec<PartitionIndex>,
+}
+
+/// Groups partitions by topic and adds the names, for members and descriptions.
+pub(crate) fn by_topic(partitions: &Partitions, topics: &dyn Topics) -> Vec<AssignedTopic> {
+    let named = |(topic, partitions)| AssignedTopic {
+        topic,
+        name: topics.name_of(topic).unwrap_or_default().to_owned(),
+        partitions,
+    };
+    partitions.by_topic().map(named).collect()
 }
 
 /// Commits offsets. Each partition succeeds or fails separately.

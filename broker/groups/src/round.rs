@@ -142,6 +142,7 @@ pub(crate) fn loaded(groups: &mut Groups, context: &GroupContext<'_>) -> Vec<Rec
             group.figures.begin(context.now);
         }
         repair_torn_group(groups, &name, context.wall);
+        classic::forget_other_form(groups, &name);
         classic::load_classic(groups, &name, context);
         subscription::resolve_subscriptions(groups, &name, context.topics, &mut matched);
         groups.dirty.insert(name);

@@ -58,6 +58,7 @@ impl ShardState {
         self.finish(round, context)
     }
 
+    #[expect(clippy::too_many_lines, reason = "a flat table")]
     fn begin(&mut self, request: Request, context: &GroupContext<'_>) -> Step {
         if !context.is_upgraded && request.needs_transactions() {
             return Step::Answered(Err(TransactionError::NeedsUpgrade.into()));
@@ -77,6 +78,15 @@ impl ShardState {
             Request::OfUser(user, request) => return self.begin_for(user, *request, context),
             Request::Describe(name) => return Step::Describe(name),
             Request::List(states) => return Step::List(states),
+            Request::Join(join) if classic::takes_guests(groups, &join.group) => {
+                classic::join_as_guest(groups, &join, context)
+            }
+            Request::Sync(sync) if classic::takes_guests(groups, &sync.group) => {
+                classic::sync_guest(groups, &sync, context)
+            }
+            Request::ClassicHeartbeat(beat) if classic::takes_guests(groups, &beat.group) => {
+                classic::guest_heartbeat(groups, &beat, context).map(|()| Answer::Renewed)
+            }
             Request::Join(join) => classic::join_group(groups, &join, context),
             Request::Sync(sync) => classic::sync_group(groups, &sync, context),
             Request::ClassicHeartbeat(beat) => {

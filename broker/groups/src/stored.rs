@@ -43,7 +43,13 @@ pub struct StoredMember {
     /// The requested assignor, if any.
     pub assignor: Option<String>,
     pub subscription: Subscription,
+    /// The assignors of a member that uses the classic protocol, beginning with the chosen
+    /// assignor. Empty for other members.
+    pub classic_protocols: Vec<String>,
 }
+
+/// The version of a member's value that ends with `classic_protocols`.
+pub(crate) const GUEST_VERSION: u16 = 1;
 
 /// The stored assignment of a member.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -181,11 +187,23 @@ pub(crate) fn put_member(writer: &mut Writer, member: &StoredMember) {
     writer.u32(member.session_timeout_ms);
     writer.u32(member.drain_timeout_ms);
     put_optional(writer, member.assignor.as_deref());
-    writer.count(member.subscription.names.len());
-    for name in &member.subscription.names {
+    put_names(writer, &member.subscription.names);
+    put_optional(writer, member.subscription.pattern.as_deref());
+    if !member.classic_protocols.is_empty() {
+        put_names(writer, &member.classic_protocols);
+    }
+}
+
+fn put_names(writer: &mut Writer, names: &[String]) {
+    writer.count(names.len());
+    for name in names {
         writer.text(name);
     }
-    put_optional(writer, member.subscription.pattern.as_deref());
+}
+
+fn take_names(reader: &mut Reader, what: &'static str) -> Result<Vec<String>, DecodeError> {
+    let count = reader.count(2, what)?;
+    (0..count).map(|_| reader.text(what)).collect()
 }
 
 pub(crate) fn take_member(reader: &mut Reader) -> Result<StoredMember, DecodeError> {
@@ -199,11 +217,13 @@ pub(crate) fn take_member(reader: &mut Reader) -> Result<StoredMember, DecodeErr
         drain_timeout_ms: reader.u32("member.drain_timeout_ms")?,
         assignor: take_optional(reader, "member.assignor")?,
         subscription: Subscription {
-            names: {
-                let count = reader.count(2, "member.names")?;
-                (0..count).map(|_| reader.text("member.names")).collect::<Result<_, _>>()?
-            },
+            names: take_names(reader, "member.names")?,
             pattern: take_optional(reader, "member.pattern")?,
+        },
+        classic_protocols: if reader.version() == GUEST_VERSION {
+            take_names(reader, "member.classic_protocols")?
+        } else {
+            Vec::new()
         },
     })
 }

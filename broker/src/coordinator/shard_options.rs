@@ -78,7 +78,7 @@ impl ShardOptions {
             transactional_ids_elsewhere: elsewhere.transactional_ids,
             save_bytes_elsewhere: elsewhere.save_bytes,
             has_queues: topics.image.metadata_version() >= QUEUES_SINCE,
-            stores_departures: topics.image.metadata_version() >= UPKEEP_SINCE,
+            has_upkeep: topics.image.metadata_version() >= UPKEEP_SINCE,
             other_shards: Some(shares),
             user: None,
             is_upgraded: topics.image.metadata_version() >= OPERATIONS_SINCE,

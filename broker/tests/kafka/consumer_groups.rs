@@ -404,7 +404,7 @@ async fn kafka_consumer_shares_a_group_with_a_native_one() {
 }
 
 #[tokio::test]
-async fn group_changes_its_protocol_only_while_it_is_empty() {
+async fn member_without_a_subscription_shares_no_group() {
     let fixture = start().await;
     let mut consumer = Consumer::new(&fixture, "g", "a").await;
     consumer.until_assigned(&[0, 1]).await;

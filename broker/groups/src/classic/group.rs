@@ -7,20 +7,21 @@ use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
 use thalweg_foundation::defects::{Defect, planted};
-use thalweg_protocol::{MemberEpoch, PartitionIndex, TopicId, TopicPartition};
+use thalweg_protocol::{MemberEpoch, TopicId, TopicPartition};
 
-use super::consumer_protocol::{CONSUMER, assigned_partitions, subscribed_topics};
+use super::consumer_protocol::{
+    CONSUMER, assigned_partitions, existing_partitions, subscribed_topics,
+};
 use super::rebalance::preferred_protocol;
 use super::request::{Joined, JoinedMember, SyncGroup, Synced};
 use super::state::{Classic, ClassicMember};
 use super::stored::StoredClassicMember;
 use crate::error::GroupError;
 use crate::group::Group;
-use crate::options::{GroupContext, TopicFacts, Topics};
+use crate::options::{GroupContext, Topics};
 use crate::partitions::Partitions;
-use crate::rebalance::by_topic;
 use crate::record::Name;
-use crate::request::{ClassicBytes, DescribedMember, Subscription};
+use crate::request::{ClassicBytes, DescribedMember, Subscription, by_topic};
 
 impl Group {
     /// The classic members, including those that are joining.
@@ -59,6 +60,11 @@ impl Group {
         self.classic.newest().map(described).collect()
     }
 
+    /// The member of either protocol that has this instance id now.
+    pub(super) fn holder(&self, instance: &str) -> Option<&Name> {
+        self.classic.holder(instance).or_else(|| self.instances.get(instance))
+    }
+
     fn is_consumer(&self) -> bool {
         self.classic.protocol_type() == CONSUMER
     }
@@ -74,20 +80,10 @@ impl Group {
     }
 
     /// The existing partitions in a member's assignment.
-    fn owned(&self, member: &ClassicMember, topics: &dyn Topics) -> Partitions {
+    pub(super) fn owned(&self, member: &ClassicMember, topics: &dyn Topics) -> Partitions {
         let assigned = member.assigned(self.epoch()).filter(|_| self.is_consumer());
         let assigned = assigned.and_then(|assigned| assigned_partitions(&assigned.assignment));
-        let of_topic = |(name, partitions): (String, Vec<_>)| {
-            let facts = topics.named(&name);
-            let exists = move |facts: TopicFacts, partition: i32| {
-                usize::try_from(partition).is_ok_and(|number| number < facts.partitions)
-            };
-            partitions.into_iter().filter_map(move |partition: PartitionIndex| {
-                let facts = facts.filter(|facts| exists(*facts, partition.get()))?;
-                Some(TopicPartition::new(facts.id, partition))
-            })
-        };
-        assigned.into_iter().flatten().flat_map(of_topic).collect()
+        existing_partitions(assigned.unwrap_or_default(), topics)
     }
 
     /// The existing topics to which members of either protocol are subscribed. `None` if a

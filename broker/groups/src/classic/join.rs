@@ -2,6 +2,7 @@
 //! instance id.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use thalweg_protocol::GroupEpoch;
 
@@ -11,6 +12,7 @@ use super::request::{JoinGroup, Joined, MemberProtocol};
 use super::state::Joiner;
 use super::stored::{StoredClassicMember, StoredGeneration, own};
 use crate::error::GroupError;
+use crate::group::Group;
 use crate::kind::GroupKind;
 use crate::limits::{check_group_limit, check_member_limit, check_named_group};
 use crate::options::GroupContext;
@@ -34,7 +36,7 @@ pub(super) const MEMBER_BYTES_MAX: usize = 512 * 1_024;
 const ALL_BYTES_MAX: usize = 256 * 1_024 * 1_024;
 
 /// The role in which a member joins.
-enum Entrant {
+pub(super) enum Entrant {
     /// A new member that must first learn its id.
     WithoutId,
     /// A new member, and whether its client knows its id.
@@ -45,6 +47,16 @@ enum Entrant {
     Returning(Name),
 }
 
+impl Entrant {
+    /// The member whose stored properties the join replaces.
+    pub(super) const fn replaced(&self) -> Option<&Name> {
+        match self {
+            Self::Known(id) | Self::Returning(id) => Some(id),
+            Self::WithoutId | Self::New { .. } => None,
+        }
+    }
+}
+
 /// Processes a join. Its response is pending unless the member can continue in the current
 /// generation.
 pub(crate) fn join_group(
@@ -52,33 +64,11 @@ pub(crate) fn join_group(
     join: &JoinGroup,
     context: &GroupContext<'_>,
 ) -> Result<Answer, GroupError> {
-    check_named_group(&join.group)?;
-    groups.refuse_queue(&join.group)?;
-    check_join(groups, join)?;
+    let (entrant, stored) = admit(groups, join, context)?;
     let group: Name = join.group.as_str().into();
-    let entrant = classify_entrant(groups, &group, join)?;
-    check_protocols(groups, &group, join, &entrant)?;
-    if matches!(entrant, Entrant::WithoutId | Entrant::New { knows_id: false }) {
-        check_new_member(groups, &group, context)?;
-    } else if !groups.table.contains(&group) {
-        // A reserved id is no group yet, so a client may have collected many below the limit.
-        check_group_limit(groups, &group, context)?;
-    }
-    check_bytes(groups, &join.group, context)?;
-    let stored = StoredClassicMember {
-        instance: join.instance.clone(),
-        client: join.client.clone(),
-        session_timeout_ms: join.session_timeout_ms,
-        rebalance_timeout_ms: join.rebalance_timeout_ms,
-        protocols: join.protocols.iter().map(owned).collect(),
-    };
     let new: Name = join.new_member.as_str().into();
     match entrant {
-        Entrant::WithoutId => {
-            let until = context.now.plus(stored.session_timeout());
-            groups.reserved.insert(group, new, until);
-            Ok(Answer::MemberId(join.new_member.clone()))
-        }
+        Entrant::WithoutId => Ok(reserve_id(groups, join, context)),
         Entrant::New { knows_id: true } => {
             let id: Name = join.member.as_str().into();
             groups.reserved.remove(&group, &id);
@@ -99,6 +89,46 @@ pub(crate) fn join_group(
             Ok(enter_rebalance(groups, join, new, stored, false, context))
         }
     }
+}
+
+/// Checks a join and the limits. Returns the member's role and its properties.
+pub(super) fn admit(
+    groups: &Groups,
+    join: &JoinGroup,
+    context: &GroupContext<'_>,
+) -> Result<(Entrant, StoredClassicMember), GroupError> {
+    check_named_group(&join.group)?;
+    groups.refuse_queue(&join.group)?;
+    check_join(groups, join)?;
+    let group: Name = join.group.as_str().into();
+    let entrant = classify_entrant(groups, &group, join)?;
+    check_protocols(groups, &group, join, &entrant)?;
+    if matches!(entrant, Entrant::WithoutId | Entrant::New { knows_id: false }) {
+        check_new_member(groups, &group, context)?;
+    } else if !groups.table.contains(&group) {
+        // A reserved id is no group yet, so a client may have collected many below the limit.
+        check_group_limit(groups, &group, context)?;
+    }
+    check_bytes(groups, &join.group, context)?;
+    let stored = StoredClassicMember {
+        instance: join.instance.clone(),
+        client: join.client.clone(),
+        session_timeout_ms: join.session_timeout_ms,
+        rebalance_timeout_ms: join.rebalance_timeout_ms,
+        protocols: join.protocols.iter().map(owned).collect(),
+    };
+    Ok((entrant, stored))
+}
+
+/// Gives a new member the id with which it must join again.
+pub(super) fn reserve_id(
+    groups: &mut Groups,
+    join: &JoinGroup,
+    context: &GroupContext<'_>,
+) -> Answer {
+    let until = context.now.plus(Duration::from_millis(join.session_timeout_ms.into()));
+    groups.reserved.insert(join.group.as_str().into(), join.new_member.as_str().into(), until);
+    Answer::MemberId(join.new_member.clone())
 }
 
 /// Checks a join as far as possible without its group.
@@ -141,16 +171,13 @@ fn classify_entrant(
     join: &JoinGroup,
 ) -> Result<Entrant, GroupError> {
     let known = groups.table.get(group);
-    if known.is_some_and(|known| !known.members.is_empty()) {
-        return Err(GroupError::Kind { group: join.group.clone(), kind: GroupKind::Consumer });
-    }
     if join.member.is_empty() {
         let Some(instance) = &join.instance else {
             let first =
                 if join.learns_id { Entrant::WithoutId } else { Entrant::New { knows_id: false } };
             return Ok(first);
         };
-        let holder = known.and_then(|known| known.classic.holder(instance));
+        let holder = known.and_then(|known| known.holder(instance));
         return Ok(holder.map_or(Entrant::New { knows_id: false }, |holder| {
             Entrant::Returning(Arc::clone(holder))
         }));
@@ -181,11 +208,7 @@ fn check_protocols(
     }
     // `all_support` also counts the old protocols of members that have joined again. So compare
     // with the newest protocols of each other member before refusing.
-    let before = match entrant {
-        Entrant::Known(id) | Entrant::Returning(id) => Some(id),
-        Entrant::WithoutId | Entrant::New { .. } => None,
-    };
-    let others = || classic.newest().filter(|(id, _)| Some(*id) != before);
+    let others = || classic.newest().filter(|(id, _)| Some(*id) != entrant.replaced());
     if others().next().is_none() {
         return Ok(());
     }
@@ -214,10 +237,11 @@ fn check_new_member(
         check_group_limit(groups, group, context)?;
     }
     // Count exactly only if this cheap upper bound reaches the limit.
-    let at_most = known.map_or(0, |known| known.classic.count_max()) + groups.reserved.len();
+    let at_most = known.map_or(0, |known| known.classic.count_max() + known.members.len())
+        + groups.reserved.len();
     if at_most >= groups.options.members_max {
         let reserved = groups.reserved.of_group(group).count();
-        let members = known.map_or(0, |known| known.classic.count()) + reserved;
+        let members = known.map_or(0, Group::count) + reserved;
         if members >= groups.options.members_max {
             return Err(GroupError::GroupFull { group: group.to_string(), members });
         }

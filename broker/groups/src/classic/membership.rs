@@ -6,9 +6,8 @@ use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::GroupEpoch;
 
 use super::rebalance::begin_rebalance;
-use super::request::{ClassicHeartbeat, LeaveGroup, Leaver};
+use super::request::{ClassicHeartbeat, LeaveGroup, Leaver, SyncGroup};
 use crate::error::GroupError;
-use crate::kind::GroupKind;
 use crate::limits::{check_named_group, shortened};
 use crate::options::GroupContext;
 use crate::record::Name;
@@ -23,6 +22,34 @@ pub(crate) struct Claim<'a> {
     pub(crate) generation: GroupEpoch,
 }
 
+impl<'a> From<&'a ClassicHeartbeat> for Claim<'a> {
+    fn from(request: &'a ClassicHeartbeat) -> Self {
+        let ClassicHeartbeat { group, member, instance, generation } = request;
+        Self { group, member, instance: instance.as_deref(), generation: *generation }
+    }
+}
+
+impl<'a> From<&'a SyncGroup> for Claim<'a> {
+    fn from(request: &'a SyncGroup) -> Self {
+        let SyncGroup { group, member, instance, generation, .. } = request;
+        Self { group, member, instance: instance.as_deref(), generation: *generation }
+    }
+}
+
+impl Claim<'_> {
+    fn check(&self, current: GroupEpoch) -> Result<(), GroupError> {
+        if self.generation == current {
+            return Ok(());
+        }
+        Err(GroupError::WrongGeneration {
+            group: self.group.to_owned(),
+            member: self.member.to_owned(),
+            found: self.generation,
+            current,
+        })
+    }
+}
+
 /// Finds a member by its id. The instance id of a static member must still belong to it.
 pub(super) fn identify(
     groups: &Groups,
@@ -35,12 +62,9 @@ pub(super) fn identify(
         member: if member.is_empty() { instance.unwrap_or_default() } else { member }.to_owned(),
     };
     let known = groups.table.get(group).ok_or_else(unknown)?;
-    if !known.members.is_empty() {
-        return Err(GroupError::Kind { group: shortened(group), kind: GroupKind::Consumer });
-    }
     let classic = &known.classic;
     if let Some(instance) = instance {
-        let holder = classic.holder(instance).ok_or_else(unknown)?;
+        let holder = known.holder(instance).ok_or_else(unknown)?;
         let mut is_replaced = !member.is_empty() && **holder != *member;
         if planted(Defect::TakeOverLiveInstance) {
             is_replaced = false;
@@ -59,7 +83,8 @@ pub(super) fn identify(
     let joiners = classic.rebalance.as_ref().map(|rebalance| &rebalance.joiners);
     let joining = joiners.and_then(|joiners| joiners.get_key_value(member));
     let id = classic.members.get_key_value(member).map(|(id, _)| id);
-    id.or(joining.map(|(id, _)| id)).map(Arc::clone).ok_or_else(unknown)
+    let guest = known.members.get_key_value(member).filter(|(_, member)| member.is_guest());
+    id.or(joining.map(|(id, _)| id)).or(guest.map(|(id, _)| id)).map(Arc::clone).ok_or_else(unknown)
 }
 
 /// Checks that the member is in the current generation, and extends its session. Returns the
@@ -71,6 +96,11 @@ pub(crate) fn enter_generation(
 ) -> Result<(Name, Name), GroupError> {
     let id = identify(groups, claim.group, claim.member, claim.instance)?;
     let name: Name = claim.group.into();
+    if let Some(guest) = groups.member(&name, &id).filter(|member| member.is_guest()) {
+        claim.check(GroupEpoch::new(guest.current.epoch.get()))?;
+        guest.touch(context.now);
+        return Ok((name, id));
+    }
     let group = groups.table.get_mut(&name);
     let current = group.as_ref().map_or(GroupEpoch::new(0), |group| group.epoch());
     let Some(member) = group.and_then(|group| group.classic.members.get_mut(&id)) else {
@@ -81,14 +111,7 @@ pub(crate) fn enter_generation(
         member.touch(context.now);
         return Ok((name, id));
     }
-    if claim.generation != current {
-        return Err(GroupError::WrongGeneration {
-            group: claim.group.to_owned(),
-            member: claim.member.to_owned(),
-            found: claim.generation,
-            current,
-        });
-    }
+    claim.check(current)?;
     member.touch(context.now);
     Ok((name, id))
 }
@@ -101,13 +124,7 @@ pub(crate) fn classic_heartbeat(
     context: &GroupContext<'_>,
 ) -> Result<(), GroupError> {
     check_named_group(&beat.group)?;
-    let claim = Claim {
-        group: &beat.group,
-        member: &beat.member,
-        instance: beat.instance.as_deref(),
-        generation: beat.generation,
-    };
-    let (group, _) = enter_generation(groups, claim, context)?;
+    let (group, _) = enter_generation(groups, beat.into(), context)?;
     if groups.table.get(&group).is_some_and(|group| group.classic.is_rebalancing()) {
         return Err(GroupError::Rebalancing { group: beat.group.clone() });
     }
@@ -138,7 +155,12 @@ fn leave_classic(
         return Ok(());
     }
     let id = identify(groups, group, &leaver.member, leaver.instance.as_deref())?;
-    remove_classic(groups, group, &id, context);
+    if groups.member(group, &id).is_some() {
+        groups.forget_member(group, &id);
+        groups.change(group);
+    } else {
+        remove_classic(groups, group, &id, context);
+    }
     Ok(())
 }
 

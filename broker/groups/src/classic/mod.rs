@@ -19,14 +19,17 @@
 //! in the same state. Only the joins of an unfinished rebalance are lost; their clients repeat
 //! them.
 //!
-//! Subscriptions and assignments are opaque bytes. Only descriptions look into them.
+//! Subscriptions and assignments are opaque bytes. Only descriptions look into them, and
+//! the modules `guests` and `conversion`, by which both protocols share a group.
 //!
 //! Invariants: a generation has one assignment, and no member gets one of an earlier generation;
 //! every pending request is completed or abandoned, once.
 
 mod consumer_protocol;
+mod conversion;
 mod expiry;
 mod group;
+mod guests;
 mod join;
 mod membership;
 mod rebalance;
@@ -39,7 +42,9 @@ mod sync;
 #[cfg(test)]
 mod tests;
 
+pub(crate) use conversion::{forget_other_form, make_consumer, plan_guests};
 pub(crate) use expiry::{abandon, expire_classic, load_classic};
+pub(crate) use guests::{guest_heartbeat, join_as_guest, sync_guest, takes_guests};
 pub(crate) use join::join_group;
 pub(crate) use membership::{classic_heartbeat, leave_group};
 pub(crate) use rebalance::try_complete_rebalance;

@@ -14,6 +14,7 @@ use super::request::SyncGroup;
 use super::stored::{StoredAssignment, own};
 use crate::error::GroupError;
 use crate::limits::check_named_group;
+use crate::member::Member;
 use crate::options::GroupContext;
 use crate::pending::Waiter;
 use crate::record::{Name, Record};
@@ -27,13 +28,7 @@ pub(crate) fn sync_group(
     context: &GroupContext<'_>,
 ) -> Result<Answer, GroupError> {
     check_named_group(&sync.group)?;
-    let claim = Claim {
-        group: &sync.group,
-        member: &sync.member,
-        instance: sync.instance.as_deref(),
-        generation: sync.generation,
-    };
-    let (name, id) = enter_generation(groups, claim, context)?;
+    let (name, id) = enter_generation(groups, sync.into(), context)?;
     let rebalancing = || GroupError::Rebalancing { group: sync.group.clone() };
     let group = groups.table.get_mut(&name).ok_or_else(rebalancing)?;
     group.check_protocol(sync)?;
@@ -69,7 +64,10 @@ pub(crate) fn check_classic_writer(
     context: &GroupContext<'_>,
 ) -> Result<(), GroupError> {
     let known = groups.table.get(commit.group.as_str());
-    if commit.member.is_empty() || known.is_none_or(|known| known.classic.is_empty()) {
+    let member = known.and_then(|known| known.members.get(commit.member.as_str()));
+    let is_guest = member.is_some_and(Member::is_guest);
+    let is_classic = is_guest || known.is_some_and(|known| !known.classic.is_empty());
+    if commit.member.is_empty() || !is_classic {
         return Ok(());
     }
     let claim = Claim {
@@ -81,7 +79,7 @@ pub(crate) fn check_classic_writer(
     let (group, id) = enter_generation(groups, claim, context)?;
     let Some(known) = groups.table.get(&group) else { return Ok(()) };
     let member = known.classic.members.get(&id);
-    let has_assignment = member.is_some_and(|m| m.assigned(known.epoch()).is_some());
+    let has_assignment = is_guest || member.is_some_and(|m| m.assigned(known.epoch()).is_some());
     // A refusal would make the client abort its transaction.
     if !has_assignment && !known.classic.is_rebalancing() && !is_transactional {
         return Err(GroupError::Rebalancing { group: commit.group.clone() });

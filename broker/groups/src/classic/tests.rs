@@ -69,7 +69,7 @@ const CONTEXT: GroupContext<'static> = GroupContext {
     has_current_lease: true,
     is_upgraded: true,
     has_queues: true,
-    stores_departures: true,
+    has_upkeep: true,
 };
 
 fn first_join(number: usize) -> JoinGroup {

@@ -146,7 +146,7 @@ impl Metadata {
             has_current_lease: true,
             is_upgraded: true,
             has_queues: true,
-            stores_departures: true,
+            has_upkeep: true,
             doubt_ms: Some(0),
         }
     }

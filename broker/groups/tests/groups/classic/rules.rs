@@ -1,5 +1,7 @@
 //! The rules of classic groups, each tested by a few requests. Names say what the client does.
 
+mod mixed;
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -616,9 +618,6 @@ fn empty_group_takes_the_kind_of_the_next_member() {
     let member = tester.join(join("a"));
     tester.sync(&member, Vec::new());
     let native = || Request::Heartbeat(native_join("n", &["t"]));
-    let refused = tester.ask(native()).unwrap_err();
-    assert_eq!(refused.code(), ErrorCode::GroupKind);
-    assert!(refused.to_string().contains("classic"), "{refused}");
     tester.leave("a", None).unwrap();
     assert_eq!(tester.describe().state, GroupState::Empty);
     let Ok(Answer::Heartbeat(beat)) = tester.ask(native()) else { panic!() };
@@ -626,7 +625,6 @@ fn empty_group_takes_the_kind_of_the_next_member() {
     let described = tester.describe();
     assert_eq!((described.kind, described.offsets.len()), (GroupKind::Consumer, 4));
     assert_eq!(described.offsets[0].committed.offset, Offset::new(5), "offsets stay");
-    assert_eq!(tester.refused(join("a")).code(), ErrorCode::GroupKind);
     tester.ask(Request::Heartbeat(native_heartbeat("n", -1))).unwrap();
     let again = tester.join(join("a"));
     assert!(again.generation.get() > beat.epoch.get());

@@ -37,6 +37,7 @@ fn every_kind() -> Vec<(&'static str, Record)> {
         ("group", Record::Group(group(), Some(a_group()))),
         ("group_gone", Record::Group(group(), None)),
         ("member", Record::Member(group(), member(), Some(a_member()))),
+        ("guest", Record::Member(group(), member(), Some(a_guest()))),
         ("member_gone", Record::Member(group(), member(), None)),
         ("target", Record::Target(group(), member(), Some(target))),
         ("target_gone", Record::Target(group(), member(), None)),
@@ -136,7 +137,12 @@ fn a_member() -> StoredMember {
             names: vec!["a".to_owned(), "b".to_owned()],
             pattern: Some("logs-.*".to_owned()),
         },
+        classic_protocols: Vec::new(),
     }
+}
+
+fn a_guest() -> StoredMember {
+    StoredMember { classic_protocols: vec!["range".to_owned()], ..a_member() }
 }
 
 fn a_current(topic: TopicId) -> Current {

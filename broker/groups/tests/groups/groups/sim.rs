@@ -449,7 +449,7 @@ pub fn with_context<T>(world: &World, now: u64, then: impl FnOnce(&GroupContext<
         has_current_lease: true,
         is_upgraded: true,
         has_queues: true,
-        stores_departures: true,
+        has_upkeep: true,
         doubt_ms: Some(0),
         save_bytes_elsewhere: 0,
     })

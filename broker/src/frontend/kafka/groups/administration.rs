@@ -16,7 +16,6 @@ use thalweg_protocol::kafka::list_groups::{ListGroupsRequest, ListGroupsResponse
 use thalweg_protocol::kafka::{self, ApiKey};
 use thalweg_protocol::{ErrorCode, GroupEpoch};
 
-use super::classic_bytes;
 use super::consumer::kafka_assignor;
 use crate::api::{Failure, Resource, groups};
 use crate::coordinator::{self, AssignedTopic, DescribedMember, GroupKind, GroupState};
@@ -96,17 +95,14 @@ fn describe(
 }
 
 fn classic_member(member: DescribedMember) -> DescribedGroupMember {
-    let (member_metadata, member_assignment) = match member.classic {
-        Some(bytes) => (bytes.subscription, bytes.assignment),
-        None => (classic_bytes::subscription(&member), classic_bytes::assignment(&member)),
-    };
+    let bytes = member.classic_bytes();
     DescribedGroupMember {
         member_id: member.member,
         group_instance_id: member.instance,
         client_id: member.client.name,
         client_host: java_address(&member.client.host),
-        member_metadata,
-        member_assignment,
+        member_metadata: bytes.subscription,
+        member_assignment: bytes.assignment,
     }
 }
 
@@ -181,7 +177,7 @@ fn describe_consumer_group(
 }
 
 fn consumer_member(member: DescribedMember) -> Member {
-    /// The type of members for which the broker assigns partitions.
+    const CLASSIC: i8 = 0;
     const CONSUMER: i8 = 1;
     Member {
         member_id: member.member,
@@ -194,7 +190,7 @@ fn consumer_member(member: DescribedMember) -> Member {
         subscribed_topic_regex: member.subscription.pattern,
         assignment: assignment(member.owned),
         target_assignment: assignment(member.target),
-        member_type: CONSUMER,
+        member_type: if member.classic.is_some() { CLASSIC } else { CONSUMER },
     }
 }
 

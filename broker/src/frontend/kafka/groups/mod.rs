@@ -25,7 +25,6 @@
 //!   once. A short request could demand a very large response.
 
 mod administration;
-mod classic_bytes;
 mod consumer;
 mod membership;
 mod offsets;
