@@ -12,6 +12,9 @@ use bytes::Bytes;
 
 use super::resource::Waiter;
 
+/// Locked by the process that has a log directory open, and never written.
+pub(crate) const LOCK_FILE: &str = ".lock";
+
 /// The size and free space of a file system, in bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Space {

@@ -20,8 +20,8 @@ mod system;
 mod unsynced;
 
 pub(crate) use aligned::{AlignedBuffer, BLOCK_BYTES};
-pub(crate) use file_system::is_full;
 pub use file_system::{File, FileSystem, Map, Space, WholeSync};
+pub(crate) use file_system::{LOCK_FILE, is_full};
 pub use os::OsFileSystem;
 pub use patient::PatientFileSystem;
 pub(crate) use resident::{Resident, would_block};

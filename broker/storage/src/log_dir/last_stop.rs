@@ -17,7 +17,7 @@ use std::path::Path;
 
 use thalweg_protocol::DirectoryId;
 
-use crate::fs::FileSystem;
+use crate::fs::{FileSystem, LOCK_FILE};
 use crate::state::checkpoint::{self, CheckpointFormat};
 
 /// Exists if the last stop was clean.
@@ -25,9 +25,6 @@ pub(super) const CLEAN_FILE: &str = "clean-stop";
 
 pub(super) const CLEAN_FORMAT: CheckpointFormat =
     CheckpointFormat { tag: *b"STOP", version: 1, bytes_max: 16 };
-
-/// Locked by the process that has the directory open, and never written.
-pub(super) const LOCK_FILE: &str = ".lock";
 
 const FILE: &str = "boot.checkpoint";
 const FORMAT: CheckpointFormat = CheckpointFormat { tag: *b"BOOT", version: 1, bytes_max: 256 };

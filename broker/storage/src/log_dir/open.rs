@@ -14,16 +14,14 @@ use thalweg_protocol::{BrokerId, DirectoryId, ProducerId, TopicPartition};
 
 use super::error::OpenDirError;
 use super::identity::{self, Identity, Owner, Properties};
-use super::last_stop::{
-    CLEAN_FILE, LOCK_FILE, LastStop, find_last_stop, read_clean_mark, trust_page_cache,
-};
+use super::last_stop::{CLEAN_FILE, LastStop, find_last_stop, read_clean_mark, trust_page_cache};
 use super::metadata_witness::{LOST_METADATA_FILE, MetadataWitness};
 use super::points::Points;
 use super::reserve::{self, Reserve};
 use super::rows::RowKind;
 use super::space::FreeSpace;
 use super::state::Gate;
-use crate::fs::{FileSystem, Map, is_full};
+use crate::fs::{FileSystem, LOCK_FILE, Map, is_full};
 use crate::journal::{
     DAMAGED_JOURNAL_FOLDER, JOURNAL_FOLDER, Journal, JournalFiles, JournalReport, RunJobs,
     one_by_one,

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use rustix::fs::{fstatfs, fstatvfs, syncfs};
 
-use crate::fs::file_system::WholeSync;
+use crate::fs::file_system::{LOCK_FILE, WholeSync};
 
 /// In earlier kernels `syncfs` does not report every error.
 const KERNEL_MIN: (u32, u32) = (5, 17);
@@ -21,24 +21,28 @@ pub(super) fn prepare(dir: &Path, paths: &[PathBuf], dirty_bytes_max: u64) -> Op
     let folder = File::open(dir).ok()?;
     let device = folder.metadata().ok()?.dev();
     let is_elsewhere = |path: &PathBuf| fs::metadata(path).is_ok_and(|it| it.dev() != device);
+    let lock_path = dir.join(LOCK_FILE);
+    let lock_file = File::open(&lock_path).ok()?;
     let is_suitable = kernel_version(rustix::system::uname().release().to_str().ok()?)?
         >= KERNEL_MIN
         && FILE_SYSTEMS.contains(&i128::from(fstatfs(&folder).ok()?.f_type))
         && dirty_bytes(&folder)? <= dirty_bytes_max
-        && !paths.iter().any(is_elsewhere);
+        && !paths.iter().chain([&lock_path]).any(is_elsewhere);
     if !is_suitable {
         return None;
     }
     // The first call also reports old errors of any file, which must not fail the directory. Each
     // file keeps its error for its own next sync.
     syncfs(&folder).ok()?;
-    Some(Box::new(move || sync(&folder)))
+    Some(Box::new(move || sync(&folder, &lock_file)))
 }
 
-fn sync(folder: &File) -> io::Result<()> {
+fn sync(folder: &File, regular_file: &File) -> io::Result<()> {
     syncfs(folder)?;
     // On ext4 without a journal, `syncfs` writes metadata after its flush of the disk's cache.
-    folder.sync_all()
+    // On XFS, neither `syncfs` nor the sync of a folder flushes that cache if no metadata is
+    // pending. The sync of a regular file always does.
+    regular_file.sync_all()
 }
 
 /// An upper bound, because the kernel counts the unwritten bytes only for all disks together.
@@ -75,6 +79,7 @@ mod tests {
     #[test]
     fn other_file_systems_are_refused() {
         let folder = tempfile::tempdir().unwrap();
+        File::create(folder.path().join(LOCK_FILE)).unwrap();
         assert!(prepare(folder.path(), &["/proc".into()], u64::MAX).is_none());
         assert!(prepare(Path::new("/proc"), &[], u64::MAX).is_none());
     }
