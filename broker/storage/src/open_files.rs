@@ -110,9 +110,17 @@ impl OpenFiles {
         self.evict_down_to(0);
     }
 
-    /// A slot for an existing file, which is not opened yet. `map_bytes` is the size of the map
-    /// that [`Slot::map`] returns: the maximum size of an active segment, or the length of a closed
-    /// one.
+    /// Releases the maps of all slots, pinned or not. Readers keep the maps that they hold.
+    fn release_maps(&self) {
+        let open: Vec<_> = self.order.locked().values().cloned().collect();
+        for slot in open.iter().filter_map(Weak::upgrade) {
+            slot.release_map();
+        }
+    }
+
+    /// A slot for an existing file, which is not opened yet. `map_bytes` is the size up to which
+    /// its map grows ahead of the file: the maximum size of an active segment, or the length of a
+    /// closed segment.
     pub fn slot(
         self: &Arc<Self>,
         fs: &Arc<dyn FileSystem>,

@@ -100,6 +100,12 @@ impl Waiter for ShortageWaiter {
         }
     }
 
+    fn warn(&self, resource: Resource, path: &Path) {
+        if self.log_limiter.is_new(&resource.to_string(), self.clock.now()) {
+            tracing::warn!(file = %path.display(), "file operations are slow: {resource}");
+        }
+    }
+
     fn is_waiting(&self) -> bool {
         self.waiting.load(Ordering::Relaxed) > 0
     }

@@ -10,6 +10,8 @@ use rustix::io::Errno;
 pub enum Resource {
     ProcessDescriptors,
     SystemDescriptors,
+    /// Address space, or the number of maps.
+    Maps,
     Inodes,
     Space,
 }
@@ -37,6 +39,10 @@ impl fmt::Display for Resource {
                 "the system has no free file descriptors (too many open files); stop the program \
                  that holds them, or raise fs.file-max, since `ulimit -n` is not the limit"
             }
+            Self::Maps => {
+                "the process cannot map more files; raise its address space (`ulimit -v`) or \
+                 vm.max_map_count, or lower storage.maps_max"
+            }
             Self::Inodes => {
                 "the file system has no free inodes (see `df -i`); delete topics or other files"
             }
@@ -50,6 +56,9 @@ pub trait Waiter: Debug + Send + Sync + 'static {
     /// Calls `retry` after pauses until it returns true, or until the broker stops. `path` is the
     /// file that has to wait.
     fn wait(&self, resource: Resource, path: &Path, retry: &mut dyn FnMut() -> bool);
+
+    /// Reports a shortage that only slows the use of `path` down.
+    fn warn(&self, resource: Resource, path: &Path);
 
     /// Whether a thread is in [`wait`](Self::wait), possibly with a lock.
     fn is_waiting(&self) -> bool;

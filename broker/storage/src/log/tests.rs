@@ -22,6 +22,7 @@ mod full_disk;
 mod half_done;
 mod idle;
 mod lost_range;
+mod map_limits;
 mod mapped;
 mod missing;
 mod nonblocking;

@@ -14,7 +14,11 @@ use std::sync::{Arc, Mutex, PoisonError, Weak};
 use thalweg_foundation::MutexExt;
 
 use super::OpenFiles;
-use crate::fs::{File, FileSystem, Map};
+use crate::fs::{File, FileSystem, Map, Resource};
+
+/// The sizes of a map while its file is small. Mapping each file at its largest size would exhaust
+/// a small address space. The steps are few, because readers fault the pages of a new map in again.
+const SMALL_MAP_BYTES: [usize; 2] = [4 << 20, 64 << 20];
 
 /// The result of an attempt to close a slot.
 pub(super) enum Eviction {
@@ -41,6 +45,8 @@ struct OpenState {
     path: PathBuf,
     file: Option<Arc<dyn File>>,
     map: Option<Arc<dyn Map>>,
+    /// The size of `map`.
+    mapped_bytes: usize,
     /// Maps that were made and may still be in use.
     made: Vec<Weak<dyn Map>>,
     /// The slot's key in the table's order, while it is open.
@@ -65,6 +71,7 @@ impl Slot {
                 path,
                 file: None,
                 map: None,
+                mapped_bytes: 0,
                 place: None,
                 made: Vec::new(),
             }),
@@ -104,10 +111,12 @@ impl Slot {
         state.file.as_ref().map_or_else(|| self.fs.open(&state.path), |file| Ok(Arc::clone(file)))
     }
 
-    /// The map of the file. Opens and maps it if necessary.
-    pub fn map(self: &Arc<Self>) -> io::Result<Arc<dyn Map>> {
+    /// A map of at least the first `bytes` of the file. Opens and maps the file if necessary.
+    pub fn map(self: &Arc<Self>, bytes: usize) -> io::Result<Arc<dyn Map>> {
         let mut state = self.state.locked();
-        if let Some(map) = &state.map {
+        if let Some(map) = &state.map
+            && state.mapped_bytes >= bytes
+        {
             self.touch();
             return Ok(Arc::clone(map));
         }
@@ -115,13 +124,44 @@ impl Slot {
             Some(file) => Arc::clone(file),
             None => self.open(&mut state)?,
         };
-        let map = file.map(self.map_bytes.load(Ordering::Relaxed))?;
-        state.map = Some(Arc::clone(&map));
-        state.made.retain(|made| made.strong_count() > 0);
-        state.made.push(Arc::downgrade(&map));
+        let size = self.map_size(bytes);
+        let made = file.map(size);
+        if let Ok(map) = &made {
+            state.map = Some(Arc::clone(map));
+            state.mapped_bytes = size;
+            state.made.retain(|made| made.strong_count() > 0);
+            state.made.push(Arc::downgrade(map));
+        }
         drop(state);
         self.enter();
-        Ok(map)
+        made
+    }
+
+    fn map_size(&self, bytes: usize) -> usize {
+        let largest = self.map_bytes.load(Ordering::Relaxed);
+        if bytes > largest {
+            // The topic's segment size was raised while this file was in use.
+            return bytes.next_power_of_two();
+        }
+        SMALL_MAP_BYTES.into_iter().find(|size| (bytes..largest).contains(size)).unwrap_or(largest)
+    }
+
+    /// Call this after [`map`](Self::map) has failed for lack of memory. Reports the shortage,
+    /// releases the maps of all slots, and tries again. Never waits, because the caller itself may
+    /// hold the remaining maps.
+    pub(crate) fn map_in_shortage(self: &Arc<Self>, bytes: usize) -> Option<Arc<dyn Map>> {
+        if let Some(waiter) = self.fs.waiter() {
+            waiter.warn(Resource::Maps, &self.path());
+        }
+        self.table.release_maps();
+        self.map(bytes).ok()
+    }
+
+    /// Keeps the file open. Skips a slot that is in use.
+    pub(super) fn release_map(&self) {
+        if let Ok(mut state) = self.state.try_lock() {
+            state.map = None;
+        }
     }
 
     /// The maps that were made of the file and may still be in use.
@@ -172,7 +212,7 @@ impl Slot {
         Ok(())
     }
 
-    /// Sets the size of the map from its next use on. Holders of the old map keep it.
+    /// Sets the largest size of the map from its next use on. Holders of the old map keep it.
     pub fn remap(&self, bytes: usize) {
         let mut state = self.state.locked();
         self.map_bytes.store(bytes, Ordering::Relaxed);

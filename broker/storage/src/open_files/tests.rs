@@ -42,7 +42,7 @@ fn least_recently_used_file_is_closed_first() {
     content(&slots[0]);
     content(&slots[3]);
     assert_eq!(open(&slots), [0, 2, 3]);
-    slots[2].map().unwrap();
+    slots[2].map(1).unwrap();
     content(&slots[4]);
     assert_eq!(open(&slots), [2, 3, 4]);
     let counts = table.counts();
@@ -57,7 +57,7 @@ fn closed_file_is_reopened_on_use() {
     for _ in 0..3 {
         for (number, slot) in (0..).zip(&slots) {
             assert_eq!(content(slot), number);
-            assert_eq!(slot.map().unwrap().slice(0, 1), [number].as_slice());
+            assert_eq!(slot.map(1).unwrap().slice(0, 1), [number].as_slice());
         }
     }
     assert_eq!(open(&slots), [2]);
@@ -108,7 +108,7 @@ fn created_file_is_open_and_pinned() {
     let slot = table.create(&fs, PathBuf::from("/new"), 4096).unwrap();
     assert!(slot.is_open() && slot.is_pinned());
     slot.file().unwrap().write_at(0, &[b"x"]).unwrap();
-    assert_eq!(slot.map().unwrap().slice(0, 1), b"x".as_slice());
+    assert_eq!(slot.map(1).unwrap().slice(0, 1), b"x".as_slice());
     assert!(table.create(&fs, PathBuf::from("/new"), 4096).is_err());
 }
 
@@ -134,9 +134,9 @@ fn map_has_latest_size() {
     let fs = disk();
     let slot = table.create(&fs, PathBuf::from("/new"), 2).unwrap();
     slot.file().unwrap().write_at(0, &[b"abcd"]).unwrap();
-    let old = slot.map().unwrap();
+    let old = slot.map(1).unwrap();
     slot.remap(4);
-    assert_eq!(slot.map().unwrap().slice(0, 4), b"abcd".as_slice());
+    assert_eq!(slot.map(1).unwrap().slice(0, 4), b"abcd".as_slice());
     assert_eq!(old.slice(0, 2), b"ab".as_slice());
 }
 
@@ -146,7 +146,7 @@ fn missing_file_is_an_error() {
     let fs = disk();
     let slot = table.slot(&fs, PathBuf::from("/missing"), 1);
     assert_eq!(slot.file().unwrap_err().kind(), io::ErrorKind::NotFound);
-    assert!(slot.map().is_err());
+    assert!(slot.map(1).is_err());
     assert_eq!(table.counts().open, 0);
 }
 
@@ -178,7 +178,7 @@ fn many_threads_share_few_open_files() {
                             assert!(Arc::ptr_eq(&file, &slot.file().unwrap()));
                             slot.unpin();
                         }
-                        1 => assert_eq!(slot.map().unwrap().slice(0, 1), [number].as_slice()),
+                        1 => assert_eq!(slot.map(1).unwrap().slice(0, 1), [number].as_slice()),
                         _ => assert_eq!(content(slot), number),
                     }
                 }

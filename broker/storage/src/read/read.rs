@@ -80,6 +80,18 @@ impl Read<LogSlice> {
         Self { bytes, next, begins_with_records, aborted, ..Self::empty(first.base_offset) }
     }
 
+    /// The batches of a segment from `first` to `last`.
+    fn of_segment(
+        bytes: LogSlice,
+        first: &LocatedBatch,
+        last: &LocatedBatch,
+        was_cold: bool,
+    ) -> Self {
+        let next = last.header.next_offset();
+        let begins_with_records = first.header.record_count > 0;
+        Self { bytes, next, was_cold, begins_with_records, ..Self::empty(first.header.base_offset) }
+    }
+
     fn recent(RecentRead { bytes, base, next }: RecentRead) -> Self {
         Self { bytes: bytes.into(), next, begins_with_records: true, ..Self::empty(base) }
     }
@@ -535,7 +547,9 @@ impl SegmentRead<'_> {
     ) -> io::Result<InSegment> {
         let position = first.position;
         let length = last.end() - first.position;
-        let map = self.segment.map(position, length)?;
+        let Some(map) = self.segment.map(last.end(), file.may_block())? else {
+            return self.load_unmapped(file, first, last);
+        };
         let at = usize::try_from(position).map_err(io::Error::other)?;
         let count = usize::try_from(length).map_err(io::Error::other)?;
         let mut checks = BatchChecks::new(self.segment, file, self.epochs);
@@ -569,11 +583,25 @@ impl SegmentRead<'_> {
         if let Some(damage) = damage {
             return self.read_around(file, damage);
         }
-        let base = first.header.base_offset;
-        let next = last.header.next_offset();
-        let begins_with_records = first.header.record_count > 0;
-        let read = Read { bytes, next, was_cold, begins_with_records, ..Read::empty(base) };
-        Ok(InSegment::Read(read))
+        Ok(InSegment::Read(Read::of_segment(bytes, first, last, was_cold)))
+    }
+
+    /// Copies and verifies the batches, for a process that cannot map their file. Blocks on the
+    /// disk.
+    fn load_unmapped(
+        &self,
+        file: &dyn File,
+        first: &LocatedBatch,
+        last: &LocatedBatch,
+    ) -> io::Result<InSegment> {
+        let count = usize::try_from(last.end() - first.position).map_err(io::Error::other)?;
+        let mut copy = vec![0; count];
+        file.read_at(first.position, &mut copy)?;
+        let mut checks = BatchChecks::new(self.segment, file, self.epochs);
+        if let Some(damage) = checks.first_damage(&copy, first)? {
+            return self.read_around(file, damage);
+        }
+        Ok(InSegment::Read(Read::of_segment(Bytes::from(copy).into(), first, last, true)))
     }
 
     fn is_too_long(&self, bytes_to_verify: u64) -> bool {

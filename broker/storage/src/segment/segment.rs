@@ -29,7 +29,7 @@ use super::key_progress::KeyProgressSlot;
 use super::partition_dir::PartitionDir;
 use super::quarantine::{BadRange, Quarantine};
 use super::reserved::{PreparedFile, ReservedBlocks};
-use crate::fs::{File, FileSystem, Map, Syncs};
+use crate::fs::{File, FileSystem, Map, Syncs, would_block};
 use crate::index::{ChecksumFormat, ChecksumList, OffsetEntry, Sparse, TimeEntry};
 use crate::open_files::Slot;
 use crate::state::checkpoint::aside;
@@ -45,7 +45,6 @@ pub(crate) struct Segment {
     pub(super) base_offset: Offset,
     identity: u64,
     pub(super) slot: Arc<Slot>,
-    map_bytes: AtomicU64,
     extent: Extent,
     /// The bytes below this position are on stable storage in the file or in the journal.
     copied: AtomicU64,
@@ -84,7 +83,7 @@ impl Segment {
         let path = FileName::new(base_offset, FileKind::Log).path(&partition_dir.path);
         let slot = partition_dir.files.create(&partition_dir.fs, path, to_usize(map_bytes)?)?;
         // `create` pinned the slot: the new file counts as dirty until its first sync.
-        Ok(Self::from_parts(partition_dir, base_offset, slot, map_bytes, Extent::of_new()))
+        Ok(Self::from_parts(partition_dir, base_offset, slot, Extent::of_new()))
     }
 
     /// Renames a prepared file and makes it a segment. Its name is on stable storage only after a
@@ -100,8 +99,7 @@ impl Segment {
         slot.remap(to_usize(map_bytes)?);
         // The new file counts as dirty until its first sync.
         slot.pin();
-        let segment =
-            Self::from_parts(partition_dir, base_offset, slot, map_bytes, Extent::of_new());
+        let segment = Self::from_parts(partition_dir, base_offset, slot, Extent::of_new());
         Ok(Self { reserved: ReservedBlocks::new(reserved), ..segment })
     }
 
@@ -126,8 +124,7 @@ impl Segment {
     ) -> io::Result<Self> {
         let map_bytes = map_bytes.max(bytes);
         let slot = partition_dir.files.slot(&partition_dir.fs, path, to_usize(map_bytes)?);
-        let segment =
-            Self::from_parts(partition_dir, base_offset, slot, map_bytes, Extent::of_synced(bytes));
+        let segment = Self::from_parts(partition_dir, base_offset, slot, Extent::of_synced(bytes));
         Ok(Self { reserved: ReservedBlocks::new(bytes), ..segment })
     }
 
@@ -135,7 +132,6 @@ impl Segment {
         partition_dir: &Arc<PartitionDir>,
         base_offset: Offset,
         slot: Arc<Slot>,
-        map_bytes: u64,
         extent: Extent,
     ) -> Self {
         let list_path = FileName::new(base_offset, FileKind::Checksums).path(&partition_dir.path);
@@ -146,7 +142,6 @@ impl Segment {
             base_offset,
             identity: NEXT_IDENTITY.fetch_add(1, Ordering::Relaxed),
             slot,
-            map_bytes: AtomicU64::new(map_bytes),
             freshness: Freshness::after(extent.visible()),
             aborted: AbortedSlot::new(extent.visible()),
             copied: AtomicU64::new(0),
@@ -243,12 +238,10 @@ impl Segment {
     /// The same segment, truncated to `bytes`. The file keeps the bytes after that, because readers
     /// may hold them; recovery ignores them.
     pub(crate) fn sealed(&self, bytes: u64) -> Self {
-        let map_bytes = self.map_bytes.load(Ordering::Acquire);
         self.reserved.close();
         let slot = Arc::clone(&self.slot);
         let extent = self.extent.sealed(bytes);
-        let segment =
-            Self::from_parts(&self.partition_dir, self.base_offset, slot, map_bytes, extent);
+        let segment = Self::from_parts(&self.partition_dir, self.base_offset, slot, extent);
         segment.reserved.close();
         segment.record_times(self.newest(), self.last_append());
         segment.has_complete_times.store(self.has_complete_times(), Ordering::Release);
@@ -368,16 +361,16 @@ impl Segment {
         Ok(())
     }
 
-    /// Returns a map that contains `bytes` bytes from `position` on.
-    pub(crate) fn map(&self, position: u64, bytes: u64) -> io::Result<Arc<dyn Map>> {
-        let end = position + bytes;
+    /// A map that contains the first `end` bytes; `None` if the process has no space for it.
+    pub(crate) fn map(&self, end: u64, may_block: bool) -> io::Result<Option<Arc<dyn Map>>> {
         assert!(end <= self.visible(), "a slice beyond what readers may see");
-        if end > self.map_bytes.load(Ordering::Acquire) {
-            // The topic's segment size was raised while this segment was in use.
-            self.map_bytes.fetch_max(end.next_power_of_two(), Ordering::AcqRel);
-            self.slot.remap(to_usize(self.map_bytes.load(Ordering::Acquire))?);
+        let end = to_usize(end)?;
+        match self.slot.map(end) {
+            Ok(map) => Ok(Some(map)),
+            Err(error) if error.kind() != io::ErrorKind::OutOfMemory => Err(error),
+            Err(_) if may_block => Ok(self.slot.map_in_shortage(end)),
+            Err(_) => Err(would_block()),
         }
-        self.slot.map()
     }
 
     /// Records the timestamps of an appended batch.
@@ -490,14 +483,13 @@ impl Segment {
     }
 
     /// Replaces this segment by an empty one of the same name. Readers keep the old file: its
-    /// descriptor and map stay open while this segment is referenced.
+    /// descriptor stays open while this segment is referenced.
     pub(crate) fn replace(&self, map_bytes: u64) -> io::Result<Self> {
         self.slot.pin();
         let path = self.log_path();
         let aside = aside(&path);
         let replace = || {
             self.slot.file()?;
-            self.slot.map()?;
             if self.fs().exists(&aside) {
                 self.fs().remove(&aside)?;
             }

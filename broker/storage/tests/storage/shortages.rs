@@ -34,6 +34,10 @@ impl Waiter for Relief {
         assert!(retry());
     }
 
+    fn warn(&self, resource: Resource, _: &Path) {
+        panic!("no such shortage was planned: {resource}");
+    }
+
     fn is_waiting(&self) -> bool {
         false
     }

@@ -131,6 +131,11 @@ impl SimDisk {
         self.state().plan.cannot_map = true;
     }
 
+    /// Limits the sizes of all further maps together, like a small address space.
+    pub fn limit_maps(&self, bytes: usize) {
+        self.state().plan.address_bytes = Some(bytes);
+    }
+
     /// Runs `hook` in each sync, after the data was selected and before it is written. An append in
     /// the hook must not count as synced by this sync. The hook must not cause endless syncs.
     pub fn during_sync(&self, hook: impl Fn() + Send + Sync + 'static) {

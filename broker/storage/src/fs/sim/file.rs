@@ -210,13 +210,21 @@ impl File for SimFile {
     }
 
     fn map(&self, bytes: usize) -> io::Result<Arc<dyn Map>> {
-        let state = self.open.running()?;
+        let mut state = self.open.running()?;
         if state.plan.cannot_map {
             return Err(io::ErrorKind::Unsupported.into());
         }
-        let is_warm = !state.is_cold;
-        drop(state);
-        Ok(Arc::new(SimMap { file: self.clone(), bytes, is_warm: AtomicBool::new(is_warm) }))
+        let is_warm = AtomicBool::new(!state.is_cold);
+        let map: Arc<dyn Map> = Arc::new(SimMap { file: self.clone(), bytes, is_warm });
+        if let Some(limit) = state.plan.address_bytes {
+            let maps = &mut state.plan.maps;
+            maps.retain(|(map, _)| map.strong_count() > 0);
+            if maps.iter().map(|(_, size)| size).sum::<usize>() + bytes > limit {
+                return Err(Errno::NOMEM.into());
+            }
+            maps.push((Arc::downgrade(&map), bytes));
+        }
+        Ok(map)
     }
 }
 

@@ -4,8 +4,9 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::ops::Range;
 use std::path::PathBuf;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
+use super::super::file_system::Map;
 use super::folder::NodeId;
 
 /// Runs during a call, while the disk is not locked.
@@ -23,6 +24,10 @@ pub(super) struct Plan {
     pub(super) failing_removals: u64,
     pub(super) refuses_next_length: bool,
     pub(super) cannot_map: bool,
+    /// The limit for the sizes of all maps together.
+    pub(super) address_bytes: Option<usize>,
+    /// The maps that were made under that limit, with their sizes.
+    pub(super) maps: Vec<(Weak<dyn Map>, usize)>,
     /// While every open fails once: the paths whose last open has failed.
     pub(super) refused_opens: Option<BTreeSet<PathBuf>>,
     /// The number of files and folders that can still be created. Removals do not raise it.
