@@ -42,7 +42,7 @@ use super::output::Output;
 use super::request::WithLog;
 use super::swap::{FileChain, exchange};
 use crate::error::LogError;
-use crate::fs::{File, Salvaging};
+use crate::fs::File;
 use crate::index::{ChecksumReader, Listing};
 use crate::log::{Log, LogOptions};
 use crate::read::{BatchChecks, LogReader, TheirBatches, is_as_written};
@@ -97,7 +97,7 @@ pub fn repair(
         return Err(RepairError::NoSpace { bytes: segment.visible() });
     }
     let failed = |error| CompactionError::io("repair", &segment.log_path(), error);
-    let file = Salvaging::of(segment.file().map_err(failed)?);
+    let file = segment.salvaging(segment.file().map_err(failed)?);
     let path = partition_dir.path.join(REPAIR_FILE);
     let output = Output::create(&segment, &path, options.index_interval_bytes);
     let mut copy = SegmentCopy {
@@ -412,8 +412,10 @@ impl SegmentCopy<'_> {
             return Ok(());
         }
         self.note_missing(range)?;
-        // Fail on an I/O error: it may pass, and then these bytes are the only copy.
-        let file = self.segment.file()?;
+        // Fail on an I/O error, unless the records are deleted: the error may pass, and then these
+        // bytes are the only copy.
+        let is_deleted = range.next_good <= self.reader.local_start();
+        let file = if is_deleted { self.segment.file_to_read()? } else { self.segment.file()? };
         let mut position = bytes.start;
         let mut buffer = Vec::new();
         while position < bytes.end {

@@ -100,7 +100,7 @@ pub(crate) fn scan(
     let opened = paths.iter().map(|path| files.fs.open(path)).collect::<io::Result<_>>()?;
     scan.synced_end = checkpoint.end;
     for file in without_old_files(opened, checkpoint) {
-        scan.add_file(file, checkpoint)?;
+        scan.add_file(files, file, checkpoint)?;
     }
     scan.report.segments = scan.segments.len();
     let mut synced = (checkpoint.start.0..scan.synced_end.0).map(FrameNumber);
@@ -150,10 +150,16 @@ impl Scan {
     }
 
     /// Looks for a frame at every block, because damage may hide where a frame ends.
-    fn add_file(&mut self, file: Arc<dyn File>, checkpoint: &JournalCheckpoint) -> io::Result<()> {
+    fn add_file(
+        &mut self,
+        files: &JournalFiles,
+        file: Arc<dyn File>,
+        checkpoint: &JournalCheckpoint,
+    ) -> io::Result<()> {
         let length = usize::try_from(file.length()?).unwrap_or(usize::MAX);
         let mut content = vec![0; length.min(JournalLimits::FILE_BYTES_MAX)];
-        Salvaging::of(Arc::clone(&file)).read_at(0, &mut content)?;
+        let control_file = files.dir.join(JOURNAL_CHECKPOINT_FILE);
+        Salvaging::new(Arc::clone(&file), &files.fs, control_file).read_at(0, &mut content)?;
         for position in (0..content.len()).step_by(BLOCK_BYTES) {
             let bytes = &content[position..];
             let Some(header) = FrameHeader::decode(bytes, checkpoint.id) else { continue };

@@ -37,6 +37,7 @@ mod scrub;
 mod shared_syncs;
 mod truncate_many;
 mod truncation;
+mod unreadable;
 mod verification;
 
 const NOW: TimestampMs = TimestampMs::new(1_700_000_000_000);

@@ -27,7 +27,7 @@ use super::reader::LogReader;
 use super::segment_pin::SegmentPin;
 use super::verify::{BatchChecks, first_damage_in_pieces, has_right_epoch};
 use crate::error::ReadError;
-use crate::fs::{self, File, Resident, Salvaging, would_block};
+use crate::fs::{self, File, Resident, would_block};
 use crate::log_dir::LogDir;
 use crate::segment::{
     BadRange, Damage, LocatedBatch, Lookup, RecentRead, Segment, Segments, Walk, WalkStep,
@@ -474,7 +474,9 @@ impl SegmentRead<'_> {
             {
                 self.segment.end_freshness();
                 match self.blocking {
-                    Blocking::Allowed => self.read(&Salvaging::of(resident.into_blocking())),
+                    Blocking::Allowed => {
+                        self.read(&self.segment.salvaging(resident.into_blocking()))
+                    }
                     Blocking::Forbidden => Err(would_block()),
                 }
             }

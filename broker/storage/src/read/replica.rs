@@ -10,7 +10,7 @@ use super::read::{Bounds, Read};
 use super::reader::LogReader;
 use super::verify::BatchChecks;
 use crate::error::ReadError;
-use crate::fs::{File, Salvaging};
+use crate::fs::File;
 use crate::index::{ChecksumReader, Listing};
 use crate::segment::{Damage, LocatedBatch, Lookup, Segment, is_intact};
 
@@ -161,10 +161,10 @@ impl LogReader {
         let Some(place) = segments.place_of(offset) else { return Ok(None) };
         let Some(segment) = segments.get(place) else { return Ok(None) };
         let find = || -> io::Result<_> {
-            let file = Salvaging::of(segment.file_to_read()?);
+            let file = segment.file_to_read()?;
             let end_offset = segments.end_of(place, log_end);
-            Ok(match segment.find(&file, offset, segment.visible(), end_offset)? {
-                Lookup::Batch(found, _) => Some(look(segment, &file, &found, end_offset)?),
+            Ok(match segment.find(&*file, offset, segment.visible(), end_offset)? {
+                Lookup::Batch(found, _) => Some(look(segment, &*file, &found, end_offset)?),
                 Lookup::End | Lookup::Bad(_) => None,
             })
         };

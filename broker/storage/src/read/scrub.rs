@@ -24,7 +24,7 @@ use super::reader::LogReader;
 use super::verify::BatchChecks;
 use super::witnesses::{AskReplicas, OtherReplicas, Verdict, Witnesses};
 use crate::error::ReadError;
-use crate::fs::{File, Salvaging};
+use crate::fs::File;
 use crate::index::Listing;
 use crate::segment::{BadRange, Damage, LocatedBatch, Segment, Walk, WalkStep};
 use crate::state::EpochTable;
@@ -122,7 +122,7 @@ impl LogReader {
         let epochs = self.shared.epochs.load();
         let check = || {
             // Opened outside the table of open files, whose slots are for readers and writers.
-            let file = Salvaging::of(segment.slot().file_uncounted()?);
+            let file = segment.salvaging(segment.slot().file_uncounted()?);
             let done = ScrubResult::default();
             let piece = Piece {
                 segment,

@@ -7,7 +7,6 @@ use std::ops::Range;
 use thalweg_protocol::Offset;
 use thalweg_protocol::batch::verify_checksum;
 
-use crate::fs::{File, Salvaging};
 use crate::segment::{Damage, LocatedBatch, Segment, Segments};
 
 /// The least size of a read, so that small neighbours share a system call.
@@ -46,8 +45,8 @@ impl<'a> Verifier<'a> {
             let place = self.segments.place_of(segment.base_offset()).unwrap_or(0);
             let end_offset = self.segments.end_of(place, self.log_end);
             let damage = Damage { from: found.header.base_offset, position: found.position };
-            let file = Salvaging::of(segment.file_to_read()?);
-            segment.quarantine_damage(&file, damage, segment.visible(), end_offset)?;
+            let file = segment.file_to_read()?;
+            segment.quarantine_damage(&*file, damage, segment.visible(), end_offset)?;
         }
         Ok(intact)
     }
@@ -55,7 +54,7 @@ impl<'a> Verifier<'a> {
     fn read(&mut self, segment: &Segment, found: &LocatedBatch) -> io::Result<()> {
         self.source = (0, 0..0);
         self.piece.resize(found.header.total_bytes().max(PIECE_BYTES), 0);
-        let file = Salvaging::of(segment.file_to_read()?);
+        let file = segment.file_to_read()?;
         let read = file.read_at(found.position, &mut self.piece)?;
         self.piece.truncate(read);
         self.source = (segment.identity(), found.position..found.position + read as u64);

@@ -23,6 +23,10 @@ impl Recovery<'_> {
         stopped: Stopped,
         syncs: &Syncs,
     ) -> io::Result<SegmentOutcome> {
+        if at.file.has_bad_pages() {
+            // A disk that reads nothing may come back, so its logs must stay as they are.
+            at.file.check_disk()?;
+        }
         let Stopped { decision, position, expected } = stopped;
         self.log_end = expected;
         let mut ended = SegmentOutcome::LogEnd;
@@ -51,6 +55,8 @@ impl Recovery<'_> {
             Decision::TruncateTail | Decision::TruncateTailAndMark => {
                 self.report.may_have_lost_suffix |= decision == Decision::TruncateTailAndMark;
                 self.truncate_tail(file_index, at.file, position..at.bytes, expected)?;
+                // A crash tears pages, but leaves them readable. These may have been synced.
+                self.report.may_have_lost_suffix |= at.file.has_bad_pages();
                 if expected < self.log_start {
                     // The offsets of deleted records must not be assigned again.
                     self.log_end = self.log_start;

@@ -14,7 +14,7 @@ use thalweg_protocol::{LeaderEpoch, Offset};
 use super::checkpointed_state::CheckpointedState;
 use super::decision::{After, Case, Decision, Next, Region, Seen, Stop, decide};
 use super::entry_point::start_walk;
-use crate::fs::{File, Syncs};
+use crate::fs::{File, Salvaging, Syncs};
 use crate::index::{ChecksumReader, ListedBatch, Listing};
 use crate::segment::{
     BadRange, Damage, IndexBuilder, LocatedBatch, PartitionDir, Segment, Walk, WalkStep, damage_at,
@@ -101,7 +101,7 @@ pub(super) enum SegmentOutcome {
 pub(super) struct Progress<'a> {
     pub(super) segment: &'a Arc<Segment>,
     listed: ChecksumReader<'a>,
-    pub(super) file: &'a dyn File,
+    pub(super) file: &'a Salvaging,
     pub(super) bytes: u64,
     /// The base offset of the next segment.
     pub(super) next: Option<Offset>,
@@ -173,14 +173,19 @@ impl<'a> Recovery<'a> {
         let segment = Segment::existing(self.partition_dir, base_offset, bytes, self.map_bytes)?;
         let segment = Arc::new(segment);
         let file = segment.file()?;
+        let salvaging = segment.salvaging(Arc::clone(&file));
+        if next.is_none() && bytes > 0 {
+            // Find out whether the last page is unreadable, because an append to it would fail.
+            salvaging.read_at(bytes - 1, &mut [0])?;
+        }
         let known = next.map_or(self.point, |next| next.min(self.point));
-        let start = start_walk(&segment, &*file, bytes, known)?;
+        let start = start_walk(&segment, &salvaging, bytes, known)?;
         self.report.rebuilt_indexes += u64::from(start.rebuilds);
         let walk = start.walk;
         let mut progress = Progress {
             segment: &segment,
             listed: ChecksumReader::new(segment.checksums()),
-            file: &*file,
+            file: &salvaging,
             bytes,
             next,
             walk,
@@ -243,7 +248,8 @@ impl<'a> Recovery<'a> {
     fn accept(&mut self, at: &mut Progress<'_>, found: &LocatedBatch) -> io::Result<bool> {
         let header = &found.header;
         let is_above = header.last_offset() >= self.point;
-        if (is_above || !found.has_plausible_time()) && !at.has_valid_checksum(found)? {
+        let is_suspect = !found.has_plausible_time() || at.file.has_bad_pages();
+        if (is_above || is_suspect) && !at.has_valid_checksum(found)? {
             return Ok(false);
         }
         let listing = at.listed.compare(header)?;
@@ -293,14 +299,15 @@ impl<'a> Recovery<'a> {
         };
         let place = self.files.binary_search_by_key(&expected, |file| file.base_offset);
         match place.ok().and_then(|place| self.files.get(place)) {
-            Some(next) => epoch_in(&*self.open(next)?, 0, next.bytes),
+            Some(next) => epoch_in(&self.open(next)?, 0, next.bytes),
             None => epoch_in(at.file, found.end(), at.bytes),
         }
     }
 
-    fn open(&self, file: &DataFile) -> io::Result<Arc<dyn File>> {
+    fn open(&self, file: &DataFile) -> io::Result<Salvaging> {
         let name = FileName::new(file.base_offset, FileKind::Log);
-        self.partition_dir.fs.open(&name.path(&self.partition_dir.path))
+        let file = self.partition_dir.fs.open(&name.path(&self.partition_dir.path))?;
+        Ok(self.partition_dir.salvaging(file))
     }
 
     /// Describes the place at which the walk has stopped, for the table in `decision.rs`.
@@ -355,7 +362,11 @@ impl<'a> Recovery<'a> {
     fn good_in_later_segments(&self, file_index: usize, expected: Offset) -> io::Result<bool> {
         for file in self.files.iter().skip(file_index + 1) {
             let any = Offset::new(i64::MAX);
-            if next_intact(&*self.open(file)?, 0, file.bytes, expected, any)?.is_some() {
+            let opened = self.open(file)?;
+            // Unreadable pages may have good batches.
+            if next_intact(&opened, 0, file.bytes, expected, any)?.is_some()
+                || opened.has_bad_pages()
+            {
                 return Ok(true);
             }
         }

@@ -7,7 +7,7 @@ use std::path::PathBuf;
 
 use thalweg_protocol::Offset;
 
-use crate::fs::{File, Syncs, is_full};
+use crate::fs::{File, Salvaging, Syncs, is_full};
 use crate::segment::PartitionDir;
 use crate::state::{FileKind, FileName, outdated_segments};
 
@@ -15,9 +15,11 @@ use crate::state::{FileKind, FileName, outdated_segments};
 const PIECE_BYTES: u64 = 1024 * 1024;
 
 /// Rewrites the kept tail and syncs it, because after a failed sync its pages may look clean
-/// without being on the disk.
-pub(crate) fn rewrite(file: &dyn File, from: u64, end: u64, syncs: &Syncs) -> io::Result<()> {
-    in_pieces(file, from..end, |position, piece| file.write_at(position, &[piece]))?;
+/// without being on the disk. Leaves unreadable pages alone.
+pub(crate) fn rewrite(file: &Salvaging, from: u64, end: u64, syncs: &Syncs) -> io::Result<()> {
+    for part in file.readable_parts(from..end) {
+        in_pieces(file.strict(), part, |position, piece| file.write_at(position, &[piece]))?;
+    }
     syncs.run_or_defer(|| file.sync())
 }
 

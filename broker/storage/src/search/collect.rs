@@ -13,7 +13,7 @@ use thalweg_protocol::Offset;
 use thalweg_protocol::batch::{Batch, BatchError, Scratch, UNCOMPRESSED_BYTES_MAX};
 
 use super::target::Target;
-use crate::fs::{File, Salvaging};
+use crate::fs::File;
 use crate::index::{KEY_INDEX_SUFFIX, KeyEntry, KeyRun};
 use crate::read::BatchChecks;
 use crate::segment::{Damage, KeyProgress, LocatedBatch, Walk, WalkStep, next_good};
@@ -61,7 +61,7 @@ pub(super) fn append_run(
 ) -> io::Result<u64> {
     let segment = target.segment;
     // Opened outside the table of open files, whose slots are for readers and writers.
-    let file = Salvaging::of(segment.slot().file_uncounted()?);
+    let file = segment.salvaging(segment.slot().file_uncounted()?);
     let KeyProgress { position: start, next: from, .. } = *progress;
     let was_resident = file.read_nonblocking(start, &mut [0]).is_ok();
     if !was_resident {

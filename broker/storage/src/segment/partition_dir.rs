@@ -16,9 +16,9 @@ use thalweg_protocol::{Offset, TopicPartition};
 
 use super::deleted::DeletedFiles;
 use super::troubled::TroubledLogs;
-use crate::fs::FileSystem;
+use crate::fs::{File, FileSystem, Salvaging};
 use crate::open_files::OpenFiles;
-use crate::state::{FileName, FileTag, RewriteMark};
+use crate::state::{FileName, FileTag, METADATA_FILE, RewriteMark};
 
 /// The folder of one partition, with what is needed to open files in it.
 #[derive(Debug)]
@@ -35,6 +35,11 @@ pub(crate) struct PartitionDir {
 }
 
 impl PartitionDir {
+    /// A data file of this folder, with its unreadable pages as damage.
+    pub(crate) fn salvaging(&self, file: Arc<dyn File>) -> Salvaging {
+        Salvaging::new(file, &self.fs, self.path.join(METADATA_FILE))
+    }
+
     /// Call this before a segment with any of these offsets is replaced, shortened, split or
     /// extended.
     pub(crate) fn withdraw_rewrite_marks(&self, offsets: Range<Offset>) -> io::Result<()> {

@@ -29,7 +29,7 @@ use super::key_progress::KeyProgressSlot;
 use super::partition_dir::PartitionDir;
 use super::quarantine::{BadRange, Quarantine};
 use super::reserved::{PreparedFile, ReservedBlocks};
-use crate::fs::{File, FileSystem, Map, Syncs, would_block};
+use crate::fs::{File, FileSystem, Map, Salvaging, Syncs, would_block};
 use crate::index::{ChecksumFormat, ChecksumList, OffsetEntry, Sparse, TimeEntry};
 use crate::open_files::Slot;
 use crate::state::checkpoint::aside;
@@ -193,10 +193,16 @@ impl Segment {
     }
 
     /// The data file, for reads that cannot tell whether they load pages from the disk. So all
-    /// bytes written so far must be verified from now on; see `freshness.rs`.
+    /// bytes written so far must be verified from now on; see `freshness.rs`. Unreadable pages
+    /// appear as damage.
     pub(crate) fn file_to_read(&self) -> io::Result<Arc<dyn File>> {
         self.end_freshness();
-        self.file()
+        Ok(Arc::new(self.salvaging(self.file()?)))
+    }
+
+    /// See [`PartitionDir::salvaging`].
+    pub(crate) fn salvaging(&self, file: Arc<dyn File>) -> Salvaging {
+        self.partition_dir.salvaging(file)
     }
 
     pub(crate) const fn slot(&self) -> &Arc<Slot> {
