@@ -2,10 +2,12 @@
 //! order of their frames.
 
 use std::io;
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use super::checkpoint::JOURNAL_CHECKPOINT_FILE;
+use super::frame::{FrameEncoder, FrameNumber, JournalId};
 use crate::fs::{AlignedBuffer, File, FileSystem};
 
 pub const JOURNAL_FOLDER: &str = "journal";
@@ -51,13 +53,29 @@ impl JournalFiles {
             self.fs.create(&path)?;
         }
         let file = self.open_to_write(number)?;
-        let mut zeros = AlignedBuffer::default();
-        zeros.make_room(FILL_BYTES.min(bytes));
-        for position in (0..bytes).step_by(FILL_BYTES) {
-            file.write_at(position as u64, &[&zeros[..FILL_BYTES.min(bytes - position)]])?;
-        }
+        write_zeros(&*file, 0..bytes)?;
         file.sync()?;
         self.fs.sync_folder(&self.folder())
+    }
+
+    /// Overwrites old frames durably. The file keeps an empty frame 0 at its beginning, which no
+    /// replay applies, so that a start can still tell to which journal the file belongs.
+    pub(super) fn erase(
+        &self,
+        id: JournalId,
+        number: FileNumber,
+        mut bytes: Range<usize>,
+    ) -> io::Result<()> {
+        let file = self.open_to_write(number)?;
+        if bytes.start == 0 {
+            let mut encoder = FrameEncoder::default();
+            encoder.begin(0);
+            let frame = encoder.finish(id, FrameNumber(0));
+            file.write_at(0, &[frame])?;
+            bytes.start = frame.len();
+        }
+        write_zeros(&*file, bytes)?;
+        file.sync()
     }
 
     pub(super) fn open_to_write(&self, number: FileNumber) -> io::Result<Arc<dyn File>> {
@@ -93,4 +111,14 @@ impl JournalFiles {
             drop(self.fs.remove_folder(&self.folder()));
         }
     }
+}
+
+fn write_zeros(file: &dyn File, bytes: Range<usize>) -> io::Result<()> {
+    let mut zeros = AlignedBuffer::default();
+    zeros.make_room(FILL_BYTES.min(bytes.len()));
+    let end = bytes.end;
+    for position in bytes.step_by(FILL_BYTES) {
+        file.write_at(position as u64, &[&zeros[..FILL_BYTES.min(end - position)]])?;
+    }
+    Ok(())
 }

@@ -238,6 +238,19 @@ impl Journal {
         Ok(true)
     }
 
+    pub(crate) fn tick(&self) {
+        let _between_frames = self.writer.locked();
+        self.ledger.locked().tick();
+    }
+
+    /// Erases the old frames of one file. Returns false if none are due. Call this from one thread.
+    pub(crate) fn erase(&self) -> io::Result<bool> {
+        let Some((file, bytes)) = self.ledger.locked().begin_erasure() else { return Ok(false) };
+        let erased = self.files.erase(self.id, file, bytes.clone());
+        self.ledger.locked().end_erasure(erased.is_ok().then_some(bytes));
+        erased.map(|()| true)
+    }
+
     pub(crate) fn work(&self) -> JournalWork {
         self.ledger.locked().work()
     }

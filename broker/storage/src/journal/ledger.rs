@@ -17,12 +17,17 @@
 //! are excluded from a replay. The *start* is the first frame that a replay needs, and the *end*
 //! follows the last synced frame.
 //!
+//! The active file also counts as full after some ticks, so that its frames can be erased
+//! (`remnants.rs`).
+//!
 //! Never touches a file or reads a clock. One frame is in flight at a time.
 //!
 //! Invariants: stored start <= start <= end <= next frame; the start never passes an entry of a
-//! waiting log that is not synced in place; no free file has a frame at or above the stored start.
+//! waiting log that is not synced in place; no free file has a frame at or above the stored start;
+//! no frame goes to a file while it is erased.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::ops::Range;
 use std::time::Duration;
 
 use thalweg_foundation::defects::{Defect, planted};
@@ -34,6 +39,7 @@ use super::checkpoint::JournalCheckpoint;
 use super::files::FileNumber;
 use super::frame::{FRAME_HEADER_BYTES, FrameNumber, JournalId, frame_bytes};
 use super::limits::JournalLimits;
+use super::remnants::{Remnants, TICKS_MAX};
 
 /// The most free files that are kept ready.
 const SPARE_FILES_MAX: usize = 8;
@@ -60,6 +66,8 @@ pub struct JournalWork {
     /// The time between two write-backs; `None` if no log waits. Zero if the journal is about to be
     /// full.
     pub write_back_pause: Option<Duration>,
+    /// Files have records, so the journal needs ticks until they are erased.
+    pub has_records: bool,
 }
 
 /// The position of the frame in flight.
@@ -83,6 +91,16 @@ struct Member<L> {
     void_below: FrameNumber,
 }
 
+/// A file that takes no more frames, and that a replay may need.
+#[derive(Clone, Copy, Debug)]
+struct FullFile {
+    file: FileNumber,
+    /// The number after its last frame.
+    end: FrameNumber,
+    /// The position after its last frame.
+    bytes: usize,
+}
+
 /// `L` is the driver's handle of a log.
 #[derive(Debug)]
 pub(super) struct Ledger<L> {
@@ -101,8 +119,12 @@ pub(super) struct Ledger<L> {
     free: Vec<FileNumber>,
     /// The file of the last frame, and the position after that frame.
     active: Option<(FileNumber, usize)>,
-    /// Oldest first, each with the number after its last frame.
-    full: VecDeque<(FileNumber, FrameNumber)>,
+    /// The ticks since the first frame of the active file.
+    active_ticks: u8,
+    /// Oldest first.
+    full: VecDeque<FullFile>,
+    remnants: Remnants,
+    erasing: Option<FileNumber>,
 }
 
 impl<L> Ledger<L> {
@@ -119,7 +141,10 @@ impl<L> Ledger<L> {
             affordable_bytes: usize::MAX,
             free: Vec::new(),
             active: None,
+            active_ticks: 0,
             full: VecDeque::new(),
+            remnants: Remnants::default(),
+            erasing: None,
         }
     }
 
@@ -165,13 +190,45 @@ impl<L> Ledger<L> {
         let file_bytes = self.limits.file_bytes;
         let needed = frame_bytes(entry_bytes.min(file_bytes / 2));
         if self.active.is_none_or(|(_, position)| position + needed > file_bytes) {
-            self.full.extend(self.active.map(|(file, _)| (file, self.next)));
-            self.active = self.free.pop().map(|file| (file, 0));
+            self.close_active();
+            let place = self.free.iter().rposition(|file| Some(*file) != self.erasing)?;
+            self.active = Some((self.free.remove(place), 0));
+            self.active_ticks = 0;
         }
         let (file, position) = self.active?;
         self.next = self.next.next();
         let entry_bytes_max = file_bytes - position - FRAME_HEADER_BYTES;
         Some(FramePlace { number: self.end, file, position, entry_bytes_max })
+    }
+
+    fn close_active(&mut self) {
+        if let Some((file, bytes)) = self.active.take() {
+            self.remnants.overwritten(file, &(0..bytes));
+            self.full.push_back(FullFile { file, end: self.next, bytes });
+        }
+    }
+
+    /// Lets all frames grow older. A frame in flight keeps its file active.
+    pub(super) fn tick(&mut self) {
+        self.remnants.tick();
+        self.active_ticks = self.active_ticks.saturating_add(1);
+        if self.active_ticks >= TICKS_MAX && self.end == self.next {
+            self.close_active();
+        }
+    }
+
+    /// The bytes to erase now. Their file takes no frames until [`end_erasure`](Self::end_erasure).
+    pub(super) fn begin_erasure(&mut self) -> Option<(FileNumber, Range<usize>)> {
+        let due = self.remnants.due(self.active.map(|(file, _)| file));
+        self.erasing = due.as_ref().map(|(file, _)| *file);
+        due
+    }
+
+    /// `erased` is `None` after a failure.
+    pub(super) fn end_erasure(&mut self, erased: Option<Range<usize>>) {
+        if let Some((file, bytes)) = self.erasing.take().zip(erased) {
+            self.remnants.overwritten(file, &bytes);
+        }
     }
 
     /// Whether a frame may take a tail of `bytes`.
@@ -275,7 +332,7 @@ impl<L> Ledger<L> {
     /// Whether a checkpoint would free a file, or leave nothing to replay.
     pub(super) fn is_checkpoint_due(&self) -> bool {
         let start = self.start();
-        self.full.front().is_some_and(|(_, end)| *end <= start)
+        self.full.front().is_some_and(|full| full.end <= start)
             || (self.waiting.is_empty() && self.stored.start < start)
     }
 
@@ -288,8 +345,9 @@ impl<L> Ledger<L> {
 
     /// The latest result of [`checkpoint`](Self::checkpoint) is on stable storage.
     pub(super) fn checkpoint_stored(&mut self, stored: JournalCheckpoint) {
-        while let Some((file, _)) = self.full.pop_front_if(|(_, end)| *end <= stored.start) {
-            self.free.push(file);
+        while let Some(full) = self.full.pop_front_if(|full| full.end <= stored.start) {
+            self.remnants.add(full.file, full.bytes);
+            self.free.push(full.file);
         }
         self.members
             .retain(|_, member| member.last >= stored.start || member.needed_from.is_some());
@@ -301,6 +359,7 @@ impl<L> Ledger<L> {
             needs_maintenance: self.is_checkpoint_due() || self.wanted_file().is_some(),
             needs_checkpoint: self.is_checkpoint_due(),
             write_back_pause: self.write_back_pause(),
+            has_records: self.used_files() > 0 || !self.remnants.is_empty(),
         }
     }
 
@@ -334,6 +393,8 @@ impl<L> Ledger<L> {
         invariant!(files <= files_max, "the journal stays within its limit", files, files_max);
         let position = self.active.map_or(0, |(_, position)| position);
         invariant!(position <= self.limits.file_bytes, "frames fit into their file", position);
+        let active = self.active.map(|(file, _)| file);
+        invariant!(active.is_none() || active != self.erasing, "no new frame is erased", active);
         Ok(())
     }
 }

@@ -15,6 +15,7 @@
 //! Owns the folder `journal/` and the content of `journal.checkpoint`. Never creates or shortens a
 //! segment, and never reads a batch. ADR 24 has the rules, `ledger.rs` decides by them, and
 //! `journal.rs` carries the decisions out. `scan.rs` and `replay.rs` run at a start.
+//! `remnants.rs` decides when old frames are erased.
 //!
 //! Invariant: each byte below a log's synced end is on stable storage in its segment, or in an
 //! entry that a replay applies.
@@ -26,6 +27,7 @@ mod frame;
 mod journal;
 mod ledger;
 mod limits;
+mod remnants;
 mod replay;
 mod scan;
 mod tail;

@@ -130,6 +130,25 @@ impl LogDir {
         })
     }
 
+    /// Lets the journal's frames grow older. A frame is due for its erasure at most six ticks after
+    /// it was written, not counting its wait for the write-back.
+    pub fn tick_journal(&self) {
+        self.journal.tick();
+    }
+
+    /// Erases the old frames of one file, whose records may be deleted from their logs. Returns
+    /// false if none are due; a failure changes the directory's state. Blocks on the disk. Call
+    /// this from one thread.
+    pub fn erase_old_frames(&self) -> bool {
+        if self.is_offline() {
+            return false;
+        }
+        self.journal.erase().unwrap_or_else(|error| {
+            self.failed("cannot erase old frames of the journal", &error);
+            false
+        })
+    }
+
     /// Makes the next start replay the journal.
     fn announce_journal(&self) -> io::Result<()> {
         if self.has_journal() {

@@ -3,7 +3,8 @@
 //!
 //! The journal holds copies of the tails of many logs. A *write-back* syncs one such log in its own
 //! file, so that the copy is no longer needed. *Maintenance* is the work on the journal's own
-//! files: a checkpoint, which frees files, or growth by a new file.
+//! files: a checkpoint, which frees files, or growth by a new file. After each *tick*, old frames
+//! are erased, so that the journal keeps no deleted records.
 
 use std::sync::{Condvar, Mutex, PoisonError};
 use std::time::Duration;
@@ -14,6 +15,9 @@ use thalweg_storage::{JournalWork, LogDir, WriteBack};
 
 /// The pause after work that was not possible, such as a new file on a full disk.
 const RETRY_AFTER: Duration = Duration::from_secs(1);
+
+/// The interval at which the frames of the journal grow older.
+const TICK: Duration = Duration::from_secs(10);
 
 /// The write-backs of each thread between two checks of a journal that is about to be full.
 const LOGS_PER_THREAD: usize = 4;
@@ -39,7 +43,8 @@ impl WriteBackAlarm {
         let work = dir.journal_work();
         let pause = |work: JournalWork| work.write_back_pause.unwrap_or(Duration::MAX);
         let is_new = (work.needs_maintenance && !state.known.needs_maintenance)
-            || (work.needs_checkpoint && !state.known.needs_checkpoint);
+            || (work.needs_checkpoint && !state.known.needs_checkpoint)
+            || (work.has_records && !state.known.has_records);
         if is_new || pause(work) < pause(state.known) / 2 {
             state.known = work;
             self.wake.notify_one();
@@ -76,6 +81,10 @@ pub(super) struct WriteBackSchedule {
     pause_began: Option<Monotonic>,
     checkpoint_not_before: Monotonic,
     growth_not_before: Monotonic,
+    /// `None` while the journal has no records.
+    next_tick: Option<Monotonic>,
+    /// Whether more frames may be due for their erasure since the last tick.
+    is_erasing: bool,
 }
 
 impl WriteBackSchedule {
@@ -94,13 +103,31 @@ impl WriteBackSchedule {
         Some(self.pause_began?.plus(work.write_back_pause?))
     }
 
+    fn tick_due(&mut self, work: JournalWork, now: Monotonic) -> Option<Monotonic> {
+        self.next_tick = work.has_records.then(|| self.next_tick.unwrap_or_else(|| now.plus(TICK)));
+        self.next_tick
+    }
+
     fn next_due(&mut self, work: JournalWork, now: Monotonic) -> Option<Monotonic> {
         let maintenance = work.needs_maintenance.then_some(*self.maintenance_not_before(work));
-        self.write_back_due(work, now).into_iter().chain(maintenance).min()
+        let erasure = if self.is_erasing { Some(now) } else { self.tick_due(work, now) };
+        self.write_back_due(work, now).into_iter().chain(maintenance).chain(erasure).min()
     }
 
     /// Does the work that is due. Returns false if the directory has gone offline by it.
     pub(super) fn run_due(&mut self, dir: &LogDir, now: Monotonic, threads_max: usize) -> bool {
+        if self.tick_due(dir.journal_work(), now).is_some_and(|due| now >= due) {
+            dir.tick_journal();
+            self.next_tick = Some(now.plus(TICK));
+            self.is_erasing = true;
+        }
+        // One file at a time, so that urgent write-backs do not wait.
+        if self.is_erasing && !dir.erase_old_frames() {
+            self.is_erasing = false;
+            if dir.is_offline() {
+                return false;
+            }
+        }
         let work = dir.journal_work();
         let not_before = self.maintenance_not_before(work);
         if work.needs_maintenance && now >= *not_before && !dir.maintain_journal() {

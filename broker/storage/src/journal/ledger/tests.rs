@@ -133,3 +133,21 @@ fn write_back_speeds_up_on_a_nearly_full_disk() {
     });
     assert_eq!(pauses, [288, 88, 0]);
 }
+
+#[test]
+fn file_takes_no_frame_while_it_is_erased() {
+    let mut ledger = ledger(1, 10);
+    write(&mut ledger, [1]);
+    (0..9).for_each(|_| ledger.tick());
+    assert_eq!(ledger.begin_erasure(), None, "log 1 needs the frame");
+    sync(&mut ledger, 1);
+    store(&mut ledger);
+    (0..TICKS_MAX).for_each(|_| ledger.tick());
+    for erased in [None, Some(0..BLOCK_BYTES)] {
+        assert_eq!(ledger.begin_erasure(), Some((FileNumber(0), 0..BLOCK_BYTES)));
+        assert_eq!(write(&mut ledger, [1]), None);
+        ledger.end_erasure(erased);
+    }
+    assert!(!ledger.work().has_records);
+    assert_eq!(write(&mut ledger, [1]), Some((0, 0)));
+}

@@ -3,6 +3,7 @@
 
 mod bench;
 mod damage;
+mod erasure;
 mod golden;
 mod losses;
 mod rules;

@@ -32,6 +32,9 @@ pub(crate) struct Machine<S> {
     pub(crate) dir: Option<Arc<LogDir>>,
     /// Whether syncs go through the journal, as they do for two seeds out of three.
     pub(crate) has_journal: bool,
+    /// Whether the journal erases old frames. Few seeds do, because those frames expose defects of
+    /// the replay.
+    erases_frames: bool,
     /// Print each step, to analyse a seed.
     pub(crate) traces: bool,
 }
@@ -45,6 +48,7 @@ impl<S: Default> Machine<S> {
             seen: S::default(),
             dir: None,
             has_journal: seed % 3 != 2,
+            erases_frames: seed % 6 == 4,
             traces: env::var_os("TRACE").is_some(),
         }
     }
@@ -78,6 +82,9 @@ impl<S: Default> Machine<S> {
         }
         if self.rng.u8(0..3) > 0 {
             dir.maintain_journal();
+        } else if self.erases_frames {
+            dir.tick_journal();
+            dir.erase_old_frames();
         }
     }
 
