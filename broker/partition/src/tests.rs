@@ -3,6 +3,7 @@
 
 mod checkpoints;
 mod clock_defects;
+mod erasure;
 mod find;
 mod flips;
 mod follower_reads;

@@ -156,7 +156,7 @@ topic_settings! {
     local_retention_ms: i64 = "local.retention.ms", -2, Ms (-2, i64::MAX),
         "a time of 0 ms or more (such as 3600000 or 1h), -1 for no bound, or -2 for retention.ms";
     /// The longest time until an outdated record is removed, however small the uncompacted share of
-    /// the log is, in ms. By default only the share counts.
+    /// the log is, in ms. The default stands for seven days after `min.compaction.lag.ms`.
     max_compaction_lag_ms: i64 = "max.compaction.lag.ms", i64::MAX, Ms (1, i64::MAX),
         "a time of 1 ms or more (such as 86400000 or 1d)";
     /// The largest batch that a producer may send, in bytes, as it is stored. It must also fit into

@@ -38,6 +38,9 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// The interval at which the thread looks for new copies of damaged logs.
 const LOOK_FOR_COPIES: Duration = Duration::from_millis(500);
 
+/// After a start, each round reads about this much to find the tombstones of compacted segments.
+const SURVEY_BYTES: u64 = 256 << 20;
+
 /// Logs are compacted in parallel: one for each disk, or for this many cores if that is more.
 const CORES_PER_RUN: usize = 8;
 
@@ -232,6 +235,7 @@ impl Worker {
         online.retain(|partition| partition.is_compacted());
         self.forget_others(&online);
         let mut due = Vec::new();
+        let mut surveyed = 0;
         for partition in online {
             partition.with_log(&mut |log| {
                 prepare_expiry(log, &*self.clock);
@@ -240,14 +244,16 @@ impl Worker {
                 let is_new = partition.is_new_fault("rolling", &error);
                 thalweg_base::warn_or_debug!(is_new, %partition, %error, "no segment closed for compaction");
             }
-            let time = self.clock.expiry_time().unwrap_or_else(|| self.clock.stamp());
-            let Some(plan) = partition.plan_compaction(time) else { continue };
+            surveyed += partition.reader().survey_tombstones(SURVEY_BYTES.saturating_sub(surveyed));
+            let Some(plan) = partition.plan_compaction(&*self.clock) else { continue };
             let known =
                 self.shared.state.locked().logs.get(&partition.at()).cloned().unwrap_or_default();
             let topic = partition.topic();
             let number = partition.at().partition;
             self.metrics.show(topic, number, plan.dirty_ppm(), known.failure.is_some());
-            if plan.is_due && now >= known.retry_at {
+            let has_due_tombstone = plan.has_due_tombstone_below(partition.tombstones_kept_from())
+                && self.clock.expiry_time().is_some();
+            if (plan.is_due || has_due_tombstone) && now >= known.retry_at {
                 due.push((plan.dirty_ppm(), partition));
             }
         }
@@ -297,12 +303,8 @@ impl Worker {
             // Only the clock tells which records are old enough.
             return;
         }
-        let stamp = self.clock.stamp();
-        let now = expiry_time.unwrap_or(stamp);
-        let doubt_ms = stamp.since(now).max(0);
-        let high_watermark = partition.high_watermark();
-        let request =
-            CompactionRequest { high_watermark, now, doubt_ms, memory_bytes_max, is_asked };
+        let request = partition.compaction_request(expiry_time, self.clock.stamp());
+        let request = CompactionRequest { memory_bytes_max, is_asked, ..request };
         let mut throttle = Throttle::new(begun);
         let mut pace = |bytes: u64| {
             // Parallel runs share the rate.

@@ -45,7 +45,7 @@ impl Call for Request {
         answer_all(services, self.items.len(), move |services| {
             let log = |at: TopicPartition| {
                 let partition = services.table.get(at)?;
-                let Some(plan) = partition.plan_compaction(services.clock.stamp()) else {
+                let Some(plan) = partition.plan_compaction(&*services.clock) else {
                     let message =
                         format!("{partition} is not compacted: its cleanup.policy is delete");
                     return Err(Failure::new(ErrorCode::InvalidConfig, message));

@@ -11,7 +11,8 @@
 //! whose records are synced and below the last stable offset. Never reads a clock or waits: the
 //! caller sets the pace.
 //!
-//! [`repair`](mod@repair) replaces a damaged segment in the same way.
+//! [`repair`](mod@repair) replaces a damaged segment in the same way. [`survey`] finds the
+//! tombstones for which a run is due without new records.
 //!
 //! Invariants:
 //! - offsets have no gaps: a batch that lost all its records is replaced by an *empty batch* that
@@ -43,6 +44,7 @@ mod request;
 mod rewrite;
 mod run;
 mod source;
+mod survey;
 mod swap;
 mod transactions;
 

@@ -11,7 +11,7 @@ use thalweg_protocol::{LeaderEpoch, Offset};
 
 use crate::fs::File;
 use crate::index::{ChecksumList, ListedBatch};
-use crate::segment::{IndexBuilder, LocatedBatch, Segment};
+use crate::segment::{IndexBuilder, LocatedBatch, Segment, Tombstones};
 use crate::state::checkpoint::aside;
 
 /// The size of one write.
@@ -38,6 +38,7 @@ pub(super) struct Output {
     empty: Option<EmptyBatch>,
     pub(super) index: IndexBuilder,
     pub(super) checksums: ChecksumList,
+    pub(super) tombstones: Tombstones,
     /// The new file differs from the old one.
     pub(super) is_changed: bool,
 }
@@ -62,6 +63,7 @@ impl Output {
             piece: Vec::new(),
             empty: None,
             index: IndexBuilder::new(u64::from(index_interval_bytes)),
+            tombstones: Tombstones::Unknown,
             is_changed: false,
         })
     }

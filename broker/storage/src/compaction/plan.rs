@@ -2,12 +2,13 @@
 //!
 //! A pure function of the segments, the settings and the time. Selects closed segments below the
 //! last stable offset and the synced end. *Dirty* segments, which were not compacted yet, must be
-//! older than the minimum lag.
+//! older than the minimum lag. A run over the other segments alone is due for expired tombstones.
 
 use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::{Offset, TimestampMs};
 
 use crate::log::CompactionOptions;
+use crate::segment::Tombstones;
 
 /// Ratios are integers in parts per million, so that settings can be compared.
 const MILLION: u64 = 1_000_000;
@@ -22,6 +23,7 @@ pub(crate) struct SegmentState {
     /// The largest timestamp, or the time of the last append if that is later.
     pub(crate) newest: TimestampMs,
     pub(crate) last_append: TimestampMs,
+    pub(crate) tombstones: Tombstones,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -32,6 +34,8 @@ pub(crate) struct LogState {
     pub(crate) stable_end: Offset,
     /// The broker's clock.
     pub(crate) now: TimestampMs,
+    /// How much later than `now` it may be.
+    pub(crate) doubt_ms: i64,
 }
 
 /// The extent of a run, and whether it is due.
@@ -45,11 +49,20 @@ pub struct CompactionPlan {
     pub clean_bytes: u64,
     /// Bytes of the other segments below `end`.
     pub dirty_bytes: u64,
-    /// The topic's settings require a run.
+    /// The topic's settings require a run for the dirty segments.
     pub is_due: bool,
+    /// The end of the already compacted segments below `end`.
+    pub(super) clean_end: Offset,
+    /// The first tombstone in those segments that requires a run.
+    due_tombstone: Option<Offset>,
 }
 
 impl CompactionPlan {
+    /// Whether a run is due for a tombstone, given that those from `kept_from` on must remain.
+    pub fn has_due_tombstone_below(&self, kept_from: Offset) -> bool {
+        self.due_tombstone.is_some_and(|offset| offset < kept_from)
+    }
+
     /// The share of bytes that is not compacted yet, in millionths.
     pub fn dirty_ppm(&self) -> u32 {
         let all = self.clean_bytes.saturating_add(self.dirty_bytes);
@@ -84,14 +97,28 @@ pub(crate) fn plan(
         plan.end = segment.end;
         if is_dirty {
             plan.dirty_bytes += segment.bytes;
-            plan.is_due |= log.now.since(segment.last_append) >= options.lag_ms_half();
+            plan.is_due |= log.now.since(segment.last_append) >= options.closed_ms_max();
         } else {
             plan.clean_bytes += segment.bytes;
+            plan.clean_end = segment.end;
+            if let Tombstones::Next { horizon, offset } = segment.tombstones
+                && is_horizon_due(horizon, options, log)
+            {
+                plan.due_tombstone.get_or_insert(offset);
+            }
         }
     }
     plan.from = plan.from.min(plan.end);
     plan.is_due |= plan.dirty_bytes > 0 && plan.dirty_ppm() >= options.dirty_ppm_min;
     plan
+}
+
+/// Whether a delete horizon has passed, or must be lowered because the retention was shortened or a
+/// clock was ahead. A margin lets the tombstones of several runs share one run.
+fn is_horizon_due(horizon: TimestampMs, options: &CompactionOptions, log: &LogState) -> bool {
+    let margin_ms = options.delete_retention_ms / 10;
+    let latest = log.now.plus(log.doubt_ms).plus(options.delete_retention_ms);
+    horizon.plus(margin_ms) <= log.now || horizon > latest.plus(margin_ms)
 }
 
 #[cfg(test)]
@@ -114,6 +141,7 @@ mod tests {
             bytes: *bytes,
             newest: TimestampMs::new(at),
             last_append: TimestampMs::new(at),
+            tombstones: Tombstones::Absent,
         };
         (0..).step_by(10).zip(bytes.iter().zip((100..).step_by(100))).map(segment).collect()
     }
@@ -123,6 +151,7 @@ mod tests {
             cleaned_end: Offset::new(cleaned_end),
             stable_end: Offset::new(stable_end),
             now: TimestampMs::new(now),
+            doubt_ms: 0,
         }
     }
 
@@ -171,5 +200,20 @@ mod tests {
         assert!(!check(&[99, 5, 1], &options, &log(10, 30, 249)).3);
         assert!(check(&[99, 5, 1], &options, &log(10, 30, 250)).3);
         assert!(!check(&[99, 5, 1], &options, &log(20, 30, 999)).3, "nothing is dirty");
+    }
+
+    #[test]
+    fn due_by_a_tombstone_that_may_go() {
+        let mut segments = segments(&[5, 1]);
+        segments[0].tombstones =
+            Tombstones::Next { horizon: TimestampMs::new(500), offset: Offset::new(7) };
+        let is_due = |log: LogState, kept_from| {
+            plan(&segments, &OPTIONS, &log, false).has_due_tombstone_below(Offset::new(kept_from))
+        };
+        let by_time = [389, 390, 509, 510].map(|now| is_due(log(10, 10, now), 8));
+        assert_eq!(by_time, [true, false, false, true]);
+        assert!(!is_due(log(10, 10, 999), 7), "a follower still needs it");
+        assert!(!is_due(log(0, 10, 999), 8), "the horizon is not of this log");
+        assert!(!is_due(LogState { doubt_ms: 400, ..log(10, 10, 0) }, 8));
     }
 }

@@ -21,7 +21,7 @@ use super::output::Output;
 use super::request::CompactionStats;
 use super::source::Source;
 use super::transactions::{Aborts, Content, KeptTransactions};
-use crate::segment::Segment;
+use crate::segment::{Segment, Tombstones};
 
 /// The inputs of a pass.
 #[derive(Debug)]
@@ -64,6 +64,8 @@ pub(super) struct Rewrite {
     rewriter: BatchRewriter,
     /// Which of the batch's records remain, in their order.
     stays: Vec<bool>,
+    /// The first tombstone of the batch that remains.
+    kept_tombstone: Option<Offset>,
     pub(super) transactions: KeptTransactions,
     /// The offset after the last expired tombstone or marker that was removed.
     pub(super) removed_tombstones_end: Offset,
@@ -75,6 +77,7 @@ impl Default for Rewrite {
             scratch: Scratch::default(),
             rewriter: BatchRewriter::default(),
             stays: Vec::new(),
+            kept_tombstone: None,
             transactions: KeptTransactions::default(),
             removed_tombstones_end: Offset::ZERO,
         }
@@ -100,6 +103,7 @@ impl Rewrite {
             totals.read_bytes += bytes;
             let (remainder, records) = self.decide(&batch, segment, rules, totals, source)?;
             let before = output.bytes();
+            let mut kept_horizon = has_own_horizon(header, rules).then_some(header.base_timestamp);
             let written = match (remainder, records) {
                 (Remainder::Whole, _) | (Remainder::Part { .. }, None) => {
                     output.push(first, |target| {
@@ -109,6 +113,9 @@ impl Rewrite {
                 }
                 (Remainder::Part { horizon }, Some(records)) => {
                     let has_horizon = self.begin(header, &records, horizon);
+                    if horizon.is_some() {
+                        kept_horizon = horizon.filter(|_| has_horizon);
+                    }
                     if has_horizon || self.stays.contains(&false) {
                         output.is_changed = true;
                         output.push(first, |target| self.rewriter.finish(target))
@@ -132,6 +139,9 @@ impl Rewrite {
                 (Remainder::Nothing, _) => output.push_empty(first, header),
             };
             written.map_err(|error| CompactionError::io("write", output.path(), error))?;
+            if let Some((offset, horizon)) = self.kept_tombstone.take().zip(kept_horizon) {
+                output.tombstones = output.tombstones.min(Tombstones::Next { horizon, offset });
+            }
             if !pace(bytes + output.bytes().saturating_sub(before)) {
                 return Err(CompactionError::Stopped);
             }
@@ -230,10 +240,9 @@ impl Rewrite {
         self.stays.clear();
         let expired = has_expired(header, segment, rules);
         let mut removed = 0_u64;
-        let mut tombstones = 0_u64;
         for record in records {
             let record = record.map_err(|it| source.corrupt(&it))?;
-            let is_tombstone = record.key.is_some() && record.value.is_none();
+            let is_tombstone = is_tombstone(&record);
             // A tombstone with a later record of its key can always be removed: a replica without
             // it gets the later record.
             let is_superseded = is_superseded(&record, rules);
@@ -244,11 +253,13 @@ impl Rewrite {
             let stays = !(is_superseded || is_over);
             self.stays.push(stays);
             removed += u64::from(!stays);
-            tombstones += u64::from(stays && is_tombstone);
+            if stays && is_tombstone {
+                self.kept_tombstone.get_or_insert(record.offset);
+            }
             totals.removed_tombstones += u64::from(!stays && is_tombstone);
         }
         totals.removed_records += removed;
-        let horizon = new_horizon(header, rules).filter(|_| tombstones > 0);
+        let horizon = new_horizon(header, rules).filter(|_| self.kept_tombstone.is_some());
         if self.stays.iter().all(|stays| !stays) {
             return Ok(empty_batch(header, rules));
         }
@@ -282,6 +293,10 @@ fn empty_batch(header: &BatchHeader, rules: &Rules<'_>) -> Remainder {
     } else {
         Remainder::Nothing
     }
+}
+
+pub(super) const fn is_tombstone(record: &RecordRef<'_>) -> bool {
+    record.key.is_some() && record.value.is_none()
 }
 
 /// Whether a later record has the same key. False for records without a key.

@@ -32,7 +32,7 @@ use crate::fs::is_full;
 use crate::log::{CompactionOptions, LogOptions};
 use crate::producer::Abort;
 use crate::read::{LogReader, ScrubPosition};
-use crate::segment::{Segment, Segments};
+use crate::segment::{Segment, Segments, Tombstones};
 use crate::state::CompactionProgress;
 use crate::state::checkpoint::CheckpointError;
 
@@ -50,6 +50,7 @@ impl LogReader {
             bytes: segment.visible(),
             newest: segment.newest_given().max(segment.last_append()),
             last_append: segment.last_append(),
+            tombstones: segment.tombstones(),
         };
         let states: Vec<_> = segments.as_slice().iter().enumerate().map(state).collect();
         let mut last_stable = self.last_stable_offset(request.high_watermark);
@@ -60,6 +61,7 @@ impl LogReader {
             cleaned_end: self.cleaned_end(),
             stable_end: last_stable.min(self.recovery_point()),
             now: request.now,
+            doubt_ms: request.doubt_ms,
         };
         plan(&states, options, &log, request.is_asked)
     }
@@ -83,9 +85,15 @@ pub fn compact(
     let Some((options, producers)) = known else { return Err(CompactionError::Closed) };
     let Some(rules) = options.compaction else { return Ok(CompactionStats::default()) };
     let plan = reader.plan_compaction(&rules, request);
-    if plan.clean_bytes + plan.dirty_bytes == 0 || !(plan.is_due || request.is_asked) {
-        return Ok(CompactionStats::default());
-    }
+    let (mut from, end) =
+        if plan.clean_bytes + plan.dirty_bytes > 0 && (plan.is_due || request.is_asked) {
+            (plan.from, plan.end)
+        } else if plan.has_due_tombstone_below(kept_from()) {
+            // Leave the dirty segments out. Their tombstones would soon make the next run due.
+            (plan.clean_end, plan.clean_end)
+        } else {
+            return Ok(CompactionStats::default());
+        };
     let mut run = Run {
         reader,
         with_log,
@@ -97,12 +105,11 @@ pub fn compact(
         rewrite: Rewrite::default(),
         totals: CompactionStats::default(),
     };
-    let mut from = plan.from;
     // Run at least one pass: already compacted segments may contain tombstones that have expired
     // since.
-    while from < plan.end || run.totals.passes == 0 {
+    while from < end || run.totals.passes == 0 {
         let segments = reader.shared.segments.load_full();
-        let pass = run.pass(&segments, (from, plan.end), &rules, pace);
+        let pass = run.pass(&segments, (from, end), &rules, pace);
         if let Err(error) = &pass {
             record_damage(reader, &segments, error);
         }
@@ -142,7 +149,9 @@ impl Run<'_> {
             aborts.map_err(|error| CompactionError::unknown_aborts(self.reader.folder(), error))?;
         let aborts = Aborts::new(&aborts);
         let (keys, map_end) = map_keys(self.reader, segments, &aborts, memory, (from, end), pace)?;
-        shared.pass_end.store(map_end.get(), Ordering::Release);
+        if from < end {
+            shared.pass_end.store(map_end.get(), Ordering::Release);
+        }
         self.totals.passes += 1;
         self.rewrite.transactions = KeptTransactions::default();
         let range: Vec<_> =
@@ -219,12 +228,13 @@ impl Run<'_> {
         let path = chain.cleaned();
         let output = Output::create(first, &path, self.options.index_interval_bytes);
         let mut output = output.map_err(|error| self.write_failed(&path, error))?;
+        output.tombstones = Tombstones::Absent;
         let read_before = self.totals.read_bytes;
         let written = self.write_group(group, first, rules, &mut output, pace);
         if written.is_err() || (!output.is_changed && group.len() == 1) {
             // If this fails, the next start deletes the file.
             drop(shared.partition_dir.fs.remove(&path));
-            return written;
+            return written.map(|()| first.set_tombstones(output.tombstones));
         }
         // Record this before the tombstones are removed, so that every replica that was away can be
         // told, even after a crash.

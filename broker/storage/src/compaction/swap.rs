@@ -162,6 +162,7 @@ fn new_segment(
     let last_append = group.iter().map(|segment| segment.last_append()).max();
     segment.record_times(newest, last_append.unwrap_or(TimestampMs::NONE));
     segment.checksums().take_over(&output.checksums);
+    segment.set_tombstones(output.tombstones);
     hold_index(&segment, output.index);
     Ok(segment)
 }

@@ -85,7 +85,8 @@ pub struct CompactionOptions {
     pub dirty_ppm_min: u32,
     /// The minimum age of a record before it is compacted (`min.compaction.lag.ms`).
     pub lag_ms_min: i64,
-    /// A run is due when a record has waited this long (`max.compaction.lag.ms`).
+    /// A run is due when a record has waited this long (`max.compaction.lag.ms`). `i64::MAX`, the
+    /// default of Kafka, stands for a week after the minimum lag.
     pub lag_ms_max: i64,
     /// How long a tombstone remains after the run that removed the older records of its key
     /// (`delete.retention.ms`).
@@ -104,9 +105,17 @@ impl Default for CompactionOptions {
 }
 
 impl CompactionOptions {
-    /// Half of the maximum lag: a segment is active for at most this long, and then waits closed
-    /// for at most this long.
+    /// Each run reads the whole log, so a shorter default would be costly for large logs.
+    const DEFAULT_LAG_MS: i64 = 7 * 24 * 60 * 60 * 1000;
+
+    /// Half of the maximum lag: a segment is active for at most this long.
     pub const fn lag_ms_half(&self) -> i64 {
-        self.lag_ms_max / 2
+        if self.lag_ms_max == i64::MAX { Self::DEFAULT_LAG_MS / 2 } else { self.lag_ms_max / 2 }
+    }
+
+    /// A closed segment makes a run due this long after its last append.
+    pub(crate) const fn closed_ms_max(&self) -> i64 {
+        let kept_ms = if self.lag_ms_max == i64::MAX { self.lag_ms_min } else { 0 };
+        kept_ms.saturating_add(self.lag_ms_half())
     }
 }

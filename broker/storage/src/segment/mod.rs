@@ -18,6 +18,7 @@ mod recent;
 mod reserved;
 #[expect(clippy::module_inception, reason = "the folder's main value has the folder's name")]
 mod segment;
+mod tombstones;
 mod troubled;
 mod walk;
 
@@ -39,6 +40,7 @@ pub use recent::RecentBudget;
 pub(crate) use recent::{RecentBatches, RecentRead};
 pub(crate) use reserved::{PreparedFile, RESERVE_FIRST_BYTES};
 pub(crate) use segment::Segment;
+pub(crate) use tombstones::Tombstones;
 pub use troubled::TroubledLogs;
 pub(crate) use walk::{
     Damage, LocatedBatch, Walk, WalkStep, continues, damage_at, is_intact, next_intact, total_bytes,

@@ -29,6 +29,7 @@ use super::key_progress::KeyProgressSlot;
 use super::partition_dir::PartitionDir;
 use super::quarantine::{BadRange, Quarantine};
 use super::reserved::{PreparedFile, ReservedBlocks};
+use super::tombstones::Tombstones;
 use crate::fs::{File, FileSystem, Map, Salvaging, Syncs, would_block};
 use crate::index::{ChecksumFormat, ChecksumList, OffsetEntry, Sparse, TimeEntry};
 use crate::open_files::Slot;
@@ -63,6 +64,7 @@ pub(crate) struct Segment {
     checksums: ChecksumList,
     aborted: AbortedSlot,
     key_progress: KeyProgressSlot,
+    tombstones: RwLock<Tombstones>,
     bad: Quarantine,
     /// True if the time index is complete: each entry has the largest timestamp up to its batch,
     /// and `newest` that of all batches. False after a start that skipped the batches after the
@@ -154,6 +156,7 @@ impl Segment {
             offsets: RwLock::new(Sparse::new()),
             times: RwLock::new(Sparse::new()),
             key_progress: KeyProgressSlot::default(),
+            tombstones: RwLock::new(Tombstones::Unknown),
             bad: Quarantine::default(),
             has_complete_times: AtomicBool::new(true),
             retired: AtomicBool::new(false),
@@ -440,6 +443,14 @@ impl Segment {
 
     pub(crate) const fn key_progress(&self) -> &KeyProgressSlot {
         &self.key_progress
+    }
+
+    pub(crate) fn tombstones(&self) -> Tombstones {
+        *self.tombstones.read_locked()
+    }
+
+    pub(crate) fn set_tombstones(&self, found: Tombstones) {
+        *self.tombstones.write_locked() = found;
     }
 
     /// Whether the time index and [`newest`](Self::newest) are complete.

@@ -336,16 +336,26 @@ impl Partition {
     }
 
     /// The plan of a run that would start now; `None` if the topic is not compacted.
-    pub fn plan_compaction(&self, now: TimestampMs) -> Option<CompactionPlan> {
+    pub fn plan_compaction(&self, clock: &dyn Clock) -> Option<CompactionPlan> {
         let rules: CompactionOptions = self.settings().log.compaction?;
-        let request = CompactionRequest {
+        let request = self.compaction_request(clock.expiry_time(), clock.stamp());
+        Some(self.reader.plan_compaction(&rules, &request))
+    }
+
+    /// The request for a run that no user has asked for, still without memory for keys.
+    pub(crate) fn compaction_request(
+        &self,
+        expiry_time: Option<TimestampMs>,
+        stamp: TimestampMs,
+    ) -> CompactionRequest {
+        let now = expiry_time.unwrap_or(stamp);
+        CompactionRequest {
             high_watermark: self.high_watermark(),
             now,
-            doubt_ms: 0,
+            doubt_ms: stamp.since(now).max(0),
             memory_bytes_max: 0,
             is_asked: false,
-        };
-        Some(self.reader.plan_compaction(&rules, &request))
+        }
     }
 
     /// Compacts the log. Keeps tombstones that a replica still has to copy.
