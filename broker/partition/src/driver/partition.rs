@@ -227,6 +227,10 @@ impl Partition {
         let durability = settings.durability;
         self.settings.store(Arc::new(settings));
         self.step(&Input::DurabilityChanged(durability), |_| {})?;
+        if self.is_compacted() {
+            // The followers may not know yet which tombstones they must keep.
+            self.waiters.wake_replicas();
+        }
         if durability == Durability::Synced && self.reader.synced_end() < self.reader.log_end() {
             // A replica that loses power from now on counts as one that has all committed records.
             self.directory.flusher().dirty(self);

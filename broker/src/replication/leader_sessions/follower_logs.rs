@@ -39,6 +39,17 @@ const WAITS_EVERY: Duration = Duration::from_secs(1);
 struct Offsets {
     high_watermark: Offset,
     log_start: Offset,
+    /// `None` if the topic was not compacted.
+    tombstones_kept_from: Option<Offset>,
+}
+
+impl Offsets {
+    /// Whether a follower whose log ends at `log_end` needs no newer offsets to commit and compact
+    /// all its records.
+    fn cover(self, log_end: Offset) -> bool {
+        self.high_watermark >= log_end
+            && self.tombstones_kept_from.is_none_or(|kept_from| kept_from >= log_end)
+    }
 }
 
 #[derive(Debug)]
@@ -77,6 +88,7 @@ impl Candidate {
     pub(super) fn has_offsets(&self) -> bool {
         self.last_sent.is_none_or(|last_sent| {
             self.partition.reader().local_start() > last_sent.log_start
+                || (last_sent.tombstones_kept_from.is_none() && self.partition.is_compacted())
                 || (self.partition.has_redirected()
                     && self.partition.high_watermark() > last_sent.high_watermark
                     && !self.catches_up())
@@ -211,9 +223,7 @@ impl FollowerLogs {
     fn schedule_offsets(&mut self, at: TopicPartition, is_repeated: bool, now: Monotonic) {
         let Some(log) = self.logs.get_mut(&at) else { return };
         let knows_all = !is_repeated
-            && log
-                .last_sent
-                .is_some_and(|last_sent| last_sent.high_watermark >= log.position.log_end);
+            && log.last_sent.is_some_and(|last_sent| last_sent.cover(log.position.log_end));
         let due = (!knows_all).then(|| log.offsets_due.unwrap_or_else(|| now.plus(OFFSETS_AFTER)));
         if due != log.offsets_due {
             if let Some(before) = std::mem::replace(&mut log.offsets_due, due) {
@@ -306,7 +316,9 @@ impl FollowerLogs {
         let Some(log) = self.logs.get_mut(&candidate.at) else { return };
         if log.position_number == candidate.position_number {
             let ReplicaRecords { high_watermark, log_start, .. } = *records;
-            log.last_sent = Some(Offsets { high_watermark, log_start });
+            let tombstones_kept_from =
+                candidate.partition.is_compacted().then_some(records.tombstones_kept_from);
+            log.last_sent = Some(Offsets { high_watermark, log_start, tombstones_kept_from });
             log.is_sent = !records.records.is_empty();
             self.schedule_offsets(candidate.at, false, now);
         }
@@ -348,10 +360,11 @@ pub(super) fn refused(error: &PartitionError) -> ReplicaAnswer {
 #[cfg(test)]
 mod tests {
     use thalweg_protocol::TimestampMs;
+    use thalweg_storage::CompactionOptions;
 
     use super::*;
     use crate::base::ManualClock;
-    use crate::partition::Durability;
+    use crate::partition::{Durability, Settings};
     use crate::replication::tests::broker::{Broker, partition};
 
     /// Two brokers with empty replicas of a partition in epoch 1.
@@ -427,5 +440,31 @@ mod tests {
         assert_eq!(logs.take_offsets_due(now.plus(OFFSETS_AFTER)).len(), 0);
         assert!(logs.check_position(at, &position, true, now).is_none());
         assert_eq!(logs.take_offsets_due(now.plus(OFFSETS_AFTER)).len(), 1);
+    }
+
+    /// A new leader keeps all tombstones until its last follower has fetched.
+    #[test]
+    fn quiet_follower_learns_that_tombstones_may_go() {
+        let (leader, follower, at) = leader_and_follower();
+        let position = follower.replica(at).position();
+        let now = leader.now();
+        let mut logs = FollowerLogs::new(follower.me, Arc::clone(&leader.table), Arc::default());
+        assert!(logs.check_position(at, &position, true, now).is_none());
+        let released = leader.replica(at).read_replica(&position, 0, false).unwrap();
+        let mut kept = leader.replica(at).read_replica(&position, 0, false).unwrap();
+        kept.tombstones_kept_from = position.log_end.plus(-1);
+        let candidate = logs.take_ready().remove(0);
+        logs.answered(&candidate, &kept, now);
+        assert_eq!(logs.take_offsets_due(now.plus(OFFSETS_AFTER)).len(), 0, "not compacted");
+
+        let mut settings = Settings::clone(&leader.replica(at).settings());
+        settings.log.compaction = Some(CompactionOptions::default());
+        leader.replica(at).alter(settings).unwrap();
+        let candidate = logs.take_ready().remove(0);
+        assert!(candidate.has_offsets());
+        for (sent, due) in [(kept, 1), (released, 0)] {
+            logs.answered(&candidate, &sent, now);
+            assert_eq!(logs.take_offsets_due(now.plus(OFFSETS_AFTER)).len(), due);
+        }
     }
 }
