@@ -26,6 +26,7 @@ struct Broker {
 impl Broker {
     fn new() -> Self {
         let node = Node::new(1, Durability::Synced);
+        node.partition.dir().allow_append_times();
         node.lead_by(&Leadership::sole(node.me.broker, LeaderEpoch::new(1)));
         let metrics = Arc::clone(&Metrics::new(&BrokerConfig::default()).compaction);
         let broker = Self { node, metrics, epoch: 1 };

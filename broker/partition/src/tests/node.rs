@@ -144,7 +144,8 @@ impl Node {
         old.close().unwrap();
         self.table().checkpoint(old.directory());
         let settings = Settings::clone(&old.settings());
-        let (log, _) = Log::open(old.dir(), old.at(), settings.log.clone(), NOW).unwrap();
+        let (log, _) =
+            Log::open(old.dir(), old.at(), settings.log.clone(), self.clock.stamp()).unwrap();
         let opened = (log, old.high_watermark());
         self.partition = serve(self.me, opened, settings, old.directory(), &self.told, &metrics());
     }

@@ -10,6 +10,7 @@ use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::sync::{Arc, Mutex};
 
 use arc_swap::ArcSwap;
+use thalweg_foundation::MutexExt;
 use thalweg_protocol::{Offset, TimestampMs, TopicPartition};
 
 use super::ages::restore_ages;
@@ -100,7 +101,7 @@ impl Opening {
         let is_unexplained = report.missing_start.take_if(|_| start.mark.is_none()).is_some();
         shared.has_unexplained_gap.store(is_unexplained, Ordering::Release);
         report.bad_ranges.splice(..0, report.missing_start);
-        let active = resume_active(&shared, checkpointed, now);
+        let active = resume_active(&shared, now);
         let log = Log::new(shared, options.clone(), active, start.mark);
         Ok(Self { log, report, inventory, stored, suspects, has_epochs_aside: false })
     }
@@ -309,11 +310,7 @@ fn share(
 }
 
 /// The last segment, ready for appends.
-fn resume_active(
-    shared: &Shared,
-    checkpointed: &CheckpointedState,
-    now: TimestampMs,
-) -> ActiveSegment {
+fn resume_active(shared: &Shared, now: TimestampMs) -> ActiveSegment {
     let segments = shared.segments.load();
     let segment = Arc::clone(segments.active().expect("an open log has a segment"));
     drop(segments);
@@ -321,8 +318,9 @@ fn resume_active(
     let mut active = ActiveSegment::new(segment, position);
     if position > 0 {
         let base = active.segment.base_offset();
-        let known = checkpointed.last_appends.iter().find(|known| known.base_offset == base);
-        active.first_append = Some(known.map_or(now, |known| known.last_append.min(now)));
+        let times = shared.append_times.locked();
+        let first = times.entries().iter().find(|entry| entry.end > base);
+        active.first_append = Some(first.map_or(now, |first| first.time.min(now)));
     }
     active.resume();
     active
