@@ -26,6 +26,10 @@ const NEWER_SETTINGS: [(&str, u16); 4] = [
     ("remote.copy.lag.ms", UPKEEP_SINCE),
 ];
 
+const OMITTED_TIERING: &str = "the request replaces all settings and omits remote.storage.enable, which would \
+     delete the records that are only in the store: add remote.storage.enable=true, or change single settings with \
+     IncrementalAlterConfigs or `thalweg topic alter`";
+
 /// The new values of settings; `None` restores the default.
 type Values<'a> = Vec<(&'a str, Option<String>)>;
 
@@ -130,6 +134,9 @@ pub(super) fn altered(
     let name = &topic.name;
     let facts =
         TopicFacts { name, internal, replicas, longest, minimum_max, metadata_version, tiering };
+    if tiering == TieringBefore::On && omits_tiering(asked) {
+        return Err(facts.refuse(TopicConfigError::Together(OMITTED_TIERING.to_owned())));
+    }
     let settings = if asked.replaces_configs {
         TopicSettings::new(&rules.topic_defaults, internal)
     } else {
@@ -144,6 +151,13 @@ pub(super) fn altered(
         values.insert(0, (DURABILITY, None));
     }
     facts.change(settings, values, rules)
+}
+
+/// Whether the request replaces all settings, and has no value for tiering. Tools repeat the
+/// settings that they know, so a repeated consent shows no wish to delete records.
+fn omits_tiering(asked: &TopicChange) -> bool {
+    let mut given = asked.configs.iter().filter(|(_, change)| change.text().is_some());
+    asked.replaces_configs && given.all(|(name, _)| name != REMOTE_STORAGE_ENABLE)
 }
 
 /// The record that changes the stored settings of `topic` to `after`; `None` if they are the same.

@@ -9,8 +9,9 @@ use thalweg_protocol::{LeaderEpoch, Offset, TimestampMs};
 use thalweg_storage::Head;
 use thalweg_storage::object::{ObjectName, ObjectRef};
 
+use super::topics::alter;
 use super::{Cluster, at, id, new_topic, registration, report, restored};
-use crate::controller::{NewTopic, recover, removal, replicas};
+use crate::controller::{NewTopic, TopicChange, recover, removal, replicas};
 use crate::log::stored::encode_snapshot;
 use crate::metadata::entry_id::EntryId;
 use crate::metadata::record::Record;
@@ -485,6 +486,28 @@ fn contradicting_settings_of_a_tiered_topic_are_refused() {
             panic!("{response:?}")
         };
         assert_eq!(topics[0].is_ok(), is_valid, "{key}={value}");
+    }
+}
+
+#[test]
+fn replaced_settings_end_tiering_only_by_its_value() {
+    const ENABLE: &str = "remote.storage.enable";
+    for (setting, is_accepted, stays_tiered) in [
+        (("retention.ms", Some("-1")), false, true),
+        ((ENABLE, None), false, true),
+        ((ENABLE, Some("true")), true, true),
+        ((ENABLE, Some("false")), true, false),
+    ] {
+        let mut cluster = tiered();
+        let name = "t".to_owned();
+        let mut change = TopicChange { name, replaces_configs: true, ..TopicChange::default() };
+        for (key, value) in [setting, ("remote.log.delete.on.disable", Some("true"))] {
+            change.configs.push((key.to_owned(), value.map(str::to_owned).into()));
+        }
+        let refusal = alter(&mut cluster, change).err().map(|refusal| refusal.to_string());
+        assert_eq!(refusal.is_none(), is_accepted, "{setting:?}: {refusal:?}");
+        assert!(refusal.is_none_or(|text| text.contains("add remote.storage.enable=true")));
+        assert_eq!(cluster.image.topic_named("t").unwrap().is_tiered(), stays_tiered);
     }
 }
 
