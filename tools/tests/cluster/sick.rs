@@ -249,7 +249,42 @@ async fn isolated_leader_sends_kafka_clients_away() {
     assert_eq!(ask(broker, 3, &beat).await.error_code, ErrorCode::NOT_COORDINATOR);
     let find = FindCoordinatorRequest { key: "readers".to_owned(), ..Default::default() };
     assert_ne!(ask(broker, 3, &find).await.error_code, ErrorCode::NONE);
-    assert_eq!(broker.get("/readyz").0, 200, "it cannot tell a cut from a lost majority");
+    is_sick(broker, "cut_off", "from most other brokers").await;
+    cluster.block(&[]);
+    is_ready(cluster.broker(victim)).await;
+}
+
+/// An unclean election of the other replica would lose these writes.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow: runs real processes"]
+async fn isolated_last_replica_in_sync_takes_no_writes() {
+    let mut cluster = Cluster::start(&[]);
+    let admin = cluster.client().admin();
+    voters(&admin).await;
+    cluster.run(&["topic", "create", TOPIC, "-p", "1", "-r", "2"]).good();
+    let both = topic_until(&admin, TOPIC, "in sync", |it| it.partitions[0].isr.len() == 2).await;
+    let victim = place(both.partitions[0].replicas[0]);
+    let follower = place(both.partitions[0].replicas[1]);
+    cluster.pause(follower);
+    let broker = cluster.broker(victim);
+    let writes_alone = async { while produce(broker).await != ErrorCode::NONE {} };
+    timeout(DEADLINE, writes_alone).await.expect("the follower leaves the ISR");
+    cluster.isolate(victim);
+    cluster.resume(follower);
+    let broker = cluster.broker(victim);
+    is_sick(broker, "cut_off", "from most other brokers").await;
+    assert_eq!(produce(broker).await, ErrorCode::NOT_LEADER_OR_FOLLOWER);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow: runs real processes"]
+async fn isolated_controller_is_not_ready() {
+    let mut cluster = Cluster::start(&[]);
+    let (_, victim) = leader_beside_controller(&cluster, 0).await;
+    cluster.isolate(victim);
+    is_sick(cluster.broker(victim), "cut_off", "from most other brokers").await;
+    cluster.block(&[]);
+    is_ready(cluster.broker(victim)).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

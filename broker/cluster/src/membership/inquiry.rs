@@ -29,6 +29,20 @@ pub enum OtherController {
     Impossible,
     /// A majority of the voters is silent: they are down, or this broker is cut off.
     Unknown,
+    /// Like `Unknown`, but most of the other brokers are silent, too. So this broker is probably
+    /// cut off.
+    Likely,
+}
+
+/// The state of one other broker.
+enum Answer {
+    ReachesController,
+    /// It is down, or reaches no controller.
+    NoController,
+    /// It answers, and may be part of a controller's majority.
+    Inconclusive,
+    /// It neither answers nor refuses connections.
+    Silent,
 }
 
 /// Runs one round of probes. Returns the brokers to which this broker cannot open a new connection.
@@ -113,37 +127,46 @@ pub fn find_other_controller(service: &ControllerService) -> BoxFuture<'_, Other
         for broker in others {
             answers.push(async move { (broker.id, ask(service, broker).await) });
         }
-        let mut silent = BTreeSet::new();
+        let asked = answers.len();
+        let mut silent = 0;
+        let mut undecided = BTreeSet::new();
         while let Some((broker, answer)) = answers.next().await {
             match answer {
-                OtherController::Exists => return OtherController::Exists,
-                OtherController::Unknown => drop(silent.insert(broker)),
-                OtherController::Impossible => {}
+                Answer::ReachesController => return OtherController::Exists,
+                Answer::NoController => continue,
+                Answer::Inconclusive => {}
+                Answer::Silent => silent += 1,
             }
+            undecided.insert(broker);
         }
         let may_exist = if image.voters().is_quorum() {
-            image.voters().is_majority(|voter| silent.contains(&voter.broker))
+            image.voters().is_majority(|voter| undecided.contains(&voter.broker))
         } else {
-            silent.contains(&image.controller())
+            undecided.contains(&image.controller())
         };
-        if may_exist { OtherController::Unknown } else { OtherController::Impossible }
+        if !may_exist {
+            OtherController::Impossible
+        } else if 2 * silent > asked {
+            OtherController::Likely
+        } else {
+            OtherController::Unknown
+        }
     })
 }
 
-/// Asks one broker. For this single answer, `Impossible` means that the broker is down or reaches
-/// no controller, and `Unknown` that it may be part of a controller's majority.
-async fn ask(service: &ControllerService, broker: &Broker) -> OtherController {
+async fn ask(service: &ControllerService, broker: &Broker) -> Answer {
     let call =
         service.calls().call_broker(broker.id, ClusterCall::DescribeController, ANSWER_TIMEOUT);
     match call.await {
-        Ok(ClusterReply::Controller(view)) if !view.is_reachable => OtherController::Impossible,
+        Ok(ClusterReply::Controller(view)) if !view.is_reachable => Answer::NoController,
         // A controller calls itself reachable even if it has lost its majority.
         Ok(ClusterReply::Controller(view)) if view.controller != broker.id => {
-            OtherController::Exists
+            Answer::ReachesController
         }
+        Ok(_) => Answer::Inconclusive,
         Err(_) if service.probe(broker).await.iter().all(|it| *it == Probed::Refused) => {
-            OtherController::Impossible
+            Answer::NoController
         }
-        _ => OtherController::Unknown,
+        Err(_) => Answer::Silent,
     }
 }

@@ -12,7 +12,8 @@
 //! | out of touch, and another broker reaches a controller | no | all | closed and refused |
 //! | a disk hangs | no | | closed once, because a request may be stuck in it |
 //! | the controller's entries are not stored | no | as when out of touch | as when out of touch |
-//! | out of touch: cut off, or the majority is lost | yes | those that a replica does not confirm | closed now and then |
+//! | out of touch, and most other brokers are silent | no | those with a replica that does not confirm them, or is not in sync | closed now and then |
+//! | otherwise out of touch: the majority is probably lost | yes | those that a replica does not confirm | closed now and then |
 //! | in quarantine | no | | closed once if it may be unreachable, because requests may not arrive |
 //!
 //! Kafka's clients ask a broker to which they are connected for the leaders. Only the end of that
@@ -75,6 +76,8 @@ pub(super) enum Ailment {
     HangingDisk(Option<String>),
     StuckMetadata,
     CutOff,
+    /// It reaches neither a controller nor most of the other brokers.
+    Isolated,
     /// The metadata has the reason from version 4 on.
     Quarantine(Option<Sickness>),
 }
@@ -87,6 +90,9 @@ pub(super) enum Doubt {
     Unconfirmed {
         may_be_replaced: bool,
     },
+    /// The unconfirmed leaderships, and those with a replica that is not in sync. An operator who
+    /// takes this broker for dead may elect that replica.
+    UnconfirmedOrUnderReplicated,
     /// All of them. New data connections are refused, too.
     All,
 }
@@ -119,12 +125,16 @@ impl Diagnosis {
         let is_out_of_touch = symptoms.image_age.is_some_and(|age| age >= self.image_age_max);
         let is_cut_off =
             is_out_of_touch && symptoms.other_controller == Some(OtherController::Exists);
+        let is_isolated =
+            is_out_of_touch && symptoms.other_controller == Some(OtherController::Likely);
         let ailment = if symptoms.hang.is_some() || symptoms.is_blocked {
             Some(Ailment::HangingDisk(symptoms.hang.as_ref().map(|(path, _)| path.clone())))
         } else if symptoms.is_stuck() {
             Some(Ailment::StuckMetadata)
         } else if is_cut_off {
             Some(Ailment::CutOff)
+        } else if is_isolated {
+            Some(Ailment::Isolated)
         } else {
             symptoms.quarantine.clone()
         };
@@ -135,12 +145,15 @@ impl Diagnosis {
         let may_be_replaced = symptoms.other_controller != Some(OtherController::Impossible);
         let doubt = if symptoms.is_blocked || is_cut_off || symptoms.hang.is_some() && is_outdated {
             Doubt::All
+        } else if is_isolated {
+            Doubt::UnconfirmedOrUnderReplicated
         } else if is_outdated {
             Doubt::Unconfirmed { may_be_replaced }
         } else {
             Doubt::None
         };
-        let may_be_isolated = symptoms.other_controller == Some(OtherController::Unknown);
+        let may_be_isolated =
+            is_isolated || symptoms.other_controller == Some(OtherController::Unknown);
         let may_mislead_clients =
             is_outdated && (may_be_isolated || symptoms.is_stuck() || symptoms.has_doubts);
         let is_urgent = symptoms.has_doubts && image_age < CLOSE_SOON_WITHIN;
@@ -188,7 +201,7 @@ impl Ailment {
         match self {
             Self::HangingDisk(_) => "hanging_disk",
             Self::StuckMetadata => "stuck_metadata",
-            Self::CutOff => "cut_off",
+            Self::CutOff | Self::Isolated => "cut_off",
             Self::Quarantine(Some(sickness)) => sickness.code(),
             Self::Quarantine(None) => "quarantine",
         }
@@ -210,6 +223,10 @@ impl fmt::Display for Ailment {
             ),
             Self::CutOff => f.write_str(
                 "cut off from the controller, which other brokers reach; check the network between the two",
+            ),
+            Self::Isolated => f.write_str(
+                "cut off from the controller and from most other brokers; check this broker's network, and that their \
+                 machines run",
             ),
             Self::Quarantine(Some(sickness)) => {
                 write!(f, "in quarantine, because {sickness}; {}", sickness.advice())

@@ -173,14 +173,21 @@ impl Monitor {
         let may_be_replaced = match doubt {
             Doubt::None => return table.doubts().set(Doubted::default()),
             Doubt::Unconfirmed { may_be_replaced } => may_be_replaced,
-            Doubt::All => true,
+            Doubt::UnconfirmedOrUnderReplicated | Doubt::All => true,
         };
         let led = image
             .partitions()
             .filter(|(_, entry)| entry.leader == table.me() && entry.replicas.len() > 1);
-        let led = led.map(|(topic, partition)| TopicPartition::new(topic.id, partition.index));
-        let doubted =
-            led.filter(|at| doubt == Doubt::All || self.followers.may_be_superseded(*at, now));
+        let doubted = led.filter_map(|(topic, entry)| {
+            let at = TopicPartition::new(topic.id, entry.index);
+            let is_under_replicated = entry.isr.len() < entry.replicas.len();
+            let is_doubted = match doubt {
+                Doubt::All => true,
+                Doubt::UnconfirmedOrUnderReplicated if is_under_replicated => true,
+                _ => self.followers.may_be_superseded(at, now),
+            };
+            is_doubted.then_some(at)
+        });
         table.doubts().set(Doubted { partitions: doubted.collect(), may_be_replaced });
     }
 

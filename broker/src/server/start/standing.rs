@@ -38,7 +38,7 @@ impl Parts {
 }
 
 /// Reports this broker's state at the controller. Without a controller the broker stays ready,
-/// because reads need no elections.
+/// because reads need no elections. `server/health/` decides whether the broker is cut off.
 async fn show_standing(
     mut standing: watch::Receiver<BrokerStatus>,
     metadata: &MetadataHandle,

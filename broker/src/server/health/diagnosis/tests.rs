@@ -29,12 +29,14 @@ fn closings(symptoms: impl Fn(u32) -> Symptoms) -> Vec<u32> {
 
 #[test]
 fn symptoms_decide_about_readiness_and_doubts() {
-    use OtherController::{Exists, Impossible, Unknown};
+    use OtherController::{Exists, Impossible, Likely, Unknown};
     let unconfirmed = |may_be_replaced| Doubt::Unconfirmed { may_be_replaced };
     let rows = [
         (healthy(), None, Doubt::None),
         (Symptoms { image_age: Some(SECOND * 4), ..out_of_touch(Exists) }, None, Doubt::None),
         (out_of_touch(Exists), Some("cut_off"), Doubt::All),
+        (Symptoms { image_age: Some(SECOND * 4), ..out_of_touch(Likely) }, None, Doubt::None),
+        (out_of_touch(Likely), Some("cut_off"), Doubt::UnconfirmedOrUnderReplicated),
         (out_of_touch(Unknown), None, unconfirmed(true)),
         (out_of_touch(Impossible), None, unconfirmed(false)),
         (hanging(2), Some("hanging_disk"), Doubt::None),
