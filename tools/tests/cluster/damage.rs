@@ -4,6 +4,8 @@ use std::fs::{File, OpenOptions, read};
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 
+use thalweg_harness::until;
+
 use super::brokers::{BROKERS, Cluster, folder_of, in_sync, place, topic_until};
 
 const BATCHES: usize = 20;
@@ -37,6 +39,20 @@ async fn two_replicas(cluster: &mut Cluster, topic: &str) -> [usize; 3] {
     [leader, other, BROKERS - leader - other]
 }
 
+/// The broker at `place` has no damaged bytes, but only the mark of the lost record.
+async fn loss_outlasts_a_restart(cluster: &mut Cluster, place: usize) {
+    cluster.stop_one(place);
+    cluster.start_one(place);
+    until("the check names the loss", || {
+        let check = cluster.run(&["cluster", "check"]).stdout;
+        check
+            .contains("lost:0 has lost records that end before offset 8")
+            .then_some(())
+            .ok_or(check)
+    })
+    .await;
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "slow: runs real processes"]
 async fn new_replica_can_copy_a_damaged_log() {
@@ -67,6 +83,7 @@ async fn new_replica_can_copy_a_damaged_log() {
             let rest = cluster.run(&["consume", topic, "--from", "8"]).good().stdout;
             assert_eq!(rest.lines().count(), BATCHES - 8, "{rest}");
             assert!(log.contains("no replica can read these records any more"), "{log}");
+            loss_outlasts_a_restart(&mut cluster, new).await;
         } else {
             let all = cluster.run(&["consume", topic, "--from", "beginning"]).good().stdout;
             assert_eq!(all.lines().count(), BATCHES, "{all}");

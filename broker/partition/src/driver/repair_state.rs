@@ -30,8 +30,7 @@ struct Findings {
     /// Damaged ranges that every other replica lacks too. Only for these are readers told where to
     /// continue.
     lost: Vec<BadRange>,
-    /// The end of the last range that a batch marks as lost, as far as appends and reads have met
-    /// such batches.
+    /// The end of the last range that a batch marks as lost. A start finds it again in the log.
     marked_end: Option<Offset>,
     /// The log has to be copied as a whole: the records of the other replicas do not fit into it,
     /// or the leader has deleted batches that the state of the producers lacks.
@@ -56,8 +55,9 @@ impl RepairState {
     /// The state of a log that was just opened. `high_watermark` is the value from the checkpoint.
     pub(crate) fn new(reader: &LogReader, high_watermark: Offset) -> Self {
         let has_damaged_tail = reader.damaged_tail().is_some();
+        let marked_end = reader.recovered_lost_end();
         Self {
-            findings: Mutex::default(),
+            findings: Mutex::new(Findings { marked_end, ..Findings::default() }),
             lacks_tail: AtomicBool::new(reader.log_end() < high_watermark || has_damaged_tail),
             had_damaged_tail: AtomicBool::new(has_damaged_tail),
             replaced_cleaned_end: AtomicI64::new(0),

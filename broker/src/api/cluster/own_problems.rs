@@ -7,6 +7,7 @@
 use std::collections::BTreeMap;
 
 use thalweg_foundation::MutexExt;
+use thalweg_protocol::native::SCHEMAS_TOPIC;
 use thalweg_protocol::{BrokerId, TopicPartition};
 
 use crate::api::Services;
@@ -16,6 +17,9 @@ use crate::cluster::{Image, OwnProblem};
 use crate::partition::{Directory, Partition, Table};
 use crate::replication::{leaders_without_log, lost_replicas};
 use crate::tiering::{Losses, led_partitions};
+
+const LOST_SCHEMAS_REMEDY: &str =
+    "import any missing schemas again with their ids; the registry works, and this entry stays";
 
 pub(crate) fn own_problems(services: &Services, readiness: &Readiness) -> Vec<OwnProblem> {
     let image = services.metadata.image();
@@ -28,7 +32,7 @@ pub(crate) fn own_problems(services: &Services, readiness: &Readiness) -> Vec<Ow
     }
     problems.extend(table.directories().iter().filter_map(|it| filling_disk(me, it, &image)));
     problems.extend(offline_replicas(&image, table));
-    problems.extend(open_replicas(table));
+    problems.extend(open_replicas(&image, table));
     problems.extend(older_disks(&image, table));
     problems.extend(registry(services, &image));
     problems.extend(compaction(services));
@@ -126,35 +130,46 @@ fn new_partitions(image: &Image, table: &Table) -> Option<OwnProblem> {
 }
 
 /// The problems of replicas whose logs are open.
-fn open_replicas(table: &Table) -> Vec<OwnProblem> {
+fn open_replicas(image: &Image, table: &Table) -> Vec<OwnProblem> {
     let replicas = table.online();
-    let find = |kind, what: &str, is_affected: fn(&Partition) -> bool| {
+    let find = |kind, what: &str, is_affected: &dyn Fn(&Partition) -> bool| {
         let affected: Vec<_> = replicas.iter().filter(|it| is_affected(it)).collect();
         let detail = first_damage(affected.first()?).unwrap_or_default();
         let problem = OwnProblem::new(kind, format!("broker {} has {what}", table.me()), &detail);
         Some(problem.with_partitions(affected.iter().map(|it| it.at()).collect()))
     };
+    // The registry continues after a marked loss, and nobody can delete its records. So that loss
+    // is a warning, or the check would fail for ever.
+    let schemas = image.topic_named(SCHEMAS_TOPIC).filter(|topic| topic.is_registry());
+    let schemas = schemas.map(|topic| topic.id);
+    let lacks_schemas = |partition: &Partition| {
+        schemas == Some(partition.at().topic)
+            && partition.marked_loss_end().is_some()
+            && !partition.is_damaged()
+    };
     let found = [
         find(
             ProblemKind::ReplicasStopped,
             "replicas that have stopped, because they contradict their leaders",
-            Partition::is_halted,
+            &Partition::is_halted,
         ),
         find(
             ProblemKind::ReplicasDamaged,
             "damaged records that are not repaired yet",
-            Partition::needs_repair,
+            &Partition::needs_repair,
         ),
         find(
             ProblemKind::ReplicasDiffer,
             "replicas with other records than another replica",
-            |partition| partition.disputed_offset().is_some(),
+            &|partition| partition.disputed_offset().is_some(),
         ),
         find(
             ProblemKind::RecordsLost,
             "damaged records that no other replica can replace",
-            Partition::has_lost_records,
+            &|partition| partition.has_lost_records() && !lacks_schemas(partition),
         ),
+        find(ProblemKind::RegistryFaults, "lost records of the schema registry", &lacks_schemas)
+            .map(|problem| OwnProblem { remedy: LOST_SCHEMAS_REMEDY.to_owned(), ..problem }),
     ];
     found.into_iter().flatten().collect()
 }

@@ -9,7 +9,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, OnceLock};
 
 use arc_swap::{ArcSwap, Guard};
 use thalweg_foundation::MutexExt;
@@ -58,6 +58,8 @@ pub(crate) struct Shared {
     pub(crate) was_truncated: AtomicBool,
     /// See [`LogReader::unexplained_gap`].
     pub(crate) has_unexplained_gap: AtomicBool,
+    /// See [`LogReader::recovered_lost_end`].
+    pub(crate) recovered_lost_end: OnceLock<Offset>,
     /// Allows one sync at a time.
     pub(crate) syncing: Mutex<()>,
     /// The time of the last append, by the broker's clock.
@@ -331,6 +333,11 @@ impl LogReader {
         let mut ranges = self.bad_ranges();
         ranges.retain(|range| self.shared.skipped.has_mark_in(*range));
         ranges
+    }
+
+    /// The end of the last range that a batch marked as lost when the log was opened.
+    pub fn recovered_lost_end(&self) -> Option<Offset> {
+        self.shared.recovered_lost_end.get().copied()
     }
 
     /// The missing records at the start of a log whose folder had no file that records the log

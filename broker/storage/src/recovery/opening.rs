@@ -7,7 +7,7 @@
 use std::io;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, OnceLock};
 
 use arc_swap::ArcSwap;
 use thalweg_foundation::MutexExt;
@@ -100,6 +100,9 @@ impl Opening {
         // on purpose. Such a gap is flagged for the leader to decide, and left out of the report.
         let is_unexplained = report.missing_start.take_if(|_| start.mark.is_none()).is_some();
         shared.has_unexplained_gap.store(is_unexplained, Ordering::Release);
+        if let Some(end) = report.lost_end {
+            shared.recovered_lost_end.get_or_init(|| end);
+        }
         report.bad_ranges.splice(..0, report.missing_start);
         let active = resume_active(&shared, now);
         let log = Log::new(shared, options.clone(), active, start.mark);
@@ -293,6 +296,7 @@ fn share(
         was_complete: AtomicBool::new(true),
         was_truncated: AtomicBool::new(false),
         has_unexplained_gap: AtomicBool::new(false),
+        recovered_lost_end: OnceLock::new(),
         syncing: Mutex::new(()),
         last_append: AtomicI64::new(TimestampMs::NONE.get()),
         append_times: Mutex::new(AppendTimes::new(periods)),

@@ -1,14 +1,16 @@
 //! Recovery of the segments: walks them, and keeps, quarantines or truncates.
 //!
 //! The walk begins at the recovery point, which the index locates, so its length does not depend on
-//! the size of the log. In older segments it checks only the last batches. What it keeps above the
-//! recovery point after a crash is rewritten byte for byte and synced, because a sync that failed
-//! before the crash can leave pages that look clean but are not on the disk.
+//! the size of the log. In older segments it checks only the first header and the last batches.
+//! After a crash, the batches above the recovery point are rewritten byte for byte and synced,
+//! because a sync that failed before the crash can leave pages that look clean but are not on the
+//! disk.
 
 use std::io;
 use std::sync::Arc;
 
 use thalweg_foundation::defects::{Defect, planted};
+use thalweg_protocol::batch::HEADER_BYTES;
 use thalweg_protocol::{LeaderEpoch, Offset};
 
 use super::checkpointed_state::CheckpointedState;
@@ -43,6 +45,8 @@ pub struct RecoveryReport {
     pub bad_ranges: Vec<BadRange>,
     /// The first of these ranges, if the oldest data files are missing.
     pub missing_start: Option<BadRange>,
+    /// The end of the last range that a batch marks as lost.
+    pub lost_end: Option<Offset>,
     /// The base offsets of segments that compaction had replaced. They are `.cut` files now.
     pub outdated_segments: Vec<Offset>,
     /// Replacements of compacted segments that a crash had interrupted and that were completed.
@@ -194,6 +198,10 @@ impl<'a> Recovery<'a> {
             buffer: Vec::new(),
         };
         let decision = self.walk_segment(file_index, &mut progress)?;
+        // An unreadable first page must not keep the log closed. The scrub reports it.
+        if let Ok(Some(end)) = lost_range_end(&*file, base_offset, decision.position) {
+            self.report.lost_end = Some(end);
+        }
         self.carry_out(file_index, progress, decision, syncs)
     }
 
@@ -383,6 +391,16 @@ impl<'a> Recovery<'a> {
         segment.aborted().set(None);
         self.report.bad_ranges.push(range);
     }
+}
+
+/// The end of the lost range in a segment with `bytes` of batches. Such a range is always the first
+/// batch of its segment.
+fn lost_range_end(file: &dyn File, base_offset: Offset, bytes: u64) -> io::Result<Option<Offset>> {
+    // The batch of a lost range is only a header, so the walk refuses any batch with records.
+    let mut walk = Walk::new(file, 0, bytes.min(HEADER_BYTES as u64), base_offset);
+    let WalkStep::Batch(first) = walk.step()? else { return Ok(None) };
+    let is_lost = first.header.attributes.is_lost() && is_intact(file, &first, &mut Vec::new())?;
+    Ok(is_lost.then(|| first.header.next_offset()))
 }
 
 /// Why the walk stopped.

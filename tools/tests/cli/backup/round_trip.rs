@@ -193,13 +193,8 @@ fn key_stays_deleted_after_its_tombstone_has_expired() {
     }
 }
 
-#[test]
-fn damaged_records_of_the_cluster_are_skipped_on_request() {
-    let mut site = Site::start();
-    site.run("topic create events").good();
-    for line in ["one\n", "damaged\n", "three\n"] {
-        site.produce("events", line);
-    }
+/// Changes a byte of the record that contains the word `damaged`.
+fn with_damage(mut site: Site) -> Site {
     assert_eq!(site.broker.stop(), 0);
     for path in files(&site.path("data")).iter().filter(|it| it.ends_with(FIRST_SEGMENT)) {
         if let Some(at) = std::fs::read(path).unwrap().windows(7).position(|it| it == b"damaged") {
@@ -208,6 +203,36 @@ fn damaged_records_of_the_cluster_are_skipped_on_request() {
         }
     }
     site.broker = site.broker.restart();
+    site
+}
+
+#[test]
+#[ignore = "slow: starts three brokers"]
+fn lost_schemas_are_only_a_warning_after_a_restore() {
+    let site = Site::start();
+    for name in ["damaged", "intact"] {
+        let schema = format!(r#"{{"type":"record","name":"{name}","fields":[]}}"#);
+        std::fs::write(site.path("schema.avsc"), schema).unwrap();
+        site.run(&format!("schema add {name}-value schema.avsc")).good();
+    }
+    let site = with_damage(site);
+    site.run("backup create backup --skip-damaged").good();
+    let copy = site.restored("copy");
+    thalweg_harness::until_blocking("the check passes with a warning", || {
+        let check = copy.run(&["cluster", "check", "--output", "json"]);
+        let warns = check.stdout.contains("lost records of the schema registry");
+        (check.code == 0 && warns).then_some(()).ok_or(check)
+    });
+}
+
+#[test]
+fn damaged_records_of_the_cluster_are_skipped_on_request() {
+    let mut site = Site::start();
+    site.run("topic create events").good();
+    for line in ["one\n", "damaged\n", "three\n"] {
+        site.produce("events", line);
+    }
+    site = with_damage(site);
 
     site.run("backup create backup").failed(1, &["events:0: offsets 1 to 1", "--skip-damaged"]);
     assert!(site.segments().is_empty());
@@ -219,10 +244,11 @@ fn damaged_records_of_the_cluster_are_skipped_on_request() {
         assert!(ran.stderr.contains("events:0: the backup lacks offsets 1 to 1"), "{ran:?}");
     }
     let copy = site.restored("copy");
-    assert_eq!(copy.run(&["consume", "events"]).failed(1, &["damaged"]).stdout, "one\n");
-    assert_eq!(copy.run(&["consume", "events", "--from", "2"]).good().stdout, "three\n");
+    // The start finds the loss before any read does.
     let check = copy.run(&["cluster", "check"]).stdout;
     assert!(check.contains("events:0 has lost records that end before offset 2"), "{check}");
+    assert_eq!(copy.run(&["consume", "events"]).failed(1, &["damaged"]).stdout, "one\n");
+    assert_eq!(copy.run(&["consume", "events", "--from", "2"]).good().stdout, "three\n");
     thalweg_harness::until_blocking("the description names the damage", || {
         copy.run(&["topic", "describe", "events"]).good().stderr.contains("damaged records")
     });

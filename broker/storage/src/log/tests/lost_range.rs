@@ -44,6 +44,25 @@ fn reads_fail_only_in_lost_range() {
 }
 
 #[test]
+fn start_finds_the_last_lost_range() {
+    let mut fixture = Fixture::new();
+    fixture.append(3);
+    fixture.reopen(3);
+    assert_eq!(fixture.reader().recovered_lost_end(), None);
+    for next in [9, 1_000] {
+        fixture.log().append_lost_range(LeaderEpoch::FIRST, offset(next), NOW).unwrap();
+        // With an index, the walk of a start begins after the range.
+        for _ in 0..200 {
+            fixture.append(1);
+        }
+    }
+    for recovery_point in [0, 1_200] {
+        fixture.reopen(recovery_point);
+        assert_eq!(fixture.reader().recovered_lost_end(), Some(offset(1_000)));
+    }
+}
+
+#[test]
 fn lost_range_longer_than_one_batch() {
     let mut fixture = Fixture::new();
     fixture.append(1);
