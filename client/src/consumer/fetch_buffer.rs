@@ -20,6 +20,7 @@ mod source;
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::task::Waker;
+use std::time::Duration;
 
 use bytes::Bytes;
 use thalweg_protocol::batch::{BatchError, BatchHeader, HEADER_BYTES};
@@ -78,6 +79,8 @@ pub(crate) struct PartitionState {
     pub(crate) retry_at: Option<Instant>,
     /// The time of the first failed fetch since the last successful one.
     pub(crate) failing_since: Option<Instant>,
+    /// The time that fetches have spent without progress, before any of them has failed.
+    pub(crate) stalled_for: Duration,
     pub(crate) missing_since: Option<Instant>,
     /// The handle's progress; a new one for each assignment by a group.
     pub(crate) progress: Arc<Progress>,
@@ -115,6 +118,7 @@ impl PartitionState {
             high_watermark: None,
             retry_at: None,
             failing_since: None,
+            stalled_for: Duration::ZERO,
             missing_since: None,
             progress: Arc::new(Progress::new(at)),
             former_progress: None,
@@ -154,6 +158,17 @@ impl PartitionState {
     pub(crate) const fn invalidate(&mut self) {
         self.generation += 1;
         self.prefetch = None;
+    }
+
+    /// Notes that the partition cannot be read. A stall just before counts as part of the failure.
+    pub(crate) fn note_failure(&mut self, now: Instant) {
+        let stalled_for = std::mem::take(&mut self.stalled_for);
+        self.failing_since.get_or_insert_with(|| now.checked_sub(stalled_for).unwrap_or(now));
+    }
+
+    pub(crate) const fn end_failure(&mut self) {
+        self.failing_since = None;
+        self.stalled_for = Duration::ZERO;
     }
 
     /// Whether a fetch is due; memory is checked elsewhere.
@@ -213,6 +228,16 @@ impl FetchBuffer {
         reading.filter_map(|state| state.failing_since).min()
     }
 
+    /// The start of the longest stall, unless the application has other records to read.
+    pub(crate) fn stalled_since(&self, now: Instant) -> Option<Instant> {
+        if self.buffered_bytes > 0 {
+            return None;
+        }
+        let reading = self.partitions.iter().filter(|state| state.activity == Activity::Reading);
+        let longest = reading.map(|state| state.stalled_for).max()?;
+        now.checked_sub(longest).filter(|_| !longest.is_zero())
+    }
+
     /// The next item. If there is none, `waker` is woken when an item arrives or reading ends.
     pub(crate) fn pop(&mut self, waker: &Waker) -> Option<Item> {
         let item = self.queue.pop_front();
@@ -268,7 +293,7 @@ impl FetchBuffer {
             state.activity = activity;
             state.origin = None;
             state.retry_at = None;
-            state.failing_since = None;
+            state.end_failure();
         }
     }
 

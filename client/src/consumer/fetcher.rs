@@ -10,6 +10,7 @@
 mod budget;
 mod response_observer;
 mod responses;
+mod stalls;
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -24,6 +25,7 @@ use tokio_util::sync::CancellationToken;
 
 use self::budget::{Budget, Reservation};
 use self::response_observer::{RequestedPartition, ResponseObserver};
+use self::stalls::Arrivals;
 use super::fetch_buffer::{Activity, PartitionState};
 use super::options::ConsumerOptions;
 use super::shared::Shared;
@@ -41,11 +43,15 @@ struct InflightFetch {
     address: Arc<str>,
     partitions: Vec<RequestedPartition>,
     reservation: Reservation,
+    sent_at: Instant,
+    /// The total time for which quotas had paused the client by then.
+    throttled_ms: u64,
 }
 
 /// The outcome of an asynchronous operation.
 enum Event {
     Fetched { fetch: InflightFetch, response: Result<FetchResponse, CallError> },
+    Silent(InflightFetch),
     Refreshed(Result<(), CallError>),
     Resolved { slot: usize, generation: u64, outcome: Result<Offset, ConsumeError> },
 }
@@ -55,6 +61,7 @@ struct BrokerState {
     in_flight: usize,
     /// The time of the last response, or of the first request after a pause.
     last_response_at: Instant,
+    arrivals: Arrivals,
     backoff: Backoff,
     retry_at: Option<Instant>,
     /// Whether the last failure was one of the connection. Then other brokers are asked for the new
@@ -191,6 +198,7 @@ impl Fetcher {
     fn handle(&mut self, event: Event) {
         match event {
             Event::Fetched { fetch, response } => self.handle_response(&fetch, response),
+            Event::Silent(fetch) => self.handle_silence(&fetch),
             Event::Refreshed(outcome) => {
                 self.refresh.answered(&outcome, now(), fastrand::f64());
                 match outcome {
@@ -313,7 +321,7 @@ impl Fetcher {
                 })
             });
             let (Some(leadership), Some(address)) = (leadership, address) else {
-                state.failing_since.get_or_insert(now);
+                state.note_failure(now);
                 self.refresh.want();
                 continue;
             };
@@ -330,7 +338,7 @@ impl Fetcher {
                 is_prefetch: prefetch.is_some(),
             });
         }
-        self.wait = buffer.failing_since().map(|since| {
+        self.wait = buffer.failing_since().or_else(|| buffer.stalled_since(now)).map(|since| {
             let wait = self.router.waits().add("read records", since);
             wait.failed(&self.last_error);
             wait
@@ -360,6 +368,7 @@ impl Fetcher {
         let broker = self.brokers.entry(address.clone()).or_insert_with(|| BrokerState {
             in_flight: 0,
             last_response_at: now,
+            arrivals: Arrivals::default(),
             backoff,
             retry_at: None,
             is_unreachable: false,
@@ -379,6 +388,7 @@ impl Fetcher {
             broker.last_response_at = now;
         }
         broker.in_flight += 1;
+        let arrivals = broker.arrivals.clone();
         let first = wanted.partition_point(|one| one.slot < broker.next_slot);
         wanted.rotate_left(first);
         {
@@ -401,9 +411,22 @@ impl Fetcher {
         let request = self.request(wanted, share, *names_rack);
         let bytes_max = self.options.partition_bytes_max.saturating_mul(partitions.len());
         let bytes_max = bytes_max.min(usize::try_from(request.bytes_max).unwrap_or(usize::MAX));
-        let observer = ResponseObserver::new(Arc::downgrade(&self.shared), partitions.clone());
         let reservation = self.budget.reserve(bytes_max, is_prefetch);
-        let fetch = InflightFetch { address: address.clone(), partitions, reservation };
+        let throttled_ms = self.router.options().events.stats().throttled_ms;
+        let address = address.clone();
+        let fetch = InflightFetch { address, partitions, reservation, sent_at: now, throttled_ms };
+        self.start_call(fetch, request, led_partition, arrivals);
+    }
+
+    fn start_call(
+        &self,
+        fetch: InflightFetch,
+        request: FetchRequest,
+        led_partition: Vec<LedPartition>,
+        arrivals: Arrivals,
+    ) {
+        let observer =
+            ResponseObserver::new(Arc::downgrade(&self.shared), fetch.partitions.clone());
         let router = self.router.clone();
         let wait_max = self.options.fetch_wait_max;
         self.events.push(Box::pin(async move {
@@ -413,10 +436,13 @@ impl Fetcher {
                 role: Role::Leader(&led_partition),
                 timeout: wait_max + router.options().request_timeout,
                 wait_max,
-                watcher: Some(Box::new(observer)),
+                watcher: Some(arrivals.counting(Box::new(observer))),
             };
-            let response = router.call(call, &request).await;
-            Event::Fetched { fetch, response }
+            tokio::select! {
+                biased;
+                response = router.call(call, &request) => Event::Fetched { fetch, response },
+                () = arrivals.silence(wait_max, router.options()) => Event::Silent(fetch),
+            }
         }));
     }
 

@@ -14,13 +14,18 @@ use super::super::group_event::GroupEvent;
 use super::super::options::{OnCorrupt, OnOutOfRange};
 use super::super::start_at::StartAt;
 use super::response_observer::RequestedPartition;
+use super::stalls::{owes_records, records_withheld};
 use super::{Fetcher, InflightFetch};
-use crate::clock::now;
+use crate::clock::{millis, now};
 use crate::error::{CallError, ConsumeError};
 
 /// How long to retry `OffsetOutOfRange` above the high watermark if the offset was reached by
 /// reading.
 const LAGGING_GRACE: Duration = Duration::from_secs(5);
+
+/// The most time beyond its long poll for which one response counts as a stall. This process may
+/// have been suspended for the rest.
+const STALL_EXCESS_MAX: Duration = Duration::from_secs(1);
 
 /// Work that remains after the response for a partition was applied.
 enum Next {
@@ -61,6 +66,46 @@ impl Fetcher {
         }
     }
 
+    /// Gives up a fetch whose broker has been silent for the `api_timeout`.
+    pub(super) fn handle_silence(&mut self, fetch: &InflightFetch) {
+        let waited = self.router.options().api_timeout;
+        for requested in &fetch.partitions {
+            // After a silent follower, the leader gets the full time.
+            if let Some(state) = self.shared.buffer().partitions.get_mut(requested.slot)
+                && state.generation == requested.generation
+                && !matches!(state.source, Source::Follower { .. })
+            {
+                state.stalled_for = waited;
+            }
+        }
+        let address = fetch.address.to_string();
+        let error = CallError::TimedOut { address, api: "Fetch", waited_ms: millis(waited).into() };
+        self.handle_response(fetch, Err(error));
+    }
+
+    /// The time that a fetch has waited in vain. `None` if its response has records, which may have
+    /// left no space for other partitions, or if a quota explains the wait.
+    fn futile_wait(&self, fetch: &InflightFetch, response: &FetchResponse) -> Option<Duration> {
+        let mut partitions = response.topics.iter().flat_map(|topic| &topic.partitions);
+        let is_empty = partitions.all(|partition| partition.records.is_empty());
+        let is_throttled = self.router.options().events.stats().throttled_ms > fetch.throttled_ms;
+        let waited_max = self.options.fetch_wait_max + STALL_EXCESS_MAX;
+        (is_empty && !is_throttled).then(|| waited_max.min(now() - fetch.sent_at))
+    }
+
+    /// Adds to the stall of a partition, which becomes a failure after the `api_timeout`.
+    fn stall(&mut self, state: &mut PartitionState, waited: Duration) {
+        // An earlier error names the cause better.
+        if state.failing_since.is_some() {
+            return;
+        }
+        self.last_error = records_withheld();
+        state.stalled_for += waited;
+        if state.stalled_for >= self.router.options().api_timeout {
+            state.note_failure(now());
+        }
+    }
+
     fn fetch_failed(&mut self, fetch: &InflightFetch, error: CallError) {
         let is_final = error.retry() == Retry::Never;
         {
@@ -71,7 +116,7 @@ impl Fetcher {
                     continue;
                 };
                 state.promote_prefetch(one.generation);
-                state.failing_since.get_or_insert_with(now);
+                state.note_failure(now());
                 let was_follower = state.source.fall_back(now());
                 if is_final && !was_follower {
                     let failure = final_failure(state, &error);
@@ -84,6 +129,7 @@ impl Fetcher {
     }
 
     fn apply_response(&mut self, fetch: &InflightFetch, response: FetchResponse) {
+        let futile_wait = self.futile_wait(fetch, &response);
         let mut responses = response.topics.into_iter().flat_map(|topic| {
             let id = topic.topic;
             topic.partitions.into_iter().map(move |one| (id, one))
@@ -94,7 +140,7 @@ impl Fetcher {
             if let Some(broker) = self.brokers.get_mut(&fetch.address).filter(|_| has_records) {
                 broker.next_slot = one.slot + 1;
             }
-            self.apply_partition(one, response);
+            self.apply_partition(one, response, futile_wait);
         }
     }
 
@@ -102,13 +148,14 @@ impl Fetcher {
         &mut self,
         requested: &RequestedPartition,
         response: Option<(TopicId, FetchedPartition)>,
+        futile_wait: Option<Duration>,
     ) {
         let shared = self.shared.clone();
         let mut buffer = shared.buffer();
         if end_fetch_if_current(&mut buffer, requested).is_none() {
             return;
         }
-        let next = self.apply_current(&mut buffer, requested, response);
+        let next = self.apply_current(&mut buffer, requested, response, futile_wait);
         let Some(state) = buffer.partitions.get_mut(requested.slot) else {
             return;
         };
@@ -125,6 +172,7 @@ impl Fetcher {
         buffer: &mut FetchBuffer,
         requested: &RequestedPartition,
         response: Option<(TopicId, FetchedPartition)>,
+        futile_wait: Option<Duration>,
     ) -> Next {
         let slot = requested.slot;
         let Some(state) = buffer.partitions.get_mut(slot) else {
@@ -140,7 +188,12 @@ impl Fetcher {
         if one.error.is_some() {
             return self.refused(buffer, slot, &one);
         }
-        state.failing_since = None;
+        match futile_wait {
+            Some(waited) if owes_records(&one, state.fetch_offset, self.options.isolation) => {
+                self.stall(state, waited)
+            }
+            _ => state.end_failure(),
+        }
         state.retry_at = None;
         state.high_watermark = Some(one.high_watermark).filter(|end| *end != Offset::NONE);
         if let Some(broker) = one.preferred_replica
@@ -158,7 +211,7 @@ impl Fetcher {
 
     fn pause(&self, state: &mut PartitionState) {
         let now = now();
-        state.failing_since.get_or_insert(now);
+        state.note_failure(now);
         let mut backoff = self.router.backoff();
         // Partitions count no failures of their own, so always use the second delay of a new
         // back-off.

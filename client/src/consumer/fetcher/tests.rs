@@ -1,6 +1,7 @@
 //! Tests the fetcher against brokers played by the test, with a paused clock.
 
 mod racks;
+mod timeouts;
 
 use futures_util::FutureExt;
 use thalweg_protocol::batch::{BatchBuilder, Compression};
@@ -81,8 +82,17 @@ fn metadata(name: &TopicName, partitions: i32) -> MetadataResponse {
 
 impl World {
     fn new(partitions: i32, prefetch_bytes_max: usize, fetch_bytes_max: usize) -> Self {
+        Self::of_client(ClientOptions::default(), partitions, prefetch_bytes_max, fetch_bytes_max)
+    }
+
+    fn of_client(
+        client: ClientOptions,
+        partitions: i32,
+        prefetch_bytes_max: usize,
+        fetch_bytes_max: usize,
+    ) -> Self {
         let name = TopicName::new("events").unwrap();
-        let router = Arc::new(Router::new(Arc::new(ClientOptions::default())));
+        let router = Arc::new(Router::new(Arc::new(client)));
         router.metadata().want(&name);
         router.metadata().update(&metadata(&name, partitions), now());
         let connect = |broker| {

@@ -5,7 +5,7 @@ use std::fs;
 use thalweg_harness::s3::{BUCKET, CREDENTIALS, Fault, S3Mock};
 use thalweg_harness::{Broker, thalweg, until_blocking};
 
-use super::{CREATE, Site, await_status, await_warning, produce, run, store};
+use super::{CREATE, Site, await_status, await_warning, json, produce, run, store};
 
 fn on_bucket(site: &Site, mock: &S3Mock) -> Broker {
     let keys = site.path("keys");
@@ -14,6 +14,7 @@ fn on_bucket(site: &Site, mock: &S3Mock) -> Broker {
         "data",
         &[
             "tiering.sweep_delay_ms=200ms",
+            "storage.retention_check_interval_ms=100ms",
             &format!("tiering.url=s3://{BUCKET}/main"),
             &format!("tiering.endpoint={}", mock.endpoint()),
             &format!("tiering.credentials_file={}", keys.display()),
@@ -143,4 +144,22 @@ fn hanging_bucket_is_blamed_and_not_the_broker() {
             });
         }
     });
+}
+
+#[test]
+#[ignore = "slow: waits for timeouts"]
+fn hanging_bucket_ends_a_read_at_its_timeout() {
+    let site = Site::new();
+    let mock = S3Mock::start().unwrap();
+    let broker = on_bucket(&site, &mock);
+    run(&broker, &format!("{CREATE} --config local.retention.ms=1")).good();
+    store(&broker, "one");
+    until_blocking("the record leaves the disk", || {
+        json(&broker, "topic describe history")["partitions"][0]["local_start"].as_u64() > Some(0)
+    });
+    mock.set_fault(Fault::Hang);
+    // The broker's own error, which has another text, comes only after 30 s.
+    let read = "consume history --from beginning --timeout 5s";
+    run(&broker, read).failed(1, &["has not returned them in time", "thalweg remote status"]);
+    run(&broker, &format!("{read} --follow --exit-when-idle 5s")).failed(1, &["left unread"]);
 }
