@@ -14,6 +14,7 @@ use std::collections::HashSet;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::{StreamExt, TryStreamExt, stream};
@@ -26,6 +27,7 @@ use thalweg_tiering::{
 
 use super::manifest::{Claim, Manifest, REPLACE_HINT, StoredManifest, last_run};
 use super::medium::{FileError, LOST_AND_FOUND, MANIFEST_FILE, Medium, NewFile, run_of};
+use super::watchdog::Watchdog;
 use crate::runtime::{Runtime, runtime};
 
 const JOURNAL_FOLDER: &str = "journal";
@@ -64,6 +66,8 @@ struct OwnClaim {
 struct Requests {
     url: String,
     store: StoreClient,
+    /// `None` for the commands without `--timeout`.
+    watchdog: Option<Watchdog>,
     runtime: Runtime,
 }
 
@@ -79,8 +83,9 @@ impl Bucket {
     pub(super) fn open_to_write(
         url: &str,
         backend: Backend,
+        timeout: Duration,
     ) -> Result<(Self, Option<Manifest>), Failure> {
-        let (bucket, manifest) = Self::open(url, backend)?;
+        let (bucket, manifest) = Self::open(url, backend, Some(timeout))?;
         if bucket.path.is_some() {
             // The files hold records without their ACLs, and the keys of passwords.
             rustix::process::umask(Mode::RWXG | Mode::RWXO);
@@ -90,7 +95,7 @@ impl Bucket {
 
     /// Opens a complete backup. Needs no right to write.
     pub(super) fn open_to_read(url: &str, backend: Backend) -> Result<(Self, Manifest), Failure> {
-        let (bucket, manifest) = Self::open(url, backend)?;
+        let (bucket, manifest) = Self::open(url, backend, None)?;
         let cause = match manifest {
             Some(manifest) => return Ok((bucket, manifest)),
             None if bucket.last_claim > 0 => {
@@ -101,11 +106,20 @@ impl Bucket {
         Err(Failure::failed(format!("{} has no complete backup: {cause}", bucket.requests.url)))
     }
 
-    fn open(url: &str, backend: Backend) -> Result<(Self, Option<Manifest>), Failure> {
+    fn open(
+        url: &str,
+        backend: Backend,
+        timeout: Option<Duration>,
+    ) -> Result<(Self, Option<Manifest>), Failure> {
         let runtime = runtime()?;
         let handle = runtime.handle().clone();
-        let store = StoreClient::on(handle, Arc::new(backend), Patience::default(), None);
-        let requests = Requests { url: url.trim_end_matches('/').to_owned(), store, runtime };
+        let backend: Arc<dyn Store> = Arc::new(backend);
+        let watchdog = timeout.map(|timeout| Watchdog { store: Arc::clone(&backend), timeout });
+        let mut patience = Patience::default();
+        patience.total = patience.total.max(timeout.unwrap_or_default());
+        let store = StoreClient::on(handle, backend, patience, None);
+        let requests =
+            Requests { url: url.trim_end_matches('/').to_owned(), store, watchdog, runtime };
         let (StoredManifest { manifest, claim }, unchanged) =
             if let Some((stored, version)) = requests.read_manifest()? {
                 (stored, Condition::Unchanged(version))
@@ -283,18 +297,29 @@ impl NewFile for NewObject<'_> {
 }
 
 impl Requests {
+    fn wait<T>(&self, reply: impl Future<Output = Result<T, StoreError>>) -> Result<T, StoreError> {
+        self.runtime.block_on(async {
+            let Some(watchdog) = &self.watchdog else { return reply.await };
+            tokio::select! {
+                biased;
+                result = reply => result,
+                error = watchdog.outage() => Err(error),
+            }
+        })
+    }
+
     fn get(&self, key: &str, part: Part) -> Result<Content, StoreError> {
-        self.runtime.block_on(self.store.get(key, part))
+        self.wait(self.store.get(key, part))
     }
 
     fn put(&self, key: &str, bytes: Bytes, condition: Condition) -> Result<Version, StoreError> {
-        self.runtime.block_on(self.store.put(key, bytes, condition))
+        self.wait(self.store.put(key, bytes, condition))
     }
 
     /// The results of several requests, in order.
     fn all<T>(&self, replies: impl IntoIterator<Item = Reply<T>>) -> Result<Vec<T>, Failure> {
         let all = stream::iter(replies).buffered(REQUESTS_AT_ONCE).try_collect();
-        self.runtime.block_on(all).map_err(|error| self.failure(&error))
+        self.wait(all).map_err(|error| self.failure(&error))
     }
 
     fn read_manifest(&self) -> Result<Option<(StoredManifest, Version)>, Failure> {
@@ -312,7 +337,7 @@ impl Requests {
 
     /// For a prefix without a manifest's file.
     fn check_is_empty(&self) -> Result<(), Failure> {
-        let top = self.runtime.block_on(self.store.list("")).map_err(|it| self.failure(&it))?;
+        let top = self.wait(self.store.list("")).map_err(|it| self.failure(&it))?;
         let url = &self.url;
         if top.objects.iter().any(|it| it.name == MANIFEST_FILE) {
             Err(self.overtaken())

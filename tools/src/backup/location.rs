@@ -1,6 +1,7 @@
 //! The options that say where a backup is.
 
 use std::path::PathBuf;
+use std::time::Duration;
 
 use clap::Args;
 use thalweg_operations::failure::Failure;
@@ -54,10 +55,13 @@ pub(super) struct Location {
 }
 
 impl Location {
-    /// Opens a backup for another run, or begins a backup.
-    pub(super) fn open_to_write(&self) -> Result<(Folder, Option<Manifest>), Failure> {
+    /// Opens a backup for another run, or begins a backup. `timeout` limits an outage of its store.
+    pub(super) fn open_to_write(
+        &self,
+        timeout: Duration,
+    ) -> Result<(Folder, Option<Manifest>), Failure> {
         match self.store()? {
-            Some((url, store)) => Bucket::open_to_write(url, store).map(Folder::with),
+            Some((url, store)) => Bucket::open_to_write(url, store, timeout).map(Folder::with),
             None => Disk::open_to_write(&self.folder).map(Folder::with),
         }
     }

@@ -30,5 +30,6 @@ mod schemas;
 mod segment;
 pub(crate) mod summary;
 mod verify;
+mod watchdog;
 
 pub(crate) use command::BackupCommand;

@@ -252,6 +252,19 @@ fn failing_store_leaves_the_former_backup() {
 }
 
 #[test]
+#[ignore = "slow: waits for timeouts"]
+fn timeout_ends_a_run_only_if_the_store_hangs() {
+    let (site, bucket) = started();
+    let mock = bucket.mock();
+    let mut slow = Held::start(&site, "create --timeout 6s", Gate::start(&bucket, PUT_FILE, 0));
+    let before = mock.requests("HEAD");
+    until_blocking("the write outlasts the timeout", || mock.requests("HEAD") > before + 6);
+    assert!(slow.child.try_wait().unwrap().is_none());
+    mock.set_fault(Fault::Hang);
+    slow.finish().failed(1, &["the store did not respond in time", "the --timeout of 6"]);
+}
+
+#[test]
 fn wrong_urls_and_options_change_nothing() {
     let (site, bucket) = started();
     create(&site, &bucket.at("all/backup"));
