@@ -24,6 +24,9 @@ pub struct QueueContext<'a> {
     /// Whether the cluster has metadata version 6, so that every leader reads summaries and the
     /// flags of entries.
     pub has_summaries: bool,
+    /// Whether it has metadata version 7, so that every broker reads saves and receipts with a
+    /// [`Generation`](crate::Generation).
+    pub has_generations: bool,
     pub limits: Limits,
     pub logs: &'a dyn Logs,
 }

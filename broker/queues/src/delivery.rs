@@ -11,7 +11,7 @@ use thalweg_protocol::native::AcquiredRange;
 use thalweg_protocol::{LeaderEpoch, Offset};
 
 use crate::chunk::DecodedBatch;
-use crate::request::{Delivery, Fetch};
+use crate::request::{Delivery, Fetch, Generation};
 
 /// The largest response, apart from its first record.
 const RESPONSE_BYTES_MAX: usize = 4 * 1024 * 1024;
@@ -110,12 +110,16 @@ impl DeliveryBuilder {
         }
     }
 
-    pub(crate) fn build(self) -> Option<Delivery> {
+    pub(crate) fn build(self, generation: Option<Generation>) -> Option<Delivery> {
         let mut records = Vec::with_capacity(self.bytes);
         for Selection { batch, indexes, .. } in &self.batches {
             batch.write(indexes, &mut records);
         }
-        (!records.is_empty()).then(|| Delivery { records: records.into(), acquired: self.acquired })
+        (!records.is_empty()).then(|| Delivery {
+            records: records.into(),
+            acquired: self.acquired,
+            generation,
+        })
     }
 
     fn ends_with(&self, batch: &Arc<DecodedBatch>) -> bool {

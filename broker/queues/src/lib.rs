@@ -48,7 +48,7 @@ pub use letter::{Letter, Letters};
 pub use memory::Memory;
 pub use queue::Queue;
 pub use request::{
-    Acknowledgement, Decision, Delivery, Fetch, JobFilter, Member, OffsetRange, QueueError,
-    Receipt, Report, Request, RequestId, Response,
+    Acknowledgement, Decision, Delivery, Fetch, Generation, JobFilter, Member, OffsetRange,
+    QueueError, Receipt, Report, Request, RequestId, Response,
 };
 pub use tally::Tally;

@@ -186,7 +186,7 @@ impl QueuePartition {
         for save in &opened.saves {
             stored.replay(save.start, &save.entries, locks_end)?;
         }
-        let Stored { mut entries, preamble, mut history } = stored;
+        let Stored { mut entries, preamble, mut history, generation } = stored;
         if newest.is_none() && context.has_summaries {
             history = History::beginning_at(end, context.wall);
         }
@@ -233,7 +233,7 @@ impl QueuePartition {
             idle_call: IdleCall::FIRST,
             letters: Vec::new(),
             letters_resume: context.now,
-            saver: Saver::new(opened.basis),
+            saver: Saver::new(opened, generation, seed, context),
             unsaved: Vec::new(),
             // Until a save has the first offset, the next leader would choose a later one.
             is_urgent: newest.is_none() || is_outdated,

@@ -85,7 +85,15 @@ pub struct Receipt {
     pub attempt: u16,
     /// The leader epoch of the record, which tells it from a later record at the same offset.
     pub leader_epoch: LeaderEpoch,
+    /// `None` if the client or the cluster of the delivery knows no generations.
+    pub generation: Option<Generation>,
 }
+
+/// A random number for the state of a queue partition, from its creation, reset or import until the
+/// next. Each of these steps lets the numbers of attempts repeat, so only the generation tells an
+/// earlier receipt from a later receipt. A state from before metadata version 7 has the default.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Generation(pub u32);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Decision {
@@ -142,6 +150,8 @@ pub struct Delivery {
     /// Batches with exactly these records.
     pub records: Bytes,
     pub acquired: Vec<AcquiredRange>,
+    /// `None` before metadata version 7.
+    pub generation: Option<Generation>,
 }
 
 /// Why an acknowledgement or a partition has failed.
@@ -151,6 +161,10 @@ pub enum QueueError {
         "the record at offset {offset} is not locked for this worker: its lock has expired, was given up, or belongs to another worker"
     )]
     LockLost { offset: Offset },
+    #[error(
+        "the receipt for offset {offset} is from before a reset of the queue, or from another queue; drop it, and receive the next job"
+    )]
+    OtherGeneration { offset: Offset },
     #[error(
         "the record at offset {offset} is finished, and the queue no longer knows whether it was accepted or has died; `thalweg queue letters` lists the dead jobs"
     )]
@@ -169,7 +183,9 @@ pub enum QueueError {
 impl QueueError {
     pub const fn code(&self) -> ErrorCode {
         match self {
-            Self::LockLost { .. } | Self::ForgottenEnd { .. } => ErrorCode::LockLost,
+            Self::LockLost { .. } | Self::OtherGeneration { .. } | Self::ForgottenEnd { .. } => {
+                ErrorCode::LockLost
+            }
             Self::Unconfirmed => ErrorCode::OutcomeUnknown,
             Self::InvalidRanges | Self::RenewalForbidden => ErrorCode::InvalidRequest,
             Self::Log(error) => error.code,

@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 
-use thalweg_groups::{Basis, Save};
+use thalweg_groups::{Basis, Opened, Save};
 use thalweg_protocol::{LeaderEpoch, Offset};
 
 use crate::backlog::Backlog;
@@ -14,7 +14,8 @@ use crate::context::QueueContext;
 use crate::effect::QueuePartitionId;
 use crate::epochs::epochs_below;
 use crate::history::History;
-use crate::stored::{Format, Preamble, begin_entries, put_entry};
+use crate::request::Generation;
+use crate::stored::{Format, Preamble, begin_entries, put_entry, put_generation};
 
 /// The size that the deltas may reach together, however small their snapshot is.
 const DELTAS_BYTES_MIN: usize = 16 * 1024;
@@ -33,6 +34,7 @@ pub(crate) struct Content<'a> {
 pub(crate) struct Saver {
     /// The newest save that was made, or the basis of the open.
     basis: Basis,
+    generation: Generation,
     /// `None` before the first save.
     newest: Option<NewestSave>,
     /// The leader epoch of the record before the scanned end of the newest save, if the log had
@@ -53,8 +55,31 @@ struct NewestSave {
 }
 
 impl Saver {
-    pub(crate) const fn new(basis: Basis) -> Self {
-        Self { basis, newest: None, end_epoch: None, snapshot_bytes: 0, deltas_bytes: 0, made: 0 }
+    /// Continues the `stored` generation. A state that no leader of this cluster has saved yet gets
+    /// a new generation from the random `seed`.
+    pub(crate) fn new(
+        opened: &Opened,
+        stored: Generation,
+        seed: u64,
+        context: &QueueContext<'_>,
+    ) -> Self {
+        let is_new =
+            opened.saves.last().is_none_or(|save| save.leader_epoch == LeaderEpoch::COPIED);
+        let random = Generation((seed >> 32) as u32);
+        let generation = if is_new && context.has_generations { random } else { stored };
+        Self {
+            basis: opened.basis,
+            generation,
+            newest: None,
+            end_epoch: None,
+            snapshot_bytes: 0,
+            deltas_bytes: 0,
+            made: 0,
+        }
+    }
+
+    pub(crate) const fn generation(&self) -> Generation {
+        self.generation
     }
 
     pub(crate) const fn basis(&self) -> Basis {
@@ -102,6 +127,7 @@ impl Saver {
         if slot == 0 {
             epochs = epochs_below(context.logs, partition.at, end);
             entries = begin_entries(preamble, &history.all());
+            put_generation(&mut entries, self.generation);
             for (offset, entry) in backlog.entries.by_offset() {
                 put_entry(&mut entries, *offset, Some(entry), format);
             }

@@ -14,12 +14,16 @@ use thalweg_protocol::{Offset, TimestampMs};
 
 use crate::entries::{Death, Entry, Holder, Lock, State};
 use crate::history::{Events, History};
+use crate::request::Generation;
 
 /// The most entries of a queue partition, so that a snapshot fits into a save.
 pub(crate) const ENTRIES_MAX: usize = 40_000;
 
 /// The latest due time that six bytes hold, in the year 10889.
 const DUE_MS_MAX: i64 = (1 << 48) - 1;
+
+/// In place of the offset of an entry, this value announces the generation.
+const GENERATION_MARK: Offset = Offset::new(-2);
 
 const GONE: u8 = 0;
 const AVAILABLE: u8 = 1;
@@ -49,6 +53,7 @@ pub(crate) struct Stored {
     /// That of the newest save.
     pub(crate) preamble: Option<Preamble>,
     pub(crate) history: History,
+    pub(crate) generation: Generation,
 }
 
 /// The first bytes of the entries of a save.
@@ -58,6 +63,15 @@ pub(crate) fn begin_entries(preamble: Option<Preamble>, events: &Events) -> Vec<
     preamble.write(&mut writer);
     events.encode(&mut writer);
     writer.into_bytes().into()
+}
+
+/// Appends the generation to a snapshot. The default is left out, so that earlier releases can read
+/// the save.
+pub(crate) fn put_generation(target: &mut Vec<u8>, generation: Generation) {
+    if generation != Generation::default() {
+        target.extend_from_slice(&GENERATION_MARK.get().to_be_bytes());
+        target.extend_from_slice(&generation.0.to_be_bytes());
+    }
 }
 
 /// Appends an entry, or the fact that an offset no longer has one.
@@ -122,6 +136,10 @@ impl Stored {
         }
         while reader.remaining() > 0 {
             let offset = Offset::new(i64::from_be_bytes(reader.array("entry.offset")?));
+            if offset == GENERATION_MARK {
+                self.generation = Generation(reader.u32("generation")?);
+                continue;
+            }
             match take_entry(&mut reader, expires)? {
                 Some(entry) => self.entries.insert(offset, entry),
                 None => self.entries.remove(&offset),
@@ -277,12 +295,27 @@ mod tests {
     }
 
     #[test]
+    fn generation_keeps_its_bytes() {
+        for (generation, expected) in
+            [(Generation(0), ""), (Generation(258), "fffffffffffffffe00000102")]
+        {
+            let mut bytes = Vec::new();
+            put_generation(&mut bytes, generation);
+            assert_eq!(hex(&bytes), expected);
+            let mut stored = Stored::default();
+            stored.replay(Offset::ZERO, &bytes.into(), Monotonic::ZERO).unwrap();
+            assert_eq!(stored.generation, generation);
+        }
+    }
+
+    #[test]
     fn largest_snapshot_fits_into_a_save() {
         let mut entry = Vec::new();
         let largest = Entry::new(Some(1), State::Delayed(TimestampMs::new(1)));
         put_entry(&mut entry, Offset::ZERO, Some(&largest), FORMAT);
         assert!(entry.len() * ENTRIES_MAX <= 1_000_000, "the limit of release 0.3.0");
-        let preamble = begin_entries(Some(PREAMBLE), &history(2_000).all());
+        let mut preamble = begin_entries(Some(PREAMBLE), &history(2_000).all());
+        put_generation(&mut preamble, Generation(1));
         assert!(preamble.len() + entry.len() * ENTRIES_MAX <= ENTRIES_BYTES_MAX);
     }
 }

@@ -27,7 +27,7 @@ use super::logs::LedLogs;
 use super::lost_locks::LostLocks;
 use super::reports;
 use crate::base::Monotonic;
-use crate::cluster::{ImagePart, ImageWatch, MetadataIndex, WITNESSES_SINCE};
+use crate::cluster::{ImagePart, ImageWatch, MetadataIndex, UPKEEP_SINCE, WITNESSES_SINCE};
 use crate::config::GroupSettings;
 use crate::log_rate_limiter::LogRateLimiter;
 use crate::partition::Reader;
@@ -192,6 +192,7 @@ impl Worker {
             // A single broker sends no heartbeats, and no other broker changes its metadata.
             settings_confirmed: if image.brokers().len() == 1 { Some(now) } else { confirmed },
             has_summaries: image.metadata_version() >= WITNESSES_SINCE,
+            has_generations: image.metadata_version() >= UPKEEP_SINCE,
             limits: Limits::DEFAULT,
             logs: &LedLogs {
                 table: &options.table,

@@ -47,7 +47,8 @@ impl Delivery {
 }
 
 /// Names one delivery of a record. Its holder may acknowledge the record, from any process and also
-/// after a change of the leader. As text it needs no escaping in a URL.
+/// after a change of the leader, but not after a reset of the queue. As text it needs no escaping
+/// in a URL.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub struct LockReceipt {
@@ -63,6 +64,8 @@ pub struct LockReceipt {
     pub attempt: u16,
     /// The leader epoch of the record.
     pub leader_epoch: LeaderEpoch,
+    /// Changes with each reset of the queue. `None` below metadata version 7.
+    generation: Option<u32>,
 }
 
 /// A text that is no [`LockReceipt`].
@@ -124,6 +127,7 @@ impl Acknowledgement {
             verdict: verdict.on_the_wire(),
             delay_ms,
             reason,
+            generation: receipt.generation,
         };
         Self { topic: receipt.topic.clone(), wire }
     }
@@ -148,7 +152,8 @@ pub(super) fn deliveries(
     received: ReceivedPartition,
     lock: Duration,
 ) -> Result<Vec<Delivery>, BatchError> {
-    let ReceivedPartition { topic: topic_id, partition, records, acquired, .. } = received;
+    let ReceivedPartition { topic: topic_id, partition, records, acquired, generation, .. } =
+        received;
     let mut deliveries = Vec::new();
     for batch in BatchReader::new(records) {
         let batch = batch?;
@@ -161,7 +166,15 @@ pub(super) fn deliveries(
             let topic = topic.clone();
             let attempt = range.attempt;
             let leader_epoch = range.leader_epoch;
-            let receipt = LockReceipt { topic, topic_id, partition, offset, attempt, leader_epoch };
+            let receipt = LockReceipt {
+                topic,
+                topic_id,
+                partition,
+                offset,
+                attempt,
+                leader_epoch,
+                generation,
+            };
             deliveries.push(Delivery { record, receipt, lock });
         }
     }
@@ -170,8 +183,9 @@ pub(super) fn deliveries(
 
 impl fmt::Display for LockReceipt {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { topic, topic_id, partition, offset, attempt, leader_epoch } = self;
-        write!(f, "{topic}~{partition}~{offset}~{attempt}~{leader_epoch}~{topic_id}")
+        let Self { topic, topic_id, partition, offset, attempt, leader_epoch, generation } = self;
+        write!(f, "{topic}~{partition}~{offset}~{attempt}~{leader_epoch}~{topic_id}")?;
+        generation.map_or(Ok(()), |generation| write!(f, "~{generation}"))
     }
 }
 
@@ -182,8 +196,9 @@ impl FromStr for LockReceipt {
         fn part<T: FromStr>(text: &str) -> Result<T, InvalidReceipt> {
             text.parse().map_err(|_| InvalidReceipt)
         }
-        let parts: Vec<_> = text.splitn(6, '~').collect();
-        let [topic, partition, offset, attempt, leader_epoch, topic_id] = parts[..] else {
+        let parts: Vec<_> = text.splitn(7, '~').collect();
+        let [topic, partition, offset, attempt, leader_epoch, topic_id, ref rest @ ..] = parts[..]
+        else {
             return Err(InvalidReceipt);
         };
         let receipt = Self {
@@ -193,6 +208,7 @@ impl FromStr for LockReceipt {
             offset: Offset::new(part(offset)?),
             attempt: part(attempt)?,
             leader_epoch: LeaderEpoch::new(part(leader_epoch)?),
+            generation: rest.first().copied().map(part).transpose()?,
         };
         let is_possible =
             receipt.partition.get() >= 0 && receipt.offset >= Offset::ZERO && receipt.attempt > 0;

@@ -165,7 +165,7 @@ apis! {
     /// The state and the partitions of a transactional id.
     DescribeTransaction(DescribeTransactionRequest) = 72, "describe_transaction", 0..=0;
     /// Acknowledges and acquires records of a queue.
-    Receive(ReceiveRequest) = 80, "receive", 0..=1;
+    Receive(ReceiveRequest) = 80, "receive", 0..=2;
     /// Joins, renews or leaves the membership in a queue.
     QueueHeartbeat(QueueHeartbeatRequest) = 81, "queue_heartbeat", 0..=0;
     /// Creates or resets a queue.

@@ -53,7 +53,7 @@ message! {
         pub shares_process: bool where version >= 1,
     }
 
-    /// The verdict on one delivery, whose receipt is the first five fields.
+    /// The verdict on one delivery, whose receipt is the first five fields and `generation`.
     pub struct Acknowledgement {
         /// The topic.
         pub topic: TopicId,
@@ -71,6 +71,9 @@ message! {
         pub delay_ms: Option<u64>,
         /// For a release or a rejection, the text for a dead letter.
         pub reason: String,
+        /// The generation with which the record was delivered. If the queue has another generation
+        /// by now, the error is `LockLost`. Without this field, nothing is compared.
+        pub generation: Option<u32> where version >= 2,
     }
 
     /// The results, which are as durable as a committed offset.
@@ -106,6 +109,9 @@ message! {
         pub records: Bytes,
         /// The offsets of these records, in ascending order.
         pub acquired: Vec<AcquiredRange>,
+        /// A number that changes when the queue is reset or created again, and so counts attempts
+        /// anew. None below metadata version 7.
+        pub generation: Option<u32> where version >= 2,
     }
 
     /// Consecutive offsets whose receipts differ only in the offset.

@@ -185,7 +185,8 @@ impl QueuePartition {
             });
             self.promised = self.promised.saturating_sub(1);
         }
-        let Some(delivery) = builder.build() else { return false };
+        let generation = context.has_generations.then_some(self.saver.generation());
+        let Some(delivery) = builder.build(generation) else { return false };
         self.unsaved.push(Ticket { request, part: Part::Acquired(delivery) });
         true
     }
@@ -264,10 +265,13 @@ impl QueuePartition {
     /// have died instead.
     fn check_receipt(
         &self,
-        Receipt { offset, attempt, leader_epoch }: Receipt,
+        Receipt { offset, attempt, leader_epoch, generation }: Receipt,
         verdict: Verdict,
         context: &QueueContext<'_>,
     ) -> Result<bool, QueueError> {
+        if generation.is_some_and(|generation| generation != self.saver.generation()) {
+            return Err(QueueError::OtherGeneration { offset });
+        }
         let is_scanned = (Offset::ZERO..self.backlog.end()).contains(&offset);
         let epoch =
             context.logs.epoch_at(self.id.at, offset).or_else(|| self.cache.epoch_at(offset));

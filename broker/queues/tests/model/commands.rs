@@ -5,7 +5,7 @@ use std::time::Duration;
 use thalweg_protocol::native::{
     ChangedJob, JobAction, JobOutcome, JobState, RedrivenLetter, Verdict, job_checksum,
 };
-use thalweg_protocol::{Offset, PartitionIndex, TimestampMs, TopicId};
+use thalweg_protocol::{LeaderEpoch, Offset, PartitionIndex, TimestampMs, TopicId};
 use thalweg_queues::{Acknowledgement, QueueError, Receipt, export_saves, import_save};
 
 use crate::driver::Script;
@@ -368,4 +368,29 @@ fn damaged_export_is_refused_or_works() {
         script.work();
     }
     assert!(refused > 0);
+}
+
+#[test]
+fn receipt_from_before_a_reset_ends_no_lock() {
+    for is_from_earlier_release in [false, true] {
+        let mut script = Script::new();
+        script.has_generations = !is_from_earlier_release;
+        script.append(1);
+        script.wake();
+        script.has_generations = true;
+        let old = script.take(1, BYTES);
+        script.shard.reset(Offset::ZERO, LeaderEpoch::UNCHECKED, script.log.epoch);
+        script.wait(Duration::from_secs(2));
+        let new = script.take(1, BYTES);
+        assert_eq!((new[0].offset, new[0].attempt), (old[0].offset, old[0].attempt));
+        for verdict in [Verdict::Accept, Verdict::Release, Verdict::Reject, Verdict::Renew] {
+            script.decide(&old, verdict);
+            let refusal = QueueError::OtherGeneration { offset: Offset::ZERO };
+            assert_eq!(script.response.acknowledged, [Err(refusal)]);
+            script.replace_leader();
+            assert!(script.decide(&new, Verdict::Renew), "{:?}", script.response);
+        }
+        // The client of an earlier release drops the generation.
+        script.accept(&[Receipt { generation: None, ..new[0] }]);
+    }
 }

@@ -32,6 +32,7 @@ pub struct Script {
     pub settings_lag: Option<Duration>,
     pub limits: Limits,
     pub is_shard_full: bool,
+    pub has_generations: bool,
     /// The call that the shard has not answered.
     call: Option<QueueCall>,
     /// The deliveries that were sent.
@@ -61,6 +62,7 @@ impl Script {
             settings_lag: Some(Duration::ZERO),
             limits: Limits::DEFAULT,
             is_shard_full: false,
+            has_generations: true,
             call: None,
             deliveries: Vec::new(),
             reads: Vec::new(),
@@ -117,6 +119,7 @@ impl Script {
             settings: &self.settings,
             settings_confirmed: self.settings_lag.map(confirmed),
             has_summaries: true,
+            has_generations: self.has_generations,
             limits: self.limits,
             logs: &self.log,
         };
@@ -163,11 +166,19 @@ impl Script {
     }
 
     pub fn take_receipts(&mut self) -> Vec<Receipt> {
-        let receipts = |AcquiredRange { first, last, attempt, leader_epoch }| {
-            let offsets = (first.get()..=last.get()).map(Offset::new);
-            offsets.map(move |offset| Receipt { offset, attempt, leader_epoch })
-        };
-        self.deliveries.drain(..).flat_map(|it| it.acquired).flat_map(receipts).collect()
+        let mut receipts = Vec::new();
+        for Delivery { acquired, generation, .. } in self.deliveries.drain(..) {
+            for AcquiredRange { first, last, attempt, leader_epoch } in acquired {
+                let offsets = (first.get()..=last.get()).map(Offset::new);
+                receipts.extend(offsets.map(|offset| Receipt {
+                    offset,
+                    attempt,
+                    leader_epoch,
+                    generation,
+                }));
+            }
+        }
+        receipts
     }
 
     /// The offsets of the next records, which are accepted.

@@ -225,6 +225,7 @@ impl World {
                 settings,
                 settings_confirmed,
                 has_summaries: true,
+                has_generations: true,
                 limits,
                 logs: log,
             },
@@ -529,7 +530,7 @@ fn dead_letters(letters: &[Letter], log: &Log) -> Vec<DeadLetter> {
 }
 
 /// The receipt and the name of each record.
-fn receipts(Delivery { records, acquired }: Delivery) -> Vec<(Receipt, usize)> {
+fn receipts(Delivery { records, acquired, generation }: Delivery) -> Vec<(Receipt, usize)> {
     let mut found = Vec::new();
     for batch in BatchReader::new(records) {
         for record in batch.unwrap().records().unwrap() {
@@ -540,6 +541,7 @@ fn receipts(Delivery { records, acquired }: Delivery) -> Vec<(Receipt, usize)> {
                 offset: record.offset,
                 attempt: range.attempt,
                 leader_epoch: range.leader_epoch,
+                generation,
             };
             let name = u64::from_be_bytes(record.value.unwrap()[..].try_into().unwrap());
             found.push((receipt, usize::try_from(name).unwrap()));

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use thalweg_protocol::native::{self, ReceivedPartition};
 use thalweg_protocol::{MemberEpoch, TopicPartition};
-use thalweg_queues::{Acknowledgement, Decision, Delivery, Fetch, Receipt, Request};
+use thalweg_queues::{Acknowledgement, Decision, Delivery, Fetch, Generation, Receipt, Request};
 
 use super::groups::{assigned, commit_items, partitions, results};
 use super::request::{Decoded, RequestContext, Translate};
@@ -41,7 +41,12 @@ impl Translate for native::ReceiveRequest {
 }
 
 fn acknowledgement(it: native::Acknowledgement) -> (TopicPartition, Acknowledgement) {
-    let receipt = Receipt { offset: it.offset, attempt: it.attempt, leader_epoch: it.leader_epoch };
+    let receipt = Receipt {
+        offset: it.offset,
+        attempt: it.attempt,
+        leader_epoch: it.leader_epoch,
+        generation: it.generation.map(Generation),
+    };
     let delay = it.delay_ms.map(Duration::from_millis);
     let decision = Decision { verdict: it.verdict, delay, reason: it.reason };
     (TopicPartition::new(it.topic, it.partition), Acknowledgement::Receipt(receipt, decision))
@@ -51,9 +56,17 @@ fn received(received: Received) -> Reply<native::ReceiveResponse> {
     let codes = [error_codes(&received.acknowledged), error_codes(&received.partitions)].concat();
     let partition = |(at, result): (TopicPartition, Result<Delivery, Failure>)| {
         let (delivery, error) = split(result);
+        let generation = delivery.as_ref().and_then(|delivery| Some(delivery.generation?.0));
         let (records, acquired) =
             delivery.map(|delivery| (delivery.records, delivery.acquired)).unwrap_or_default();
-        ReceivedPartition { topic: at.topic, partition: at.partition, error, records, acquired }
+        ReceivedPartition {
+            topic: at.topic,
+            partition: at.partition,
+            error,
+            records,
+            acquired,
+            generation,
+        }
     };
     let acknowledged = received.acknowledged.into_iter().map(|(_, result)| result.err().map(error));
     let response = native::ReceiveResponse {

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use thalweg_broker::cluster::{MetadataIndex, WITNESSES_SINCE};
+use thalweg_broker::cluster::{MetadataIndex, UPKEEP_SINCE, WITNESSES_SINCE};
 use thalweg_broker::config::GroupSettings;
 use thalweg_broker::coordinator::{
     self, Answer, QueueCall, QueueReply, QueueStep, StepOutcome, shard_of,
@@ -163,6 +163,7 @@ impl QueueDriver {
             settings: &settings,
             settings_confirmed: broker.metadata_confirmed,
             has_summaries: image.metadata_version() >= WITNESSES_SINCE,
+            has_generations: image.metadata_version() >= UPKEEP_SINCE,
             limits,
             logs: &logs,
         };

@@ -84,12 +84,19 @@ impl Journal {
 }
 
 /// Each record with its receipt, its due time and its checksum.
-fn decode(Delivery { records, acquired }: &Delivery) -> Vec<(Record, Receipt, (Duration, u64))> {
+fn decode(
+    Delivery { records, acquired, generation }: &Delivery,
+) -> Vec<(Record, Receipt, (Duration, u64))> {
     let mut receipts = acquired.iter().flat_map(|range| {
         let attempt = range.attempt;
         let leader_epoch = range.leader_epoch;
         let offsets = (range.first.get()..=range.last.get()).map(Offset::new);
-        offsets.map(move |offset| Receipt { offset, attempt, leader_epoch })
+        offsets.map(move |offset| Receipt {
+            offset,
+            attempt,
+            leader_epoch,
+            generation: *generation,
+        })
     });
     let batches = BatchReader::new(records.clone());
     let facts = batches.flat_map(|batch| batch.unwrap().records().unwrap()).map(|record| {

@@ -291,7 +291,9 @@ impl Worker {
                 self.occurred.push(Occurrence::ReceiptAtNextLeader);
             }
             match result {
-                Ok(()) | Err(QueueError::LockLost { .. }) if is_renewal => {
+                Ok(()) | Err(QueueError::LockLost { .. } | QueueError::OtherGeneration { .. })
+                    if is_renewal =>
+                {
                     if result.is_ok() {
                         self.occurred.push(Occurrence::RenewedLock);
                         self.journal.attempt(work.job).lock(time, response.lock);
@@ -304,9 +306,10 @@ impl Worker {
                     self.journal.attempt(work.job).end(Outcome::Ok(now));
                     self.plan_commands(&work, now, rng);
                 }
-                Err(QueueError::LockLost { .. }) if work.is_repeated => {}
+                Err(QueueError::LockLost { .. } | QueueError::OtherGeneration { .. })
+                    if work.is_repeated => {}
                 Err(QueueError::ForgottenEnd { .. }) => {}
-                Err(QueueError::LockLost { .. }) => {
+                Err(QueueError::LockLost { .. } | QueueError::OtherGeneration { .. }) => {
                     self.journal.attempt(work.job).end(Outcome::Failed);
                 }
                 Err(QueueError::Unconfirmed | QueueError::Log(_)) => {

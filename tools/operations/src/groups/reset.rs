@@ -25,8 +25,7 @@ use crate::wording::RESET_TOPIC;
 const PLANNED_AT_ONCE: usize = 32;
 
 const QUEUE_WARNING: &str = "warning: this queue will deliver all records from the new offsets on, also those that it has \
-     finished, and forget their attempts; restoring the former offsets does not undo that. Stop its \
-     HTTP workers, because an old receipt could end a new delivery";
+     finished, and forget their attempts; restoring the former offsets does not undo that";
 
 /// The new position of a group.
 #[derive(Clone, Debug)]

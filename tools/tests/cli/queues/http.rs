@@ -67,6 +67,23 @@ fn jobs_are_received_and_acknowledged() {
 }
 
 #[test]
+fn receipt_from_before_a_reset_is_refused() {
+    let (_folder, broker) = started("--lock 1h", "a:1\n");
+    let http = Http::of(&broker);
+    let old = take(&http).1;
+    run(&broker, "group reset mail --to-earliest --execute").good();
+    let new = take(&http).1;
+    for verdict in ["accept", "release", "reject", "renew"] {
+        post(&http, &format!("mail/{verdict}?receipt={old}"))
+            .failed(409, &["lock_lost", "before a reset"]);
+    }
+    let (of_earlier_release, _) = new.rsplit_once('~').unwrap();
+    post(&http, &format!("mail/renew?receipt={of_earlier_release}")).good();
+    post(&http, &format!("mail/accept?receipt={new}")).good();
+    await_lag(&broker, 0);
+}
+
+#[test]
 fn bad_requests_finish_no_record() {
     let (_folder, broker) = started("--lock 1h", "a:1\nb:2\nc:3\n");
     let http = Http::of(&broker);

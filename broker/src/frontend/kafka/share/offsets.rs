@@ -167,21 +167,12 @@ impl Translate for AlterShareGroupOffsetsRequest {
         }
         let view = context.view.clone();
         let partitions = items.iter().map(|it| it.partition).collect();
-        let queue = self.group_id.clone();
         let commit = commit_of(self.group_id, String::new(), None, MemberEpoch::NONE, items);
         context.begin(StartQueue(commit, QueueStart::ResetOrCreate), move |result| {
             let (error_code, error_message) =
                 outcome(ApiKey::AlterShareGroupOffsets, result.as_ref().err());
             let results =
                 result.unwrap_or_else(|failure| all_failed(partitions, &failure.shortened()));
-            // Kafka's response has no place for a warning.
-            if results.iter().any(|(_, result)| result.is_ok()) {
-                tracing::warn!(
-                    queue = queue.as_str(),
-                    "a Kafka client has set the offsets of a queue; restart any HTTP workers, \
-                     because an old receipt could end a new delivery"
-                );
-            }
             let entries = asked.respond(
                 Ok(results),
                 |partition_index, result| AlteredSharePartition {

@@ -297,7 +297,7 @@ impl Entries {
         }
         for (at, result) in received.partitions {
             match result {
-                Ok(Delivery { records, acquired }) => {
+                Ok(Delivery { records, acquired, .. }) => {
                     let entry = self.of(at);
                     entry.error_code = kafka::ErrorCode::NONE;
                     entry.error_message = None;
