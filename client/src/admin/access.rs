@@ -157,12 +157,19 @@ impl Admin {
         &self,
         changes: Vec<AccessChange>,
     ) -> Result<AlteredAccess, AdminError> {
-        self.alter_access_everywhere(changes).await
+        self.alter_access_everywhere(changes, false).await
+    }
+
+    /// Checks whether [`alter_access`](Self::alter_access) would accept the changes, without making
+    /// them.
+    pub async fn validate_access(&self, changes: Vec<AccessChange>) -> Result<(), AdminError> {
+        self.alter_access_everywhere(changes, true).await.map(drop)
     }
 
     fn alter_access_everywhere(
         &self,
         changes: Vec<AccessChange>,
+        validate_only: bool,
     ) -> BoxFuture<'_, Result<AlteredAccess, AdminError>> {
         Box::pin(async move {
             let operation = "change users, ACLs or quotas";
@@ -176,12 +183,13 @@ impl Admin {
                 Err(error) if error.code() == Some(ErrorCode::NotAuthorized) => Vec::new(),
                 brokers => brokers?,
             };
-            let request = AlterAccessRequest { changes, validate_only: false };
+            let request = AlterAccessRequest { changes, validate_only };
             let altered =
                 self.router.ask_cluster(operation, target, &request, |it, _| Ok(it)).await?;
             let index = altered.metadata_index;
             // The only broker has the change when it responds.
-            let live = brokers.iter().filter(|broker| brokers.len() > 1 && !broker.is_fenced);
+            let must_spread = brokers.len() > 1 && !validate_only;
+            let live = brokers.iter().filter(|broker| must_spread && !broker.is_fenced);
             let waits: Vec<_> = live.map(|broker| self.lagging(broker, index)).collect();
             let lagging = join_all(waits).await.into_iter().flatten().collect();
             Ok(AlteredAccess { removed_acls: altered.removed_acls, lagging })
