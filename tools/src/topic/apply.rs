@@ -1,4 +1,4 @@
-//! `thalweg topic apply`: creates and changes topics to match a file. Shows the differences first,
+//! `thalweg topic apply`: makes topics, ACLs and quotas match a file. Shows the differences first,
 //! and asks for confirmation.
 
 use std::path::PathBuf;
@@ -6,21 +6,23 @@ use std::path::PathBuf;
 use clap::{Args, ValueHint};
 use serde::Serialize;
 use thalweg_client::Admin;
+use thalweg_operations::access::{self, ShownAcl, group_quota_warning};
 use thalweg_operations::failure::Failure;
 use thalweg_operations::topics::{self, moved_keys_note, seconds_warnings};
 use thalweg_operations::values;
 
+use super::access_difference::{QuotaChange, ShownQuotaChange};
 use super::difference::{Change, Difference};
-use super::wanted::{self, WantedTopic};
+use super::plan::Plan;
+use super::wanted;
 use crate::confirm::{ask, note_losses};
 use crate::connect::Connect;
 use crate::console::Console;
-use crate::table::Table;
 
 /// Options of `thalweg topic apply`.
 #[derive(Debug, Args)]
 #[command(
-    after_help = "What the file does not name stays as it is: topics, and settings of its topics. \
+    after_help = "What the file does not name stays as it is: topics, settings, ACLs and quotas. \
     No topic is deleted, and no partition removed.\n\n\
     Such a file:\n  \
     [[topic]]\n  \
@@ -28,10 +30,20 @@ use crate::table::Table;
     partitions = 12\n  \
     replication_factor = 3\n  \
     config.retention.ms = \"7d\"\n  \
-    config.cleanup.policy = \"compact\""
+    config.cleanup.policy = \"compact\"\n\n  \
+    [[acl]]\n  \
+    user = \"billing\"\n  \
+    operations = [\"read\"]\n  \
+    topics = [\"orders\", \"payments.*\"]\n  \
+    groups = [\"billing\"]\n\n  \
+    [[quota]]\n  \
+    user = \"billing\"\n  \
+    consume = \"20MiB\"\n\n\
+    An [[acl]] also takes transactional_ids, cluster, deny and host. \
+    A [[quota]] also takes client_id, produce, request_percentage and connections."
 )]
 pub(crate) struct ApplyArgs {
-    /// A TOML file that describes the topics; - is standard input
+    /// A TOML file that describes topics, ACLs and quotas; - is standard input
     #[arg(value_hint = ValueHint::FilePath)]
     file: PathBuf,
     /// Only show what would change
@@ -50,54 +62,55 @@ pub(crate) struct ApplyArgs {
 pub(crate) struct Shown<'a> {
     applied: bool,
     topics: &'a [Difference],
+    /// The ACLs that are added.
+    acls: Vec<ShownAcl>,
+    /// The ACLs of the file's users that the file does not name. They stay.
+    unlisted_acls: Vec<ShownAcl>,
+    /// The quotas that change.
+    quotas: Vec<ShownQuotaChange<'a>>,
 }
 
 impl ApplyArgs {
     pub(super) async fn run(self, console: &mut Console) -> Result<(), Failure> {
         let wanted = wanted::read(&self.file)?;
-        for topic in &wanted {
+        for topic in &wanted.topics {
             for warning in seconds_warnings(&topic.configs) {
                 console.note(&warning);
             }
         }
+        if let Some(warning) = wanted.quotas.iter().find_map(|it| group_quota_warning(&it.entity)) {
+            console.note(warning);
+        }
         let admin = self.connect.client()?.admin();
-        let differences = compare(&admin, &wanted).await?;
-        let changed: Vec<&Difference> = differences.iter().filter(|it| it.is_change()).collect();
-        // Check all changes first: if one is impossible, none is made.
-        for difference in &changed {
-            match difference.change() {
-                Change::Create(topic) => drop(admin.validate_topic(topic).await?),
-                Change::Alter(topic) => admin.validate_alter(topic).await?,
-            }
-        }
+        let plan = Plan::checked(&admin, &wanted).await?;
         if !console.is_json() {
-            show(&differences, console)?;
+            plan.show(&wanted, console)?;
         }
-        note_moved_keys(&admin, &changed, console).await;
         console.flush()?;
+        note_unlisted_acls(&plan, console);
+        let changed = plan.changed_topics();
+        note_moved_keys(&admin, &changed, console).await;
         for difference in changed.iter().filter(|it| !it.is_new) {
             let names = std::slice::from_ref(&difference.topic);
             note_losses(console, &topics::losses(&admin, names, &difference.new_settings()).await?);
         }
-        let is_applied = !self.dry_run && !changed.is_empty();
+        let is_applied = !self.dry_run && plan.is_change();
         if is_applied {
             if !self.yes {
                 ask(console, "Make these changes?")?;
             }
-            for difference in &changed {
-                let done = match difference.change() {
-                    Change::Create(topic) => admin.create_topic(topic).await.map(|_| "created"),
-                    Change::Alter(topic) => admin.alter_topic(topic).await.map(|()| "altered"),
-                }?;
-                if !console.is_json() {
-                    console.line(&format!("{done} topic {}", difference.topic))?;
-                }
-            }
-        } else if !changed.is_empty() {
+            execute(&admin, &plan, console).await?;
+        } else if plan.is_change() {
             console.note("nothing was changed: leave out --dry-run to make these changes");
         }
         if console.is_json() {
-            console.json(&Shown { applied: is_applied, topics: &differences })?;
+            console.json(&Shown {
+                applied: is_applied,
+                topics: &plan.topics,
+                acls: access::shown(&plan.access.new_acls),
+                unlisted_acls: access::shown(&plan.access.unlisted_acls),
+                quotas: plan.access.quotas.iter().map(QuotaChange::shown).collect(),
+            })?;
         }
         Ok(())
     }
@@ -115,48 +128,36 @@ async fn note_moved_keys(admin: &Admin, changed: &[&Difference], console: &Conso
     }
 }
 
-/// Compares the cluster's topics with those in the file. The error lists every impossible change.
-async fn compare(admin: &Admin, wanted: &[WantedTopic]) -> Result<Vec<Difference>, Failure> {
-    let known = admin.list_topics().await?;
-    let mut differences = Vec::new();
-    let mut refusals = Vec::new();
-    for topic in wanted {
-        let found = if known.iter().any(|it| it.name == topic.name) {
-            Some(admin.describe_topic(&topic.name).await?)
-        } else {
-            None
-        };
-        match Difference::of(topic, found.as_ref()) {
-            Ok(difference) => differences.push(difference),
-            Err(refusal) => refusals.push(refusal),
-        }
+/// A user who deletes a line from the file must not take its right for revoked.
+fn note_unlisted_acls(plan: &Plan, console: &Console) {
+    if !plan.access.unlisted_acls.is_empty() {
+        console.note("these ACLs are not in the file, and stay until `thalweg acl remove`:");
     }
-    if refusals.is_empty() {
-        return Ok(differences);
+    for acl in &plan.access.unlisted_acls {
+        console.note(&format!("  {acl}"));
     }
-    refusals.push("nothing was changed".to_owned());
-    Err(Failure::failed(refusals.join("\n")))
 }
 
-fn show(differences: &[Difference], console: &mut Console) -> Result<(), Failure> {
-    let mut table = Table::new(&["topic", "setting", "before", "after"]);
-    for difference in differences {
-        for one in &difference.settings {
-            let before = one.before.clone().unwrap_or_else(|| "-".to_owned());
-            table.row([difference.topic.clone(), one.key.clone(), before, one.after.clone()]);
+/// Changes the topics first, because a new denial may also apply to the caller.
+async fn execute(admin: &Admin, plan: &Plan, console: &mut Console) -> Result<(), Failure> {
+    for difference in plan.changed_topics() {
+        let done = match difference.change() {
+            Change::Create(topic) => admin.create_topic(topic).await.map(|_| "created"),
+            Change::Alter(topic) => admin.alter_topic(topic).await.map(|()| "altered"),
+        }?;
+        if !console.is_json() {
+            console.line(&format!("{done} topic {}", difference.topic))?;
         }
     }
-    let count = |is_counted: fn(&Difference) -> bool| {
-        differences.iter().filter(|it| is_counted(it)).count()
-    };
-    let new = count(|it| it.is_new);
-    let same = count(|it| !it.is_change());
-    if same == differences.len() {
-        let topics = values::count(same, "topic");
-        return Ok(console.line(&format!("{topics} as the file says: nothing to change"))?);
+    if plan.access.is_change() {
+        for warning in access::alter(admin, plan.access.changes(), ()).await?.warnings {
+            console.note(&warning);
+        }
+        if !console.is_json() {
+            let acls = values::count(plan.access.new_acls.len(), "ACL");
+            let quotas = values::count(plan.access.quotas.len(), "quota");
+            console.line(&format!("added {acls}, set {quotas}"))?;
+        }
     }
-    console.table(&table)?;
-    let changed = differences.len() - new - same;
-    let summary = format!("\n{new} to create, {changed} to change, {same} as the file says");
-    Ok(console.line(&summary)?)
+    Ok(())
 }

@@ -24,8 +24,7 @@ pub(crate) enum TopicCommand {
     Describe(DescribeArgs),
     /// Add partitions, change settings or the number of replicas
     Alter(AlterArgs),
-    /// Create and change topics to match a file; shows the differences first, and never deletes a
-    /// topic
+    /// Make topics, ACLs and quotas match a file; shows the differences first, and removes none
     Apply(ApplyArgs),
     /// Compact a topic now, so that only the last record of each key remains
     Compact(CompactArgs),

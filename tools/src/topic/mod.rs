@@ -3,6 +3,7 @@
 //! Owns the options and the output of these commands. Only the broker decides which topics and
 //! settings are valid.
 
+mod access_difference;
 mod alter;
 pub(crate) mod apply;
 mod command;
@@ -12,6 +13,8 @@ mod delete;
 mod describe;
 mod difference;
 mod list;
+mod plan;
 mod wanted;
+mod wanted_access;
 
 pub(crate) use command::TopicCommand;

@@ -1,4 +1,4 @@
-//! Parses a TOML file that describes topics.
+//! Parses a TOML file that describes topics, ACLs and quotas.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
@@ -7,10 +7,22 @@ use std::path::Path;
 use serde::Deserialize;
 use thalweg_broker::config::TopicOverrides;
 use thalweg_client::TopicName;
+use thalweg_client::access::{Acl, Quota};
 use thalweg_operations::failure::Failure;
 use thalweg_operations::text;
 use toml::de::{DeTable, DeValue};
-use toml::{Table, Value};
+use toml::{Spanned, Table, Value};
+
+use super::wanted_access::{WrittenAcl, WrittenQuota};
+
+/// The contents of a file.
+#[derive(Debug)]
+pub(super) struct Wanted {
+    pub(super) topics: Vec<WantedTopic>,
+    /// Their addresses have the canonical spelling.
+    pub(super) acls: BTreeSet<Acl>,
+    pub(super) quotas: Vec<Quota>,
+}
 
 /// The requested state of a topic. Settings that the file does not mention stay unchanged.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -27,6 +39,10 @@ pub(super) struct WantedTopic {
 struct File {
     #[serde(default)]
     topic: Vec<Written>,
+    #[serde(default)]
+    acl: Vec<Spanned<WrittenAcl>>,
+    #[serde(default)]
+    quota: Vec<Spanned<WrittenQuota>>,
 }
 
 #[derive(Deserialize)]
@@ -40,21 +56,45 @@ struct Written {
 }
 
 /// Reads the file; `-` is standard input.
-pub(super) fn read(path: &Path) -> Result<Vec<WantedTopic>, Failure> {
+pub(super) fn read(path: &Path) -> Result<Wanted, Failure> {
     let text = text::read_file(path)?;
     parse(&text).map_err(|problem| Failure::failed(format!("{}: {problem}", text::name(path))))
 }
 
-fn parse(text: &str) -> Result<Vec<WantedTopic>, String> {
+fn parse(text: &str) -> Result<Wanted, String> {
     let file: File = toml::from_str(text).map_err(|error| error.to_string())?;
-    if file.topic.is_empty() {
-        return Err(
-            "it has no [[topic]]; `thalweg topic apply --help` shows such a file".to_owned()
-        );
+    if file.topic.is_empty() && file.acl.is_empty() && file.quota.is_empty() {
+        return Err("it has no [[topic]], [[acl]] or [[quota]]; \
+            `thalweg topic apply --help` shows such a file"
+            .to_owned());
     }
+    let topics = parse_topics(text, file.topic)?;
+    let mut acls = BTreeSet::new();
+    for table in &file.acl {
+        acls.extend(table.get_ref().acls().map_err(|problem| located(text, table, &problem))?);
+    }
+    Ok(Wanted { topics, acls, quotas: parse_quotas(text, &file.quota)? })
+}
+
+fn parse_quotas(text: &str, tables: &[Spanned<WrittenQuota>]) -> Result<Vec<Quota>, String> {
+    let mut named = BTreeSet::new();
+    let mut quotas = Vec::new();
+    for table in tables {
+        for quota in table.get_ref().quotas().map_err(|problem| located(text, table, &problem))? {
+            if !named.insert((quota.entity.clone(), quota.key)) {
+                let problem = format!("{} is set twice for {}", quota.key, quota.entity);
+                return Err(located(text, table, &problem));
+            }
+            quotas.push(quota);
+        }
+    }
+    Ok(quotas)
+}
+
+fn parse_topics(text: &str, tables: Vec<Written>) -> Result<Vec<WantedTopic>, String> {
     let mut names = BTreeSet::new();
     let mut topics = Vec::new();
-    for (index, it) in file.topic.into_iter().enumerate() {
+    for (index, it) in tables.into_iter().enumerate() {
         let name = &it.name;
         let wrong = |key: &str, problem: String| match line_of(text, index, key) {
             Some(line) => format!("line {line}: {problem}"),
@@ -97,6 +137,7 @@ fn parse(text: &str) -> Result<Vec<WantedTopic>, String> {
     }
     Ok(topics)
 }
+
 /// Flattens nested tables: TOML reads `retention.ms = 1` as a table within a table, but
 /// `"retention.ms" = 1` as one key.
 fn flatten<'a>(prefix: &str, table: &'a Table) -> Vec<(String, &'a Value)> {
@@ -127,8 +168,16 @@ fn line_of(text: &str, topic: usize, name: &str) -> Option<usize> {
     let document = DeTable::parse(text).ok()?;
     let DeValue::Array(topics) = document.get_ref().get("topic")?.get_ref() else { return None };
     let DeValue::Table(topic) = topics.get(topic)?.get_ref() else { return None };
-    let before = text.get(..position(topic, name)?)?;
-    Some(before.matches('\n').count() + 1)
+    Some(line_at(text, position(topic, name)?))
+}
+
+/// The problem, with the line at which its table begins.
+fn located<T>(text: &str, table: &Spanned<T>, problem: &str) -> String {
+    format!("line {}: {problem}", line_at(text, table.span().start))
+}
+
+fn line_at(text: &str, position: usize) -> usize {
+    text.get(..position).unwrap_or(text).matches('\n').count() + 1
 }
 
 fn position(table: &DeTable<'_>, name: &str) -> Option<usize> {
@@ -161,7 +210,29 @@ mod tests {
         };
         let first = configs(&[("retention.ms", "604800000"), ("segment.bytes", "1048576")]);
         let second = configs(&[("cleanup.policy", "compact,delete"), ("preallocate", "false")]);
-        assert_eq!(parse(text), Ok(vec![topic("a", Some(3), first), topic("b", None, second)]));
+        assert_eq!(
+            parse(text).unwrap().topics,
+            [topic("a", Some(3), first), topic("b", None, second)]
+        );
+    }
+
+    #[test]
+    fn mistakes_in_acls_and_quotas_are_named() {
+        for (table, keys, expected) in [
+            ("acl", "operations = ['read']", "line 2: name a resource"),
+            ("acl", "operations = []\ncluster = true", "line 2: name an operation"),
+            ("acl", "operations = ['eat']\ncluster = true", "\"eat\": expected one of"),
+            ("acl", "operations = ['read']\ntopics = ['*.eu']", "neither a topic nor a prefix"),
+            ("acl", "operations = ['all']\ncluster = true\nhost = 'db'", "one IP address"),
+            ("acl", "operations = ['all']\ncluster = true\ndenied = true", "unknown field"),
+            ("quota", "", "line 2: name at least one limit"),
+            ("quota", "produce = 'fast'", "line 2: produce: "),
+            ("quota", "request_percentage = 0", "above 0"),
+            ("quota", "consume = 1\n[[quota]]\nuser = 'a'\nconsume = 2", "line 5: consumer_byte"),
+        ] {
+            let error = parse(&format!("\n[[{table}]]\nuser = 'a'\n{keys}")).unwrap_err();
+            assert!(error.contains(expected), "{keys:?}: {error}");
+        }
     }
 
     #[test]

@@ -72,6 +72,12 @@ pub(super) fn typed(pattern: &Pattern) -> String {
     }
 }
 
+/// The ACL with the usual spelling of its address. Kafka's tools may have stored another spelling.
+pub fn canonical(acl: &Acl) -> Acl {
+    let host = acl.address().map_or_else(|| acl.host.clone(), |address| address.to_string());
+    Acl { host, ..acl.clone() }
+}
+
 pub async fn add_acls(admin: &Admin, acls: Vec<Acl>) -> Result<Warned<Vec<Acl>>, Failure> {
     alter(admin, additions(&acls), acls).await
 }
@@ -86,11 +92,7 @@ pub async fn remove_acls(
     let has = admin.list_acls(AclFilter::of_user(user)).await?;
     let mut acls = Vec::new();
     for acl in named {
-        // Kafka's tools may have stored another spelling of the address.
-        let is_same = |other: &&Acl| {
-            other.address() == acl.address()
-                && **other == Acl { host: other.host.clone(), ..acl.clone() }
-        };
+        let is_same = |other: &&Acl| canonical(other) == canonical(&acl);
         let stored: Vec<Acl> = has.iter().filter(is_same).cloned().collect();
         if stored.is_empty() {
             return Err(Failure::new(

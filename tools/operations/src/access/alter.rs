@@ -14,7 +14,7 @@ pub(super) fn removals(acls: &[Acl]) -> Vec<AccessChange> {
 }
 
 /// Makes the changes, and returns `result` with a warning for each broker that lacks them so far.
-pub(super) async fn alter<T>(
+pub async fn alter<T>(
     admin: &Admin,
     changes: Vec<AccessChange>,
     result: T,

@@ -10,10 +10,12 @@ mod roles;
 mod user_changes;
 mod users;
 
-pub use acls::{ShownAcl, add_acls, pattern, remove_acls, shown};
+pub use acls::{ShownAcl, add_acls, canonical, pattern, remove_acls, shown};
+pub use alter::alter;
 pub use names::{operation, token_group, topic_pattern, user_name};
 pub use quotas::{
-    Limit, ShownQuota, byte_rate, quota_entity, quota_in_words, remove_quotas, set_quotas,
+    Limit, ShownQuota, byte_rate, checked_quotas, group_quota_warning, quota_entity,
+    quota_in_words, remove_quotas, set_quotas,
 };
 pub use roles::Roles;
 pub use thalweg_sasl::generate_password;

@@ -89,26 +89,38 @@ pub fn quota_in_words(Quota { key, value, .. }: &Quota) -> String {
     }
 }
 
+/// A quota for each limit that has a value.
+pub fn checked_quotas(
+    entity: &QuotaEntity,
+    limits: &[(QuotaKey, Option<QuotaValue>)],
+) -> Result<Vec<Quota>, String> {
+    let quotas = limits
+        .iter()
+        .filter_map(|&(key, value)| Some(Quota { entity: entity.clone(), key, value: value? }));
+    let quotas: Vec<Quota> = quotas.collect();
+    if quotas.is_empty() {
+        return Err("name at least one limit".to_owned());
+    }
+    quotas.iter().try_for_each(Quota::check).map_err(|error| error.to_string())?;
+    Ok(quotas)
+}
+
+/// A warning if the entity names a group of tokens, on which a quota has no effect.
+pub fn group_quota_warning(entity: &QuotaEntity) -> Option<&'static str> {
+    matches!(&entity.user, Some(QuotaName::Named(user)) if user.starts_with(TOKEN_GROUP_PREFIX))
+        .then_some("quotas apply to users, not to the groups in their tokens")
+}
+
 /// Sets the limits that have a value. The other limits stay.
 pub async fn set_quotas(
     admin: &Admin,
     entity: &QuotaEntity,
     limits: &[(QuotaKey, Option<QuotaValue>)],
 ) -> Result<Warned<Vec<Quota>>, Failure> {
-    let quotas = limits
-        .iter()
-        .filter_map(|&(key, value)| Some(Quota { entity: entity.clone(), key, value: value? }));
-    let quotas: Vec<Quota> = quotas.collect();
-    if quotas.is_empty() {
-        return Err(Failure::usage("name at least one limit"));
-    }
-    quotas.iter().try_for_each(Quota::check).map_err(|error| Failure::usage(error.to_string()))?;
+    let quotas = checked_quotas(entity, limits).map_err(Failure::usage)?;
     let mut set =
         alter(admin, quotas.iter().cloned().map(AccessChange::SetQuota).collect(), quotas).await?;
-    if matches!(&entity.user, Some(QuotaName::Named(user)) if user.starts_with(TOKEN_GROUP_PREFIX))
-    {
-        set.warnings.push("quotas apply to users, not to the groups in their tokens".to_owned());
-    }
+    set.warnings.extend(group_quota_warning(entity).map(str::to_owned));
     Ok(set)
 }
 

@@ -1,6 +1,7 @@
 //! Client commands against a secured broker process: connecting and its failures, users, ACLs,
 //! quotas and the status.
 
+mod apply;
 mod connecting;
 mod quotas;
 mod users;

@@ -1,0 +1,142 @@
+//! The plan of `topic apply`: the differences between a file and the cluster, and their display.
+
+use thalweg_client::Admin;
+use thalweg_client::access::AclFilter;
+use thalweg_operations::failure::Failure;
+use thalweg_operations::values::count;
+
+use super::access_difference::AccessDifference;
+use super::difference::{Change, Difference};
+use super::wanted::{Wanted, WantedTopic};
+use crate::console::Console;
+use crate::table::Table;
+
+/// Changes that the controller has checked.
+pub(super) struct Plan {
+    /// Every topic of the file, also those without a change.
+    pub(super) topics: Vec<Difference>,
+    pub(super) access: AccessDifference,
+}
+
+impl Plan {
+    /// Fails if any change is impossible, so that none is made.
+    pub(super) async fn checked(admin: &Admin, wanted: &Wanted) -> Result<Self, Failure> {
+        let topics = compare_topics(admin, &wanted.topics).await?;
+        let plan = Self { topics, access: compare_access(admin, wanted).await? };
+        for difference in plan.changed_topics() {
+            match difference.change() {
+                Change::Create(topic) => drop(admin.validate_topic(topic).await?),
+                Change::Alter(topic) => admin.validate_alter(topic).await?,
+            }
+        }
+        if plan.access.is_change() {
+            admin.validate_access(plan.access.changes()).await?;
+        }
+        Ok(plan)
+    }
+
+    pub(super) fn changed_topics(&self) -> Vec<&Difference> {
+        self.topics.iter().filter(|topic| topic.is_change()).collect()
+    }
+
+    /// Whether there is anything to do.
+    pub(super) fn is_change(&self) -> bool {
+        self.topics.iter().any(Difference::is_change) || self.access.is_change()
+    }
+
+    /// Prints a table and a summary for each kind of item that changes.
+    pub(super) fn show(&self, wanted: &Wanted, console: &mut Console) -> Result<(), Failure> {
+        if !self.is_change() {
+            let line = format!("{} as the file says: nothing to change", contents(wanted));
+            return Ok(console.line(&line)?);
+        }
+        let sections = [self.topic_section(), self.acl_section(wanted), self.quota_section(wanted)];
+        for (index, (table, summary)) in sections.iter().flatten().enumerate() {
+            if index > 0 {
+                console.line("")?;
+            }
+            console.table(table)?;
+            console.line(&format!("\n{summary}"))?;
+        }
+        Ok(())
+    }
+
+    fn topic_section(&self) -> Option<(Table, String)> {
+        let changed = self.changed_topics();
+        let mut table = Table::new(&["topic", "setting", "before", "after"]);
+        for Difference { topic, settings, .. } in &changed {
+            for setting in settings {
+                let before = setting.before.clone().unwrap_or_else(|| "-".to_owned());
+                table.row([topic.clone(), setting.key.clone(), before, setting.after.clone()]);
+            }
+        }
+        let new = changed.iter().filter(|topic| topic.is_new).count();
+        let altered = changed.len() - new;
+        let same = self.topics.len() - changed.len();
+        let summary = format!("{new} to create, {altered} to change, {same} as the file says");
+        (!changed.is_empty()).then_some((table, summary))
+    }
+
+    fn acl_section(&self, wanted: &Wanted) -> Option<(Table, String)> {
+        let acls = &self.access.new_acls;
+        let mut table = Table::new(&["acl"]);
+        for acl in acls {
+            table.row([acl.to_string()]);
+        }
+        let same = wanted.acls.len() - acls.len();
+        let summary = format!("{} to add, {same} as the file says", count(acls.len(), "ACL"));
+        (!acls.is_empty()).then_some((table, summary))
+    }
+
+    fn quota_section(&self, wanted: &Wanted) -> Option<(Table, String)> {
+        let quotas = &self.access.quotas;
+        let mut table = Table::new(&["quota for", "before", "after"]);
+        for quota in quotas {
+            table.row(quota.row());
+        }
+        let same = wanted.quotas.len() - quotas.len();
+        let summary = format!("{} to set, {same} as the file says", count(quotas.len(), "quota"));
+        (!quotas.is_empty()).then_some((table, summary))
+    }
+}
+
+/// What the file has, such as `2 topics, 1 quota`.
+fn contents(Wanted { topics, acls, quotas }: &Wanted) -> String {
+    let kinds = [(topics.len(), "topic"), (acls.len(), "ACL"), (quotas.len(), "quota")];
+    let present = kinds.into_iter().filter(|(number, _)| *number > 0);
+    present.map(|(number, kind)| count(number, kind)).collect::<Vec<_>>().join(", ")
+}
+
+/// Compares the cluster's topics with those in the file. The error lists every impossible change.
+async fn compare_topics(admin: &Admin, wanted: &[WantedTopic]) -> Result<Vec<Difference>, Failure> {
+    let known = admin.list_topics().await?;
+    let mut differences = Vec::new();
+    let mut refusals = Vec::new();
+    for topic in wanted {
+        let found = if known.iter().any(|it| it.name == topic.name) {
+            Some(admin.describe_topic(&topic.name).await?)
+        } else {
+            None
+        };
+        match Difference::of(topic, found.as_ref()) {
+            Ok(difference) => differences.push(difference),
+            Err(refusal) => refusals.push(refusal),
+        }
+    }
+    if refusals.is_empty() {
+        return Ok(differences);
+    }
+    refusals.push("nothing was changed".to_owned());
+    Err(Failure::failed(refusals.join("\n")))
+}
+
+/// Requests only the lists that the file concerns, because each list needs a right on the cluster.
+async fn compare_access(admin: &Admin, wanted: &Wanted) -> Result<AccessDifference, Failure> {
+    let acls = if wanted.acls.is_empty() {
+        Vec::new()
+    } else {
+        admin.list_acls(AclFilter::default()).await?
+    };
+    let quotas = if wanted.quotas.is_empty() { Vec::new() } else { admin.list_quotas().await? };
+    Ok(AccessDifference::of(wanted, &acls, &quotas))
+}
