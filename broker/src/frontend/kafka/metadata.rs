@@ -8,6 +8,7 @@
 //! - The first use of a new topic: Metadata returns the topic with its leaders at once, also right
 //!   after it was deleted. Kafka first answers that it does not exist (error 3), so that clients
 //!   ask again.
+//! - A replica that the balancer copies to replace another is named only once it is in sync.
 
 use std::sync::Arc;
 
@@ -138,7 +139,8 @@ fn describe_partition(view: &View, listener: &str, partition: &Partition) -> Par
                 || broker.offline.contains(&replica.directory)
         })
     };
-    let offline_replicas = partition.replicas.iter().filter(is_offline).map(|it| it.broker);
+    let replicas = partition.replicas.iter().filter(|it| !is_pending_copy(partition, it.broker));
+    let offline_replicas = replicas.clone().filter(is_offline).map(|it| it.broker);
     let (error_code, leader_id) = if is_reachable {
         (kafka::ErrorCode::NONE, partition.leader)
     } else {
@@ -151,10 +153,20 @@ fn describe_partition(view: &View, listener: &str, partition: &Partition) -> Par
         // Also without a leader: after -1, the Java client would accept an old leader from a broker
         // that lags.
         leader_epoch: partition.leader_epoch,
-        replica_nodes: partition.brokers().collect(),
+        replica_nodes: replicas.map(|it| it.broker).collect(),
         isr_nodes: partition.isr.clone(),
         offline_replicas: offline_replicas.collect(),
     }
+}
+
+/// Whether the balancer is still copying the partition to this broker, to replace another replica.
+///
+/// Tools such as Terraform take the number of replicas for the replication factor. Kafka moves
+/// replicas only on request, but the balancer would make those tools fail at any time.
+fn is_pending_copy(partition: &Partition, broker: BrokerId) -> bool {
+    let Some(moving) = &partition.moving else { return false };
+    let is_replacement = !moving.reason.is_manual() && moving.to.len() == moving.from.len();
+    is_replacement && !moving.from.contains(&broker) && !partition.is_listed(broker)
 }
 
 fn describe_missing(missing: &Missing) -> TopicMetadata {
@@ -191,6 +203,27 @@ mod tests {
     use thalweg_protocol::{DirectoryId, PartitionIndex};
 
     use super::*;
+    use crate::cluster::{Move, MoveReason};
+
+    #[test]
+    fn copy_of_the_balancer_is_named_once_it_is_in_sync() {
+        let ids = |ids: &[i32]| ids.iter().copied().map(BrokerId::new).collect::<Vec<_>>();
+        let replica = |id| Replica { broker: BrokerId::new(id), directory: DirectoryId::NONE };
+        for (reason, to, isr, named) in [
+            (MoveReason::Balance, ids(&[1, 3]), ids(&[1, 2]), ids(&[1, 2])),
+            (MoveReason::Heal, ids(&[1, 3]), ids(&[1]), ids(&[1, 2])),
+            (MoveReason::Balance, ids(&[1, 3]), ids(&[1, 2, 3]), ids(&[1, 2, 3])),
+            (MoveReason::Manual, ids(&[1, 3]), ids(&[1, 2]), ids(&[1, 2, 3])),
+            (MoveReason::Grow, ids(&[1, 2, 3]), ids(&[1, 2]), ids(&[1, 2, 3])),
+        ] {
+            let partition = Partition::new(PartitionIndex::new(0), (1..=3).map(replica).collect());
+            let moving = Some(Move { from: ids(&[1, 2]), to, reason });
+            let partition = Partition { isr, moving, ..partition };
+            let described = describe_partition(&View::empty(), "listener-0", &partition);
+            assert_eq!(described.replica_nodes, named, "{reason}");
+            assert_eq!(described.offline_replicas, named, "the view has no broker");
+        }
+    }
 
     /// Clients would send requests to a replica that cannot answer them.
     #[test]
