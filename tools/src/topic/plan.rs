@@ -100,7 +100,7 @@ impl Plan {
     }
 }
 
-/// What the file has, such as `2 topics, 1 quota`.
+/// The contents of the file, such as `2 topics, 1 quota`.
 fn contents(Wanted { topics, acls, quotas }: &Wanted) -> String {
     let kinds = [(topics.len(), "topic"), (acls.len(), "ACL"), (quotas.len(), "quota")];
     let present = kinds.into_iter().filter(|(number, _)| *number > 0);
