@@ -13,7 +13,7 @@ message! {
         pub producer_id: ProducerId,
         pub producer_epoch: ProducerEpoch,
         /// The generation or the member epoch; -1 from outside of the group.
-        pub generation_id: i32 [3+] = -1,
+        pub generation_id_or_member_epoch: i32 [3+] = -1,
         pub member_id: String [3+],
         pub group_instance_id: Option<String> [3+],
         pub topics: Vec<TxnCommitTopic>,

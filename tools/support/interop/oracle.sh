@@ -8,6 +8,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/../../.."
 source tools/support/interop/dump-tool/kafka.sh
+KAFKA_VERSION=${KAFKA_VERSION:-$kafka_reference}
 
 case "${1:-}" in
     "" | --write) ;;

@@ -96,7 +96,11 @@ async fn only_a_current_member_sends_offsets() {
         ] {
             let member_id = member_id.to_owned();
             let request = producer.offset("g", offset);
-            let request = TxnOffsetCommitRequest { generation_id, member_id, ..request };
+            let request = TxnOffsetCommitRequest {
+                generation_id_or_member_epoch: generation_id,
+                member_id,
+                ..request
+            };
             assert_eq!(producer.commit_offset(&request).await, expected, "{request:?}");
         }
         assert_eq!(producer.commit().await, OK);

@@ -1,15 +1,20 @@
 # Fetches Kafka's jars with Maven, and runs its classes. To be sourced in the project's folder.
 
+# The release with which codecs, topic settings and responses are compared. Other checks use the release in pom.xml.
+kafka_reference=4.4.0
+
 # Sets kafka_version and kafka_jars; else says in `missing` what is not there.
 fetch_kafka() {
-    local tool pom=tools/support/interop/dump-tool/pom.xml
+    local tool profiles=() pom=tools/support/interop/dump-tool/pom.xml
     for tool in java javac mvn; do
         command -v "$tool" >/dev/null || { missing="no $tool"; return 1; }
     done
     kafka_version=${KAFKA_VERSION:-$(sed -n 's|.*<kafka.version>\(.*\)</kafka.version>.*|\1|p' "$pom")}
     kafka_jars=$PWD/target/dump-tool/kafka-$kafka_version
+    # No comparison needs MirrorMaker.
+    [ "$kafka_version" = "$kafka_reference" ] || profiles=(-Pmirror-maker)
     # Kafka 2 and 3 bring loggers that would compete with slf4j-simple.
-    fetch_jars "$pom" "$kafka_jars" "-Dkafka.version=$kafka_version" -DexcludeArtifactIds=slf4j-reload4j,slf4j-log4j12
+    fetch_jars "$pom" "$kafka_jars" "${profiles[@]}" "-Dkafka.version=$kafka_version" -DexcludeArtifactIds=slf4j-reload4j,slf4j-log4j12
 }
 
 # fetch_jars <pom> <folder> <options of Maven>...: does nothing if the folder has the dependencies of this pom already.

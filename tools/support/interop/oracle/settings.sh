@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Sends every topic setting of Kafka 3.9 and 4.3 to a real Kafka and to a broker of ours, and compares the answers.
+# Sends every topic setting of Kafka 3.9 and 4.4 to a real Kafka and to a broker of ours, and compares the answers.
 #
 #   tools/support/interop/oracle/settings.sh                 fails on a difference that differences.txt lacks, or a line there that is stale
 #   THALWEG=PATH tools/support/interop/oracle/settings.sh    this binary instead of a new build
@@ -8,6 +8,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/../../../.."
 source tools/support/interop/oracle/releases.sh
+KAFKA_VERSION=${KAFKA_VERSION:-$kafka_reference}
 
 allowed=tools/support/interop/oracle/differences.txt
 found=target/kafka-settings.txt

@@ -36,7 +36,7 @@ impl Translate for TxnOffsetCommitRequest {
                 metadata: partition.committed_metadata.unwrap_or_default(),
             }));
         }
-        let epoch = MemberEpoch::new(self.generation_id);
+        let epoch = MemberEpoch::new(self.generation_id_or_member_epoch);
         let names_member = !self.member_id.is_empty() || self.group_instance_id.is_some();
         let mut commit =
             commit_of(self.group_id, self.member_id, self.group_instance_id, epoch, items);
