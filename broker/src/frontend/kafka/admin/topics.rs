@@ -54,6 +54,12 @@ impl Translate for CreateTopicsRequest {
 
 fn new_topic(topic: CreatableTopic) -> Result<NewTopic, Failure> {
     check_distinct(topic.configs.iter().map(|config| &config.name))?;
+    let has_counts = topic.num_partitions != -1 || topic.replication_factor != -1;
+    if has_counts && !topic.assignments.is_empty() {
+        let message = "a topic with assigned replicas takes neither a number of partitions nor a \
+                       replication factor; set both to -1";
+        return Err(Failure::new(ErrorCode::InvalidRequest, message));
+    }
     let replicas = topic
         .assignments
         .into_iter()

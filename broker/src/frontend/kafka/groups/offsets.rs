@@ -242,9 +242,10 @@ impl Translate for OffsetDeleteRequest {
             partitions.extend(indexes.map(|index| asked.partition(id, index)));
         }
         let delete = DeleteOffsets { group: self.group_id, partitions };
+        let view = context.view.clone();
         context.begin(delete, move |result| {
             let results = match result {
-                Ok(results) => results,
+                Ok(results) => refuse_unknown_partitions(&view, results),
                 Err(failure) => {
                     let error_code = kafka_error(ApiKey::OffsetDelete, &failure);
                     let response = OffsetDeleteResponse { error_code, ..Default::default() };
@@ -263,4 +264,15 @@ impl Translate for OffsetDeleteRequest {
             Reply::new(entries.error_codes, response)
         })
     }
+}
+
+/// Otherwise a tool would report that it has deleted the offsets of a misspelt topic.
+fn refuse_unknown_partitions(view: &View, mut results: Results<()>) -> Results<()> {
+    for (at, result) in &mut results {
+        let partition = view.topic(at.topic).and_then(|topic| topic.partition(at.partition));
+        if result.is_ok() && partition.is_none() {
+            *result = Err(Failure::new(ErrorCode::UnknownPartition, "there is no such partition"));
+        }
+    }
+    results
 }
