@@ -245,6 +245,9 @@ kafka-oracle: ## compare our codecs of Kafka's protocol with Kafka's classes, an
 	@tools/support/interop/oracle.sh
 	@tools/support/interop/oracle/settings.sh
 
+kafka-diff: ## send the same random scripts to a real Kafka and to our broker; needs Java and Maven: make kafka-diff N=500 SEED=1
+	@CARGO="$(CARGO)" tools/support/interop/diff.sh
+
 kafka-clients: ## twelve Kafka clients against a broker, which is also killed: make kafka-clients KILLS=20; see docs/internals/testing.md
 	@KILLS=$(KILLS) tools/support/interop/clients.sh
 

@@ -1,13 +1,14 @@
-//! The differences between Kafka's responses and ours that are meant.
+//! The deliberate differences between Kafka's responses and ours. The manual is their only list.
 
 use std::path::Path;
 
-/// The lines of `differences.txt`, without the reasons, which are comments.
+const PAGE: &str = "../docs/reference/kafka-compatibility.md";
+
+/// The patterns in the comments `<!-- allows: PATTERN -->`, which follow their explanation.
 pub fn patterns() -> Vec<String> {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/kafka/replay/differences.txt");
-    let text = std::fs::read_to_string(path).unwrap();
-    let is_pattern = |line: &&str| !line.is_empty() && !line.starts_with('#');
-    text.lines().filter(is_pattern).map(str::to_owned).collect()
+    let text = std::fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join(PAGE)).unwrap();
+    let comments = text.lines().filter_map(|line| line.trim().strip_prefix("<!-- allows: "));
+    comments.map(|comment| comment.strip_suffix(" -->").expect(comment).to_owned()).collect()
 }
 
 /// Whether `text` has the form of `pattern`, in which `*` stands for any text.

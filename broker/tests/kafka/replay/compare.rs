@@ -1,5 +1,7 @@
 //! Compares two responses field by field.
 
+use thalweg_protocol::kafka::ErrorCode;
+
 use super::counterparts::Counterparts;
 use super::value::Value;
 
@@ -25,6 +27,7 @@ const KEYS: &[&str] = &[
 const NOT_COMPARED: &[&str] = &["crc", "log_dir", "total_bytes", "usable_bytes"];
 
 /// Returns a line for each difference, such as `topics[new].error_code: Kafka 3, Thalweg 0`.
+/// Fields beside the same error on both sides have a path such as `topics[new].failed(3).name`.
 pub fn differences(kafkas: &Value, ours: &Value, known: &mut Counterparts) -> Vec<String> {
     let mut comparison = Comparison { known, differences: Vec::new() };
     comparison.value("", "", kafkas, ours);
@@ -40,7 +43,19 @@ impl Comparison<'_> {
     fn value(&mut self, path: &str, name: &str, kafkas: &Value, ours: &Value) {
         match (kafkas, ours) {
             (Value::Struct(fields), Value::Struct(our_fields)) => {
-                let prefix = if path.is_empty() { String::new() } else { format!("{path}.") };
+                let mut prefix = if path.is_empty() { String::new() } else { format!("{path}.") };
+                match kafkas.error_code().zip(ours.error_code()) {
+                    // The other fields differ as a consequence.
+                    Some((code, our_code)) if code != our_code => {
+                        self.differences
+                            .push(format!("{prefix}error_code: Kafka {code}, Thalweg {our_code}"));
+                        return;
+                    }
+                    Some((code, _)) if code != ErrorCode::NONE => {
+                        prefix = format!("{prefix}failed({code}).")
+                    }
+                    _ => {}
+                }
                 for (field, value) in fields {
                     let path = format!("{prefix}{}", field.name);
                     match ours.get(field.name) {

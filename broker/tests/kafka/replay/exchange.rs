@@ -4,19 +4,27 @@ use bytes::Bytes;
 use thalweg_protocol::codec::{Chunks, Reader, Writer};
 use thalweg_protocol::kafka::api_versions::ApiVersion;
 use thalweg_protocol::kafka::{ApiKey, decode_request_header};
+use thalweg_test::internal::one_broker::PATIENCE;
 
 use super::counterparts::Counterparts;
 use super::value::Value;
+use crate::kafka::client::KafkaClient;
 use crate::kafka::messages::{self, Message};
 
-/// The wait of a fetch for which Kafka found no records.
-const EMPTY_FETCH_WAIT_MS: i64 = 1;
+/// The wait of a fetch for which no further records will arrive.
+const VAIN_WAIT_MS: u32 = 1;
 
 /// Frames are without their length.
 pub struct Exchange {
+    /// The file and the line of the request.
+    pub origin: String,
+    /// The situation that a script has set up, such as `compacted`.
+    pub case: Option<String>,
     pub connection: usize,
     pub request: Bytes,
     pub response: Option<Bytes>,
+    /// Whether Kafka let the whole wait of a fetch pass, if a script has measured that.
+    pub waited: Option<bool>,
 }
 
 impl Exchange {
@@ -30,13 +38,17 @@ impl Exchange {
         (number(0), number(2))
     }
 
-    /// The API, for example `Metadata`.
+    /// The API and the case, for example `Metadata` or `Produce(compacted)`.
     pub fn title(&self) -> String {
         let (number, version) = self.api();
-        match ApiKey::from_number(number) {
+        let api = match ApiKey::from_number(number) {
             Some(api) if api.supports(version) => api.name().to_owned(),
             Some(api) => format!("{} {version}", api.name()),
             None => format!("API {number}"),
+        };
+        match &self.case {
+            Some(case) => format!("{api}({case})"),
+            None => api,
         }
     }
 
@@ -58,6 +70,14 @@ impl Exchange {
 
     /// The request as a frame, with our ids and times instead of Kafka's.
     pub fn request_with(&self, known: &Counterparts) -> Chunks {
+        let is_empty_fetch = self.api().0 == ApiKey::Fetch.number()
+            && self.response.as_ref().is_some_and(|response| !has_records(&self.decode(response)));
+        let is_vain = is_empty_fetch || self.waited.is_some();
+        self.request_with_wait(known, is_vain.then_some(VAIN_WAIT_MS))
+    }
+
+    /// Like [`Self::request_with`]. `wait_ms` replaces the recorded wait of a fetch.
+    pub fn request_with_wait(&self, known: &Counterparts, wait_ms: Option<u32>) -> Chunks {
         let message = self.message(true);
         let (header, mut reader) = decode_request_header(self.request.clone()).unwrap();
         let (head, body) = self.request.split_at(self.request.len() - reader.remaining());
@@ -74,18 +94,23 @@ impl Exchange {
         };
         assert_eq!(encode(&request), body, "{} is encoded in another way", message.title());
 
-        let is_vain_fetch = message.api == ApiKey::Fetch
-            && self.response.as_ref().is_some_and(|response| !has_records(&self.decode(response)));
-        request.replace(&|field, value| {
-            if field == "max_wait_ms" && is_vain_fetch {
-                return Some(Value::Number(EMPTY_FETCH_WAIT_MS));
-            }
-            known.of(field, value)
+        request.replace(&|field, value| match field {
+            "max_wait_ms" => wait_ms.map(|wait_ms| Value::Number(wait_ms.into())),
+            _ => known.of(field, value),
         });
         let body = encode(&request);
         let length = u32::try_from(head.len() + body.len()).unwrap();
         // A second write would wait until the first one is acknowledged.
         vec![[&length.to_be_bytes(), head, &body].concat().into()]
+    }
+
+    /// Receives our response to this request.
+    pub async fn receive(&self, connection: &mut KafkaClient) -> Value {
+        match tokio::time::timeout(PATIENCE, connection.frame()).await {
+            Ok(Some(frame)) => self.decode(&frame),
+            Ok(None) => panic!("{}: the broker has closed the connection", self.origin),
+            Err(elapsed) => panic!("{}: no response: {elapsed}", self.origin),
+        }
     }
 
     /// Decodes a response to this request.

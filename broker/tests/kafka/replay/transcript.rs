@@ -3,6 +3,9 @@
 //! The first line has the client, and the time of the recording in milliseconds since 1970. Each
 //! other line has the number of a connection, `>` for a request, `<` for a response or `x` for the
 //! end of the connection, and the frame without its length.
+//!
+//! A generated script adds a word to some lines: the case after a request, and `waited` or `prompt`
+//! after the response to a fetch.
 
 use std::path::Path;
 
@@ -12,8 +15,6 @@ use super::exchange::Exchange;
 
 /// One run of a client.
 pub struct Transcript {
-    /// The client with its version.
-    pub client: String,
     pub recorded_ms: i64,
     pub exchanges: Vec<Exchange>,
     pub steps: Vec<Step>,
@@ -27,31 +28,48 @@ pub enum Step {
 }
 
 impl Transcript {
-    pub fn read(path: &Path) -> Self {
+    /// Reads the files of a folder, which must have some.
+    pub fn read_all(folder: &Path) -> Vec<Self> {
+        let paths = std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
+        let transcripts: Vec<_> =
+            paths.filter(|path| path.is_file()).map(|path| Self::read(&path)).collect();
+        assert!(!transcripts.is_empty(), "{} has no transcripts", folder.display());
+        transcripts
+    }
+
+    fn read(path: &Path) -> Self {
         let text = std::fs::read_to_string(path).unwrap();
         let (first, lines) = text.split_once('\n').unwrap();
-        let (client, recorded_ms) = first.rsplit_once(' ').unwrap();
+        let (_client, recorded_ms) = first.rsplit_once(' ').unwrap();
         let mut transcript = Self {
-            client: client.to_owned(),
             recorded_ms: recorded_ms.parse().unwrap(),
             exchanges: Vec::new(),
             steps: Vec::new(),
         };
-        for line in lines.lines() {
-            transcript.add(line);
+        let name = path.file_name().unwrap().to_string_lossy();
+        for (number, line) in (2..).zip(lines.lines()) {
+            transcript.add(line, format!("{name}:{number}"));
         }
         transcript
     }
 
-    fn add(&mut self, line: &str) {
+    fn add(&mut self, line: &str, origin: String) {
         let parts: Vec<&str> = line.split(' ').collect();
         let connection = parts[0].parse().unwrap();
+        let word = parts.get(3).copied();
         self.steps.push(match parts[1..] {
-            [">", hex] => {
-                self.exchanges.push(Exchange { connection, request: bytes(hex), response: None });
+            [">", hex, ..] => {
+                self.exchanges.push(Exchange {
+                    origin,
+                    case: word.map(str::to_owned),
+                    connection,
+                    request: bytes(hex),
+                    response: None,
+                    waited: None,
+                });
                 Step::Send(self.exchanges.len() - 1)
             }
-            ["<", hex] => {
+            ["<", hex, ..] => {
                 let response = bytes(hex);
                 let is_answered = |exchange: &Exchange| {
                     exchange.connection == connection
@@ -60,6 +78,7 @@ impl Transcript {
                 };
                 let place = self.exchanges.iter().position(is_answered).expect(line);
                 self.exchanges[place].response = Some(response);
+                self.exchanges[place].waited = word.map(|word| word == "waited");
                 Step::Receive(place)
             }
             ["x"] => Step::Close { connection },

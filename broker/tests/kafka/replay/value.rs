@@ -5,7 +5,7 @@ use std::fmt;
 use bytes::Bytes;
 use thalweg_protocol::batch::{BatchHeader, checksum};
 use thalweg_protocol::codec::{Reader, Writer};
-use thalweg_protocol::kafka::{Field, Shape, Versions, Wire};
+use thalweg_protocol::kafka::{ErrorCode, Field, Shape, Versions, Wire};
 
 /// The value of a field.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -105,9 +105,8 @@ impl Value {
         let mut batches = Vec::new();
         while !records.is_empty() {
             let size = BatchHeader::decode(&records).map_or(usize::MAX, |it| it.total_bytes());
-            // Kafka truncates the last batch if it is above the size that the client wants.
+            // Kafka truncates the last batch at the limit of a fetch. Clients ignore that part.
             if size > records.len() {
-                batches.push(Self::Bytes(records));
                 break;
             }
             let batch = records.split_to(size);
@@ -215,6 +214,12 @@ impl Value {
     pub fn get(&self, name: &str) -> Option<&Self> {
         let Self::Struct(fields) = self else { return None };
         fields.iter().find(|(field, _)| field.name == name).map(|(_, value)| value)
+    }
+
+    /// The error code of a structure that has such a field.
+    pub fn error_code(&self) -> Option<ErrorCode> {
+        let Some(Self::Number(code)) = self.get("error_code") else { return None };
+        i16::try_from(*code).ok().map(ErrorCode::new)
     }
 
     /// Replaces each value that has no parts by that which `replace` returns for its field.
