@@ -47,9 +47,10 @@ impl TruncationPlan {
         let path = segment.log_path();
         let end_offset = segments.end_of(place, shared.log_end());
         let look = || {
-            let file = segment.file_to_read()?;
-            let find = |at| segment.find(&*file, at, segment.visible(), end_offset);
-            Ok(match find(to)? {
+            segment.end_freshness();
+            let file = segment.salvaging(segment.file()?);
+            let find = |at| segment.find(&file, at, segment.visible(), end_offset);
+            let new_end = match find(to)? {
                 Lookup::Batch(found, _) => (found.position, found.header.base_offset),
                 Lookup::End => (segment.visible(), to),
                 // In a damaged range: truncate after the last good batch before it.
@@ -58,7 +59,12 @@ impl TruncationPlan {
                     Lookup::Batch(found, _) => (found.end(), range.from),
                     Lookup::End | Lookup::Bad(_) => (0, segment.base_offset()),
                 },
-            })
+            };
+            if file.has_bad_pages() {
+                // A disk that reads nothing may come back with the committed records below `to`.
+                file.check_disk()?;
+            }
+            Ok(new_end)
         };
         let (position, end) = look().map_err(|error| shared.failed("read", &path, error))?;
         let log_start = shared.local_start();

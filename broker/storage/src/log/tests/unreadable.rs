@@ -51,6 +51,16 @@ fn unreadable_disk_is_an_error_and_no_damage() {
     assert_eq!(it.reader().bad_ranges(), []);
 }
 
+#[test]
+fn truncation_drops_nothing_while_the_disk_is_unreadable() {
+    let mut it = long(5);
+    it.disk.make_unreadable(&it.path(0, FileKind::Log), 0..usize::MAX).unwrap();
+    it.disk.make_unreadable(&it.reader().folder().join(METADATA_FILE), 0..usize::MAX).unwrap();
+    let truncated = it.log().truncate(offset(195), NOW);
+    assert_eq!(it.reader().log_end(), offset(200));
+    assert!(truncated.is_err());
+}
+
 fn assert_is_repaired(it: &mut Fixture, records: i32) {
     let other = long(records);
     assert!(repair_from(it, &other).unwrap() > 0);
