@@ -46,7 +46,7 @@ impl fmt::Display for Resource {
             Self::Inodes => {
                 "the file system has no free inodes (see `df -i`); delete topics or other files"
             }
-            Self::Space => "the disk has no free block; delete topics or other files",
+            Self::Space => "the disk has no free block; remove other files, or enlarge the disk",
         })
     }
 }

@@ -198,7 +198,8 @@ impl Log {
             // segment at a time, each after a sync, so that there is never a gap.
             self.folder.sync_if_dirty()?;
             let path = segment.log_path();
-            let retired = shared.dir.complete_rename(|| segment.retire());
+            // A wait for space would stop the very thread that frees space.
+            let retired = shared.dir.complete_rename(|| segment.retire_or_delete());
             retired.map_err(|error| self.failed("retire", &path, error))?;
             drop(segment.remove());
             self.shared.folder_names.changed();

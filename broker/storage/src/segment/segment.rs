@@ -30,7 +30,7 @@ use super::partition_dir::PartitionDir;
 use super::quarantine::{BadRange, Quarantine};
 use super::reserved::{PreparedFile, ReservedBlocks};
 use super::tombstones::Tombstones;
-use crate::fs::{File, FileSystem, Map, Salvaging, Syncs, would_block};
+use crate::fs::{File, FileSystem, Map, Salvaging, Syncs, is_full, would_block};
 use crate::index::{ChecksumFormat, ChecksumList, OffsetEntry, Sparse, TimeEntry};
 use crate::open_files::Slot;
 use crate::state::checkpoint::aside;
@@ -494,6 +494,24 @@ impl Segment {
         self.retired.store(true, Ordering::Release);
         self.reserved.close();
         self.slot.rename(&deleted(&self.log_path()))?;
+        self.remove_derived_files()
+    }
+
+    /// Like [`retire`](Self::retire), but deletes the data file at once if the disk has no space
+    /// for its new name.
+    pub(crate) fn retire_or_delete(&self) -> io::Result<()> {
+        match self.retire() {
+            Err(error) if is_full(&error) => {
+                self.fs().remove(&self.slot.path())?;
+                // The next start removes the files that remain.
+                drop(self.remove_derived_files());
+                Ok(())
+            }
+            retired => retired,
+        }
+    }
+
+    fn remove_derived_files(&self) -> io::Result<()> {
         self.remove_indexes();
         self.checksums().remove()?;
         self.remove_aborts()

@@ -270,3 +270,27 @@ fn roll_waits_for_space_to_close_its_segment() {
     broker.dir.check_space();
     broker.append().unwrap();
 }
+
+#[test]
+fn deletion_frees_a_disk_that_has_no_space_for_a_name() {
+    let disk = SimDisk::new(1);
+    let mut broker = Broker::start(Arc::new(disk.clone()));
+    broker.open().unwrap();
+    for _ in 0..6 {
+        broker.append().unwrap();
+        broker.flush().unwrap();
+    }
+    let oldest = broker.log().reader().folder().join("00000000000000000000.log");
+    assert!(disk.exists(&oldest));
+    disk.set_renames_left(Some(0));
+    broker.log().delete_below(Offset::new(4)).unwrap();
+    assert!(!disk.exists(&oldest));
+
+    free_space(&disk);
+    disk.kill();
+    let mut broker = Broker::start(patient(&disk));
+    broker.open().unwrap();
+    let reader = broker.log().reader();
+    reader.read(Offset::new(4), 1, reader.log_end(), true).unwrap();
+    assert_eq!(reader.log_end(), Offset::new(6));
+}
