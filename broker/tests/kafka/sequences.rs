@@ -1,6 +1,7 @@
 //! The sequence numbers of idempotent producers: what a client gets for a batch that comes twice,
 //! too early or too late.
 
+use thalweg_harness::Log;
 use thalweg_protocol::kafka::init_producer_id::{InitProducerIdRequest, InitProducerIdResponse};
 use thalweg_protocol::kafka::produce::{ProduceRequest, ProducedPartition};
 use thalweg_protocol::kafka::{ErrorCode, request_frame};
@@ -94,4 +95,23 @@ async fn batches_in_one_packet_are_judged_in_order() {
         fetched_values(&client.fetch(11, "events", 0).await),
         ["a", "b", "c", &large, "d", "e"]
     );
+}
+
+#[tokio::test]
+async fn other_records_under_a_sequence_are_logged_once() {
+    let (_fixture, mut client) = start_with_events().await;
+    let topic = "reused-sequence";
+    client.topic(12, topic).await;
+    let given = client.call(4, &InitProducerIdRequest::default()).await;
+    let log = Log::of_process();
+    let refused = ErrorCode::INVALID_REQUEST;
+    for (value, code) in [("a", ErrorCode::NONE), ("b", refused), ("c", refused)] {
+        let records =
+            idempotent_batch(&[value], given.producer_id, given.producer_epoch, Sequence::FIRST);
+        assert_eq!(client.produce(9, topic, records).await.error_code, code);
+    }
+    for level in ["WARN", "DEBUG"] {
+        let parts = [level, "refused other records", topic, "sequence 0 is already stored"];
+        assert!(log.has_line(&parts), "{}", log.text());
+    }
 }

@@ -15,7 +15,7 @@ use bytes::Bytes;
 use thalweg_base::{Tasks, set_thread_niceness};
 use thalweg_protocol::TimestampMs;
 use thalweg_protocol::batch::{BatchHeader, Scratch};
-use thalweg_storage::{CheckedBatch, Repetition};
+use thalweg_storage::{AppendError, CheckedBatch, Repetition, SequenceError};
 use tokio::sync::oneshot;
 
 use super::partition::Partition;
@@ -95,7 +95,17 @@ impl Decompressor {
         let compare = move |_: &mut Scratch| {
             repetition.compare().map_err(|error| PartitionError::Append { name, error })
         };
-        self.run(partition, compare).await
+        let compared = self.run(partition, compare).await;
+        // kafkajs drops the message of the response, and refers its user to the broker's log.
+        if let Err(PartitionError::Append { error, .. }) = &compared
+            && matches!(error, AppendError::Sequence(SequenceError::OtherBytes { .. }))
+        {
+            thalweg_base::warn_or_debug!(
+                partition.is_new_fault("comparing", error), %partition, %error,
+                "refused other records under a stored sequence; with kafkajs, await each send"
+            );
+        }
+        compared
     }
 
     /// Runs `work` on the thread.
