@@ -192,6 +192,9 @@ pub enum PartitionError {
     /// The batch could not be appended.
     #[error("{name}: {error}")]
     Append { name: String, error: AppendError },
+    /// The batch is out of order, probably because an earlier batch has just failed.
+    #[error("{name}: {error}; send the batches that have failed before it, then this batch again")]
+    EarlyBatch { name: String, error: AppendError },
     /// The batch needs a step that its caller has not taken.
     #[error("{name}: the batch needs {needs}; nothing was written, send it again")]
     Unchecked { name: String, needs: &'static str },
@@ -237,6 +240,7 @@ impl PartitionError {
             | Self::Repairing { .. }
             | Self::StartNotCommitted { .. }
             | Self::MarkerOnMirror { .. }
+            | Self::EarlyBatch { .. }
             | Self::Unchecked { .. } => ErrorCode::LeaderNotAvailable,
             Self::NotLeader { leader, .. } if *leader == BrokerId::NONE => {
                 ErrorCode::LeaderNotAvailable

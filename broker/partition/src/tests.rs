@@ -8,6 +8,7 @@ mod find;
 mod flips;
 mod follower_reads;
 mod full_disk;
+mod gaps;
 mod gathering;
 mod hanging;
 mod idle;

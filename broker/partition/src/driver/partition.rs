@@ -54,6 +54,7 @@ use crate::peers::{FollowerEvents, IsrRequests};
 use crate::settings::Settings;
 use crate::state::effect::Effect;
 use crate::state::following::LogState;
+use crate::state::gap_grace::GapGrace;
 use crate::state::high_watermark::{Durability, Ends};
 use crate::state::leader::Leader;
 use crate::state::replica::{Input, Replica};
@@ -110,6 +111,7 @@ pub struct Partition {
     settings: ArcSwap<Settings>,
     waiters: Waiters,
     resumed_sequences: Mutex<ResumedSequences>,
+    gap_grace: Mutex<GapGrace>,
     repair_state: RepairState,
     /// Written by effects of `replica`, read without a lock.
     high_watermark: AtomicI64,
@@ -158,6 +160,7 @@ impl Partition {
             settings: ArcSwap::from_pointee(parts.settings),
             waiters: Waiters::default(),
             resumed_sequences: Mutex::default(),
+            gap_grace: Mutex::default(),
             repair_state,
             high_watermark: AtomicI64::new(high_watermark.get()),
             unclean_epoch: AtomicI32::new(LeaderEpoch::UNCHECKED.get()),

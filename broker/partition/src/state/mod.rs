@@ -3,6 +3,7 @@
 pub(crate) mod alignment;
 pub(crate) mod effect;
 pub(crate) mod following;
+pub(crate) mod gap_grace;
 pub(crate) mod high_watermark;
 pub(crate) mod history;
 pub(crate) mod isr;

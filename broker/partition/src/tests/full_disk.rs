@@ -10,7 +10,7 @@ use super::node::{NOW, Node, leadership};
 use super::pair;
 use crate::{Deletion, Durability, Leadership, Settings, delete_as_leaders};
 
-fn fill_disk(node: &Node) {
+pub(super) fn fill_disk(node: &Node) {
     node.disk.set_capacity(Some(node.disk.used_bytes()));
     assert!(node.partition.dir().failed("write", &ErrorKind::StorageFull.into()));
 }

@@ -77,7 +77,7 @@ impl CheckedBatch {
         self.original
     }
 
-    pub(super) const fn continuation(&self) -> Continuation {
+    pub const fn continuation(&self) -> Continuation {
         self.continuation
     }
 

@@ -69,6 +69,7 @@ all_steps() {
             check "commit after error 113" stale_commit "$installed/python/bin/python" "$sources/stale_commit.py"
             ;;
     esac
+    [ "$client" != confluent ] || check "close a gap after an election" sequence_gap
     # kafka-go and rskafka have no transactional producer, and kcat cannot commit offsets in a transaction.
     [[ $client = kafka-go || $client = rskafka || $client = kcat ]] || transactions
     check_admin
@@ -101,6 +102,8 @@ stale_commit() {
         seq 3 | "$thalweg" produce "$topic" --broker "$broker" &&
         timeout 300 python3 "$sources/stale_proxy.py" "$broker" "$topic" "$@"
 } >>"$folder/errors.txt" 2>&1
+
+sequence_gap() { timeout 300 "$installed/python/bin/python" "$sources/sequence_gap.py" "$thalweg" >>"$folder/errors.txt" 2>&1; }
 
 # Forty keys, so that equal partitions are no coincidence. Some records have no value, one has no key, one is large.
 records() {

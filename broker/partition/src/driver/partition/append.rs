@@ -19,8 +19,8 @@ use thalweg_protocol::{
     LeaderEpoch, Offset, ProducerEpoch, ProducerPair, TimestampMs, TransactionNumber,
 };
 use thalweg_storage::{
-    AppendError, AppendOutcome, Appended, AppendedMarker, CheckedBatch, MirroredBatches,
-    OpenTransaction, ProducerBatch, Repetition, SequenceError,
+    AppendError, AppendOutcome, Appended, AppendedMarker, CheckedBatch, Continuation,
+    MirroredBatches, OpenTransaction, ProducerBatch, Repetition, SequenceError,
 };
 
 use super::Partition;
@@ -207,6 +207,26 @@ impl Partition {
     ) -> Result<AppendAttempt, PartitionError> {
         self.append_to_log(gathering, batch, leader_epoch, wait, now)
             .inspect_err(|_| self.note_failed(batch.bytes()))
+            .map_err(|error| self.apply_gap_grace(batch, error))
+    }
+
+    /// Makes the error for a gap retriable while its producer may still close the gap: see
+    /// `GapGrace`.
+    fn apply_gap_grace(&self, batch: &CheckedBatch, error: PartitionError) -> PartitionError {
+        let now = self.directory.flusher().now();
+        let mut grace = self.gap_grace.locked();
+        grace.refused(error.code(), now);
+        // Thalweg's producers keep their numbers after such a gap, and an aborted transaction hides
+        // its duplicates.
+        let may_duplicate = batch.continuation() != Continuation::Never
+            && !batch.header().attributes.is_transactional();
+        match error {
+            PartitionError::Append {
+                name,
+                error: error @ AppendError::Sequence(SequenceError::OutOfOrder { .. }),
+            } if may_duplicate && grace.includes(now) => PartitionError::EarlyBatch { name, error },
+            error => error,
+        }
     }
 
     fn append_to_log(

@@ -18,6 +18,7 @@ use std::sync::{Arc, PoisonError};
 use bytes::Bytes;
 use thalweg_base::Monotonic;
 use thalweg_base::config::MirrorState;
+use thalweg_foundation::MutexExt;
 use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::{BrokerId, LeaderEpoch, Offset, TimestampMs};
 use thalweg_storage::{AppendError, EpochEnd, Head, Log, LogSlice, Read, ReadError};
@@ -59,6 +60,9 @@ impl Partition {
         let high_watermark = self.high_watermark();
         let input = Input::Lead { leadership, log: state, high_watermark, now };
         let was_leading = self.leads_in(leadership.epoch);
+        if !was_leading {
+            self.gap_grace.locked().elected(leadership.epoch, now);
+        }
         self.step(&input, |replica| {
             if replica.leader().is_some_and(|leader| leader.epoch() == leadership.epoch) {
                 self.mirror.set(leadership.mirror);
