@@ -57,11 +57,17 @@ fn crash_after_retention_keeps_the_last_epoch() {
         let mut script = filled();
         script.world.shorten_retention();
         script.run_for(WHILE);
-        script.elect(B);
-        script.commit();
-        script.run_for(WHILE / 16);
-        let last_epoch = script.replica(B).reader().latest_epoch();
-        script.world.expire_records(B);
+        // A roll or a write-back syncs the log in place, which saves its epochs.
+        let leader = [B, A].into_iter().cycle().take(20).find(|leader| {
+            script.elect(*leader);
+            script.commit();
+            script.run_for(WHILE / 16);
+            let logs = REPLICAS.map(|machine| script.replica(machine));
+            logs.iter().all(|log| log.reader().recovery_point() < log.reader().synced_end())
+        });
+        let leader = leader.expect("vacuous: no epoch was synced only through the journal");
+        let last_epoch = script.replica(leader).reader().latest_epoch();
+        script.world.expire_records(leader);
         script.run_until("all logs are empty", |script| {
             let logs = REPLICAS.map(|machine| script.replica(machine));
             logs.iter().all(|log| log.reader().local_start() == log.reader().log_end())
