@@ -95,6 +95,16 @@ pub struct Receipt {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Generation(pub u32);
 
+impl Generation {
+    /// The largest generation that the text of a receipt can hold.
+    const MAX: u32 = 65_534;
+
+    /// Never returns the default.
+    pub(crate) const fn from_seed(seed: u64) -> Self {
+        Self(1 + (seed >> 32) as u32 % Self::MAX)
+    }
+}
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Decision {
     pub verdict: Verdict,

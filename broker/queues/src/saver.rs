@@ -65,7 +65,7 @@ impl Saver {
     ) -> Self {
         let is_new =
             opened.saves.last().is_none_or(|save| save.leader_epoch == LeaderEpoch::COPIED);
-        let random = Generation((seed >> 32) as u32);
+        let random = Generation::from_seed(seed);
         let generation = if is_new && context.has_generations { random } else { stored };
         Self {
             basis: opened.basis,

@@ -1,7 +1,5 @@
 //! A record that a queue has delivered, its receipt, and the verdict on it.
 
-use std::fmt;
-use std::str::FromStr;
 use std::time::Duration;
 
 use thalweg_protocol::batch::{BatchError, BatchReader, Record};
@@ -65,7 +63,7 @@ pub struct LockReceipt {
     /// The leader epoch of the record.
     pub leader_epoch: LeaderEpoch,
     /// Changes with each reset of the queue. `None` below metadata version 7.
-    generation: Option<u32>,
+    pub(super) generation: Option<u32>,
 }
 
 /// A text that is no [`LockReceipt`].
@@ -179,39 +177,4 @@ pub(super) fn deliveries(
         }
     }
     Ok(deliveries)
-}
-
-impl fmt::Display for LockReceipt {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { topic, topic_id, partition, offset, attempt, leader_epoch, generation } = self;
-        write!(f, "{topic}~{partition}~{offset}~{attempt}~{leader_epoch}~{topic_id}")?;
-        generation.map_or(Ok(()), |generation| write!(f, "~{generation}"))
-    }
-}
-
-impl FromStr for LockReceipt {
-    type Err = InvalidReceipt;
-
-    fn from_str(text: &str) -> Result<Self, InvalidReceipt> {
-        fn part<T: FromStr>(text: &str) -> Result<T, InvalidReceipt> {
-            text.parse().map_err(|_| InvalidReceipt)
-        }
-        let parts: Vec<_> = text.splitn(7, '~').collect();
-        let [topic, partition, offset, attempt, leader_epoch, topic_id, ref rest @ ..] = parts[..]
-        else {
-            return Err(InvalidReceipt);
-        };
-        let receipt = Self {
-            topic: part(topic)?,
-            topic_id: part(topic_id)?,
-            partition: PartitionIndex::new(part(partition)?),
-            offset: Offset::new(part(offset)?),
-            attempt: part(attempt)?,
-            leader_epoch: LeaderEpoch::new(part(leader_epoch)?),
-            generation: rest.first().copied().map(part).transpose()?,
-        };
-        let is_possible =
-            receipt.partition.get() >= 0 && receipt.offset >= Offset::ZERO && receipt.attempt > 0;
-        is_possible.then_some(receipt).ok_or(InvalidReceipt)
-    }
 }

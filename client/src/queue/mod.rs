@@ -5,6 +5,7 @@
 mod delivery;
 mod handle;
 mod held;
+mod receipt_text;
 mod worker;
 
 pub use delivery::{Acknowledgement, Delivery, InvalidReceipt, LockReceipt, Verdict};

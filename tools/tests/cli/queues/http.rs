@@ -77,7 +77,12 @@ fn receipt_from_before_a_reset_is_refused() {
         post(&http, &format!("mail/{verdict}?receipt={old}"))
             .failed(409, &["lock_lost", "before a reset"]);
     }
-    let (of_earlier_release, _) = new.rsplit_once('~').unwrap();
+    // The client of an earlier release expects six parts, and keeps only the values of numbers.
+    let unpadded =
+        |part: &str| part.parse::<i64>().map_or_else(|_| part.to_owned(), |it| it.to_string());
+    let parts: Vec<_> = new.split('~').map(unpadded).collect();
+    assert_eq!(parts.len(), 6, "{new}");
+    let of_earlier_release = parts.join("~");
     post(&http, &format!("mail/renew?receipt={of_earlier_release}")).good();
     post(&http, &format!("mail/accept?receipt={new}")).good();
     await_lag(&broker, 0);
