@@ -21,6 +21,7 @@ pub(crate) struct ClientOptions {
     pub(crate) connect_timeout: Duration,
     pub(crate) request_timeout: Duration,
     pub(crate) api_timeout: Duration,
+    pub(crate) limits_stalls: bool,
     pub(crate) metadata_age_max: Duration,
     pub(crate) retry_backoff: Duration,
     pub(crate) retry_backoff_max: Duration,
@@ -43,6 +44,7 @@ impl Default for ClientOptions {
             connect_timeout: Duration::from_secs(5),
             request_timeout: Duration::from_secs(30),
             api_timeout: Duration::from_mins(1),
+            limits_stalls: false,
             metadata_age_max: Duration::from_mins(5),
             retry_backoff: Duration::from_millis(20),
             retry_backoff_max: Duration::from_millis(500),
@@ -176,6 +178,14 @@ impl ClientBuilder {
     /// own](crate::ProducerBuilder::delivery_timeout).
     pub const fn api_timeout(mut self, timeout: Duration) -> Self {
         self.options.api_timeout = timeout;
+        self
+    }
+
+    /// Whether a consumer's [`api_timeout`](Self::api_timeout) also runs while a broker is silent,
+    /// or returns none of the records that it has, as while the store of a tiered topic hangs. By
+    /// default, that time begins only when a fetch has failed.
+    pub const fn limit_stalls(mut self, is_limited: bool) -> Self {
+        self.options.limits_stalls = is_limited;
         self
     }
 

@@ -14,6 +14,7 @@ use tokio::time::interval;
 use crate::context::{Context, Credentials, Prompt};
 use crate::runtime::spawn;
 use crate::stderr::note;
+use crate::timeout_source::TimeoutSource;
 use crate::{complete, context};
 
 /// Time without an answer after which the command prints that it is still trying.
@@ -45,6 +46,9 @@ pub(crate) struct Connect {
     /// `THALWEG_CONTEXT`)
     #[arg(long, value_name = "NAME", add = ArgValueCandidates::new(complete::contexts))]
     pub(crate) context: Option<String>,
+
+    #[command(flatten)]
+    pub(crate) timeout_source: TimeoutSource,
 
     /// How long to try before giving up, such as 500ms or 1min
     #[arg(long, value_name = "TIME", default_value = "10s", value_parser = crate::wait::parse)]
@@ -83,6 +87,7 @@ impl Connect {
         let builder = credentials.apply(builder, Prompt::IfTerminal)?;
         let connect_timeout = self.timeout.min(Duration::from_secs(5));
         let builder = builder.connect_timeout(connect_timeout).api_timeout(self.timeout);
+        let builder = builder.limit_stalls(self.timeout_source.is_given);
         _ = FIRST_BUILDER.get_or_init(|| builder.clone());
         Ok(builder)
     }

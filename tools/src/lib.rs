@@ -49,6 +49,7 @@ mod similar_topic;
 mod stderr;
 mod system;
 mod table;
+mod timeout_source;
 mod top;
 mod topic;
 mod transaction;

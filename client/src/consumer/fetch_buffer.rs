@@ -160,10 +160,12 @@ impl PartitionState {
         self.prefetch = None;
     }
 
-    /// Notes that the partition cannot be read. A stall just before counts as part of the failure.
-    pub(crate) fn note_failure(&mut self, now: Instant) {
+    /// Notes that the partition cannot be read. If the client `limits_stalls`, a stall just before
+    /// counts as part of the failure.
+    pub(crate) fn note_failure(&mut self, now: Instant, limits_stalls: bool) {
         let stalled_for = std::mem::take(&mut self.stalled_for);
-        self.failing_since.get_or_insert_with(|| now.checked_sub(stalled_for).unwrap_or(now));
+        let stalled_since = now.checked_sub(stalled_for).filter(|_| limits_stalls);
+        self.failing_since.get_or_insert(stalled_since.unwrap_or(now));
     }
 
     pub(crate) const fn end_failure(&mut self) {

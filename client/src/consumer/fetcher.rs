@@ -321,7 +321,7 @@ impl Fetcher {
                 })
             });
             let (Some(leadership), Some(address)) = (leadership, address) else {
-                state.note_failure(now);
+                state.note_failure(now, self.router.options().limits_stalls);
                 self.refresh.want();
                 continue;
             };

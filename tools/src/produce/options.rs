@@ -28,7 +28,7 @@ use super::lines::{Input, total_bytes};
 use super::progress::{Audience, Progress};
 use super::run::Run;
 use super::summary::Summary;
-use super::timeout::{Reminder, TimeoutSource};
+use super::timeout::Reminder;
 use crate::complete;
 use crate::connect::Connect;
 use crate::console::Console;
@@ -156,9 +156,6 @@ pub(crate) struct ProduceArgs {
     transaction_timeout: Duration,
 
     #[command(flatten)]
-    timeout_source: TimeoutSource,
-
-    #[command(flatten)]
     connect: Connect,
 }
 
@@ -283,7 +280,7 @@ impl ProduceArgs {
             console.note("type a record and press Enter; Ctrl-D ends");
         }
         let reminder = Reminder::new(self.connect.timeout, self.delivery_timeout);
-        let reminder = self.timeout_source.is_given.then_some(reminder);
+        let reminder = self.connect.timeout_source.is_given.then_some(reminder);
         Progress::new(total_bytes(&self.files), audience, producer, reminder)
     }
 

@@ -2,8 +2,6 @@
 
 use std::time::Duration;
 
-use clap::parser::ValueSource;
-use clap::{ArgMatches, Args, Command, Error, FromArgMatches};
 use thalweg_operations::clock::Started;
 use thalweg_operations::values;
 
@@ -33,33 +31,5 @@ impl Reminder {
                 values::time(self.delivery_timeout),
             )
         })
-    }
-}
-
-/// Adds no option; it only looks at the option `--timeout` of the same command. It must precede the
-/// field with that option, because parsing a field removes its matches.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct TimeoutSource {
-    pub(super) is_given: bool,
-}
-
-impl FromArgMatches for TimeoutSource {
-    fn from_arg_matches(matches: &ArgMatches) -> Result<Self, Error> {
-        Ok(Self { is_given: matches.value_source("timeout") == Some(ValueSource::CommandLine) })
-    }
-
-    fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), Error> {
-        *self = Self::from_arg_matches(matches)?;
-        Ok(())
-    }
-}
-
-impl Args for TimeoutSource {
-    fn augment_args(command: Command) -> Command {
-        command
-    }
-
-    fn augment_args_for_update(command: Command) -> Command {
-        command
     }
 }

@@ -93,16 +93,21 @@ impl Fetcher {
         (is_empty && !is_throttled).then(|| waited_max.min(now() - fetch.sent_at))
     }
 
-    /// Adds to the stall of a partition, which becomes a failure after the `api_timeout`.
+    /// Adds to the stall of a partition. If the client limits stalls, the stall becomes a failure
+    /// after the `api_timeout`. Otherwise even an empty response ends a failure.
     fn stall(&mut self, state: &mut PartitionState, waited: Duration) {
+        let limits_stalls = self.router.options().limits_stalls;
+        if !limits_stalls {
+            state.failing_since = None;
+        }
         // An earlier error names the cause better.
         if state.failing_since.is_some() {
             return;
         }
         self.last_error = records_withheld();
         state.stalled_for += waited;
-        if state.stalled_for >= self.router.options().api_timeout {
-            state.note_failure(now());
+        if limits_stalls && state.stalled_for >= self.router.options().api_timeout {
+            state.note_failure(now(), limits_stalls);
         }
     }
 
@@ -116,7 +121,7 @@ impl Fetcher {
                     continue;
                 };
                 state.promote_prefetch(one.generation);
-                state.note_failure(now());
+                state.note_failure(now(), self.router.options().limits_stalls);
                 let was_follower = state.source.fall_back(now());
                 if is_final && !was_follower {
                     let failure = final_failure(state, &error);
@@ -211,7 +216,7 @@ impl Fetcher {
 
     fn pause(&self, state: &mut PartitionState) {
         let now = now();
-        state.note_failure(now);
+        state.note_failure(now, self.router.options().limits_stalls);
         let mut backoff = self.router.backoff();
         // Partitions count no failures of their own, so always use the second delay of a new
         // back-off.

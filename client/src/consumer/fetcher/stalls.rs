@@ -1,5 +1,5 @@
 //! Notices fetches that make no progress although they get no error, so that the client's
-//! `api_timeout` limits them, too.
+//! `api_timeout` can limit them, too. The option `limit_stalls` asks for that.
 //!
 //! A partition *stalls* if its broker is silent, or returns none of the records that it has, as
 //! while the store of a tiered topic hangs. A quota, a slow link and a suspension of this process
@@ -32,7 +32,11 @@ impl Arrivals {
     }
 
     /// Completes when nothing has arrived for the `api_timeout`, after a long poll of `wait_max`.
+    /// Never completes unless the client limits stalls.
     pub(super) async fn silence(&self, wait_max: Duration, options: &ClientOptions) {
+        if !options.limits_stalls {
+            pending::<()>().await;
+        }
         sleep(wait_max).await;
         let mut silent_steps = 0;
         while silent_steps < SILENCE_STEPS {

@@ -162,4 +162,6 @@ fn hanging_bucket_ends_a_read_at_its_timeout() {
     let read = "consume history --from beginning --timeout 5s";
     run(&broker, read).failed(1, &["has not returned them in time", "thalweg remote status"]);
     run(&broker, &format!("{read} --follow --exit-when-idle 5s")).failed(1, &["left unread"]);
+    // The default of the option, 10 s, does not limit a stall.
+    assert_eq!(run(&broker, "consume history --from beginning --deadline 15s").code, 124);
 }

@@ -1,4 +1,4 @@
-//! The `api_timeout` limits fetches that make no progress, and only those.
+//! With `limit_stalls`, the `api_timeout` limits fetches that make no progress, and only those.
 
 use std::task::Waker;
 
@@ -12,7 +12,15 @@ const POLL: Duration = Duration::from_millis(500);
 /// The number of long polls after which the consumer reports an error, with a timeout of ten polls.
 /// After each poll, `broker` gets the open fetches.
 async fn polls_until_error(broker: impl Fn(&World, &mut Vec<Fetch>)) -> Option<u32> {
-    let client = ClientOptions { api_timeout: 10 * POLL, ..ClientOptions::default() };
+    polls_of_client(true, broker).await
+}
+
+async fn polls_of_client(
+    limits_stalls: bool,
+    broker: impl Fn(&World, &mut Vec<Fetch>),
+) -> Option<u32> {
+    let client =
+        ClientOptions { api_timeout: 10 * POLL, limits_stalls, ..ClientOptions::default() };
     let mut world = World::of_client(client, 1, 1024 * KIB, 256 * KIB);
     Arc::get_mut(&mut world.fetcher.options).unwrap().isolation = Isolation::ReadCommitted;
     let mut open = world.turn();
@@ -43,6 +51,13 @@ async fn withheld_records_are_reported_at_the_timeout() {
 #[tokio::test(start_paused = true)]
 async fn silent_broker_is_reported_at_the_timeout() {
     assert_eq!(polls_until_error(|_, _| {}).await, Some(11));
+}
+
+#[tokio::test(start_paused = true)]
+async fn stalls_are_not_limited_by_default() {
+    let default = ClientOptions::default().limits_stalls;
+    assert_eq!(polls_of_client(default, |_, open| respond_empty(open, 1)).await, None);
+    assert_eq!(polls_of_client(default, |_, _| {}).await, None);
 }
 
 #[tokio::test(start_paused = true)]
