@@ -66,7 +66,7 @@ struct OwnClaim {
 struct Requests {
     url: String,
     store: StoreClient,
-    /// `None` for the commands without `--timeout`.
+    /// `None` unless the user has given `--timeout`. The deadlines of `store` always apply.
     watchdog: Option<Watchdog>,
     runtime: Runtime,
 }
@@ -83,9 +83,9 @@ impl Bucket {
     pub(super) fn open_to_write(
         url: &str,
         backend: Backend,
-        timeout: Duration,
+        timeout: Option<Duration>,
     ) -> Result<(Self, Option<Manifest>), Failure> {
-        let (bucket, manifest) = Self::open(url, backend, Some(timeout))?;
+        let (bucket, manifest) = Self::open(url, backend, timeout)?;
         if bucket.path.is_some() {
             // The files hold records without their ACLs, and the keys of passwords.
             rustix::process::umask(Mode::RWXG | Mode::RWXO);

@@ -74,7 +74,8 @@ impl CreateArgs {
         let runtime = runtime()?;
         let admin = runtime.block_on(async { self.connect.client() })?.admin();
         let cluster = runtime.block_on(admin.cluster_id())?;
-        let (folder, former) = self.location.open_to_write(self.connect.timeout)?;
+        let given_timeout = self.connect.timeout_source.is_given.then_some(self.connect.timeout);
+        let (folder, former) = self.location.open_to_write(given_timeout)?;
         let former = former.as_ref();
         check_cluster(&folder, former, cluster)?;
         check_metadata(runtime.block_on(has_lost_metadata(&admin)), former.is_some(), console)?;

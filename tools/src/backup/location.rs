@@ -58,7 +58,7 @@ impl Location {
     /// Opens a backup for another run, or begins a backup. `timeout` limits an outage of its store.
     pub(super) fn open_to_write(
         &self,
-        timeout: Duration,
+        timeout: Option<Duration>,
     ) -> Result<(Folder, Option<Manifest>), Failure> {
         match self.store()? {
             Some((url, store)) => Bucket::open_to_write(url, store, timeout).map(Folder::with),

@@ -7,6 +7,7 @@ use std::process::{Child, Stdio};
 use serde_json::Value;
 use thalweg_harness::s3::Fault;
 use thalweg_harness::{Broker, Ran, until_blocking, wait};
+use thalweg_operations::clock::Started;
 
 use super::store::{Bucket, Gate};
 use super::{Site, files, records, values};
@@ -262,6 +263,17 @@ fn timeout_ends_a_run_only_if_the_store_hangs() {
     assert!(slow.child.try_wait().unwrap().is_none());
     mock.set_fault(Fault::Hang);
     slow.finish().failed(1, &["the store did not respond in time", "the --timeout of 6"]);
+}
+
+#[test]
+#[ignore = "slow: waits for timeouts"]
+fn run_without_a_timeout_has_the_patience_of_its_store() {
+    let (site, bucket) = started();
+    bucket.mock().set_fault(Fault::Hang);
+    let start = Started::now();
+    site.run(&format!("backup create {}", bucket.at("backup")))
+        .failed(1, &["the store did not respond in time"]);
+    assert!(start.elapsed().as_secs() >= 25, "{:?}", start.elapsed());
 }
 
 #[test]
