@@ -46,11 +46,10 @@ pub(super) fn assigned_partitions(assignment: &Bytes) -> Option<NamedPartitions>
     take_assigned(&mut Reader::new(assignment.clone())).ok()
 }
 
-/// Whether an assignment has more than partitions, or is invalid.
-pub(super) fn has_user_data(assignment: &Bytes) -> bool {
+/// The user data of an assignment; `None` if the bytes are invalid.
+pub(super) fn user_data(assignment: &Bytes) -> Option<Bytes> {
     let mut reader = Reader::new(assignment.clone());
-    let user_data = take_assigned(&mut reader).and_then(|_| take_user_data(&mut reader));
-    !user_data.is_ok_and(|bytes| bytes.is_empty())
+    take_assigned(&mut reader).and_then(|_| take_user_data(&mut reader)).ok()
 }
 
 /// Looks up the topics, and leaves out the partitions that do not exist.

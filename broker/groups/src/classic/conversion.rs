@@ -17,7 +17,7 @@ use thalweg_protocol::{MemberEpoch, TopicPartition};
 
 use super::consumer_protocol::{
     CONSUMER, claimed_partitions, encode_assignment, encode_subscription, existing_partitions,
-    has_user_data, subscribed_topics,
+    subscribed_topics, user_data,
 };
 use super::rebalance::begin_rebalance;
 use super::request::MemberProtocol;
@@ -36,6 +36,10 @@ use crate::subscription::check_names;
 
 /// The assignor of Kafka Streams, whose members need tasks that no broker can compute.
 const STREAMS: &str = "stream";
+
+/// The assignors whose user data only tells the next leader about earlier assignments, so that a
+/// guest can do without it. librdkafka and sarama put such data into their assignments.
+const STICKY: [&str; 2] = ["sticky", "cooperative-sticky"];
 
 const OWN_DATA: &str = "the classic assignor sends data of its own to the members";
 
@@ -91,6 +95,10 @@ pub(crate) fn plan_guests(
     let refused =
         |reason| GroupError::Kind { group: name.to_owned(), kind: GroupKind::Classic, reason };
     let chosen = group.stored.as_ref().map(|stored| stored.assignor.as_str());
+    let is_sticky = chosen.is_some_and(|name| STICKY.contains(&name));
+    let has_own_data = |last: &StoredAssignment| {
+        user_data(&last.assignment).is_none_or(|data| !data.is_empty() && !is_sticky)
+    };
     let epoch = MemberEpoch::new(group.epoch().get());
     let owners = group.classic_owners(context.topics);
     let mut revoked = HashSet::new();
@@ -99,7 +107,7 @@ pub(crate) fn plan_guests(
         let (stored, subscription) =
             as_guest(classic, group.classic.protocol_type(), chosen, context).map_err(refused)?;
         let Some(member) = group.classic.members.get(id) else { continue };
-        if member.assignment.as_ref().is_some_and(|last| has_user_data(&last.assignment)) {
+        if member.assignment.as_ref().is_some_and(has_own_data) {
             return Err(refused(OWN_DATA));
         }
         // A leader may have assigned a partition twice.

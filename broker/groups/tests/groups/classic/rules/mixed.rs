@@ -288,6 +288,22 @@ fn members_with_tasks_of_their_own_are_no_guests() {
 }
 
 #[test]
+fn only_sticky_assignors_can_do_without_their_user_data() {
+    for (assignor, mixes) in [("cooperative-sticky", true), ("sticky", true), ("custom", false)] {
+        let mut tester = Tester::new();
+        let old =
+            tester.join(JoinGroup { protocols: vec![protocol(assignor, &["t"])], ..join("a") });
+        let partitions = partition_list(&(0..PARTITIONS).collect());
+        let assignment = [vec![0, 0], partitions, b"\0\0\0\x04data".to_vec()].concat();
+        tester.sync(&old, vec![(old.member.clone(), assignment.into())]);
+        let answer = tester.ask(Request::Heartbeat(native_join("n", &["t"])));
+        assert_eq!(answer.is_ok(), mixes, "{assignor}: {answer:?}");
+        let kept = tester.sync(&old, Vec::new()).assignment;
+        assert_eq!(read_partition_list(&kept[2..]).len(), usize::from(PARTITIONS));
+    }
+}
+
+#[test]
 fn refused_join_converts_nothing() {
     let (mut tester, _) = settled(&[Style::Eager]);
     let invalid = Heartbeat { pattern: Some("(".to_owned()), ..native_join("n", &[]) };
