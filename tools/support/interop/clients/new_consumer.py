@@ -2,25 +2,30 @@
 
 Every record must be read once, and every commit must succeed, also while partitions move.
 
-A manual commit fails on error 113 (stale_commit.py). So the broker accepts an earlier epoch for partitions that the member
-still owns (ADR 16), and a 113 fails this test.
+A manual commit fails on error 113 (stale_commit.py). So the broker accepts an earlier epoch for
+partitions that the member still owns (ADR 16), and a 113 fails this test.
 
 Arguments: the broker.
 """
 
+import json
 import subprocess
 import sys
 import threading
 import time
 from collections import Counter
+from collections.abc import Callable
 
 from confluent_kafka import Consumer, Producer, TopicPartition
-from confluent_kafka.admin import AdminClient, NewTopic
+from confluent_kafka.admin import AdminClient
+from confluent_kafka.cimpl import NewTopic
 
 TOPIC, GROUP, PARTITIONS, COUNT = "new-consumer", "new-consumer-group", 6, 600
 
+Settings = dict[str, str | bool]
 
-def settings(broker):
+
+def settings(broker: str) -> Settings:
     return {
         "bootstrap.servers": broker,
         "group.id": GROUP,
@@ -30,13 +35,14 @@ def settings(broker):
     }
 
 
-def consume(broker):
-    """Reads until the input ends. Prints the number of partitions, and each record after its commit."""
-    consumer = Consumer(settings(broker))
-    consumer.subscribe([TOPIC])
-    ends, owned = threading.Event(), 0
-    threading.Thread(target=lambda: (sys.stdin.read(), ends.set()), daemon=True).start()
-    while not ends.is_set():
+def consume(topic: str, config: Settings) -> None:
+    """Reads until the input ends. Prints the number of partitions, and each processed record."""
+    consumer = Consumer(config)
+    consumer.subscribe([topic])
+    owned = 0
+    input_reader = threading.Thread(target=sys.stdin.read, daemon=True)
+    input_reader.start()
+    while input_reader.is_alive():
         message = consumer.poll(0.1)
         if owned != len(consumer.assignment()):
             owned = len(consumer.assignment())
@@ -44,23 +50,25 @@ def consume(broker):
         if message is None:
             continue
         assert not message.error(), message.error()
-        consumer.commit(message, asynchronous=False)
-        print("read", message.value().decode(), flush=True)
+        if not config.get("enable.auto.commit", True):
+            consumer.commit(message=message, asynchronous=False)
+        print("read", (message.value() or b"").decode(), flush=True)
     consumer.close()
 
 
 class Member:
     """A consumer in a process of its own."""
 
-    def __init__(self, broker, read):
+    def __init__(self, topic: str, config: Settings, read: Counter[str]) -> None:
         self.owned = 0
-        command = [sys.executable, __file__, broker, "member"]
+        command = [sys.executable, __file__, topic, json.dumps(config)]
         pipe = subprocess.PIPE
         self.process = subprocess.Popen(command, stdin=pipe, stdout=pipe, text=True)
         self.reader = threading.Thread(target=self.follow, args=(read,))
         self.reader.start()
 
-    def follow(self, read):
+    def follow(self, read: Counter[str]) -> None:
+        assert self.process.stdout
         for line in self.process.stdout:
             what, value = line.split()
             if what == "read":
@@ -68,20 +76,21 @@ class Member:
             else:
                 self.owned = int(value)
 
-    def end(self):
+    def end(self) -> None:
+        assert self.process.stdin
         self.process.stdin.close()
         assert self.process.wait(30) == 0, "a consumer has failed"
         self.reader.join()
 
 
-def until(what, holds):
+def until(what: str, holds: Callable[[], bool]) -> None:
     end = time.monotonic() + 120
     while not holds():
         assert time.monotonic() < end, what
         time.sleep(0.05)
 
 
-def produce(broker, start):
+def produce(broker: str, start: int) -> None:
     producer = Producer({"bootstrap.servers": broker, "enable.idempotence": True})
     for number in range(start, start + COUNT):
         producer.produce(TOPIC, str(number), partition=number % PARTITIONS)
@@ -90,15 +99,16 @@ def produce(broker, start):
     assert producer.flush(30) == 0
 
 
-def main(broker):
+def main(broker: str) -> None:
     admin = AdminClient({"bootstrap.servers": broker})
     admin.create_topics([NewTopic(TOPIC, PARTITIONS)])[TOPIC].result(30)
-    read, members = Counter(), []
+    read: Counter[str] = Counter()
+    members: list[Member] = []
     try:
-        members.append(Member(broker, read))
+        members.append(Member(TOPIC, settings(broker), read))
         until("the first consumer has no partitions", lambda: members[0].owned > 0)
         # The others join while the first one reads and commits.
-        members += [Member(broker, read), Member(broker, read)]
+        members += [Member(TOPIC, settings(broker), read) for _ in range(2)]
         produce(broker, 0)
         until("records are missing", lambda: len(read) == COUNT)
         until("a consumer has no partitions", lambda: all(member.owned > 0 for member in members))
@@ -120,7 +130,8 @@ def main(broker):
     print(f"{2 * COUNT} records, 3 consumers, 1 killed")
 
 
-if len(sys.argv) > 2:
-    consume(sys.argv[1])
-else:
-    main(sys.argv[1])
+if __name__ == "__main__":
+    if sys.argv[2:]:
+        consume(sys.argv[1], json.loads(sys.argv[2]))
+    else:
+        main(sys.argv[1])

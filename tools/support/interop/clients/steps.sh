@@ -44,7 +44,7 @@ step() {
 }
 
 all_steps() {
-    local codec
+    local codec style
     topic=$client
     check "create" step create || return
     for codec in ${codecs//,/ }; do
@@ -67,6 +67,9 @@ all_steps() {
         confluent)
             check "group.protocol=consumer" new_consumer "$installed/python/bin/python" "$sources/new_consumer.py"
             check "commit after error 113" stale_commit "$installed/python/bin/python" "$sources/stale_commit.py"
+            for style in eager cooperative static; do
+                check "$style members change group.protocol" protocol_change "$style"
+            done
             ;;
     esac
     [ "$client" != confluent ] || check "close a gap after an election" sequence_gap
@@ -93,6 +96,10 @@ read_committed() {
 has_first_offset() { [ "$(committed "$topic")" = 1 ]; }
 
 new_consumer() { timeout 300 "$@" "$broker" >>"$folder/errors.txt" 2>&1; }
+
+protocol_change() {
+    timeout 600 "$installed/python/bin/python" -B "$sources/protocol_change.py" "$broker" "$1"
+} >>"$folder/errors.txt" 2>&1
 
 # stale_commit <command of a consumer...>: stale_proxy.py describes the check.
 stale_commit() {
