@@ -13,7 +13,7 @@ use std::sync::atomic::Ordering;
 use std::thread::JoinHandle;
 use std::time::Duration;
 
-use thalweg_base::{Clock, Tasks, parallel_for_each};
+use thalweg_base::{Clock, Monotonic, Tasks, parallel_for_each};
 use thalweg_foundation::MutexExt;
 use thalweg_metrics::CompactionMetrics;
 use thalweg_protocol::{Offset, TopicPartition};
@@ -233,6 +233,7 @@ impl Worker {
         let now = self.clock.now();
         let mut online = self.table.online();
         online.retain(|partition| partition.is_compacted());
+        self.end_waits_for_space(&online, now);
         self.forget_others(&online);
         let mut due = Vec::new();
         let mut surveyed = 0;
@@ -259,6 +260,17 @@ impl Worker {
         }
         due.sort_by_key(|(ppm, _)| std::cmp::Reverse(*ppm));
         due.into_iter().map(|(_, partition)| partition).collect()
+    }
+
+    /// Lets a run that found its disk full be repeated as soon as there is space. A run that has
+    /// filled the disk itself keeps its pause, because it would do so again.
+    fn end_waits_for_space(&self, online: &[Arc<Partition>], now: Monotonic) {
+        let mut state = self.shared.state.locked();
+        for partition in online.iter().filter(|partition| !partition.dir().is_full()) {
+            if let Some(log) = state.logs.get_mut(&partition.at()).filter(|log| log.lacked_space) {
+                log.retry_at = now;
+            }
+        }
     }
 
     /// Drops the state and the metrics of all logs but these.
@@ -312,6 +324,7 @@ impl Worker {
             let until = throttle.spend(bytes, self.options.bytes_per_second_max);
             until.is_none_or(|until| self.shared.wait(until.since(self.clock.now()), false))
         };
+        self.note(at, |log| log.lacked_space = partition.dir().is_full());
         self.shared.running.fetch_add(1, Ordering::Relaxed);
         let outcome = partition.compact_keeping(expiry_time.is_none(), &request, &mut pace);
         self.shared.running.fetch_sub(1, Ordering::Relaxed);

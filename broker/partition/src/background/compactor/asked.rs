@@ -30,6 +30,8 @@ pub struct Standing {
     pub failure: Option<String>,
     /// The log is not tried again before this time.
     pub(super) retry_at: Monotonic,
+    /// Whether the last run began on a full disk.
+    pub(super) lacked_space: bool,
     /// How often the requested run was interrupted.
     pub(super) interruptions: u32,
 }
