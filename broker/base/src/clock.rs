@@ -9,7 +9,7 @@ use std::sync::Mutex;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use rustix::time::clock_gettime;
-use thalweg_foundation::MutexExt;
+use thalweg_foundation::{MutexExt, staged};
 use thalweg_protocol::TimestampMs;
 
 use crate::system::BOOT_CLOCK;
@@ -63,6 +63,12 @@ impl fmt::Display for Monotonic {
 pub trait Clock: Debug + Send + Sync + 'static {
     /// The monotonic time, for deadlines and durations.
     fn now(&self) -> Monotonic;
+
+    /// The monotonic time against which the wall clock is held. It differs from [`Self::now`] only
+    /// by the time that a test has [skipped](staged::skipped_time).
+    fn uptime(&self) -> Monotonic {
+        self.now().plus(staged::skipped_time())
+    }
 
     /// The wall-clock time, for people and producers.
     fn wall(&self) -> TimestampMs;
@@ -120,6 +126,7 @@ impl Clock for SystemClock {
     fn wall(&self) -> TimestampMs {
         // A system clock before 1970 is wrong anyway, so use 1970.
         let since_1970 = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+        let since_1970 = since_1970.saturating_add(staged::skipped_time());
         TimestampMs::new(i64::try_from(since_1970.as_millis()).unwrap_or(i64::MAX))
     }
 }

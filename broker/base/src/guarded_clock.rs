@@ -100,7 +100,7 @@ impl Clock for GuardedClock {
         // Unlike `sample`, this needs no retry. A delay between the readings looks like a jump back
         // of the wall clock, and the stamp then comes from the last trusted time.
         let wall = self.machine.wall();
-        let now = self.machine.now();
+        let now = self.machine.uptime();
         Stamping { reference_ms, is_outvoted }.stamp(ClockSample { now, wall })
     }
 
@@ -120,9 +120,9 @@ impl Clock for GuardedClock {
 
 fn sample(clock: &dyn Clock) -> ClockSample {
     loop {
-        let now = clock.now();
+        let now = clock.uptime();
         let wall = clock.wall();
-        if clock.now().since(now) <= SAMPLE_MAX {
+        if clock.uptime().since(now) <= SAMPLE_MAX {
             return ClockSample { now, wall };
         }
     }

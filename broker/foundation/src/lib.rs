@@ -3,14 +3,16 @@
 //!
 //! This package is internal to Thalweg: any release may change its API.
 //!
-//! Depends on no other package of ours, and does no I/O. A change here compiles the whole broker
-//! again, so an item belongs here only if `thalweg-storage` and a package beside it both use it.
+//! Depends on no other package of ours, and does no I/O outside of tests. A change here compiles
+//! the whole broker again, so an item belongs here only if `thalweg-storage` and a package beside
+//! it both use it.
 
 pub mod defects;
 pub mod invariants;
 mod locks;
 mod retries;
 mod size;
+pub mod staged;
 
 pub use locks::{MutexExt, RwLockExt};
 pub use retries::PRODUCER_KEPT_MS;

@@ -119,7 +119,7 @@ impl ClockWatch {
     /// Takes the time of the controller, and shows the difference.
     pub(super) fn controller_answered(&self, controller: BrokerId, time: PeerTime) {
         let ClockWatchOptions { clock, metrics, .. } = &self.options;
-        let difference = time.difference(clock.now(), clock.wall());
+        let difference = time.difference(clock.uptime(), clock.wall());
         metrics.clock_difference.set(difference);
         *self.controller_time.locked() = Some((controller, time));
         let differs = difference >= CLOCK_DIFFERENCE_MAX;
@@ -166,7 +166,7 @@ impl ClockWatch {
         let ClockWatchOptions { clock, service, .. } = &self.options;
         let known = *self.controller_time.locked();
         let known =
-            known.filter(|(_, time)| clock.now().since(time.received) < CONTROLLER_TIME_KEPT);
+            known.filter(|(_, time)| clock.uptime().since(time.received) < CONTROLLER_TIME_KEPT);
         read_clocks(service, is_asked, known, |peers| clock.is_confirmed_by(peers)).await
     }
 

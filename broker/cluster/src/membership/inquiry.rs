@@ -112,10 +112,10 @@ async fn read_clock<'a>(
     service: &ControllerService,
     broker: &'a Broker,
 ) -> Option<(&'a Broker, PeerTime)> {
-    let sent = service.now();
+    let sent = service.uptime();
     let call = service.calls().call_broker(broker.id, ClusterCall::ReadClock, ANSWER_TIMEOUT);
     let Ok(ClusterReply::Time(time)) = call.await else { return None };
-    Some((broker, PeerTime { sent, received: service.now(), time }))
+    Some((broker, PeerTime { sent, received: service.uptime(), time }))
 }
 
 /// Asks all other brokers for their controller, on a broker whose heartbeats get no response.

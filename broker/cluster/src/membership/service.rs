@@ -253,6 +253,10 @@ impl ControllerService {
         self.options.broker
     }
 
+    pub(super) fn uptime(&self) -> Monotonic {
+        self.options.clock.uptime()
+    }
+
     pub(super) fn now(&self) -> Monotonic {
         self.options.clock.now()
     }

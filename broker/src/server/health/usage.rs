@@ -60,11 +60,11 @@ impl UsageReporter {
         let log_bytes = usage.disks.iter().map(|disk| disk.log_bytes).sum();
         let state = (is_quiet && image.moves().next().is_none())
             .then_some(QuietState { changed: image.changed(), log_bytes });
-        let sent = self.clock.now();
+        let sent = self.clock.uptime();
         let reply = self.controller.call(ClusterCall::ReportUsage(usage), INTERVAL).await;
         let Ok(ClusterReply::Time(time)) = reply else { return None };
         schedule.reported(state);
-        Some(PeerTime { sent, received: self.clock.now(), time })
+        Some(PeerTime { sent, received: self.clock.uptime(), time })
     }
 }
 

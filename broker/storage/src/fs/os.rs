@@ -11,6 +11,7 @@ use std::sync::Arc;
 
 use rustix::fs::statvfs;
 use rustix::io::{Errno, pwritev};
+use thalweg_foundation::staged;
 
 use super::file_system::{File, FileSystem, Map, Space, WholeSync, too_large};
 use super::mmap::FileMap;
@@ -96,6 +97,9 @@ impl FileSystem for OsFileSystem {
 
     fn space(&self, path: &Path) -> io::Result<Space> {
         let found = statvfs(path)?;
+        if let Some(free) = staged::free_bytes() {
+            return Ok(Space { total: staged::DISK_BYTES, free, free_inodes: None });
+        }
         Ok(Space {
             total: found.f_blocks.saturating_mul(found.f_frsize),
             free: found.f_bavail.saturating_mul(found.f_frsize),
