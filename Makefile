@@ -16,7 +16,7 @@ ifdef MINUTES
 export MINUTES
 endif
 
-.PHONY: help demo demo-cluster demo-console run test test-slow defects verify lint fix examples reference sim flips damage sim-cluster sim-seed sim-quorum chaos failover memory upgrade-test isr-model book words release package package-check image image-test helm-check cross bench bench-all bench-workloads bench-peers bench-starts bench-scale bench-moves bench-tiering bench-migration bench-partitions bench-search bench-registry bench-http bench-hostile audit dump-tool metrics-check browser-test oidc-check api-check screenshot fuzz fuzz-guided kafka-oracle kafka-clients kafka-record kafka-tools kafka-suite franz-go migrate mirror-maker schema-registry exactly-once standby-kills queue-kills registry-kills tiering-kills real-stores
+.PHONY: help demo demo-cluster demo-console run test test-slow defects verify lint fix examples reference sim flips damage sim-cluster sim-seed sim-quorum chaos month failover memory upgrade-test isr-model book words release package package-check image image-test helm-check cross bench bench-all bench-workloads bench-peers bench-starts bench-scale bench-moves bench-tiering bench-migration bench-partitions bench-search bench-registry bench-http bench-hostile audit dump-tool metrics-check browser-test oidc-check api-check screenshot fuzz fuzz-guided kafka-oracle kafka-clients kafka-record kafka-tools kafka-suite franz-go migrate mirror-maker schema-registry exactly-once standby-kills queue-kills registry-kills tiering-kills real-stores
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 14
@@ -97,6 +97,9 @@ damage: ## each kind of file is lost or wrong, on one of three brokers and on a 
 # N chooses the number of faults instead of the time.
 chaos: ## every kind of fault on three brokers, and a checker for all that their clients see: make chaos MINUTES=5 SEED=7; ALL=1 secures them, and runs all features
 	ROOT=$$([ $$(id -u) = 0 ] || echo no) $(TEST) --test tools -- --include-ignored --nocapture chaos::
+
+month: ## one broker and three live through 30 days of ordinary events, with a fast clock: make month N=20 SEED=7
+	N=$(or $(N),1) $(TEST) --test tools -- --include-ignored --nocapture month::month_
 
 failover: ## how long writes stop when a leader is killed, paused or cut off: make failover N=50
 	$(TEST) --test tools -- --include-ignored --nocapture writes_stop_briefly

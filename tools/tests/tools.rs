@@ -21,4 +21,5 @@ mod damage;
 mod faults;
 mod hostile;
 mod load;
+mod month;
 mod prometheus;

@@ -42,7 +42,7 @@ pub fn value(id: RecordId) -> Option<String> {
 /// The id is in a header, because a tombstone has no value.
 fn content(id: RecordId) -> Content {
     let value = value(id).map(String::into_bytes);
-    Content { key: Some(key(id)), value, id_header: Some(id.value(0..1)) }
+    Content { key: Some(key(id)), value, id_header: Some(id.value(0..1)), timestamp: None }
 }
 
 fn identify(record: &ConsumedRecord) -> RecordId {

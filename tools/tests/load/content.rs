@@ -1,7 +1,7 @@
 //! The content of records. It follows from their ids, so that a reader notices every change.
 
 use fastrand::Rng;
-use thalweg_client::ConsumedRecord;
+use thalweg_client::{ConsumedRecord, TimestampMs};
 use thalweg_test::history::RecordId;
 
 #[derive(Default)]
@@ -11,6 +11,8 @@ pub struct Content {
     pub value: Option<Vec<u8>>,
     /// The header `id`.
     pub id_header: Option<String>,
+    /// `None` for the time of the producer's clock.
+    pub timestamp: Option<TimestampMs>,
 }
 
 impl Content {

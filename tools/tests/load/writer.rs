@@ -133,7 +133,7 @@ impl Writer {
     async fn send<'a>(&self, number: u32, producer: &Producer, progress: &'a Progress) -> Sent<'a> {
         let id = RecordId { producer: self.number, number };
         let target = self.partitions[number as usize % self.partitions.len()];
-        let Content { key, value, id_header } = (self.content)(id);
+        let Content { key, value, id_header, timestamp } = (self.content)(id);
         let mut record = Record::to(target.topic);
         if !self.uses_partitioner {
             record = record.partition(target.partition);
@@ -146,6 +146,9 @@ impl Writer {
         }
         if let Some(header) = &id_header {
             record = record.header("id", header);
+        }
+        if let Some(timestamp) = timestamp {
+            record = record.timestamp(timestamp);
         }
         let in_flight = progress.begin(target, id, value.as_ref().map_or(0, Vec::len));
         Sent { in_flight, receipt: producer.send(record).await }

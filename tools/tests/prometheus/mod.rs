@@ -11,7 +11,7 @@ mod documents;
 mod group;
 mod problems;
 mod promql;
-mod queries;
+pub mod queries;
 mod rules;
 mod scrape;
 mod server;

@@ -24,11 +24,18 @@ impl Metrics {
     /// The sum of a metric over all series whose labels contain `label`, such as
     /// `reason="protocol"`.
     pub fn sum(&self, name: &str, label: &str) -> f64 {
-        let ours = self.0.iter().filter(|(key, _)| {
+        self.values(name, label).sum()
+    }
+
+    /// The values that [`Self::sum`] adds up.
+    pub fn values(&self, name: &str, label: &str) -> impl Iterator<Item = f64> {
+        let named = self.0.range(name.to_owned()..);
+        let named = named.take_while(move |(key, _)| key.starts_with(name));
+        let ours = named.filter(move |(key, _)| {
             key.strip_prefix(name).is_some_and(|rest| rest.is_empty() || rest.starts_with('{'))
                 && key.contains(label)
         });
-        ours.map(|(_, value)| value).sum()
+        ours.map(|(_, value)| *value)
     }
 
     /// The sums of a metric for each value of one of its labels.

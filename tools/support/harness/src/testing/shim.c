@@ -4,7 +4,7 @@
  *   0  1: fdatasync and fsync fail                 8  how often they failed
  *  16  seconds by which the wall clock is shifted  24  how often the wall clock was read
  *  32  1: fdatasync and fsync block               40  milliseconds by which they are delayed
- *  48  how often they were blocked or delayed
+ *  48  how often they were blocked or delayed     56  1: they succeed without reaching the disk
  */
 #define _GNU_SOURCE
 #include <dlfcn.h>
@@ -51,6 +51,8 @@ int fdatasync(int file) {
     if (!real)
         real = (int (*)(int))dlsym(RTLD_NEXT, "fdatasync");
     hold();
+    if (board && board[7])
+        return 0;
     return fails() ? -1 : real(file);
 }
 
@@ -59,6 +61,8 @@ int fsync(int file) {
     if (!real)
         real = (int (*)(int))dlsym(RTLD_NEXT, "fsync");
     hold();
+    if (board && board[7])
+        return 0;
     return fails() ? -1 : real(file);
 }
 

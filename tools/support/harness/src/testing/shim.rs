@@ -62,6 +62,11 @@ impl Shim {
         self.write(40, delay_ms);
     }
 
+    /// Lets syncs succeed at once, so that a busy disk cannot make the broker sick.
+    pub fn omit_syncs(&self) {
+        self.write(56, 1);
+    }
+
     pub fn release_syncs(&self) {
         self.write(32, 0);
         self.write(40, 0);

@@ -1,0 +1,76 @@
+//! The member of the group and the worker of the queue, which run all month.
+
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use thalweg_client::{Acknowledgement, Client, ConsumeError, Delivery, StartAt, Verdict};
+use thalweg_test::history::{Attempt, Journal, Outcome, RecordAt, RecordId, TopicPartition};
+use tokio::time::sleep;
+use tokio_util::sync::CancellationToken;
+
+use super::topics::{GROUP, JOBS, QUEUE};
+
+const INTERVAL: Duration = Duration::from_millis(100);
+
+#[derive(Clone)]
+pub struct Consumers {
+    pub client: Client,
+    pub journal: Journal,
+    /// The deliveries of the queue.
+    pub attempts: Arc<Mutex<Vec<Attempt>>>,
+}
+
+impl Consumers {
+    pub async fn run(self, topics: &[&str], stop: CancellationToken) {
+        tokio::join!(self.read(topics, &stop), self.work(&stop));
+    }
+
+    async fn read(&self, topics: &[&str], stop: &CancellationToken) {
+        let builder = self.client.consumer().group(GROUP).subscribe(topics);
+        let builder = builder.start_at(StartAt::Earliest).auto_commit(INTERVAL);
+        let mut consumer = builder.build().await.unwrap();
+        let reader = self.journal.reader(Some(GROUP));
+        while let Some(event) = stop.run_until_cancelled(consumer.next_event()).await {
+            match event.unwrap() {
+                Ok(event) => self.journal.add_event(reader, &event),
+                Err(ConsumeError::Unreachable { .. }) => {}
+                Err(error) => self.journal.add_trouble(format!("{reader}: {error}")),
+            }
+        }
+        consumer.close().await.unwrap();
+    }
+
+    async fn work(&self, stop: &CancellationToken) {
+        let queue = self.client.queue(QUEUE);
+        while !stop.is_cancelled() {
+            let requested = self.journal.now();
+            // Any broker may be away. A lasting failure leaves unfinished jobs.
+            let Ok(deliveries) = queue.receive(100, 5 * INTERVAL).await else {
+                sleep(INTERVAL).await;
+                continue;
+            };
+            let mut attempts = Vec::new();
+            let mut acknowledgements = Vec::new();
+            for delivery in &deliveries {
+                attempts.push(self.accepting(delivery, requested));
+                acknowledgements.push(Acknowledgement::new(&delivery.receipt, Verdict::Accept));
+            }
+            let results = queue.acknowledge(acknowledgements).await;
+            for (attempt, result) in attempts.iter_mut().zip(results) {
+                attempt.end(result.map_or(Outcome::Unknown, |_| Outcome::Ok(self.journal.now())));
+            }
+            self.attempts.lock().unwrap().extend(attempts);
+        }
+    }
+
+    fn accepting(&self, delivery: &Delivery, requested: Duration) -> Attempt {
+        let Delivery { record, receipt, .. } = delivery;
+        let now = self.journal.now();
+        let partition = TopicPartition { topic: JOBS, partition: receipt.partition.get() };
+        let id = RecordId::of(record.value.as_deref());
+        let position = RecordAt::new(partition, record.offset.get());
+        let mut attempt = Attempt::new(position, id, receipt.attempt, requested, now);
+        attempt.send(Verdict::Accept, Duration::ZERO, now);
+        attempt
+    }
+}

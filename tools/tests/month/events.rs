@@ -1,0 +1,249 @@
+//! The ordinary events of a month. To add an event, write its function and its row in [`EVENTS`].
+//!
+//! An event begins at noon in a healthy cluster under traffic, lets at least one day pass, and
+//! leaves the cluster healthy. All that it does is planned work, except between
+//! [`Month::begin_fault`] and [`Month::end_fault`].
+
+use fastrand::Rng;
+use rustix::process::Signal;
+use thalweg_harness::until_blocking;
+
+use super::alarms::Alarms;
+use super::calendar::{DAY, HOUR};
+use super::days::Month;
+use super::fleet::AMPLE_MEBIBYTES;
+use super::retention::RETENTION;
+use super::topics::{COMPACTED, PLAIN};
+
+#[derive(Clone, Copy)]
+pub struct Event {
+    pub name: &'static str,
+    pub days: u32,
+    brokers_min: usize,
+    pub happen: fn(&mut Month),
+}
+
+const EVENTS: &[Event] = &[
+    Event { name: "restart", days: 1, brokers_min: 1, happen: rolling_restart },
+    Event { name: "new-disk", days: 1, brokers_min: 3, happen: new_disk },
+    Event { name: "replacement", days: 2, brokers_min: 3, happen: replacement },
+    Event { name: "weekend", days: 2, brokers_min: 1, happen: weekend },
+    Event { name: "shorter-retention", days: 2, brokers_min: 1, happen: shorter_retention },
+    Event { name: "former-topic", days: 1, brokers_min: 1, happen: former_topic },
+    Event { name: "tidying", days: 1, brokers_min: 1, happen: tidying },
+    Event { name: "reboot", days: 1, brokers_min: 1, happen: reboot },
+    Event { name: "crash", days: 1, brokers_min: 1, happen: crash },
+    Event { name: "outage", days: 2, brokers_min: 3, happen: outage },
+    Event { name: "pause", days: 1, brokers_min: 1, happen: pause },
+    Event { name: "clock-step", days: 2, brokers_min: 1, happen: clock_step },
+    Event { name: "wrong-clock", days: 1, brokers_min: 3, happen: wrong_clock },
+    Event { name: "full-disks", days: 1, brokers_min: 1, happen: full_disks },
+];
+
+const CALM_DAY: Event = Event { name: "calm", days: 1, brokers_min: 1, happen: Month::pass_day };
+
+const BROKER_DOWN: Alarms = Alarms {
+    codes: "broker-down under-replicated voters-missing",
+    alerts: "BrokerDown UnderReplicated VoterDown",
+};
+
+/// Each chosen event once, and calm days in between, in a random order.
+pub fn schedule(brokers: usize, days: u32, names: Option<&str>, random: &mut Rng) -> Vec<Event> {
+    let named = |name: &str| {
+        let event = EVENTS.iter().find(|event| event.name == name);
+        *event.unwrap_or_else(|| panic!("{} has no event {name:?}", file!()))
+    };
+    let mut events: Vec<_> =
+        names.map_or_else(|| EVENTS.to_vec(), |names| names.split(',').map(named).collect());
+    events.retain(|event| brokers >= event.brokers_min);
+    let busy_days: u32 = events.iter().map(|event| event.days).sum();
+    events.extend((busy_days..days).map(|_| CALM_DAY));
+    random.shuffle(&mut events);
+    events
+}
+
+fn rolling_restart(month: &mut Month) {
+    let mut ids = month.fleet.ids();
+    month.random.shuffle(&mut ids);
+    for id in ids {
+        month.fleet.stop(id);
+        month.fleet.start(&[id]);
+    }
+    month.settle();
+    month.pass_day();
+}
+
+fn new_disk(month: &mut Month) {
+    let id = month.any_broker();
+    month.fleet.stop(id);
+    std::fs::remove_dir_all(month.fleet.machine(id).data()).unwrap();
+    month.fleet.start(&[id]);
+    month.settle();
+    month.note_copies();
+    // Only a leader acts on the ages of its records.
+    let elect = format!("cluster elect {PLAIN}:0 --leader {id}");
+    until_blocking("the new replica leads", || month.fleet.run(&elect).code == 0);
+    month.pass_day();
+}
+
+/// A broker is added, and another broker is retired on the next day.
+fn replacement(month: &mut Month) {
+    let old = month.any_broker();
+    let new = month.fleet.add_machine(&month.calendar);
+    month.fleet.start(&[new]);
+    month.fleet.run("cluster moves --wait").good();
+    month.note_copies();
+    month.pass_day();
+    month.fleet.retire(old);
+    month.note_copies();
+    month.pass_day();
+}
+
+/// Records and tombstones must also go while nothing is written.
+fn weekend(month: &mut Month) {
+    month.traffic.stop_producers();
+    month.pass_day();
+    month.pass_day();
+    month.traffic.start_producers();
+}
+
+fn shorter_retention(month: &mut Month) {
+    month.set_retention(2 * DAY);
+    month.pass_day();
+    month.pass_day();
+    month.set_retention(RETENTION);
+    month.settle();
+}
+
+/// A new version of the application keeps its group, but reads one topic less.
+fn former_topic(month: &mut Month) {
+    month.traffic.stop_consumers();
+    month.traffic.subscription = &[PLAIN, COMPACTED];
+    month.traffic.start_consumers();
+    month.jobs_left = Some(month.day());
+    month.pass_day();
+}
+
+/// A topic and a group are tried out, and deleted.
+fn tidying(month: &mut Month) {
+    month.run_logged("topic create scratch --partitions 2", "scratch");
+    let id = month.any_broker();
+    month.fleet.broker(id).run_with(&["produce", "scratch"], b"one\ntwo\n").good();
+    month.fleet.run("consume scratch --group trial-run --from beginning").good();
+    month.run_logged("topic alter scratch --partitions 6", "scratch");
+    month.run_logged("group reset trial-run --to-earliest --execute", "trial-run");
+    month.run_logged("group delete trial-run --yes", "trial-run");
+    month.run_logged("topic delete-records scratch --before end --yes", "scratch");
+    month.run_logged("topic delete scratch --yes", "scratch");
+    month.pass_day();
+}
+
+/// All machines shut down at once.
+fn reboot(month: &mut Month) {
+    month.begin_fault(Alarms::default());
+    let ids = month.fleet.ids();
+    for &id in &ids {
+        month.fleet.broker(id).signal(Signal::TERM);
+    }
+    for &id in &ids {
+        month.fleet.await_exit(id);
+    }
+    month.fleet.start(&ids);
+    month.end_fault();
+    month.pass_day();
+}
+
+/// A broker is killed, and started again at once.
+fn crash(month: &mut Month) {
+    let id = month.any_broker();
+    month.begin_fault(Alarms::default());
+    month.fleet.kill(id);
+    month.fleet.start(&[id]);
+    month.end_fault();
+    month.pass_day();
+}
+
+/// A broker is killed, and stays down for a day.
+fn outage(month: &mut Month) {
+    let id = month.any_broker();
+    month.begin_fault(BROKER_DOWN);
+    month.fleet.kill(id);
+    month.pass_day();
+    month.fleet.start(&[id]);
+    month.end_fault();
+    month.note_copies();
+    month.pass_day();
+}
+
+/// A virtual machine is suspended, until the other brokers or a client have given it up.
+fn pause(month: &mut Month) {
+    let id = month.any_broker();
+    month.begin_fault(BROKER_DOWN);
+    month.fleet.broker(id).signal(Signal::STOP);
+    if month.fleet.ids().len() > 1 {
+        month.settle();
+    } else {
+        let check = month.fleet.broker(id).run(&["cluster", "check", "--timeout", "2s"]);
+        assert_ne!(check.code, 0, "{check:?}");
+    }
+    month.fleet.broker(id).signal(Signal::CONT);
+    month.end_fault();
+    month.pass_day();
+}
+
+/// A clock steps by two minutes. A single broker adopts the step after 24 hours; in a cluster, the
+/// operator corrects the clock.
+fn clock_step(month: &mut Month) {
+    let id = month.any_broker();
+    let seconds = if month.random.bool() { 120 } else { -120 };
+    if month.fleet.ids().len() > 1 {
+        let alarms = Alarms { codes: "clocks-differ expiry-delayed", alerts: "ClocksDiffer" };
+        day_with_shifted_clock(month, id, seconds, alarms);
+        month.fleet.machine(id).shim.shift_clock(0);
+    } else {
+        day_with_shifted_clock(month, id, seconds, Alarms { codes: "expiry-delayed", alerts: "" });
+    }
+    month.end_fault();
+    month.pass_day();
+}
+
+/// A clock is a month ahead for a day.
+fn wrong_clock(month: &mut Month) {
+    let id = month.any_broker();
+    let alarms =
+        Alarms { codes: "clocks-differ expiry-paused", alerts: "ClocksDiffer ExpiryPaused" };
+    // The round that lowers the stamps may follow the first skip after the correction.
+    let now = month.calendar.now();
+    month.retention.wrong_clock = now..now + DAY + 9 * HOUR;
+    month.retention.compaction_held_up += DAY;
+    day_with_shifted_clock(month, id, 30 * 24 * 3_600, alarms);
+    month.fleet.machine(id).shim.shift_clock(0);
+    month.end_fault();
+}
+
+fn day_with_shifted_clock(month: &mut Month, id: usize, seconds: i64, alarms: Alarms) {
+    month.begin_fault(alarms);
+    month.fleet.machine(id).shim.shift_clock(seconds);
+    month.settle();
+    month.pass_day();
+}
+
+/// All disks are full for a day. Consumers start meanwhile, and must finish their backlog.
+fn full_disks(month: &mut Month) {
+    month.traffic.stop_consumers();
+    month.traffic.await_records();
+    month.traffic.stop_producers();
+    month.begin_fault(Alarms {
+        codes: "broker-sick balancer-blocked? compaction-fails?",
+        alerts: "DiskReadOnly NotReady BalancerBlocked? CompactionFailing?",
+    });
+    month.retention.compaction_held_up += DAY;
+    // Just below the default of `storage.free_bytes_min`.
+    month.fleet.machines().for_each(|(_, machine)| machine.set_free_space(1_000));
+    month.settle();
+    month.traffic.start_consumers();
+    month.pass_day();
+    month.fleet.machines().for_each(|(_, machine)| machine.set_free_space(AMPLE_MEBIBYTES));
+    month.end_fault();
+    month.traffic.start_producers();
+}

@@ -1,0 +1,177 @@
+//! The brokers of one month, each on a staged machine. Unlike those of the suite `cluster`, their
+//! number changes, and several fleets run side by side.
+
+use std::collections::BTreeMap;
+use std::fs::{self, File};
+use std::path::{Path, PathBuf};
+
+use rustix::process::Signal;
+use thalweg_harness::shim::Shim;
+use thalweg_harness::{
+    Broker, ClosedPort, Ran, built, closed_ports, process, program, run, thalweg,
+};
+
+use super::calendar::Calendar;
+
+/// The only settings without their defaults. All are times that the fast clock does not shorten.
+const SETTINGS: [&str; 6] = [
+    "storage.retention_check_interval_ms=200ms",
+    "storage.compaction_check_interval_ms=200ms",
+    "groups.cleanup_interval_ms=500ms",
+    "groups.lag_interval_ms=300ms",
+    // Faults that are days apart must not count as flapping.
+    "quarantine_ms=0",
+    // A busy machine must fence no broker.
+    "broker_session_timeout_ms=6s",
+];
+
+/// The free space of a healthy disk.
+pub const AMPLE_MEBIBYTES: u64 = 80 * 1024;
+
+pub struct Machine {
+    /// `None` while the broker is down.
+    pub broker: Option<Broker>,
+    pub shim: Shim,
+    folder: PathBuf,
+    ports: [ClosedPort; 2],
+    is_retired: bool,
+    /// The length of the part of the log that was taken.
+    taken_bytes: usize,
+}
+
+impl Machine {
+    pub fn data(&self) -> PathBuf {
+        self.folder.join("data")
+    }
+
+    pub fn set_free_space(&self, mebibytes: u64) {
+        let path = self.folder.join("free-mebibytes");
+        File::options().create(true).append(true).open(path).unwrap().set_len(mebibytes).unwrap();
+    }
+
+    /// The log of all starts.
+    pub fn log(&self) -> String {
+        fs::read_to_string(self.data().with_extension("broker.log")).unwrap()
+    }
+}
+
+pub struct Fleet {
+    folder: PathBuf,
+    /// By the ids of their brokers.
+    machines: BTreeMap<usize, Machine>,
+}
+
+impl Fleet {
+    pub fn form(folder: &Path, brokers: usize, calendar: &Calendar) -> Self {
+        let mut fleet = Self { folder: folder.to_owned(), machines: BTreeMap::new() };
+        let ids: Vec<_> = (0..brokers).map(|_| fleet.add_machine(calendar)).collect();
+        fleet.start(&ids);
+        fleet
+    }
+
+    /// Returns the id of its broker, which is not started yet.
+    pub fn add_machine(&mut self, calendar: &Calendar) -> usize {
+        let id = self.machines.len() + 1;
+        let folder = self.folder.join(format!("broker-{id}"));
+        fs::create_dir(&folder).unwrap();
+        calendar.install(&folder);
+        let machine = Machine {
+            broker: None,
+            shim: Shim::build(),
+            folder,
+            ports: closed_ports(),
+            is_retired: false,
+            taken_bytes: 0,
+        };
+        machine.shim.omit_syncs();
+        machine.set_free_space(AMPLE_MEBIBYTES);
+        self.machines.insert(id, machine);
+        id
+    }
+
+    /// The machines in service, with the ids of their brokers.
+    pub fn machines(&self) -> impl Iterator<Item = (usize, &Machine)> {
+        let all = self.machines.iter().map(|(id, machine)| (*id, machine));
+        all.filter(|(_, machine)| !machine.is_retired)
+    }
+
+    pub fn ids(&self) -> Vec<usize> {
+        self.machines().map(|(id, _)| id).collect()
+    }
+
+    pub fn machine(&mut self, id: usize) -> &mut Machine {
+        self.machines.get_mut(&id).unwrap()
+    }
+
+    pub fn broker(&mut self, id: usize) -> &mut Broker {
+        self.machine(id).broker.as_mut().unwrap()
+    }
+
+    /// Starts these brokers together, and waits until they are ready.
+    pub fn start(&mut self, ids: &[usize]) {
+        for &id in ids {
+            let machine = &self.machines[&id];
+            let data = machine.data();
+            let [listen, http] = &machine.ports;
+            let mut command = program(&built("thalweg"));
+            process::serve(&mut command, &data, &listen.address, &http.address, &SETTINGS);
+            command.env("STAGED_MACHINE", &machine.folder).envs(machine.shim.variables());
+            command.envs(std::env::var("DEFECT").map(|defect| ("THALWEG_DEFECT", defect)));
+            if self.machines.len() > 1 {
+                command.args(["--node-id", &id.to_string(), "--join", &self.addresses()]);
+            }
+            self.machine(id).broker = Some(Broker::launch(&mut command, &data));
+        }
+        for &id in ids {
+            self.broker(id).wait_until_ready();
+        }
+    }
+
+    /// Stops a broker as the manual says: once the cluster can spare it.
+    pub fn stop(&mut self, id: usize) {
+        self.run(&format!("cluster check --stop {id} --wait")).good();
+        self.broker(id).signal(Signal::TERM);
+        self.await_exit(id);
+    }
+
+    pub fn await_exit(&mut self, id: usize) {
+        let mut broker = self.machine(id).broker.take().unwrap();
+        assert_eq!(broker.stop_after_signal(), 0, "the exit code of broker {id}");
+    }
+
+    pub fn kill(&mut self, id: usize) {
+        self.machine(id).broker.take().unwrap().kill();
+    }
+
+    pub fn retire(&mut self, id: usize) {
+        self.run(&format!("cluster retire {id}")).good();
+        self.await_exit(id);
+        self.machine(id).is_retired = true;
+    }
+
+    pub fn addresses(&self) -> String {
+        let addresses = self.machines().map(|(_, machine)| machine.ports[0].address.as_str());
+        addresses.collect::<Vec<_>>().join(",")
+    }
+
+    /// Runs a client command, whose arguments are separated by spaces.
+    pub fn run(&self, line: &str) -> Ran {
+        let mut command = thalweg();
+        command.env("THALWEG_BROKER", self.addresses()).args(line.split(' '));
+        run(command.args(["--timeout", "2m"]), b"")
+    }
+
+    /// The warnings and errors that brokers have logged since the last call.
+    pub fn take_warnings(&mut self) -> Vec<String> {
+        let mut warnings = Vec::new();
+        for (id, machine) in &mut self.machines {
+            let log = machine.log();
+            let end = log.rfind('\n').map_or(0, |last| last + 1);
+            let lines = log[machine.taken_bytes..end].lines();
+            let loud = lines.filter(|line| line.contains(" WARN ") || line.contains(" ERROR "));
+            warnings.extend(loud.map(|line| format!("broker {id}: {line}")));
+            machine.taken_bytes = end;
+        }
+        warnings
+    }
+}
