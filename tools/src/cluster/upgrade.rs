@@ -44,7 +44,7 @@ impl UpgradeArgs {
         if former == version {
             warn_of_old_controller(&admin, version, console).await;
         }
-        if former == TIERING_SINCE && former < version {
+        if former >= TIERING_SINCE && former < version {
             warn_of_store(&admin, console).await;
         }
         let raises = former < version && !self.dry_run;
@@ -75,12 +75,12 @@ impl UpgradeArgs {
     }
 }
 
-/// Release 0.3.0 cannot read the catalogs that a later metadata version writes.
+/// Earlier releases cannot read the catalogs that a later metadata version writes.
 async fn warn_of_store(admin: &Admin, console: &Console) {
     let Ok(status) = admin.remote_status().await else { return };
     if status.catalog.is_some() || !status.partitions.is_empty() || status.hidden_topics > 0 {
         console.note(
-            "warning: release 0.3.0 cannot attach the store once the version is raised; the only \
+            "warning: earlier releases cannot attach the store once the version is raised; the only \
              way back for tiered topics is an earlier backup that was not made --without-remote",
         );
     }

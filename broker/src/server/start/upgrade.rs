@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use super::parts::Parts;
 use crate::base::Outage;
-use crate::cluster::{ControllerRequest, METADATA_VERSION, TIERING_SINCE, UpgradeTimer};
+use crate::cluster::{ControllerRequest, METADATA_VERSION, UpgradeTimer};
 
 /// The interval in which the delay is checked although the metadata has not changed.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -32,10 +32,10 @@ impl Parts {
                     return;
                 }
                 let uses_store = image.tiering().heads().next().is_some();
-                if uses_store && !has_warned && image.metadata_version() == TIERING_SINCE {
+                if uses_store && !has_warned {
                     has_warned = true;
                     tracing::warn!(
-                        "release 0.3.0 cannot attach the store once `upgrade_delay_ms` has raised \
+                        "earlier releases cannot attach the store once `upgrade_delay_ms` has raised \
                          the metadata version; keep a full backup from before the upgrade"
                     );
                 }

@@ -65,7 +65,7 @@ fn commands_http_and_console_show_the_tiers() {
 
 #[test]
 fn upgrade_warns_that_the_store_has_no_way_back() {
-    const WARNING: &str = "release 0.3.0 cannot attach the store";
+    const WARNING: &str = "earlier releases cannot attach the store";
     let site = Site::new();
     let url = format!("tiering.url=file://{}", site.path("store").display());
     let broker =
