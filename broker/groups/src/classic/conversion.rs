@@ -214,7 +214,7 @@ fn as_classic(guest: &StoredMember) -> StoredClassicMember {
 pub(crate) fn forget_other_form(groups: &mut Groups, name: &Name) {
     let Some(group) = groups.table.get_mut(name) else { return };
     if group.kind() == GroupKind::Classic {
-        for id in Vec::from_iter(group.members.keys().cloned()) {
+        for id in group.members.keys().cloned().collect::<Vec<_>>() {
             groups.forget_member(name, &id);
         }
         if let Some(group) = groups.table.get_mut(name) {
@@ -224,7 +224,7 @@ pub(crate) fn forget_other_form(groups: &mut Groups, name: &Name) {
     }
     group.classic.reset();
     let has_generation = group.classic.generation.is_some();
-    for id in Vec::from_iter(group.classic.members.keys().cloned()) {
+    for id in group.classic.members.keys().cloned().collect::<Vec<_>>() {
         groups.forget_classic(name, &id);
     }
     if has_generation {

@@ -52,7 +52,7 @@ impl Comparison<'_> {
                         return;
                     }
                     Some((code, _)) if code != ErrorCode::NONE => {
-                        prefix = format!("{prefix}failed({code}).")
+                        prefix = format!("{prefix}failed({code}).");
                     }
                     _ => {}
                 }

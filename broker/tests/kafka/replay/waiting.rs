@@ -4,7 +4,9 @@
 //! response may only have been slow. So a fetch that should wait is repeated with a short wait, and
 //! a fetch that should not wait is repeated with a wait far above any delay.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
+
+use tokio::time::Instant;
 
 use super::counterparts::Counterparts;
 use super::exchange::Exchange;

@@ -266,6 +266,21 @@ impl Worker {
         true
     }
 
+    fn finish_command(
+        &mut self,
+        index: usize,
+        response: &Response,
+        now: Duration,
+        leaders: &mut Leaders,
+    ) {
+        match (&response.acknowledged[..], &response.reports[..]) {
+            ([Ok(())], [Report::Change(outcome)]) => {
+                self.journal.commands[index].answer(*outcome, now);
+            }
+            _ => leaders.forget(self.at),
+        }
+    }
+
     fn receive(
         &mut self,
         Sent { time, leader, works, command, .. }: Sent,
@@ -275,13 +290,7 @@ impl Worker {
         rng: &mut Rng,
     ) {
         if let Some(index) = command {
-            match (&response.acknowledged[..], &response.reports[..]) {
-                ([Ok(())], [Report::Change(outcome)]) => {
-                    self.journal.commands[index].answer(*outcome, now);
-                }
-                _ => leaders.forget(self.at),
-            }
-            return;
+            return self.finish_command(index, response, now, leaders);
         }
         let mut has_progress = response.is_ready;
         for (mut work, result) in works.into_iter().zip(&response.acknowledged) {

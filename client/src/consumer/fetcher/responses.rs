@@ -195,7 +195,7 @@ impl Fetcher {
         }
         match futile_wait {
             Some(waited) if owes_records(&one, state.fetch_offset, self.options.isolation) => {
-                self.stall(state, waited)
+                self.stall(state, waited);
             }
             _ => state.end_failure(),
         }
