@@ -406,7 +406,7 @@ impl Queue {
             shares_process,
             ..self.request()
         };
-        let role = Role::Leader(&led.partitions);
+        let role = Role::QueueLeader(&led.partitions);
         let timeout = self.router.options().request_timeout + wait;
         let call =
             Call { address, lane: Lane::Fetch, role, timeout, wait_max: wait, watcher: None };

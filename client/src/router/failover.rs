@@ -33,6 +33,9 @@ pub(crate) enum Role<'a> {
     Member,
     /// As the leader of these partitions.
     Leader(&'a [LedPartition]),
+    /// As the leader that locks jobs of these partitions. The jobs of an abandoned response stay
+    /// locked, so the call continues while the broker leads any of the partitions.
+    QueueLeader(&'a [LedPartition]),
     /// As the coordinator of this group or transactional id.
     Coordinator(CoordinatorKey<'a>),
 }
@@ -162,6 +165,9 @@ impl Router {
             }
             let has_moved = |image: &Image| match role {
                 Role::Leader(led) => led.iter().any(|led| image.has_moved(led, address)),
+                Role::QueueLeader(led) => {
+                    !led.is_empty() && led.iter().all(|led| image.has_moved(led, address))
+                }
                 Role::Member | Role::Coordinator(_) => false,
             };
             let image = self.image();
