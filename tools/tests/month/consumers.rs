@@ -10,11 +10,10 @@ use tokio_util::sync::CancellationToken;
 
 use super::topics::{GROUP, JOBS, QUEUE};
 
-const INTERVAL: Duration = Duration::from_millis(100);
-
 #[derive(Clone)]
 pub struct Consumers {
     pub client: Client,
+    pub tick: Duration,
     pub journal: Journal,
     /// The deliveries of the queue.
     pub attempts: Arc<Mutex<Vec<Attempt>>>,
@@ -27,7 +26,7 @@ impl Consumers {
 
     async fn read(&self, topics: &[&str], stop: &CancellationToken) {
         let builder = self.client.consumer().group(GROUP).subscribe(topics);
-        let builder = builder.start_at(StartAt::Earliest).auto_commit(INTERVAL);
+        let builder = builder.start_at(StartAt::Earliest).auto_commit(self.tick / 2);
         let mut consumer = builder.build().await.unwrap();
         let reader = self.journal.reader(Some(GROUP));
         while let Some(event) = stop.run_until_cancelled(consumer.next_event()).await {
@@ -45,8 +44,8 @@ impl Consumers {
         while !stop.is_cancelled() {
             let requested = self.journal.now();
             // Any broker may be away. A lasting failure leaves unfinished jobs.
-            let Ok(deliveries) = queue.receive(100, 5 * INTERVAL).await else {
-                sleep(INTERVAL).await;
+            let Ok(deliveries) = queue.receive(100, 3 * self.tick).await else {
+                sleep(self.tick / 2).await;
                 continue;
             };
             let mut attempts = Vec::new();

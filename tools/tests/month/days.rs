@@ -31,13 +31,13 @@ pub struct Month {
 
 /// The steps of which events consist.
 impl Month {
-    pub fn begin(name: &str, brokers: usize, random: Rng) -> Self {
+    pub fn begin(name: &str, brokers: usize, tick: Duration, random: Rng) -> Self {
         let mut violations = Violations::new(name);
         let journal = Journal::start(&TOPICS).identify_with(identify);
         let calendar = Arc::new(Calendar::new(violations.folder(), &journal));
-        let fleet = Fleet::form(violations.folder(), brokers, &calendar);
+        let fleet = Fleet::form(violations.folder(), brokers, tick, &calendar);
         violations.await_none("the new cluster", || Alarms::default().compare_check(&fleet));
-        let traffic = Traffic::start(&fleet.addresses(), &journal, &calendar);
+        let traffic = Traffic::start(&fleet.addresses(), tick, &journal, &calendar);
         let retention = Retention::new();
         Self {
             traffic,

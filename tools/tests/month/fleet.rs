@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use rustix::process::Signal;
 use thalweg_harness::shim::Shim;
@@ -14,16 +15,19 @@ use thalweg_harness::{
 use super::calendar::Calendar;
 
 /// The only settings without their defaults. All are times that the fast clock does not shorten.
-const SETTINGS: [&str; 6] = [
-    "storage.retention_check_interval_ms=200ms",
-    "storage.compaction_check_interval_ms=200ms",
-    "groups.cleanup_interval_ms=500ms",
-    "groups.lag_interval_ms=300ms",
-    // Faults that are days apart must not count as flapping.
-    "quarantine_ms=0",
-    // A busy machine must fence no broker.
-    "broker_session_timeout_ms=6s",
-];
+fn settings(tick: Duration) -> [String; 6] {
+    let ms = tick.as_millis();
+    [
+        format!("storage.retention_check_interval_ms={ms}"),
+        format!("storage.compaction_check_interval_ms={ms}"),
+        format!("groups.cleanup_interval_ms={}", 2 * ms),
+        format!("groups.lag_interval_ms={ms}"),
+        // Faults that are days apart must not count as flapping.
+        "quarantine_ms=0".to_owned(),
+        // A busy machine must fence no broker.
+        "broker_session_timeout_ms=6s".to_owned(),
+    ]
+}
 
 /// The free space of a healthy disk.
 pub const AMPLE_MEBIBYTES: u64 = 80 * 1024;
@@ -57,13 +61,15 @@ impl Machine {
 
 pub struct Fleet {
     folder: PathBuf,
+    settings: [String; 6],
     /// By the ids of their brokers.
     machines: BTreeMap<usize, Machine>,
 }
 
 impl Fleet {
-    pub fn form(folder: &Path, brokers: usize, calendar: &Calendar) -> Self {
-        let mut fleet = Self { folder: folder.to_owned(), machines: BTreeMap::new() };
+    pub fn form(folder: &Path, brokers: usize, tick: Duration, calendar: &Calendar) -> Self {
+        let mut fleet =
+            Self { folder: folder.to_owned(), settings: settings(tick), machines: BTreeMap::new() };
         let ids: Vec<_> = (0..brokers).map(|_| fleet.add_machine(calendar)).collect();
         fleet.start(&ids);
         fleet
@@ -114,7 +120,8 @@ impl Fleet {
             let data = machine.data();
             let [listen, http] = &machine.ports;
             let mut command = program(&built("thalweg"));
-            process::serve(&mut command, &data, &listen.address, &http.address, &SETTINGS);
+            let settings = self.settings.each_ref().map(String::as_str);
+            process::serve(&mut command, &data, &listen.address, &http.address, &settings);
             command.env("STAGED_MACHINE", &machine.folder).envs(machine.shim.variables());
             command.envs(std::env::var("DEFECT").map(|defect| ("THALWEG_DEFECT", defect)));
             if self.machines.len() > 1 {

@@ -24,6 +24,7 @@ mod violations;
 
 use std::panic::catch_unwind;
 use std::sync::Mutex;
+use std::time::Duration;
 
 use fastrand::Rng;
 use thalweg_harness::{Turn, number, say};
@@ -31,10 +32,16 @@ use thalweg_harness::{Turn, number, say};
 use self::days::Month;
 use self::violations::Verdict;
 
+const BRISK: Duration = Duration::from_millis(200);
+/// Leaves the processors to the seeds that run side by side.
+const LEISURELY: Duration = Duration::from_millis(600);
+
 #[derive(Clone, Copy)]
 struct Plan<'a> {
     brokers: usize,
     days: u32,
+    /// The real time between two records of a partition, and between two rounds of background work.
+    tick: Duration,
     /// The names of the events, separated by commas; `None` for all events.
     events: Option<&'a str>,
 }
@@ -43,27 +50,37 @@ struct Plan<'a> {
 #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
 fn twelve_days_of_one_broker() {
     let events = Some("restart,clock-step,full-disks,former-topic");
-    prove(Plan { brokers: 1, days: 12, events });
+    prove(Plan { brokers: 1, days: 12, tick: BRISK, events });
 }
 
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
 fn twelve_days_of_three_brokers() {
     let _turn = Turn::take();
-    prove(Plan { brokers: 3, days: 12, events: Some("restart,new-disk") });
+    prove(Plan { brokers: 3, days: 12, tick: BRISK, events: Some("restart,new-disk") });
 }
 
 #[test]
 #[ignore = "slow: lives through 30 days"]
 fn month_of_one_broker() {
-    prove(Plan { brokers: 1, days: 30, events: std::env::var("EVENTS").ok().as_deref() });
+    prove(Plan {
+        brokers: 1,
+        days: 30,
+        tick: LEISURELY,
+        events: std::env::var("EVENTS").ok().as_deref(),
+    });
 }
 
 #[test]
 #[ignore = "slow: lives through 30 days"]
 fn month_of_three_brokers() {
     let _turn = Turn::take();
-    prove(Plan { brokers: 3, days: 30, events: std::env::var("EVENTS").ok().as_deref() });
+    prove(Plan {
+        brokers: 3,
+        days: 30,
+        tick: LEISURELY,
+        events: std::env::var("EVENTS").ok().as_deref(),
+    });
 }
 
 /// Runs `N` seeds from `SEED` on, `JOBS` at a time.
@@ -73,7 +90,7 @@ fn prove(plan: Plan<'_>) {
     let next_seed = || seeds.lock().unwrap().next();
     let failed = Mutex::new(Vec::new());
     std::thread::scope(|scope| {
-        for _ in 0..number("JOBS").unwrap_or(3).max(1) {
+        for _ in 0..number("JOBS").unwrap_or(5).max(1) {
             scope.spawn(|| {
                 while let Some(seed) = next_seed() {
                     if !catch_unwind(|| passes(plan, seed)).unwrap_or(false) {
@@ -99,7 +116,7 @@ fn live_through(plan: Plan<'_>, seed: u64) -> Verdict {
     let name = format!("SEED={seed}, cluster of {}", plan.brokers);
     let mut random = Rng::with_seed(seed);
     let events = events::schedule(plan.brokers, plan.days - 1, plan.events, &mut random);
-    let mut month = Month::begin(&name, plan.brokers, random);
+    let mut month = Month::begin(&name, plan.brokers, plan.tick, random);
     month.pass_day();
     for event in events {
         let first_day = month.day();

@@ -22,9 +22,6 @@ use super::consumers::Consumers;
 use super::topics::{self, COMPACTED, GROUP, JOBS, PARTITIONS, PLAIN, QUEUE, QUIET, TOPICS};
 use crate::load::{Content, Load, Pace, Writer, partitions};
 
-/// The real time between two records of a partition.
-const ROUND: Duration = Duration::from_millis(150);
-
 pub struct Traffic {
     /// The topics of the group, from its next start on.
     pub subscription: &'static [&'static str],
@@ -39,7 +36,12 @@ pub struct Traffic {
 }
 
 impl Traffic {
-    pub fn start(addresses: &str, journal: &Journal, calendar: &Arc<Calendar>) -> Self {
+    pub fn start(
+        addresses: &str,
+        tick: Duration,
+        journal: &Journal,
+        calendar: &Arc<Calendar>,
+    ) -> Self {
         let runtime = runtime();
         let client = runtime.block_on(async {
             let client = Client::builder().bootstrap(addresses).build().unwrap();
@@ -49,7 +51,12 @@ impl Traffic {
         let mut traffic = Self {
             subscription: &[PLAIN, COMPACTED, JOBS],
             calendar: Arc::clone(calendar),
-            consumers: Consumers { client, journal: journal.clone(), attempts: Arc::default() },
+            consumers: Consumers {
+                client,
+                tick,
+                journal: journal.clone(),
+                attempts: Arc::default(),
+            },
             consuming: None,
             load: None,
             loads: 0,
@@ -104,7 +111,7 @@ impl Traffic {
         let number = topics::producer(self.loads, topic);
         Writer {
             content: Box::new(content),
-            pace: Pace::Rounds(ROUND),
+            pace: Pace::Rounds(self.consumers.tick),
             ..Writer::new(number, producer, partitions(topic, 0..PARTITIONS))
         }
     }

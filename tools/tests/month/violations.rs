@@ -80,7 +80,7 @@ impl Violations {
         let began = Instant::now();
         let mut violations = check();
         while !violations.is_empty() && began.elapsed() < patience {
-            std::thread::sleep(Duration::from_millis(100) + began.elapsed() / 5);
+            std::thread::sleep(Duration::from_millis(200) + began.elapsed() / 5);
             violations = check();
         }
         self.add(Verdict::Failed, &violations);
