@@ -59,6 +59,21 @@ fn unchanged_sample_only_makes_histograms_lazy() {
     assert_eq!(BrokerConfig::from_toml(&path(), &text).unwrap(), expected);
 }
 
+/// Earlier releases refuse these settings, and an operator may not know that the file has them.
+#[test]
+fn downgrade_names_the_active_settings_of_the_sample() {
+    let manual = path().with_file_name("../docs/operating/upgrading.md");
+    let manual = std::fs::read_to_string(manual).unwrap();
+    let (_, downgrade) = manual.split_once("\n## Downgrade\n").unwrap();
+    let text = std::fs::read_to_string(path()).unwrap();
+    let active = text.lines().filter(|line| !line.starts_with('#'));
+    let settings: Vec<_> = active.filter_map(|line| line.split_once(" = ")).collect();
+    assert!(!settings.is_empty(), "vacuous");
+    for (name, _) in settings {
+        assert!(downgrade.contains(name), "the table of downgrades lacks {name}");
+    }
+}
+
 #[test]
 fn uncommented_sample_equals_the_defaults() {
     let text = std::fs::read_to_string(path()).unwrap();
