@@ -43,6 +43,7 @@ mod metadata_error;
 mod own_problem;
 mod peers;
 mod probe_turns;
+mod purging;
 mod raft;
 mod registering;
 mod replies;
@@ -63,12 +64,12 @@ pub use cold_start::ColdStart;
 pub use controller::recover as plan_recovery;
 pub use controller::{
     ACLS_MAX, ACLS_REMOVED_MAX, AccessEdit, AttachOrder, Attachment, BrokerRemoval, CreatedReplica,
-    CreatedTopic, EDITS_MAX, Each, Extension, IsrChange, IsrMember, MoveAction, MoveOrder,
-    MoveWait, NewTopic, OFFSETS_TOPIC, ProducerIdBlock, QUOTAS_MAX, Refusal, RegisteredDirectory,
-    Registration, RemovalReason, ReplacedRange, ReplicaReport, RestoredCluster, RestoredTopic,
-    Rules, SettingChange, StartRaise, TopicChange, TopicSelector, TopicSettings, USERS_MAX,
-    UpgradeTimer, VoterSelection, check_finish, check_upgrade, first_producer_id, is_healthy,
-    may_join_isr, plan_new_cluster, plan_restoration,
+    CreatedTopic, Deletion, EDITS_MAX, Each, Extension, IsrChange, IsrMember, MoveAction,
+    MoveOrder, MoveWait, NewTopic, OFFSETS_TOPIC, ProducerIdBlock, QUOTAS_MAX, Refusal,
+    RegisteredDirectory, Registration, RemovalReason, ReplacedRange, ReplicaReport, RestoreOrder,
+    RestoredCluster, RestoredTopic, Rules, SettingChange, StartRaise, TopicChange, TopicSelector,
+    TopicSettings, USERS_MAX, UpgradeTimer, VoterSelection, check_finish, check_upgrade,
+    first_producer_id, is_healthy, may_join_isr, plan_new_cluster, plan_restoration,
 };
 pub use forming::{
     BlankBroker, Forming, FormingError, FormingStep, JoinEntry, ListedBroker, broker_count,
@@ -112,8 +113,8 @@ pub use metadata::record::{
     PartitionChanged, PartitionsAdded, ProducerIdsGranted, ProducerIdsReserved, QUEUES_SINCE,
     QUORUM_SINCE, QuotaChanged, REGISTRY_SINCE, Record, RequestsAnswered, SaltKeyChosen,
     SettingsChanged, SicknessChanged, StoreClaimChanged, StoreProblemChanged, TIERING_SINCE,
-    TopicConfigChanged, TopicCreated, TopicDeleted, TopicsGone, UPKEEP_SINCE, VotersChanged,
-    VotersChosen, WITNESSES_SINCE,
+    TopicConfigChanged, TopicCreated, TopicDeleted, TopicRenamed, TopicsGone, UPKEEP_SINCE,
+    VotersChanged, VotersChosen, WITNESSES_SINCE,
 };
 pub use metadata::record_error::RecordError;
 pub use metadata::replay_error::ReplayError;
@@ -122,6 +123,7 @@ pub use metadata::sickness::Sickness;
 pub use metadata::tiering::{
     CatalogName, KnownCatalog, Ownership, StoreClaim, StoreProblem, Tiering,
 };
+pub use metadata::trashed::Trashed;
 pub use metadata::voters::{VoterId, Voters};
 pub use metadata::watches::{ImagePart, ImageWatch, ImageWatches};
 pub use metadata_error::{MetadataError, RequestResult};
@@ -131,6 +133,7 @@ pub use peers::{
     Heartbeat, HeartbeatReply, MeasuredLoss, Probe, Probed, probe_broker,
 };
 pub use probe_turns::ProbeTurns;
+pub use purging::{Purge, PurgeFacts, PurgeReason, TrashOnDisk, due_purges};
 pub use raft::{
     Applied, Change, CommittedEntries, Inbox, InboxError, Network, PieceError, Quorum, QuorumError,
     QuorumLog, QuorumOptions, RaftLog, RemoteVoter, Types, VoterLink, check_folder,

@@ -12,13 +12,16 @@ use thalweg_base::config::Defaults;
 use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::access::Acl;
 use thalweg_protocol::codec::{DecodeError, Reader, Writer};
-use thalweg_protocol::{BrokerEpoch, BrokerId, DirectoryId, LeaderEpoch, TopicId, TopicPartition};
+use thalweg_protocol::{
+    BrokerEpoch, BrokerId, DirectoryId, LeaderEpoch, TimestampMs, TopicId, TopicPartition,
+};
 use thalweg_storage::Suspicion;
 
 use crate::controller::{
-    self, AccessEdit, AttachOrder, Attachment, BrokerRemoval, CreatedReplica, CreatedTopic, Each,
-    Extension, FactorChange, IsrChange, MoveOrder, NewTopic, Plan, ProducerIdBlock, Refusal,
-    Registration, ReplicaReport, Rules, StartRaise, TopicChange, TopicSelector,
+    self, AccessEdit, AttachOrder, Attachment, BrokerRemoval, CreatedReplica, CreatedTopic,
+    Deletion, Each, Extension, FactorChange, IsrChange, MoveOrder, NewTopic, Plan, ProducerIdBlock,
+    Refusal, Registration, ReplicaReport, RestoreOrder, Rules, StartRaise, TopicChange,
+    TopicSelector,
 };
 use crate::log::metadata_log::{MetadataPart, MetadataPosition};
 use crate::metadata::cluster_settings::SettingEdit;
@@ -26,10 +29,11 @@ use crate::metadata::field::{Field, variants};
 use crate::metadata::image::{Configs, Image, PartitionEpoch};
 use crate::metadata::record::{
     ControllerChanged, DEFAULTS_SINCE, METADATA_VERSION, MIRRORS_SINCE, OPERATIONS_SINCE,
-    OWNERS_SINCE, QUEUES_SINCE, Record, TIERING_SINCE, WITNESSES_SINCE,
+    OWNERS_SINCE, QUEUES_SINCE, Record, TIERING_SINCE, UPKEEP_SINCE, WITNESSES_SINCE,
 };
 use crate::metadata::sickness::Sickness;
 use crate::metadata::tiering::{CatalogName, KnownCatalog, StoreProblem};
+use crate::metadata::trashed::Trashed;
 
 /// Random numbers for new ids, from the system or from a test's seed.
 pub type Random<'a> = &'a mut dyn FnMut() -> u128;
@@ -125,7 +129,7 @@ requests! {
             /// Only validates the request.
             validate_only: bool,
         } = 5 -> Each { results: Each<()> },
-        /// Deletes topics. Each succeeds or fails separately.
+        /// Deletes topics for good. Each succeeds or fails separately.
         DeleteTopics {
             topics: Vec<TopicSelector>,
         } = 6 -> TopicsDeleted { topics: Each<TopicId> },
@@ -361,6 +365,22 @@ requests! {
         RestartUploads {
             partition: TopicPartition,
         } = 48 -> Done {},
+        /// Deletes topics into the trash, or for good if their `trash.ms` is 0. Each succeeds or
+        /// fails separately.
+        TrashTopics {
+            topics: Vec<TopicSelector>,
+            /// The time from which their expiries count.
+            now: TimestampMs,
+        } = 49 -> TopicsTrashed { deletions: Each<Deletion> },
+        /// Takes a topic out of the trash.
+        RestoreTopic {
+            order: RestoreOrder,
+        } = 50 -> Done {},
+        /// Removes topics from the trash for good. Each succeeds or fails separately.
+        PurgeTopics {
+            /// The topics, each with the mark on which the decision is based.
+            topics: Vec<(TopicId, Trashed)>,
+        } = 51 -> TopicsDeleted { topics: Each<TopicId> },
     }
 }
 
@@ -426,6 +446,10 @@ variants! {
             /// The leader epoch that each promotion has started.
             end_epochs: Each<LeaderEpoch>,
         } = 14,
+        /// Topics were deleted, and may be in the trash.
+        TopicsTrashed {
+            deletions: Each<Deletion>,
+        } = 15,
     }
 }
 
@@ -435,6 +459,9 @@ impl ControllerRequest {
     pub(crate) fn check_version(&self, image: &Image) -> Result<(), Refusal> {
         let is_default = |edit: &SettingEdit| Defaults::is_name(&edit.name);
         let needed = match self {
+            Self::TrashTopics { .. } | Self::RestoreTopic { .. } | Self::PurgeTopics { .. } => {
+                UPKEEP_SINCE
+            }
             Self::GrantProducerIds { .. } => OWNERS_SINCE,
             Self::ChangeGroupConfigs { .. } => QUEUES_SINCE,
             Self::PromoteTopics { .. } => MIRRORS_SINCE,
@@ -502,6 +529,20 @@ impl ControllerRequest {
             Self::DeleteTopics { topics } => {
                 let mut plan = Plan::on(image);
                 let topics = plan.each(topics, controller::delete)?;
+                Ok((plan.into_records(), ControllerResponse::TopicsDeleted { topics }))
+            }
+            Self::TrashTopics { topics, now } => {
+                let mut plan = Plan::on(image);
+                let deletions = plan.each(topics, |planned, topic| {
+                    controller::put_into_trash(planned, topic, *now, rules)
+                })?;
+                Ok((plan.into_records(), ControllerResponse::TopicsTrashed { deletions }))
+            }
+            Self::RestoreTopic { order } => controller::restore(image, order).map(done),
+            Self::PurgeTopics { topics } => {
+                let mut plan = Plan::on(image);
+                let topics =
+                    plan.each(topics, |planned, (id, seen)| controller::purge(planned, *id, seen))?;
                 Ok((plan.into_records(), ControllerResponse::TopicsDeleted { topics }))
             }
             Self::RegisterDirectory { broker, broker_epoch, directory } => {

@@ -22,13 +22,14 @@ use super::topic_values::{CleanupPolicy, TopicValue};
 const CLEANUP_POLICY: &str = "cleanup.policy";
 
 /// The limits after which data is removed. A negative number means no limit.
-const LIMITS: [&str; 6] = [
+const LIMITS: [&str; 7] = [
     "delete.retention.ms",
     "max.compaction.lag.ms",
     "min.compaction.lag.ms",
     "producer.id.expiration.ms",
     "retention.bytes",
     "retention.ms",
+    "trash.ms",
 ];
 
 /// The defaults that apply on one broker.

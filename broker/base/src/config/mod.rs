@@ -63,7 +63,7 @@ pub use security::{
     TrustFile, UserName,
 };
 pub use tiering::TieringConfig;
-pub use topic::{REMOTE_STORAGE_ENABLE, TopicConfig};
+pub use topic::{REMOTE_STORAGE_ENABLE, TRASH_MS, TopicConfig};
 pub use topic_description::{DescribedSetting, SettingSource, TopicSources};
 pub use topic_entries::{ListEdit, TopicOverrides};
 pub use topic_extras::{REGISTRY_TOPIC_SETTINGS, SCHEMA_REGISTRY};

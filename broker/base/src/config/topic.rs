@@ -18,6 +18,9 @@ pub(super) const DURABILITY: &str = "durability";
 /// The setting that makes a topic tiered.
 pub const REMOTE_STORAGE_ENABLE: &str = "remote.storage.enable";
 
+/// The setting that says how long a deleted topic can be restored.
+pub const TRASH_MS: &str = "trash.ms";
+
 /// The smallest `segment.bytes`, as in Kafka 3.
 pub(super) const SEGMENT_BYTES_MIN: i64 = 14;
 
@@ -215,6 +218,11 @@ topic_settings! {
     /// segments earlier if it needs to.
     segment_ms: i64 = "segment.ms", 7 * DAY_MS, Ms (1, i64::MAX),
         "a time of 1 ms or more (such as 604800000 or 7d)";
+    /// The longest time for which a deleted topic can be restored from the trash, in ms; 0 makes
+    /// its deletion final. A younger topic stays as long as it has existed, but at least ten
+    /// minutes. A full disk ends the time early.
+    trash_ms: i64 = "trash.ms", DAY_MS, Ms (0, i64::MAX),
+        "a time of 0 ms or more (such as 86400000 or 1d)";
     /// Accepted for Kafka's tools, without effect. `thalweg cluster elect --unclean` elects a
     /// leader that may lack records.
     unclean_leader_election_enable: bool = "unclean.leader.election.enable", false, Count ANY,

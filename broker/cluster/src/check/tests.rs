@@ -51,6 +51,8 @@ impl Cluster {
             configs: Configs::from([(MIN_INSYNC_REPLICAS.to_owned(), minimum.to_string())]),
             partitions: vec![Arc::new(partition)],
             factor: None,
+            created: None,
+            trashed: None,
         };
         image.replay(&topic.into()).unwrap();
         let mut cluster =

@@ -31,7 +31,7 @@ use super::partition_draft::PartitionDraft;
 use super::placement::{Placement, index};
 use super::plan::Plan;
 use super::topic_settings::TopicSettings;
-use super::{Refusal, Rules, heads, replicas};
+use super::{Refusal, Rules, heads, replicas, trash};
 use crate::metadata::catalog::Catalog;
 use crate::metadata::field::fields;
 use crate::metadata::image::{Factor, Image, Topic};
@@ -146,6 +146,7 @@ pub(crate) fn attach(
         if !order.take_over {
             check_epochs_remain(plan.image())?;
         }
+        plan.add(trash::remove_expiries(plan.image()))?;
         plan.add(mark_seams(plan.image(), order))?;
         let with_heads: Vec<_> = plan.image().tiering().heads().map(|(at, _)| at).collect();
         plan.add(heads::suspect(plan.image(), &with_heads, true))?;
@@ -357,10 +358,17 @@ fn empty_topic(image: &Image, stored: &Topic) -> Result<Record, Refusal> {
         );
         return Err(Refusal::Attach { reason });
     }
-    let factor = Some(Factor::new(stored.replication_factor(), stored.is_automatic()));
-    let configs = stored.configs.as_ref().clone();
-    let partitions = Vec::new();
-    Ok(TopicCreated { topic: stored.id, name, internal: false, configs, partitions, factor }.into())
+    let created = TopicCreated {
+        topic: stored.id,
+        name,
+        internal: false,
+        configs: stored.configs.as_ref().clone(),
+        partitions: Vec::new(),
+        factor: Some(Factor::new(stored.replication_factor(), stored.is_automatic())),
+        created: stored.created,
+        trashed: stored.trashed.clone(),
+    };
+    Ok(created.into())
 }
 
 /// Gives a topic the partitions that it has in the catalog, and the `settings`.

@@ -19,11 +19,12 @@ use crate::metadata::record::{
 };
 
 /// Settings that earlier releases do not know, each with the metadata version that it needs.
-const NEWER_SETTINGS: [(&str, u16); 4] = [
+const NEWER_SETTINGS: [(&str, u16); 5] = [
     ("errors.deadletterqueue.group.enable", QUEUES_SINCE),
     ("max.decompressed.message.bytes", UPKEEP_SINCE),
     ("remote.copy.lag.bytes", UPKEEP_SINCE),
     ("remote.copy.lag.ms", UPKEEP_SINCE),
+    ("trash.ms", UPKEEP_SINCE),
 ];
 
 const OMITTED_TIERING: &str = "the request replaces all settings and omits remote.storage.enable, which would \

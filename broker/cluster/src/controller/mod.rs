@@ -38,6 +38,7 @@ mod tests;
 mod topic_requests;
 mod topic_settings;
 mod topics;
+mod trash;
 mod trouble;
 mod versions;
 mod voters;
@@ -62,6 +63,7 @@ pub use topic_requests::{
     CreatedTopic, NewTopic, OFFSETS_TOPIC, SettingChange, TopicChange, TopicSelector,
 };
 pub use topic_settings::TopicSettings;
+pub use trash::{Deletion, RestoreOrder};
 pub use trouble::may_join_isr;
 pub use versions::{UpgradeTimer, check_upgrade};
 pub use voters::VoterSelection;
@@ -88,6 +90,7 @@ pub(crate) use registration::{PlannedRegistration, is_older_copy, predecessor, r
 pub(crate) use removal::remove_broker;
 pub(crate) use replicas::{elect, elect_leaders, rebuild, rebuild_in_place, replace_lost};
 pub(crate) use topics::{FactorChange, alter, create, delete};
+pub(crate) use trash::{purge, put_into_trash, restore};
 pub(crate) use trouble::report_sickness;
 pub(crate) use versions::upgrade;
 pub(crate) use voters::choose_voters;

@@ -13,7 +13,7 @@ use thalweg_protocol::{BrokerId, ClusterId, DirectoryId};
 
 use super::partition_draft::PartitionDraft;
 use super::plan::Plan;
-use super::{Refusal, attachment, producer_ids};
+use super::{Refusal, attachment, producer_ids, trash};
 use crate::metadata::image::{Image, MIN_INSYNC_REPLICAS, Replica, Topic};
 use crate::metadata::record::{
     BrokerRegistered, ClusterCreated, Record, SettingsChanged, TopicConfigChanged,
@@ -32,6 +32,7 @@ pub fn plan_new_cluster(
     let mut plan = Plan::on(image);
     plan.change_partitions(|_| true, |_, topic, draft| keep_only(broker, topic, draft))?;
     attachment::await_store(&mut plan, false)?;
+    plan.add(trash::remove_expiries(image))?;
     let lower_minimum = |topic: &Arc<Topic>| {
         let changes = [(MIN_INSYNC_REPLICAS.to_owned(), Some(1.to_string()))].into();
         Record::from(TopicConfigChanged { topic: topic.id, changes })

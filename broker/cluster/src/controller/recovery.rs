@@ -10,7 +10,7 @@ use std::sync::Arc;
 use thalweg_protocol::{BrokerEpoch, BrokerId};
 
 use super::plan::Plan;
-use super::{Refusal, attachment, producer_ids};
+use super::{Refusal, attachment, producer_ids, trash};
 use crate::metadata::image::{Broker, Image};
 use crate::metadata::record::{
     BrokerFenceChanged, ClusterRecovered, Record, VotersChanged, VotersChosen,
@@ -54,5 +54,6 @@ pub fn recover(image: &Image, broker: BrokerId) -> Result<Vec<Record>, Refusal> 
     plan.add(image.live_brokers().map(fence).collect())?;
     plan.change_partitions(|_| true, |_, _, draft| draft.recover(lost))?;
     attachment::await_store(&mut plan, true)?;
+    plan.add(trash::remove_expiries(image))?;
     Ok(plan.into_records())
 }

@@ -36,6 +36,16 @@ pub enum Refusal {
     /// No topic has this id.
     #[error("there is no topic with the id {id}")]
     UnknownTopicId { id: TopicId },
+    #[error("topic {name}: names of this form are reserved for the trash; choose another name")]
+    NameOfTrash { name: TopicName },
+    /// The topic was restored or purged, or deleted anew, since the request was made.
+    #[error("the topic with the id {id} is not in the trash; `thalweg trash list` shows what is")]
+    NotInTrash { id: TopicId },
+    /// A newer topic has the name under which a topic is to be restored.
+    #[error(
+        "another topic has the name {name} now: restore the deleted topic under another name with --as NAME, or rename the other topic with --displace NAME"
+    )]
+    NameTaken { name: TopicName },
     /// The topic belongs to the brokers.
     #[error("topic {name} is internal: it cannot be {action}")]
     Internal {
@@ -328,9 +338,13 @@ impl Refusal {
     /// The error code, on which clients act.
     pub const fn code(&self) -> ErrorCode {
         match self {
-            Self::Name(_) | Self::MetricName { .. } => ErrorCode::InvalidTopicName,
-            Self::TopicExists { .. } => ErrorCode::TopicExists,
-            Self::UnknownTopic { .. } | Self::UnknownTopicId { .. } => ErrorCode::UnknownTopic,
+            Self::Name(_) | Self::MetricName { .. } | Self::NameOfTrash { .. } => {
+                ErrorCode::InvalidTopicName
+            }
+            Self::TopicExists { .. } | Self::NameTaken { .. } => ErrorCode::TopicExists,
+            Self::NotInTrash { .. } | Self::UnknownTopic { .. } | Self::UnknownTopicId { .. } => {
+                ErrorCode::UnknownTopic
+            }
             Self::Partitions { .. } | Self::Shrink { .. } | Self::SamePartitions { .. } => {
                 ErrorCode::InvalidPartitions
             }

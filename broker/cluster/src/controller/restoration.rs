@@ -114,6 +114,8 @@ impl RestoredTopic {
             configs: self.configs(),
             partitions: (0..).zip(&self.leader_epochs).map(partition).collect(),
             factor: Some(self.factor),
+            created: None,
+            trashed: None,
         }
         .into()
     }

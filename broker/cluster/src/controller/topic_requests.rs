@@ -1,6 +1,6 @@
 //! The requests to create, change and delete topics, and the result of a creation.
 
-use thalweg_protocol::{BrokerId, PartitionIndex, TopicId, TopicName};
+use thalweg_protocol::{BrokerId, PartitionIndex, TimestampMs, TopicId, TopicName};
 
 use crate::metadata::field::{fields, variants};
 use crate::metadata::image::Configs;
@@ -28,6 +28,8 @@ fields! {
         /// Whether its name must not differ from others only in `.` and `_`. Kafka's metrics would
         /// not distinguish them.
         pub needs_metric_name: bool,
+        /// The time of the request, unless the clock of its broker may be wrong.
+        pub created: Option<TimestampMs> = since 7 else None,
     }
 
     /// A topic that was created, or would be.

@@ -15,6 +15,7 @@ use crate::metadata::image::{
     Configs, Factor, Image, MIN_INSYNC_REPLICAS, Partition, Topic, insync_replicas_min,
 };
 use crate::metadata::record::{PartitionsAdded, Record, TopicCreated, TopicDeleted};
+use crate::metadata::trashed::is_name_in_trash;
 
 /// Creates a topic with the id `id`.
 pub(crate) fn create(
@@ -23,17 +24,11 @@ pub(crate) fn create(
     id: TopicId,
     rules: &Rules,
 ) -> Result<(Vec<Record>, CreatedTopic), Refusal> {
-    let name = TopicName::new(&asked.name)?;
-    if name.as_str() == OFFSETS_TOPIC && !asked.internal {
-        return Err(Refusal::Internal { name, action: "created" });
-    }
-    if image.topic_named(name.as_str()).is_some() {
-        return Err(Refusal::TopicExists { name });
-    }
+    let name = check_new_name(image, &asked.name, asked.internal)?;
     if asked.needs_metric_name && image.with_same_metric_name(&name).is_some() {
         return Err(Refusal::MetricName { name });
     }
-    let has = image.topic_count();
+    let has = image.live_topic_count();
     let max = rules.topics_max;
     // Groups must work in a cluster that has reached its limits.
     if has >= max && !asked.internal {
@@ -68,10 +63,36 @@ pub(crate) fn create(
         replication_factor: i16::try_from(replicas).unwrap_or(i16::MAX),
         configs: configs.clone(),
     };
-    let internal = asked.internal;
-    let factor = Some(Factor::new(replicas, is_automatic(asked)));
-    let record = TopicCreated { topic: id, name, internal, configs, partitions, factor };
+    let record = TopicCreated {
+        topic: id,
+        name,
+        internal: asked.internal,
+        configs,
+        partitions,
+        factor: Some(Factor::new(replicas, is_automatic(asked))),
+        created: asked.created,
+        trashed: None,
+    };
     Ok((vec![record.into()], created))
+}
+
+/// Checks that a topic may get this name.
+pub(super) fn check_new_name(
+    image: &Image,
+    name: &str,
+    internal: bool,
+) -> Result<TopicName, Refusal> {
+    let name = TopicName::new(name)?;
+    if name.as_str() == OFFSETS_TOPIC && !internal {
+        return Err(Refusal::Internal { name, action: "created" });
+    }
+    if is_name_in_trash(name.as_str()) {
+        return Err(Refusal::NameOfTrash { name });
+    }
+    if image.topic_named(name.as_str()).is_some() {
+        return Err(Refusal::TopicExists { name });
+    }
+    Ok(name)
 }
 
 /// Whether the request leaves both the number of replicas and their minimum to the cluster.
@@ -174,20 +195,32 @@ pub(crate) fn alter(
     Ok(plan.into_records())
 }
 
-/// Deletes a topic. Returns its id with the record.
+/// Deletes a topic for good. Returns its id with the record.
 pub(crate) fn delete(
     image: &Image,
     selector: &TopicSelector,
 ) -> Result<(Vec<Record>, TopicId), Refusal> {
+    let topic = find_deletable(image, selector)?;
+    Ok((vec![TopicDeleted { topic: topic.id }.into()], topic.id))
+}
+
+/// The topic, if it may be deleted. A topic in the trash is unknown, so that a repeated deletion
+/// never purges.
+pub(super) fn find_deletable<'a>(
+    image: &'a Image,
+    selector: &TopicSelector,
+) -> Result<&'a Arc<Topic>, Refusal> {
     let topic = match selector {
         TopicSelector::Name { name } => find(image, name)?,
-        TopicSelector::Id { id } => image.topic(*id).ok_or(Refusal::UnknownTopicId { id: *id })?,
+        TopicSelector::Id { id } => {
+            image.live_topic(*id).ok_or(Refusal::UnknownTopicId { id: *id })?
+        }
     };
     if topic.internal {
         return Err(Refusal::Internal { name: topic.name.clone(), action: "deleted" });
     }
     registry_topic::check_deletion(topic)?;
-    Ok((vec![TopicDeleted { topic: topic.id }.into()], topic.id))
+    Ok(topic)
 }
 
 /// Protects `__consumer_offsets`: it must keep its partition count, because groups are assigned to
@@ -286,7 +319,7 @@ fn check_partitions(
         return Err(Refusal::Shrink { name: name.clone(), has, asked });
     }
     let more = count - has;
-    let all = image.partition_count();
+    let all = image.live_partition_count();
     let max = rules.partitions_max;
     if more > max.saturating_sub(all) && name.as_str() != OFFSETS_TOPIC {
         return Err(Refusal::TooManyPartitions { name: name.clone(), asked: more, has: all, max });

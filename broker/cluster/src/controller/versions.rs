@@ -21,6 +21,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use thalweg_base::Monotonic;
+use thalweg_base::config::{Defaults, TRASH_MS};
 use thalweg_protocol::BrokerId;
 
 use super::plan::Plan;
@@ -30,7 +31,7 @@ use crate::metadata::cluster_settings::{Balance, SettingEdit};
 use crate::metadata::image::{Broker, Factor, Image};
 use crate::metadata::record::{
     ControllerChanged, METADATA_VERSION, MetadataVersionRaised, OPERATIONS_SINCE, QUORUM_SINCE,
-    Record, SettingsChanged,
+    Record, SettingsChanged, UPKEEP_SINCE,
 };
 
 /// Raises the version, at most to [`QUORUM_SINCE`], when `broker` registers with support for
@@ -88,6 +89,9 @@ pub(crate) fn upgrade(image: &Image, version: u16, rules: &Rules) -> Result<Vec<
     if image.metadata_version() < OPERATIONS_SINCE && version >= OPERATIONS_SINCE {
         plan.add(keep_placement(image, rules))?;
     }
+    if image.metadata_version() < UPKEEP_SINCE && version >= UPKEEP_SINCE {
+        plan.add(Vec::from_iter(keep_deletions_final(rules)))?;
+    }
     replicas::limit_minimums(&mut plan, image, rules)?;
     Ok(plan.into_records())
 }
@@ -100,6 +104,15 @@ fn keep_placement(image: &Image, rules: &Rules) -> Vec<Record> {
     });
     let edits = vec![SettingEdit::balance(rules.balance_first.min(Balance::Heal))];
     factors.chain([SettingsChanged { edits }.into()]).collect()
+}
+
+/// The users of an existing cluster may rely on deletions being final, so the trash stays off
+/// unless an operator has chosen a default.
+fn keep_deletions_final(rules: &Rules) -> Option<Record> {
+    let name = Defaults::name_of(TRASH_MS);
+    let edit = SettingEdit { broker: BrokerId::NONE, name, value: Some(0.to_string()) };
+    let is_chosen = rules.topic_defaults.contains_key(TRASH_MS);
+    (!is_chosen).then(|| SettingsChanged { edits: vec![edit] }.into())
 }
 
 /// Checks that all brokers run and support `version`. A broker that does not run may be in the

@@ -162,7 +162,10 @@ impl Catalog {
             topic.partitions.iter().map(|partition| partition.leader_epoch).collect()
         };
         let is_same = |(old, new): (&Arc<Topic>, &Arc<Topic>)| {
-            old.configs == new.configs && old.factor == new.factor && epochs(old) == epochs(new)
+            old.name == new.name
+                && old.configs == new.configs
+                && old.factor == new.factor
+                && epochs(old) == epochs(new)
         };
         let mut changed = image.changed_topics(&self.image);
         let heads = image.tiering.heads().map(|(at, head)| (at, saved(head)));

@@ -9,11 +9,11 @@ use super::image::{Image, Topic};
 /// The difference between two images. Each list is ordered by topic id and partition.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Delta {
-    /// Topics with changed settings, in their new state.
+    /// Topics with changed settings or another name, in their new state.
     pub configs_changed: Vec<Arc<Topic>>,
     /// New partitions, and those with a changed leader, epoch, ISR or replica.
     pub partitions_changed: Vec<TopicPartition>,
-    /// The partitions of deleted topics.
+    /// The partitions of topics that are gone. A topic in the trash only has another name.
     pub partitions_deleted: Vec<TopicPartition>,
     /// Whether a broker was added or changed.
     pub brokers_changed: bool,
@@ -35,7 +35,7 @@ impl Delta {
     }
 
     fn topic_changed(&mut self, before: &Arc<Topic>, topic: &Arc<Topic>) {
-        if before.configs != topic.configs {
+        if before.configs != topic.configs || before.name != topic.name {
             self.configs_changed.push(Arc::clone(topic));
         }
         let changed = topic.partitions.iter().filter(|partition| {

@@ -14,7 +14,7 @@ use bytes::Bytes;
 use thalweg_base::config::{MirrorSettings, MirrorState, REMOTE_STORAGE_ENABLE, SCHEMA_REGISTRY};
 use thalweg_protocol::{
     BrokerEpoch, BrokerId, ClusterId, DirectoryId, LeaderEpoch, Offset, PartitionIndex, ProducerId,
-    TopicId, TopicName, TopicPartition, number,
+    TimestampMs, TopicId, TopicName, TopicPartition, number,
 };
 
 pub(crate) use self::replica_counts::Counted;
@@ -29,6 +29,7 @@ use super::producer_owners::ProducerOwners;
 use super::request_id::{AnsweredRequest, RequestId};
 use super::sickness::Sickness;
 use super::tiering::Tiering;
+use super::trashed::Trashed;
 use super::voters::Voters;
 use crate::access::Access;
 
@@ -348,9 +349,23 @@ pub struct Topic {
     pub factor: Option<Factor>,
     /// Its partitions; the position equals the index.
     pub partitions: Vec<Arc<Partition>>,
+    /// The time of its creation, if that is known.
+    pub created: Option<TimestampMs>,
+    /// Set while the topic is deleted, but can still be restored.
+    pub trashed: Option<Trashed>,
 }
 
 impl Topic {
+    /// Whether it is in the trash, where clients must not see it.
+    pub const fn is_trashed(&self) -> bool {
+        self.trashed.is_some()
+    }
+
+    /// The name by which clients and ACLs know it, or knew it before it went to the trash.
+    pub fn public_name(&self) -> &TopicName {
+        self.trashed.as_ref().map_or(&self.name, |trashed| &trashed.name)
+    }
+
     /// The `min.insync.replicas` that is in force. Leader and controller must decide by the same
     /// value, so it always comes from the image.
     pub fn insync_replicas_min(&self) -> usize {
@@ -598,9 +613,23 @@ impl Image {
         &self.removed
     }
 
-    /// All topics, by name.
+    /// All topics, including those in the trash, by name.
     pub fn topics(&self) -> impl Iterator<Item = &Arc<Topic>> {
         self.topics.by_name()
+    }
+
+    /// The topics that are not in the trash, by name.
+    pub fn live_topics(&self) -> impl Iterator<Item = &Arc<Topic>> {
+        self.topics().filter(|topic| !topic.is_trashed())
+    }
+
+    /// The topics in the trash with their marks, by id. Visits no other topic.
+    pub fn trash(&self) -> impl Iterator<Item = (&Arc<Topic>, &Trashed)> {
+        self.topics.trashed().filter_map(|topic| Some((topic, topic.trashed.as_ref()?)))
+    }
+
+    pub const fn has_trash(&self) -> bool {
+        self.topics.trashed_count() > 0
     }
 
     /// The topics that were created, changed or deleted since `old`, by id. Does not visit the
@@ -609,6 +638,7 @@ impl Image {
         self.topics.changed_since(&old.topics)
     }
 
+    /// The number of topics, including those in the trash.
     pub const fn topic_count(&self) -> usize {
         self.topics.count()
     }
@@ -616,6 +646,16 @@ impl Image {
     /// The number of partitions in all topics.
     pub const fn partition_count(&self) -> usize {
         self.topics.partition_count()
+    }
+
+    /// The number of topics that are not in the trash.
+    pub const fn live_topic_count(&self) -> usize {
+        self.topics.count() - self.topics.trashed_count()
+    }
+
+    /// The number of partitions in the topics that are not in the trash.
+    pub const fn live_partition_count(&self) -> usize {
+        self.topics.partition_count() - self.topics.trashed_partition_count()
     }
 
     /// The number of partitions with a replica on the broker.
@@ -628,12 +668,24 @@ impl Image {
         self.topics.replica_counts().of(Counted::Link { leader, follower }) > 0
     }
 
+    /// The topic with this id, even if it is in the trash.
     pub fn topic(&self, id: TopicId) -> Option<&Arc<Topic>> {
         self.topics.get(id)
     }
 
+    /// The topic with this id, unless it is in the trash.
+    pub fn live_topic(&self, id: TopicId) -> Option<&Arc<Topic>> {
+        self.topic(id).filter(|topic| !topic.is_trashed())
+    }
+
+    /// Whether the topic with this id is in the trash.
+    pub fn is_trashed(&self, id: TopicId) -> bool {
+        self.topic(id).is_some_and(|topic| topic.is_trashed())
+    }
+
+    /// The topic with this name. No name finds a topic in the trash.
     pub fn topic_named(&self, name: &str) -> Option<&Arc<Topic>> {
-        self.topics.named(name)
+        self.topics.named(name).filter(|topic| !topic.is_trashed())
     }
 
     pub fn partition(&self, at: TopicPartition) -> Option<&Arc<Partition>> {

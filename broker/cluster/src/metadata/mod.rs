@@ -19,5 +19,6 @@ pub(crate) mod request_id;
 pub(crate) mod sickness;
 pub(crate) mod snapshot;
 pub(crate) mod tiering;
+pub(crate) mod trashed;
 pub(crate) mod voters;
 pub(crate) mod watches;

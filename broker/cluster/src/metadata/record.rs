@@ -13,7 +13,7 @@ use thalweg_protocol::access::{Acl, QuotaEntity, QuotaKey, QuotaValue, ScramCred
 use thalweg_protocol::codec::{Reader, Writer};
 use thalweg_protocol::{
     BrokerEpoch, BrokerId, ClusterId, DirectoryId, LeaderEpoch, PartitionIndex, ProducerId,
-    TopicId, TopicName, TopicPartition,
+    TimestampMs, TopicId, TopicName, TopicPartition,
 };
 use thalweg_storage::Head;
 use thalweg_storage::object::PendingMarker;
@@ -28,6 +28,7 @@ use super::record_error::RecordError;
 use super::request_id::AnsweredRequest;
 use super::sickness::Sickness;
 use super::tiering::{CatalogName, KnownCatalog, StoreClaim, StoreProblem};
+use super::trashed::Trashed;
 use super::voters::Voters;
 
 /// The newest version of the metadata's records that this release supports. Version 1 was for
@@ -170,7 +171,7 @@ kinds! {
     DirectoryRegistered = 4, versions [1];
     /// A broker has restarted and leads the same partitions again, in a new epoch.
     LeaderEpochsRaised = 5, versions [1];
-    TopicCreated = 6, versions [1, 2, 4];
+    TopicCreated = 6, versions [1, 2, 4, 7];
     PartitionsAdded = 7, versions [1, 2, 4];
     TopicConfigChanged = 8, versions [1];
     TopicDeleted = 9, versions [1];
@@ -215,6 +216,7 @@ kinds! {
     CatalogWritten = 36, versions [5];
     StoreClaimChanged = 37, versions [5, 6];
     StoreProblemChanged = 38, versions [5];
+    TopicRenamed = 39, versions [7];
 }
 
 fields! {
@@ -286,6 +288,18 @@ fields! {
         /// Its partitions, numbered from 0 without gaps.
         pub partitions: Vec<Arc<Partition>>,
         pub factor: Option<Factor> = since 4 else None,
+        /// The time of its creation, if that is known.
+        pub created: Option<TimestampMs> = since 7 else None,
+        pub trashed: Option<Trashed> = since 7 else None,
+    }
+
+    /// A topic was put into the trash, was restored, or has made way for a restored topic.
+    pub struct TopicRenamed {
+        pub topic: TopicId,
+        /// Its name from now on, which no other topic has.
+        pub name: TopicName,
+        /// Replaces the previous mark.
+        pub trashed: Option<Trashed>,
     }
 
     pub struct PartitionsAdded {
@@ -307,7 +321,7 @@ fields! {
         pub changes: BTreeMap<String, Option<String>>,
     }
 
-    /// A topic was deleted with all its records.
+    /// A topic was deleted with all its records, or purged from the trash.
     pub struct TopicDeleted {
         pub topic: TopicId,
     }

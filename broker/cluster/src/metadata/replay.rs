@@ -11,6 +11,7 @@ use super::record::{
     ClusterCreated, ClusterRecovered, DirectoryAssigned, DirectoryRegistered, DrainChanged,
     HeadsChanged, METADATA_VERSION, PartitionChanged, PartitionsAdded, ProducerIdsGranted,
     ProducerIdsReserved, Record, SEVERAL_BROKERS_SINCE, TopicConfigChanged, TopicCreated,
+    TopicRenamed,
 };
 use super::replay_error::ReplayError;
 use super::request_id::AnsweredRequest;
@@ -78,6 +79,7 @@ impl Image {
                 Ok(())
             }
             Record::TopicCreated(record) => self.create_topic(record),
+            Record::TopicRenamed(record) => self.rename_topic(record),
             Record::PartitionsAdded(record) => self.add_partitions(record),
             Record::TopicConfigChanged(record) => self.change_config(record),
             Record::GroupConfigChanged(record) => {
@@ -313,7 +315,7 @@ impl Image {
     fn create_topic(&mut self, record: &TopicCreated) -> Result<(), ReplayError> {
         let id = record.topic;
         let name = &record.name;
-        if self.topic(id).is_some() || self.topic_named(name.as_str()).is_some() {
+        if self.topic(id).is_some() || self.topics.named(name.as_str()).is_some() {
             return Err(ReplayError::TopicExists { topic: id, name: name.clone() });
         }
         check_added(id, 0, &record.partitions)?;
@@ -324,7 +326,19 @@ impl Image {
             configs: Arc::new(record.configs.clone()),
             factor: record.factor,
             partitions: record.partitions.clone(),
+            created: record.created,
+            trashed: record.trashed.clone(),
         });
+        Ok(())
+    }
+
+    fn rename_topic(&mut self, record: &TopicRenamed) -> Result<(), ReplayError> {
+        let id = self.known_topic("TopicRenamed", record.topic)?.id;
+        let name = record.name.clone();
+        if let Some(other) = self.topics.named(name.as_str()).filter(|other| other.id != id) {
+            return Err(ReplayError::TopicExists { topic: other.id, name });
+        }
+        self.topics.rename(id, name, record.trashed.clone());
         Ok(())
     }
 

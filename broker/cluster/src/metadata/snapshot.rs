@@ -125,6 +125,8 @@ fn topic_record(topic: &Arc<Topic>) -> Record {
         configs: topic.configs.as_ref().clone(),
         partitions: topic.partitions.clone(),
         factor: topic.factor,
+        created: topic.created,
+        trashed: topic.trashed.clone(),
     }
     .into()
 }

@@ -53,6 +53,8 @@ fn topic(number: u8) -> Record {
         configs: Configs::new(),
         partitions: Vec::new(),
         factor: None,
+        created: None,
+        trashed: None,
     }
     .into()
 }

@@ -236,6 +236,8 @@ fn version_1() -> Cluster {
         configs: Configs::default(),
         partitions: vec![Arc::new(Partition::new(PartitionIndex::new(0), vec![replica]))],
         factor: None,
+        created: None,
+        trashed: None,
     };
     let registered = BrokerRegistered {
         broker: id(1),

@@ -10,6 +10,7 @@ use thalweg_protocol::{TopicId, TopicName, TopicPartition};
 use super::replica_counts::ReplicaCounts;
 use super::{Configs, Factor, Partition, Topic};
 use crate::access::SharedMap;
+use crate::metadata::trashed::Trashed;
 
 /// A topic that differs between two images. It exists in at least one of them.
 #[derive(Clone, Copy, Debug)]
@@ -32,6 +33,14 @@ pub(crate) struct Topics {
     tiered: SharedMap<TopicId, ()>,
     count: usize,
     partitions: PartitionSummary,
+    trash: TrashSummary,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+struct TrashSummary {
+    ids: SharedMap<TopicId, ()>,
+    count: usize,
+    partition_count: usize,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -51,6 +60,14 @@ impl Topics {
         self.partitions.count
     }
 
+    pub(super) const fn trashed_count(&self) -> usize {
+        self.trash.count
+    }
+
+    pub(super) const fn trashed_partition_count(&self) -> usize {
+        self.trash.partition_count
+    }
+
     pub(crate) const fn replica_counts(&self) -> &ReplicaCounts {
         &self.partitions.replicas
     }
@@ -59,7 +76,7 @@ impl Topics {
         self.by_id.get(&id)
     }
 
-    pub(super) fn named(&self, name: &str) -> Option<&Arc<Topic>> {
+    pub(crate) fn named(&self, name: &str) -> Option<&Arc<Topic>> {
         self.get(*self.by_name.get(name)?)
     }
 
@@ -78,6 +95,10 @@ impl Topics {
 
     pub(super) fn tiered(&self) -> impl Iterator<Item = &Arc<Topic>> {
         self.tiered.iter().filter_map(|(id, ())| self.get(*id))
+    }
+
+    pub(super) fn trashed(&self) -> impl Iterator<Item = &Arc<Topic>> {
+        self.trash.ids.iter().filter_map(|(id, ())| self.get(*id))
     }
 
     pub(super) fn unsettled(&self) -> impl Iterator<Item = (&Arc<Topic>, &Arc<Partition>)> {
@@ -112,6 +133,7 @@ impl Topics {
             self.partitions.replace(id, None, Some(partition));
         }
         set_member(&mut self.tiered, id, topic.is_tiered());
+        self.trash.add(&topic);
         self.by_name.update(topic.name.clone(), |_| Some(id));
         self.by_id.update(id, |_| Some(Arc::new(topic)));
     }
@@ -123,8 +145,21 @@ impl Topics {
             self.partitions.replace(id, Some(partition), None);
         }
         set_member(&mut self.tiered, id, false);
+        self.trash.remove(&topic);
         self.by_name.remove(&topic.name);
         Some(topic)
+    }
+
+    /// Gives a topic a name that no other topic has, and replaces its mark.
+    pub(crate) fn rename(&mut self, id: TopicId, name: TopicName, trashed: Option<Trashed>) {
+        let topic = self.known_mut(id);
+        let old = topic.clone();
+        let new = Topic { name, trashed, ..old.clone() };
+        topic.clone_from(&new);
+        self.trash.remove(&old);
+        self.trash.add(&new);
+        self.by_name.remove(&old.name);
+        self.by_name.update(new.name, |_| Some(id));
     }
 
     pub(crate) fn set_factor(&mut self, id: TopicId, factor: Factor) {
@@ -148,11 +183,32 @@ impl Topics {
             assert_eq!(position, Some(partitions.len()), "the partitions of a topic have no gap");
             partitions.push(Arc::clone(partition));
         }
+        if old.is_none() && self.trash.ids.get(&id).is_some() {
+            self.trash.partition_count += 1;
+        }
         self.partitions.replace(id, old.as_deref(), Some(partition));
     }
 
     fn known_mut(&mut self, id: TopicId) -> &mut Topic {
         Arc::make_mut(self.by_id.get_mut(&id).expect("the replay has looked the topic up"))
+    }
+}
+
+impl TrashSummary {
+    fn add(&mut self, topic: &Topic) {
+        if topic.is_trashed() {
+            set_member(&mut self.ids, topic.id, true);
+            self.count += 1;
+            self.partition_count += topic.partitions.len();
+        }
+    }
+
+    fn remove(&mut self, topic: &Topic) {
+        if topic.is_trashed() {
+            set_member(&mut self.ids, topic.id, false);
+            self.count -= 1;
+            self.partition_count -= topic.partitions.len();
+        }
     }
 }
 

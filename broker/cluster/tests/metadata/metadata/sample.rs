@@ -119,6 +119,8 @@ pub(crate) fn topic(number: u8, name: &str) -> Record {
         configs: Configs::from([("retention.ms".to_owned(), "60000".to_owned())]),
         partitions: vec![partition(0), partition(1)],
         factor: None,
+        created: None,
+        trashed: None,
     }
     .into()
 }
@@ -293,6 +295,8 @@ pub(crate) fn operations_kinds() -> Vec<Vec<Record>> {
         configs: Configs::new(),
         partitions: vec![Arc::new(first)],
         factor: Some(Factor::new(1, true)),
+        created: None,
+        trashed: None,
     };
     let added = PartitionsAdded { topic, partitions: vec![Arc::new(second)] };
     let sick = |sickness| {

@@ -74,6 +74,7 @@ fn new_topic(topic: CreatableTopic) -> Result<NewTopic, Failure> {
         configs: configs.collect(),
         internal: false,
         needs_metric_name: true,
+        created: None,
     })
 }
 

@@ -1,0 +1,119 @@
+//! Puts deleted topics into the trash, restores them, and purges them.
+//!
+//! Neither a deletion nor a restore changes a partition's entry, so the replicas of a topic in the
+//! trash are treated like all others. `purging.rs` decides when a topic is purged.
+
+use std::sync::Arc;
+
+use thalweg_base::config::TopicConfig;
+use thalweg_protocol::mirror::MIRROR_FIRST_EPOCH;
+use thalweg_protocol::{TimestampMs, TopicId};
+
+use super::plan::Plan;
+use super::topics::{check_new_name, find_deletable};
+use super::{Refusal, Rules, TopicSelector, registry_topic};
+use crate::metadata::field::fields;
+use crate::metadata::image::{Image, Topic};
+use crate::metadata::record::{Record, TopicDeleted, TopicRenamed};
+use crate::metadata::trashed::{Trashed, name_in_trash};
+
+/// The time for which even the youngest topic can be restored, unless `trash.ms` is shorter.
+const KEPT_MS_MIN: i64 = 10 * 60 * 1_000;
+
+fields! {
+    /// The result of a deletion.
+    #[derive(Copy)]
+    pub struct Deletion {
+        pub topic: TopicId,
+        /// The time until which the topic can be restored; `None` if the deletion is final.
+        pub expiry: Option<TimestampMs>,
+    }
+
+    /// Takes a deletion back.
+    pub struct RestoreOrder {
+        pub topic: TopicId,
+        /// The name that the topic gets.
+        pub name: String,
+        /// The name for the newer topic that has `name` now. Without it, such a topic is an error.
+        pub displaced_name: Option<String>,
+    }
+}
+
+/// Deletes a topic at the time `now`: into the trash, or for good if its `trash.ms` is 0.
+pub(crate) fn put_into_trash(
+    image: &Image,
+    selector: &TopicSelector,
+    now: TimestampMs,
+    rules: &Rules,
+) -> Result<(Vec<Record>, Deletion), Refusal> {
+    let topic = find_deletable(image, selector)?;
+    let id = topic.id;
+    let kept_ms = kept_ms(topic, now, rules);
+    if kept_ms == 0 {
+        return Ok((vec![TopicDeleted { topic: id }.into()], Deletion { topic: id, expiry: None }));
+    }
+    let expiry = Some(now.plus(kept_ms));
+    let renamed = TopicRenamed {
+        topic: id,
+        name: name_in_trash(&topic.name, id),
+        trashed: Some(Trashed { name: topic.name.clone(), deleted: now, expiry }),
+    };
+    Ok((vec![renamed.into()], Deletion { topic: id, expiry }))
+}
+
+/// A topic stays in the trash for as long as it has existed, so that the topics of tests leave
+/// soon. The records of a mirror are older than the mirror itself.
+fn kept_ms(topic: &Topic, now: TimestampMs, rules: &Rules) -> i64 {
+    let kept_ms_max = TopicConfig::resolve(&rules.topic_defaults, &topic.configs).trash_ms;
+    let was_mirror = topic.configs.contains_key(MIRROR_FIRST_EPOCH);
+    let created = topic.created.filter(|_| !was_mirror && !topic.is_mirror());
+    // The clocks of two brokers differ a little. A creation in the far future tells no age.
+    let age_ms = created.map(|created| now.since(created)).filter(|age| *age > -KEPT_MS_MIN);
+    age_ms.map_or(kept_ms_max, |age| age.max(KEPT_MS_MIN).min(kept_ms_max))
+}
+
+/// Restores a topic, and renames a newer topic of that name in the same entry.
+pub(crate) fn restore(image: &Image, order: &RestoreOrder) -> Result<Vec<Record>, Refusal> {
+    let id = order.topic;
+    let topic = image.topic(id).filter(|topic| topic.is_trashed());
+    let topic = topic.ok_or(Refusal::NotInTrash { id })?;
+    let mut plan = Plan::on(image);
+    if let Some(newer) = image.topic_named(&order.name) {
+        let Some(displaced_name) = &order.displaced_name else {
+            return Err(Refusal::NameTaken { name: newer.name.clone() });
+        };
+        // Its clients lose it as in a deletion, so the same topics are refused.
+        find_deletable(image, &TopicSelector::Id { id: newer.id })?;
+        plan.add(vec![rename(image, newer, displaced_name)?])?;
+    }
+    plan.add(vec![rename(plan.image(), topic, &order.name)?])?;
+    Ok(plan.into_records())
+}
+
+fn rename(image: &Image, topic: &Topic, name: &str) -> Result<Record, Refusal> {
+    let name = check_new_name(image, name, false)?;
+    registry_topic::check(image, &name, topic.partitions.len(), &topic.configs)?;
+    Ok(TopicRenamed { topic: topic.id, name, trashed: None }.into())
+}
+
+/// Purges a topic, unless it has another mark than the sender of the request has seen.
+pub(crate) fn purge(
+    image: &Image,
+    id: TopicId,
+    seen: &Trashed,
+) -> Result<(Vec<Record>, TopicId), Refusal> {
+    if image.topic(id).and_then(|topic| topic.trashed.as_ref()) != Some(seen) {
+        return Err(Refusal::NotInTrash { id });
+    }
+    Ok((vec![TopicDeleted { topic: id }.into()], id))
+}
+
+/// Leaves the purge of all topics in the trash to an operator. This is for metadata that may lack
+/// the last changes, and so the restore of such a topic.
+pub(super) fn remove_expiries(image: &Image) -> Vec<Record> {
+    let without_expiry = |(topic, trashed): (&Arc<Topic>, &Trashed)| {
+        let trashed = Some(Trashed { expiry: None, ..trashed.clone() });
+        Record::from(TopicRenamed { topic: topic.id, name: topic.name.clone(), trashed })
+    };
+    image.trash().filter(|(_, trashed)| trashed.expiry.is_some()).map(without_expiry).collect()
+}

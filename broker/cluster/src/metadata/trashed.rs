@@ -1,0 +1,36 @@
+//! The mark and the name of a topic in the trash.
+//!
+//! A deletion renames a topic and marks it. Its id, settings and replicas stay, so it replicates on
+//! until it is *restored* under a name, or *purged* with all its records.
+
+use thalweg_protocol::{TimestampMs, TopicId, TopicName};
+
+use super::field::fields;
+
+const PREFIX: &str = "__trash.";
+
+fields! {
+    /// The mark of a deleted topic that can still be restored.
+    pub struct Trashed {
+        /// The name that the topic had before its deletion.
+        pub name: TopicName,
+        pub deleted: TimestampMs,
+        /// The time after which the topic is purged. With `None`, only a request purges it: the
+        /// metadata may be older than a restore of the topic.
+        pub expiry: Option<TimestampMs>,
+    }
+}
+
+/// The name of a topic while it is in the trash: `__trash.NAME.ID`. A long name is shortened.
+pub(crate) fn name_in_trash(former: &TopicName, id: TopicId) -> TopicName {
+    let suffix = format!(".{id}");
+    let room = TopicName::CHARS_MAX - PREFIX.len() - suffix.len();
+    let kept: String = former.as_str().chars().take(room).collect();
+    TopicName::new(&format!("{PREFIX}{kept}{suffix}")).expect("all its parts are valid")
+}
+
+/// Whether the name has the form of [`name_in_trash`], so that a deletion may need it.
+pub(crate) fn is_name_in_trash(name: &str) -> bool {
+    let parts = name.strip_prefix(PREFIX).and_then(|rest| rest.rsplit_once('.'));
+    parts.is_some_and(|(_, id)| id.parse::<TopicId>().is_ok())
+}
