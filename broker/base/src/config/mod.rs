@@ -32,6 +32,7 @@ mod topic_entries;
 mod topic_extras;
 mod topic_mirror;
 mod topic_resolution;
+mod topic_restrictions;
 mod topic_values;
 mod validate;
 mod wanted_topic;
@@ -68,6 +69,7 @@ pub use topic_description::{DescribedSetting, SettingSource, TopicSources};
 pub use topic_entries::{ListEdit, TopicOverrides};
 pub use topic_extras::{REGISTRY_TOPIC_SETTINGS, SCHEMA_REGISTRY};
 pub use topic_mirror::{MirrorSettings, MirrorState};
+pub use topic_restrictions::{Restriction, restrictions};
 pub use topic_values::{
     CleanupPolicy, Durability, Ratio, SettingType, StoredCompression, TimestampType,
 };

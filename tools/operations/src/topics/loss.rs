@@ -7,7 +7,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
-use thalweg_base::config::{Defaults, REMOTE_STORAGE_ENABLE, TopicConfig, TopicOverrides};
+use thalweg_base::config::{
+    Defaults, REMOTE_STORAGE_ENABLE, Restriction, TopicConfig, TopicOverrides, restrictions,
+};
 use thalweg_client::{
     Admin, ConfigSource, DescribedPartition, DescribedTopic, Offset, OffsetQuery, TimestampMs,
 };
@@ -34,16 +36,6 @@ const LOOKUP_MAX: Duration = Duration::from_secs(2);
 
 /// New values of decisive settings. `None` stands for a default that is not known.
 type NewValues = BTreeMap<String, Option<String>>;
-
-/// A way in which new settings keep less than the former settings.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Restriction {
-    Age { ms: u64 },
-    Size { bytes: u64 },
-    Compaction,
-    EarlierCompaction,
-    NoTiering,
-}
 
 /// One sentence for each way in which the change deletes records of one of these topics.
 pub fn losses<'a>(
@@ -145,29 +137,6 @@ async fn of_topic(admin: &Admin, topic: &DescribedTopic, new: &NewValues) -> Vec
     effects.iter().map(|effect| format!("Topic {name}, with {records}, {effect}.")).collect()
 }
 
-fn restrictions(before: &TopicConfig, after: &TopicConfig) -> Vec<Restriction> {
-    let lowered = |limit: fn(&TopicConfig) -> i64| {
-        let in_force = |config: &TopicConfig| {
-            u64::try_from(limit(config)).ok().filter(|_| config.cleanup_policy.deletes())
-        };
-        in_force(after).filter(|new| in_force(before).is_none_or(|former| *new < former))
-    };
-    let is_earlier = after.min_compaction_lag_ms < before.min_compaction_lag_ms
-        || after.delete_retention_ms < before.delete_retention_ms;
-    let compaction = match (before.cleanup_policy.compacts(), after.cleanup_policy.compacts()) {
-        (false, true) => Some(Restriction::Compaction),
-        (true, true) if is_earlier => Some(Restriction::EarlierCompaction),
-        _ => None,
-    };
-    let age = lowered(|it| it.retention_ms).map(|ms| Restriction::Age { ms });
-    let size = lowered(|it| it.retention_bytes).map(|bytes| Restriction::Size { bytes });
-    let ends_tiering = before.remote_storage_enable && !after.remote_storage_enable;
-    [age, size, compaction, ends_tiering.then_some(Restriction::NoTiering)]
-        .into_iter()
-        .flatten()
-        .collect()
-}
-
 async fn describe(admin: &Admin, topic: &DescribedTopic, restriction: Restriction) -> String {
     match restriction {
         Restriction::Age { ms } => {
@@ -224,40 +193,4 @@ async fn older_than(admin: &Admin, topic: &DescribedTopic, ms: u64) -> RecordCou
     RecordCount::below(topic, |log: &DescribedPartition| {
         Some(first_recent.get(&log.partition).copied().unwrap_or(log.high_watermark))
     })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::Restriction::{Age, Compaction, EarlierCompaction, NoTiering, Size};
-    use super::*;
-
-    fn config(settings: &str) -> TopicConfig {
-        let entries = settings.split_whitespace().map(|it| values::pair(it).unwrap());
-        TopicConfig::resolve(&TopicOverrides::new(), &entries.collect())
-    }
-
-    #[test]
-    fn only_settings_that_keep_less_are_restrictions() {
-        let compact = "cleanup.policy=compact";
-        let week = Age { ms: 604_800_000 };
-        for (before, after, expected) in [
-            ("", "retention.ms=7", Some(Age { ms: 7 })),
-            ("", "retention.ms=8d", None),
-            ("", "retention.ms=-1", None),
-            ("retention.ms=-1", "", Some(week)),
-            ("", "retention.bytes=1KiB", Some(Size { bytes: 1_024 })),
-            ("retention.bytes=1KiB", "retention.bytes=1MiB", None),
-            ("", compact, Some(Compaction)),
-            (compact, "cleanup.policy=compact,delete", Some(week)),
-            ("cleanup.policy=", "", Some(week)),
-            (compact, "cleanup.policy=compact retention.ms=1", None),
-            (compact, "cleanup.policy=compact delete.retention.ms=1", Some(EarlierCompaction)),
-            ("", "delete.retention.ms=1", None),
-            ("", "remote.storage.enable=true", None),
-            ("remote.storage.enable=true", "remote.storage.enable=false", Some(NoTiering)),
-        ] {
-            let found = restrictions(&config(before), &config(after));
-            assert_eq!(found, Vec::from_iter(expected), "from {before:?} to {after:?}");
-        }
-    }
 }
