@@ -123,6 +123,8 @@ codes! {
     TooManyPartitions = 27, Never, "too many partitions";
     /// The brokers that the request names for the replicas cannot hold them.
     InvalidPlacement = 28, Never, "invalid placement of replicas";
+    /// The topic has `deletion.protection=true`, and the request would delete records.
+    TopicProtected = 29, Never, "topic protected";
 
     // Leaders and replicas
     /// Another broker leads the partition.

@@ -61,6 +61,7 @@ pub use admission::Admission;
 pub use balancer::{BalanceReport, Balancer, BalancerOptions, MoveProgress, Obstacle};
 pub use check::{CheckResult, Finding, cause_of_sickness};
 pub use cold_start::ColdStart;
+pub use controller::check_unprotected;
 pub use controller::recover as plan_recovery;
 pub use controller::{
     ACLS_MAX, ACLS_REMOVED_MAX, AccessEdit, AttachOrder, Attachment, BrokerRemoval, CreatedReplica,

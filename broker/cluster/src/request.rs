@@ -663,7 +663,8 @@ impl ControllerRequest {
             }
             Self::PromoteTopics { names } => {
                 let mut plan = Plan::on(image);
-                let end_epochs = plan.each(names, |now, name| controller::promote(now, name))?;
+                let end_epochs =
+                    plan.each(names, |now, name| controller::promote(now, name, rules))?;
                 Ok((plan.into_records(), ControllerResponse::Promoted { end_epochs }))
             }
             Self::ElectLeaders { leaders, unclean, pin } => {

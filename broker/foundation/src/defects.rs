@@ -461,6 +461,10 @@ defects! {
     CopyOverOwnCommit = "copy-over-own-commit",
     /// Drop the settings of a mirror when a request replaces all settings of its topic.
     AlterDropsMirror = "alter-drops-mirror",
+    /// Drop the protection of a topic when a request replaces all its settings.
+    AlterDropsProtection = "alter-drops-protection",
+    /// Let a protected topic take its retention from the defaults.
+    ProtectWithDefaults = "protect-with-defaults",
     /// Copy without comparing the mirror's last batch with the source.
     SkipOverlap = "skip-overlap",
     /// Go on copying after a refusal or a lost response, without a new comparison.

@@ -81,6 +81,7 @@ const fn status_of(code: ErrorCode) -> u16 {
         | Code::UnknownTransactionalId
         | Code::OffsetOutOfRange => 404,
         Code::TopicExists
+        | Code::TopicProtected
         | Code::UserExists
         | Code::GroupNotEmpty
         | Code::GroupKind

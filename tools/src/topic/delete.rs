@@ -52,6 +52,7 @@ impl DeleteArgs {
     pub(super) async fn run(self, console: &mut Console) -> Result<(), Failure> {
         let admin = self.connect.client()?.admin();
         let names = topics::select(&admin, &self.name).await?;
+        topics::refuse_protected(&admin, &names).await?;
         for warning in letter_topic_warnings(&admin, &names).await {
             console.note(&warning);
         }
@@ -88,6 +89,7 @@ impl DeleteArgs {
 impl DeleteRecordsArgs {
     pub(super) async fn run(self, console: &mut Console) -> Result<(), Failure> {
         let admin = self.connect.client()?.admin();
+        topics::refuse_protected(&admin, std::slice::from_ref(&self.name)).await?;
         let mut plan =
             topics::plan_deletion(&admin, &self.name, self.partition, self.before).await?;
         // In a script only "end" needs a confirmation; an explicit offset is deliberate.

@@ -87,6 +87,19 @@ impl Difference {
         TopicChange { configs, ..TopicChange::default() }
     }
 
+    /// The settings that the request names, with their new values.
+    pub(super) fn changed_configs(&self) -> Vec<(String, String)> {
+        let is_config = |setting: &&Setting| ![PARTITIONS, REPLICAS].contains(&&*setting.key);
+        let configs = self.settings.iter().filter(is_config);
+        configs.map(|setting| (setting.key.clone(), setting.after.clone())).collect()
+    }
+
+    /// Makes the topic itself set a value that it has from a default.
+    pub(super) fn keep(&mut self, key: String, value: String) {
+        self.wanted.configs.insert(key.clone(), value.clone());
+        self.settings.push(Setting { key, before: None, after: value });
+    }
+
     /// Whether there is anything to do.
     pub(super) const fn is_change(&self) -> bool {
         !self.settings.is_empty()

@@ -3,6 +3,7 @@
 use thalweg_client::Admin;
 use thalweg_client::access::AclFilter;
 use thalweg_operations::failure::Failure;
+use thalweg_operations::topics::retention_to_keep;
 use thalweg_operations::values::count;
 
 use super::access_difference::AccessDifference;
@@ -119,7 +120,7 @@ async fn compare_topics(admin: &Admin, wanted: &[WantedTopic]) -> Result<Vec<Dif
             None
         };
         match Difference::of(topic, found.as_ref()) {
-            Ok(difference) => differences.push(difference),
+            Ok(difference) => differences.push(with_kept_retention(admin, difference).await),
             Err(refusal) => refusals.push(refusal),
         }
     }
@@ -128,6 +129,16 @@ async fn compare_topics(admin: &Admin, wanted: &[WantedTopic]) -> Result<Vec<Dif
     }
     refusals.push("nothing was changed".to_owned());
     Err(Failure::failed(refusals.join("\n")))
+}
+
+/// Adds the settings that a topic needs if the change protects it.
+async fn with_kept_retention(admin: &Admin, mut difference: Difference) -> Difference {
+    let existing = (!difference.is_new).then_some(difference.topic.as_str());
+    let kept = retention_to_keep(admin, existing, &difference.changed_configs()).await;
+    for (key, value) in kept {
+        difference.keep(key, value);
+    }
+    difference
 }
 
 /// Requests only the lists that the file concerns, because each list needs a right on the cluster.

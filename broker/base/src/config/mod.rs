@@ -31,6 +31,7 @@ mod topic_description;
 mod topic_entries;
 mod topic_extras;
 mod topic_mirror;
+mod topic_protection;
 mod topic_resolution;
 mod topic_restrictions;
 mod topic_values;
@@ -67,8 +68,9 @@ pub use tiering::TieringConfig;
 pub use topic::{REMOTE_STORAGE_ENABLE, TRASH_MS, TopicConfig};
 pub use topic_description::{DescribedSetting, SettingSource, TopicSources};
 pub use topic_entries::{ListEdit, TopicOverrides};
-pub use topic_extras::{REGISTRY_TOPIC_SETTINGS, SCHEMA_REGISTRY};
+pub use topic_extras::{DELETION_PROTECTION, REGISTRY_TOPIC_SETTINGS, SCHEMA_REGISTRY};
 pub use topic_mirror::{MirrorSettings, MirrorState};
+pub use topic_protection::{asks_for_protection, is_protected, missing_for_protection};
 pub use topic_restrictions::{Restriction, restrictions};
 pub use topic_values::{
     CleanupPolicy, Durability, Ratio, SettingType, StoredCompression, TimestampType,

@@ -1,5 +1,5 @@
 //! The topic settings that can have no default for all topics: those that only Kafka 3 or 4 has,
-//! those of mirrors, and `schema.registry`.
+//! those of mirrors, `deletion.protection` and `schema.registry`.
 //!
 //! Kafka's clients and tools may use its settings, as far as their promises are kept. Most have no
 //! effect. `topic_resolution.rs` applies the three that stand for settings of Thalweg.
@@ -10,6 +10,9 @@ use super::topic_values::SettingType;
 
 /// Leaves room for the elections and recoveries of a mirror.
 const FIRST_EPOCH_MAX: i32 = 2_000_000_000;
+
+/// The setting that makes a topic protected.
+pub const DELETION_PROTECTION: &str = "deletion.protection";
 
 /// The setting that gives `_schemas` to the built-in schema registry.
 pub const SCHEMA_REGISTRY: &str = "schema.registry";
@@ -63,6 +66,7 @@ const ONE_FORMAT: &str = "Without effect: all batches have the format of Kafka 0
 #[rustfmt::skip]
 pub(super) const EXTRA_KEYS: &[ExtraKey] = &[
     key("compression.lz4.level", Values::Int(1, 17), Some("9"), "Without effect: Thalweg compresses lz4 at its fastest level."),
+    key(DELETION_PROTECTION, Values::Boolean, None, "Whether the topic refuses its deletion, the deletion of its records, and each change of settings that keeps less."),
     key("errors.deadletterqueue.group.enable", Values::Boolean, Some("false"), "Without effect: any topic that is not compacted may take the dead letters of queues."),
     key("file.delete.delay.ms", Values::Long(0), Some("60000"), "Without effect: a deleted segment frees its space once nobody reads it."),
     key(FLUSH_MESSAGES, Values::Long(1), Some("1"), "9223372036854775807 means durability=replicated, any other value durability=synced."),

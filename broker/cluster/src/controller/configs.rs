@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use thalweg_base::config::{
-    Durability, ListEdit, REMOTE_STORAGE_ENABLE, TopicConfig, TopicConfigError, TopicOverrides,
-    TopicSources,
+    DELETION_PROTECTION, Durability, ListEdit, REMOTE_STORAGE_ENABLE, TopicConfig,
+    TopicConfigError, TopicOverrides, TopicSources,
 };
 use thalweg_protocol::TopicName;
 
@@ -19,7 +19,8 @@ use crate::metadata::record::{
 };
 
 /// Settings that earlier releases do not know, each with the metadata version that it needs.
-const NEWER_SETTINGS: [(&str, u16); 5] = [
+const NEWER_SETTINGS: [(&str, u16); 6] = [
+    (DELETION_PROTECTION, UPKEEP_SINCE),
     ("errors.deadletterqueue.group.enable", QUEUES_SINCE),
     ("max.decompressed.message.bytes", UPKEEP_SINCE),
     ("remote.copy.lag.bytes", UPKEEP_SINCE),

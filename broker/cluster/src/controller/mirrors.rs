@@ -10,7 +10,7 @@
 
 use std::sync::Arc;
 
-use thalweg_base::config::{MirrorSettings, MirrorState, TopicConfigError};
+use thalweg_base::config::{MirrorSettings, MirrorState, TopicConfigError, missing_for_protection};
 use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::mirror::{
     MIRROR_END_EPOCH, MIRROR_FIRST_EPOCH, MIRROR_SETTINGS, MIRROR_SOURCE,
@@ -18,7 +18,7 @@ use thalweg_protocol::mirror::{
 use thalweg_protocol::{LeaderEpoch, TopicName};
 
 use super::partition_draft::PartitionDraft;
-use super::{Refusal, TopicChange};
+use super::{Refusal, Rules, TopicChange};
 use crate::metadata::image::{Configs, Image, Partition, Topic};
 use crate::metadata::record::{MIRRORS_SINCE, Record, TopicConfigChanged};
 
@@ -85,7 +85,11 @@ pub(super) fn with_initial_epoch(
 
 /// Ends a mirror and starts the same leader epoch in all its partitions, in one change. Returns
 /// that epoch.
-pub(crate) fn promote(image: &Image, name: &str) -> Result<(Vec<Record>, LeaderEpoch), Refusal> {
+pub(crate) fn promote(
+    image: &Image,
+    name: &str,
+    rules: &Rules,
+) -> Result<(Vec<Record>, LeaderEpoch), Refusal> {
     let topic =
         image.topic_named(name).ok_or_else(|| Refusal::UnknownTopic { name: name.to_owned() })?;
     match topic.mirror().state {
@@ -104,7 +108,11 @@ pub(crate) fn promote(image: &Image, name: &str) -> Result<(Vec<Record>, LeaderE
         (MIRROR_SOURCE.to_owned(), None),
         (MIRROR_END_EPOCH.to_owned(), Some(end_epoch.to_string())),
     ];
-    let mut records = vec![TopicConfigChanged { topic: topic.id, changes: changes.into() }.into()];
+    // The protection of a mirror begins now, with the retention that is in force.
+    let retention = missing_for_protection(&rules.topic_defaults, &topic.configs);
+    let retention = retention.into_iter().map(|(key, value)| (key, Some(value)));
+    let changes = retention.chain(changes).collect();
+    let mut records = vec![TopicConfigChanged { topic: topic.id, changes }.into()];
     for partition in &topic.partitions {
         let mut draft = PartitionDraft::new(topic, partition);
         draft.skip_to_epoch(end_epoch);

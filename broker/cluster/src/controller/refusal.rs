@@ -53,6 +53,15 @@ pub enum Refusal {
         /// The refused action as a participle: "deleted".
         action: &'static str,
     },
+    /// The request would delete records of a protected topic.
+    #[error(
+        "topic {name} is protected, which forbids {action}: first lift the protection in a separate step, such as `thalweg topic alter {name} --config deletion.protection=false`"
+    )]
+    Protected {
+        name: TopicName,
+        /// The refused action as a gerund: "deleting it".
+        action: &'static str,
+    },
     /// The number of partitions is out of range.
     #[error("topic {name}: {asked} partitions requested, the number must be from 1 to {max}")]
     Partitions { name: TopicName, asked: i32, max: i32 },
@@ -355,6 +364,7 @@ impl Refusal {
             Self::ReplicationFactor { .. } | Self::OtherFactor { .. } => {
                 ErrorCode::InvalidReplicationFactor
             }
+            Self::Protected { .. } => ErrorCode::TopicProtected,
             Self::NotMirror { .. } => ErrorCode::NotMirror,
             Self::Placement { .. } => ErrorCode::InvalidPlacement,
             Self::Config { .. }

@@ -10,7 +10,7 @@
 
 use std::sync::Arc;
 
-use thalweg_base::config::{Defaults, TopicOverrides};
+use thalweg_base::config::{Defaults, TopicOverrides, missing_for_protection};
 use thalweg_protocol::mirror::{EPOCHS_SKIPPED, MIRROR_SOURCE};
 use thalweg_protocol::{
     BrokerId, ClusterId, DirectoryId, LeaderEpoch, PartitionIndex, ProducerId, TimestampMs,
@@ -90,12 +90,17 @@ impl RestoredTopic {
         self.name.as_str() == OFFSETS_TOPIC
     }
 
-    /// The topic without the defaults that it gets from the `cluster` again.
+    /// The topic without the defaults that it gets from the `cluster` again. A mirror that was to
+    /// be protected is protected from now on, and must set its retention itself.
     fn without_defaults_of(&self, cluster: &TopicOverrides) -> Self {
         let mut topic = self.clone();
         topic.defaults.retain(|key, value| {
             TopicSettings::keeps_default(key) || cluster.get(key) != Some(&*value)
         });
+        let mut defaults = Configs::clone(cluster);
+        defaults.extend(self.defaults.clone());
+        let defaults = TopicOverrides::stored(defaults);
+        topic.settings.extend(missing_for_protection(&defaults, &self.settings));
         topic
     }
 

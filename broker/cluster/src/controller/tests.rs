@@ -13,6 +13,7 @@ mod mirrors;
 mod moves;
 mod new_cluster;
 mod placement;
+mod protection;
 mod recovery;
 mod removal;
 mod replicas;

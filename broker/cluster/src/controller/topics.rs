@@ -10,7 +10,10 @@ use super::plan::Plan;
 use super::topic_requests::{
     CreatedTopic, NewTopic, OFFSETS_TOPIC, SettingChange, TopicChange, TopicSelector,
 };
-use super::{Refusal, Rules, configs, factor, manual_placement, mirrors, registry_topic, replicas};
+use super::{
+    Refusal, Rules, configs, factor, manual_placement, mirrors, protection, registry_topic,
+    replicas,
+};
 use crate::metadata::image::{
     Configs, Factor, Image, MIN_INSYNC_REPLICAS, Partition, Topic, insync_replicas_min,
 };
@@ -54,6 +57,7 @@ pub(crate) fn create(
     let replicas = partitions.first().map_or(1, |partition| partition.replicas.len());
     let configs = configs::of_new_topic(image, &name, replicas, asked, rules)?;
     mirrors::check_new(image, &name, &configs)?;
+    protection::check_complete(&name, &configs, rules)?;
     let partitions = with_eligible(mirrors::with_initial_epoch(partitions, &configs), &configs);
     registry_topic::check(image, &name, partitions.len(), &configs)?;
     let created = CreatedTopic {
@@ -187,6 +191,7 @@ pub(crate) fn alter(
     let altered = Arc::clone(find(plan.image(), &asked.name)?);
     let configs = configs::altered(image, topic, &altered, asked, rules)?;
     let configs = mirrors::keep_settings(topic, asked, configs)?;
+    let configs = protection::check_change(topic, asked, configs, rules)?;
     registry_topic::check(image, &topic.name, altered.partitions.len(), &configs)?;
     plan.add(replicas::reconfigure(&altered, configs, rules))?;
     if how == FactorChange::ByMoves {
@@ -220,6 +225,7 @@ pub(super) fn find_deletable<'a>(
         return Err(Refusal::Internal { name: topic.name.clone(), action: "deleted" });
     }
     registry_topic::check_deletion(topic)?;
+    protection::check_unprotected(topic, "deleting it")?;
     Ok(topic)
 }
 

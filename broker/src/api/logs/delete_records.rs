@@ -16,7 +16,7 @@ use self::audit::AuditedDeletions;
 use crate::api::in_pool::answer_in_turns;
 use crate::api::{Call, Checked, Failure, Guard, Operation, Services, Started, Verdict};
 use crate::cluster::request::RaiseStarts;
-use crate::cluster::{Each, StartRaise};
+use crate::cluster::{Each, StartRaise, check_unprotected};
 use crate::partition::{Partition, PartitionError, delete_records};
 
 #[derive(Debug)]
@@ -168,6 +168,9 @@ fn delete(services: &Services, items: &[Item]) -> Vec<Attempt> {
 fn check(services: &Services, item: &Item) -> Result<Arc<Partition>, Failure> {
     let partition = services.table.get(item.partition)?;
     crate::api::refuse_internal(services, &partition, "deleted from")?;
+    if let Some(topic) = services.metadata.image().topic(item.partition.topic) {
+        check_unprotected(topic, "deleting its records")?;
+    }
     if let Some(before) = item.before.filter(|before| *before < Offset::ZERO) {
         let message = format!(
             "{partition}: offset {before} is below 0; -1 deletes all below the high watermark"

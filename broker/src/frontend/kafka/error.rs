@@ -371,9 +371,10 @@ fn general(code: ErrorCode) -> kafka::ErrorCode {
         ErrorCode::UnknownUser => kafka::ErrorCode::RESOURCE_NOT_FOUND,
         ErrorCode::UserExists => kafka::ErrorCode::DUPLICATE_RESOURCE,
         ErrorCode::InvalidCredential => kafka::ErrorCode::UNACCEPTABLE_CREDENTIAL,
-        ErrorCode::TlsRequired | ErrorCode::AccessLimit | ErrorCode::ReadOnlyMirror => {
-            kafka::ErrorCode::POLICY_VIOLATION
-        }
+        ErrorCode::TlsRequired
+        | ErrorCode::AccessLimit
+        | ErrorCode::ReadOnlyMirror
+        | ErrorCode::TopicProtected => kafka::ErrorCode::POLICY_VIOLATION,
         _ => kafka::ErrorCode::UNKNOWN_SERVER_ERROR,
     }
 }

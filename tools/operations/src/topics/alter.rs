@@ -11,6 +11,7 @@ use thalweg_base::config::SCHEMA_REGISTRY;
 use thalweg_client::{Admin, AdminError, AlterTopic, ErrorCode};
 
 use super::key_order::{moved_keys_note, overtaking_warnings};
+use super::protection::{kept_retention_note, retention_to_keep};
 use super::settings::{self, MINIMUM, Settings, minimum_warning, seconds_warnings};
 use crate::cluster::FullDisks;
 use crate::failure::Failure;
@@ -148,14 +149,19 @@ pub fn alter<'a>(
             // Before the change, because the lag of new partitions is unknown at first.
             key_warnings.extend(overtaking_warnings(admin, &[topic.to_owned()]).await);
         }
+        let mut kept = retention_to_keep(admin, Some(topic), &change.configs).await;
+        kept.retain(|key, _| !change.resets.contains(key));
+        let request = change.request(topic);
+        let request = kept.iter().fold(request, |request, (key, value)| request.set(key, value));
         let (altered, done) = if change.validate {
-            (admin.validate_alter(change.request(topic)).await, "could alter")
+            (admin.validate_alter(request).await, "could alter")
         } else {
-            (admin.alter_topic(change.request(topic)).await, "altered")
+            (admin.alter_topic(request).await, "altered")
         };
         altered.map_err(|error| change.failure(error))?;
         let mut warnings = seconds_warnings(change.configs.iter().map(|(key, value)| (key, value)));
         warnings.extend(key_warnings);
+        warnings.extend(kept_retention_note(topic, &kept));
         let sets_minimum = change.configs.iter().any(|(key, _)| key == MINIMUM);
         if !change.validate && (sets_minimum || change.replication_factor.is_some()) {
             // The change is complete, so ignore errors.

@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 use thalweg_client::{Admin, CreatedTopic, DescribedTopic, ErrorCode, NewTopic};
 
 use super::list::TopicSummary;
+use super::protection::{kept_retention_note, retention_to_keep};
 use super::settings::{self, Settings, insync_replicas_min, minimum_warning, seconds_warnings};
 use crate::failure::Failure;
 use crate::results::Warned;
@@ -71,6 +72,8 @@ pub fn create<'a>(
         let mut warnings =
             seconds_warnings(request.configs.iter().map(|(key, value)| (key, value)));
         let topic = request.new_topic()?;
+        let kept = retention_to_keep(admin, None, &request.configs).await;
+        let topic = kept.iter().fold(topic, |topic, (key, value)| topic.config(key, value));
         let created = if request.validate {
             admin.validate_topic(topic).await
         } else {
@@ -83,6 +86,7 @@ pub fn create<'a>(
             }
             created => created?,
         };
+        warnings.extend(kept_retention_note(&name, &kept));
         // The topic is created, so ignore errors and leave out details that are not available.
         let described =
             if request.validate { None } else { admin.describe_topic(&name).await.ok() };

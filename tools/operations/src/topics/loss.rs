@@ -16,6 +16,7 @@ use thalweg_client::{
 
 use super::alter::TopicChange;
 use super::count::RecordCount;
+use super::settings::applied_defaults;
 use super::units::Quantity;
 use crate::clock::wall_clock;
 use crate::remote::Tiers;
@@ -101,15 +102,6 @@ fn decisive<'a>(
 
 fn sets_itself(topic: &DescribedTopic, key: &str) -> bool {
     topic.configs.iter().any(|config| config.key == key && config.source == ConfigSource::Topic)
-}
-
-/// The settings of any broker: all brokers apply the same defaults for deleting records.
-async fn applied_defaults(admin: &Admin) -> Option<BTreeMap<String, String>> {
-    let survey = admin.survey().await.ok()?;
-    let broker =
-        survey.cluster.brokers.iter().find(|broker| !survey.silent.contains(&broker.id))?;
-    let settings = admin.broker_settings(broker).await.ok()?;
-    Some(settings.into_iter().map(|setting| (setting.key, setting.value)).collect())
 }
 
 async fn of_topic(admin: &Admin, topic: &DescribedTopic, new: &NewValues) -> Vec<String> {

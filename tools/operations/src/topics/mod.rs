@@ -11,6 +11,7 @@ mod health;
 mod key_order;
 mod list;
 mod loss;
+mod protection;
 pub(crate) mod settings;
 mod units;
 
@@ -26,5 +27,6 @@ pub use health::{damage_warnings, lagging, out_of_sync, placement, trouble};
 pub use key_order::{moved_keys_note, overtaking_warnings};
 pub use list::{ListedTopic, TopicNames, TopicSummary, count_hidden, is_pattern, list, select};
 pub use loss::{losses, losses_by_defaults};
+pub use protection::{refuse_protected, retention_to_keep};
 pub use settings::{MINIMUM, insync_replicas_min, seconds_warnings};
 pub use units::{Quantity, readable_value, typed_value};

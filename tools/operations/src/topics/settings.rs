@@ -1,12 +1,12 @@
-//! The settings of topics: their form in requests, and warnings about values that are probably not
-//! meant.
+//! The settings of topics: their form in requests, their defaults, and warnings about values that
+//! are probably not meant.
 
 use std::collections::BTreeMap;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer};
 use thalweg_base::config::LikelySeconds;
-use thalweg_client::DescribedTopic;
+use thalweg_client::{Admin, DescribedTopic};
 
 use crate::failure::Failure;
 
@@ -32,6 +32,15 @@ pub(crate) fn pairs<'de, D: Deserializer<'de>>(json: D) -> Result<Vec<(String, S
         SettingValue::Flag(flag) => flag.to_string(),
     };
     Ok(Settings::deserialize(json)?.into_iter().map(|(key, value)| (key, text(value))).collect())
+}
+
+/// The settings of any broker: all brokers apply the same defaults for deleting records.
+pub(super) async fn applied_defaults(admin: &Admin) -> Option<BTreeMap<String, String>> {
+    let survey = admin.survey().await.ok()?;
+    let broker =
+        survey.cluster.brokers.iter().find(|broker| !survey.silent.contains(&broker.id))?;
+    let settings = admin.broker_settings(broker).await.ok()?;
+    Some(settings.into_iter().map(|setting| (setting.key, setting.value)).collect())
 }
 
 /// Refuses numbers below 1, of which the protocol takes some for "unchanged" or "the default".

@@ -14,10 +14,10 @@ use crate::controller::{TopicChange, recover};
 use crate::metadata::record::MIRRORS_SINCE;
 use crate::{AttachOrder, Catalog, CatalogName, KnownCatalog};
 
-const MIRROR: [(&str, &str); 2] = [(MIRROR_SOURCE, "a/b"), (MIRROR_FIRST_EPOCH, "1000")];
+pub(super) const MIRROR: [(&str, &str); 2] = [(MIRROR_SOURCE, "a/b"), (MIRROR_FIRST_EPOCH, "1000")];
 
 impl Cluster {
-    fn try_create(&mut self, configs: &[(&str, &str)]) -> Result<(), ErrorCode> {
+    pub(super) fn try_create(&mut self, configs: &[(&str, &str)]) -> Result<(), ErrorCode> {
         let configs = configs.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned()));
         let topics = vec![NewTopic { configs: configs.collect(), ..new_topic("t", 1, 1) }];
         match self.submit(&ControllerRequest::CreateTopics { topics, validate_only: false }) {
@@ -28,7 +28,7 @@ impl Cluster {
         }
     }
 
-    fn promote(&mut self, name: &str) -> Result<i32, ErrorCode> {
+    pub(super) fn promote(&mut self, name: &str) -> Result<i32, ErrorCode> {
         match self.submit(&ControllerRequest::PromoteTopics { names: vec![name.to_owned()] }) {
             Ok(ControllerResponse::Promoted { mut end_epochs }) => {
                 end_epochs.remove(0).map(LeaderEpoch::get).map_err(|it| it.code())

@@ -1,7 +1,7 @@
 //! A cluster from a backup: one replica that takes writes, and ids and epochs above those of the
 //! backup.
 
-use thalweg_base::config::TopicOverrides;
+use thalweg_base::config::{TopicOverrides, is_protected};
 use thalweg_protocol::{ProducerId, TimestampMs, TopicName};
 
 use super::*;
@@ -17,6 +17,7 @@ fn restore(producer_max: i64, now: TimestampMs) -> Image {
         factor: Factor { replicas: 5, is_automatic: false },
         settings: entries(&[
             ("segment.ms", "60000"),
+            ("deletion.protection", "true"),
             ("mirror.source", "a/b"),
             ("mirror.first.epoch", "1000000"),
         ]),
@@ -53,6 +54,14 @@ fn restored_topic_takes_writes_and_keeps_its_settings() {
     assert_eq!((partition.leader, image.sole_controller()), (id(4), id(4)));
     assert!(partition.leader_epoch.get() > 2_000_000);
     assert_eq!(image.settings().heal_after().as_secs(), 120);
+}
+
+#[test]
+fn restored_mirror_is_protected_with_its_retention() {
+    let image = restore(-1, TimestampMs::new(0));
+    let own = &image.topic_named("t").unwrap().configs;
+    assert!(is_protected(own));
+    assert_eq!((&*own["cleanup.policy"], &*own["retention.ms"]), ("delete", "-1"));
 }
 
 #[test]

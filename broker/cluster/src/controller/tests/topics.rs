@@ -25,7 +25,7 @@ pub(super) fn alter(cluster: &mut Cluster, change: TopicChange) -> Result<(), Re
     }
 }
 
-fn delete(cluster: &mut Cluster, name: &str) -> Each<TopicId> {
+pub(super) fn delete(cluster: &mut Cluster, name: &str) -> Each<TopicId> {
     delete_selected(cluster, TopicSelector::Name { name: name.to_owned() })
 }
 

@@ -22,6 +22,7 @@ const NEVER_IN_FETCH: &[ErrorCode] = &[
     ErrorCode::InvalidReplicationFactor,
     ErrorCode::TooManyPartitions,
     ErrorCode::InvalidPlacement,
+    ErrorCode::TopicProtected,
     ErrorCode::NotEnoughReplicas,
     ErrorCode::NotEnoughReplicasAfterAppend,
     ErrorCode::NotController,
