@@ -59,11 +59,17 @@ impl TopicMetrics {
 #[derive(Debug)]
 pub struct TopicSeries {
     figures: Arc<TopicMetrics>,
-    /// `None` for the shared series `(other)`, which never end.
+    /// `None` for the shared series `(other)`, which never end, and for unlisted counters.
     own: Option<(Topics, TopicName)>,
 }
 
 impl TopicSeries {
+    /// Counters that no scrape shows.
+    pub fn unlisted() -> Self {
+        let figures = TopicMetrics::register(&Registry::new(TopicMetrics::METRICS), &[OTHER]);
+        Self { figures: Arc::new(figures), own: None }
+    }
+
     /// The metrics alone, which do not keep the series.
     pub const fn figures(&self) -> &Arc<TopicMetrics> {
         &self.figures

@@ -47,6 +47,7 @@ pub use driver::decompressor::{Decompressor, DecompressorWorker};
 pub use driver::doubts::{Doubted, Doubts};
 pub use driver::gathering::Gathering;
 pub use driver::mirror::{AcceptedMirrored, MirrorEnds, MirroredAppend};
+pub use driver::naming::Naming;
 pub use driver::partition::append::{Accepted, AcceptedMarker, AppendAttempt};
 pub use driver::partition::cleanup::{Deletion, delete_as_leaders, delete_records};
 pub use driver::partition::read::{Fetched, RemoteRead};

@@ -16,12 +16,12 @@ pub(super) fn refuse_internal(
     partition: &Partition,
     action: &str,
 ) -> Result<(), Failure> {
-    if partition.topic().as_str() == OFFSETS_TOPIC {
+    if partition.is_of(OFFSETS_TOPIC) {
         let message =
             format!("{partition}: the topic is internal: it cannot be {action} by clients");
         return Err(Failure::new(ErrorCode::NotAuthorized, message));
     }
-    if partition.topic().as_str() == SCHEMAS_TOPIC
+    if partition.is_of(SCHEMAS_TOPIC)
         && let Some(topic) = services.metadata.image().topic_named(SCHEMAS_TOPIC)
         && topic.is_registry()
         && !topic.is_mirror()

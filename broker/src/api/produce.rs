@@ -256,7 +256,7 @@ impl Appending {
                 }
             };
             let Item { leader_epoch, records, .. } = item;
-            if partition.topic().as_str() == MIGRATION_TOPIC {
+            if partition.is_of(MIGRATION_TOPIC) {
                 audit_migration(&self.rights, &records, matches!(check, BriefCheck::Valid(_)));
             }
             let BriefCheck::Valid(header) = check else {

@@ -28,7 +28,7 @@ pub(super) async fn append_letters(
     let settings = partition.settings();
     let now = options.clock.stamp();
     // Compaction would remove all letters of a key but the last.
-    if settings.keys_required || partition.topic().as_str() == OFFSETS_TOPIC {
+    if settings.keys_required || partition.is_of(OFFSETS_TOPIC) {
         let message = format!("{partition}: a compacted topic cannot take dead letters");
         return Err(CoordinatorError::Refused { code: ErrorCode::InvalidConfig, message });
     }

@@ -45,8 +45,8 @@ use crate::cluster::{
 use crate::config::{BrokerConfig, Defaults, TopicConfig, TopicOverrides};
 use crate::metrics::Metrics;
 use crate::partition::{
-    Directory, Durability, FollowerEvents, Following, IsrRequests, Leadership, Member, Partition,
-    PartitionError, Parts, Replica, Settings, Table,
+    Directory, Durability, FollowerEvents, Following, IsrRequests, Leadership, Member, Naming,
+    Partition, PartitionError, Parts, Replica, Settings, Table,
 };
 
 #[derive(Debug)]
@@ -340,20 +340,17 @@ impl Assignment {
         // The settings may have changed since the log was opened.
         let settings = self.settings(&wanted.topic);
         log.set_options(settings.log.clone());
-        let AssignmentOptions { broker, epoch, metrics, .. } = &*self.options;
+        let AssignmentOptions { broker, epoch, .. } = &*self.options;
         let me = Member { broker: *broker, broker_epoch: *epoch };
-        let topic = &wanted.topic.name;
         let lag_max = self.options.config.replica_lag_ms_max.duration();
         let partition = Partition::new(Parts {
             at: wanted.at,
-            topic: topic.clone(),
+            naming: self.naming(&wanted.topic, wanted.at),
             high_watermark,
             log,
             replica: Replica::new(me, settings.durability).with_lag_max(lag_max),
             settings,
             directory,
-            traffic: metrics.topic(topic),
-            figures: metrics.partition(topic, wanted.entry.index),
             isr_requests: Arc::clone(&self.options.isr_requests),
             follower_events: Arc::clone(&self.options.follower_events),
         });
@@ -462,6 +459,9 @@ impl Assignment {
         for entry in &topic.partitions {
             let at = TopicPartition::new(topic.id, entry.index);
             let Ok(partition) = self.options.table.get(at) else { continue };
+            if !partition.is_of(topic.name.as_str()) {
+                partition.rename(self.naming(topic, at));
+            }
             // `leads_in(epoch)` means in that epoch or a later one. A replica that is about to be
             // rebuilt, or whose disk hung, may still lead an earlier epoch. With another durability
             // it could commit records that the next leader need not have.
@@ -477,6 +477,13 @@ impl Assignment {
 
     fn settings(&self, topic: &Topic) -> Settings {
         self.options.settings(topic, &self.defaults)
+    }
+
+    fn naming(&self, topic: &Topic, at: TopicPartition) -> Naming {
+        if topic.is_trashed() {
+            return Naming::without_series(&topic.name);
+        }
+        Naming::new(&topic.name, at.partition, &self.options.metrics)
     }
 
     fn offline(&mut self, wanted: &Wanted, reason: String) {

@@ -9,7 +9,7 @@ use thalweg_broker::base::{Clock, ManualClock, Tasks};
 use thalweg_broker::config::BrokerConfig;
 use thalweg_broker::metrics::Metrics;
 use thalweg_broker::partition::{
-    Accepted, Directory, Flusher, FlusherWorker, Leadership, Member, NoPeers, Partition,
+    Accepted, Directory, Flusher, FlusherWorker, Leadership, Member, Naming, NoPeers, Partition,
     PartitionError, Parts, Preparer, PreparerWorker, Replica, Settings,
 };
 use thalweg_protocol::batch::{BatchBuilder, Compression, Scratch};
@@ -101,14 +101,12 @@ fn partition(
     let member = Member { broker: BrokerId::new(1), broker_epoch: BrokerEpoch::new(1) };
     Arc::new(Partition::new(Parts {
         at,
-        topic: topic.clone(),
+        naming: Naming::new(&topic, at.partition, metrics),
         log,
         replica: Replica::new(member, settings.durability),
         settings: settings.clone(),
         directory: Arc::clone(directory),
         high_watermark: Offset::ZERO,
-        traffic: metrics.topic(&topic),
-        figures: metrics.partition(&topic, at.partition),
         isr_requests: Arc::new(NoPeers),
         follower_events: Arc::new(NoPeers),
     }))

@@ -251,7 +251,7 @@ impl Worker {
                 self.shared.state.locked().logs.get(&partition.at()).cloned().unwrap_or_default();
             let topic = partition.topic();
             let number = partition.at().partition;
-            self.metrics.show(topic, number, plan.dirty_ppm(), known.failure.is_some());
+            self.metrics.show(&topic, number, plan.dirty_ppm(), known.failure.is_some());
             let has_due_tombstone = plan.has_due_tombstone_below(partition.tombstones_kept_from())
                 && self.clock.expiry_time().is_some();
             if (plan.is_due || has_due_tombstone) && now >= known.retry_at {
@@ -277,10 +277,8 @@ impl Worker {
     fn forget_others(&self, online: &[Arc<Partition>]) {
         let there: BTreeSet<_> = online.iter().map(|partition| partition.at()).collect();
         self.shared.state.locked().logs.retain(|at, _| there.contains(at));
-        let named = online
-            .iter()
-            .map(|partition| (partition.topic().clone(), partition.at().partition))
-            .collect();
+        let named =
+            online.iter().map(|partition| (partition.topic(), partition.at().partition)).collect();
         self.metrics.keep(&named);
     }
 

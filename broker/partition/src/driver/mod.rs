@@ -6,6 +6,7 @@ pub(crate) mod decompressor;
 pub(crate) mod doubts;
 pub(crate) mod gathering;
 pub(crate) mod mirror;
+pub(crate) mod naming;
 pub(crate) mod partition;
 pub(crate) mod published;
 pub(crate) mod queries;

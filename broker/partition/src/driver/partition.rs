@@ -34,7 +34,7 @@ use arc_swap::ArcSwap;
 use thalweg_base::{Monotonic, block_here};
 use thalweg_foundation::defects::{Defect, planted};
 use thalweg_foundation::invariants::Violation;
-use thalweg_metrics::{PartitionFigures, PartitionMetrics, TopicSeries};
+use thalweg_metrics::PartitionFigures;
 use thalweg_protocol::{BrokerId, LeaderEpoch, Offset, TopicName, TopicPartition};
 use thalweg_storage::fs::Waiter;
 use thalweg_storage::object::PendingMarker;
@@ -42,6 +42,7 @@ use thalweg_storage::{Head, Log, LogDir, LogError, LogReader, ResumedSequences, 
 
 use self::log_lock::LockedLog;
 use super::mirror::PublishedMirrorState;
+use super::naming::Naming;
 use super::published::{PublishedHead, PublishedRole};
 use super::repair_state::RepairState;
 use super::ticks::TicksLeft;
@@ -79,8 +80,7 @@ pub struct Description {
 #[derive(Debug)]
 pub struct Parts {
     pub at: TopicPartition,
-    /// For messages.
-    pub topic: TopicName,
+    pub naming: Naming,
     pub log: Log,
     /// It must not have a role yet.
     pub replica: Replica,
@@ -88,10 +88,6 @@ pub struct Parts {
     pub directory: Arc<Directory>,
     /// The value from the checkpoint.
     pub high_watermark: Offset,
-    /// The metrics of the topic.
-    pub traffic: TopicSeries,
-    /// The metrics of the partition.
-    pub figures: PartitionMetrics,
     /// Receives its ISR proposals while it leads.
     pub isr_requests: Arc<dyn IsrRequests>,
     /// Receives its reports while it follows.
@@ -102,7 +98,7 @@ pub struct Parts {
 #[derive(Debug)]
 pub struct Partition {
     at: TopicPartition,
-    topic: TopicName,
+    naming: ArcSwap<Naming>,
     /// The only writer of the log; `None` once it is closed. Locked before `replica`.
     log: Mutex<Option<Log>>,
     replica: Mutex<Replica>,
@@ -131,14 +127,12 @@ pub struct Partition {
     /// Why it is out of service until the next start: a violated invariant, or a panic under one of
     /// its locks.
     offline: OnceLock<String>,
-    traffic: TopicSeries,
-    figures: PartitionMetrics,
 }
 
 /// `<topic>:<partition>`.
 impl fmt::Display for Partition {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}:{}", self.topic, self.at.partition)
+        write!(f, "{}:{}", self.topic(), self.at.partition)
     }
 }
 
@@ -152,7 +146,7 @@ impl Partition {
         let mirror = PublishedMirrorState::new(parts.settings.mirror.state);
         Self {
             at: parts.at,
-            topic: parts.topic,
+            naming: ArcSwap::from_pointee(parts.naming),
             log: Mutex::new(Some(parts.log)),
             replica: Mutex::new(parts.replica),
             reader,
@@ -173,14 +167,22 @@ impl Partition {
             dirty: Announced::new(),
             deleted: AtomicBool::new(false),
             offline: OnceLock::new(),
-            traffic: parts.traffic,
-            figures: parts.figures,
         }
     }
 
-    /// For messages.
-    pub const fn topic(&self) -> &TopicName {
-        &self.topic
+    /// The current name of its topic, for messages.
+    pub fn topic(&self) -> TopicName {
+        self.naming.load().topic.clone()
+    }
+
+    /// Whether its topic has this name.
+    pub fn is_of(&self, topic: &str) -> bool {
+        self.naming.load().topic.as_str() == topic
+    }
+
+    /// The series of the former name end, unless another replica has that name.
+    pub fn rename(&self, naming: Naming) {
+        self.naming.store(Arc::new(naming));
     }
 
     pub const fn at(&self) -> TopicPartition {
@@ -320,13 +322,15 @@ impl Partition {
             log_end,
             bytes: log_bytes,
         } = self.describe();
-        self.figures.show(&PartitionFigures {
-            log_start,
-            last_stable_offset,
-            high_watermark,
-            log_end,
-            log_bytes,
-        });
+        if let Some(figures) = &self.naming.load().figures {
+            figures.show(&PartitionFigures {
+                log_start,
+                last_stable_offset,
+                high_watermark,
+                log_end,
+                log_bytes,
+            });
+        }
         log_bytes
     }
 }
@@ -456,7 +460,7 @@ impl Partition {
                 Effect::AdvanceHighWatermark { to } => {
                     if planted(Defect::AckByOldHighWatermark) {
                         let answered = self.waiters.committed(&AtomicI64::new(to.get()));
-                        self.traffic.acknowledged_batches.increment(answered);
+                        self.naming.load().traffic.acknowledged_batches.increment(answered);
                         self.waiters.wake_readers();
                         continue;
                     }
@@ -464,7 +468,7 @@ impl Partition {
                     // notification.
                     self.waiters.wake_readers();
                     let answered = self.waiters.committed(&self.high_watermark);
-                    self.traffic.acknowledged_batches.increment(answered);
+                    self.naming.load().traffic.acknowledged_batches.increment(answered);
                     if self.has_redirected() {
                         self.waiters.wake_replicas();
                     }

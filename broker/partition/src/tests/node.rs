@@ -21,8 +21,8 @@ use thalweg_storage::{
 
 use crate::{
     Accepted, Deletion, Directory, Durability, Follower, FollowerEvents, Following, HistoryCheck,
-    IsrProposal, IsrRequests, Leadership, Member, Partition, PartitionError, Parts, Replica,
-    Settings, SteppedDirectory, Table, delete_as_leaders,
+    IsrProposal, IsrRequests, Leadership, Member, Naming, Partition, PartitionError, Parts,
+    Replica, Settings, SteppedDirectory, Table, delete_as_leaders,
 };
 
 pub(super) const NOW: TimestampMs = TimestampMs::new(1_000_000);
@@ -321,14 +321,12 @@ fn serve(
     let me = Member { broker: me.broker, broker_epoch: me.epoch };
     Arc::new(Partition::new(Parts {
         at,
-        topic: topic.clone(),
+        naming: Naming::new(&topic, at.partition, metrics),
         log,
         replica: Replica::new(me, settings.durability),
         settings,
         directory: Arc::clone(directory),
         high_watermark,
-        traffic: metrics.topic(&topic),
-        figures: metrics.partition(&topic, at.partition),
         isr_requests: Arc::clone(told) as _,
         follower_events: Arc::clone(told) as _,
     }))

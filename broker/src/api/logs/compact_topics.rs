@@ -52,7 +52,8 @@ impl Call for Request {
                 };
                 if self.run {
                     services.compactor.ask(at);
-                    let topic = Resource::Topic(partition.topic().as_str());
+                    let name = partition.topic();
+                    let topic = Resource::Topic(name.as_str());
                     let detail = format!("compact partition {} now", at.partition);
                     let intent = Intent::new(Operation::Alter, topic, detail);
                     AuditedChanges::begin(&context, false, [intent]).conclude([Effect::Stored]);

@@ -122,7 +122,7 @@ impl Folders {
         let mut missing = Vec::new();
         for ((wanted, directory), existing) in placed.iter().zip(&existing) {
             if existing.is_none() {
-                let name = wanted.topic.name.to_string();
+                let name = wanted.topic.public_name().to_string();
                 let metadata = PartitionMetadata { topic: wanted.at.topic, name };
                 missing.push((self.wanted_log(wanted, directory, defaults), metadata));
             }

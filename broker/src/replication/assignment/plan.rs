@@ -79,7 +79,7 @@ pub(in crate::replication) struct Plan {
     pub(super) lead: Vec<Wanted>,
     /// Open logs that follow.
     pub(super) follow: Vec<Wanted>,
-    /// Topics with changed settings.
+    /// Topics with changed settings or names.
     pub(super) alter: Vec<Arc<Topic>>,
     /// Created logs whose directories are now committed.
     pub(super) serve: Vec<Wanted>,

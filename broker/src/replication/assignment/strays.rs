@@ -61,7 +61,7 @@ pub(super) fn restore_stray(dir: &LogDir, at: TopicPartition) {
 
 /// Writes a missing `partition.metadata` again.
 pub(super) fn restore_metadata(dir: &LogDir, wanted: &Wanted) {
-    let name = wanted.topic.name.to_string();
+    let name = wanted.topic.public_name().to_string();
     let topic = wanted.at.topic;
     match dir.restore_metadata(wanted.at, &PartitionMetadata { topic, name }) {
         Ok(true) => {

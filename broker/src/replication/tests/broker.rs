@@ -21,7 +21,7 @@ use crate::config::BrokerConfig;
 use crate::metrics::Metrics;
 use crate::partition::{
     Directory, Durability, Follower, FollowerEvents, Following, IsrProposal, IsrRequests,
-    Leadership, Member, Partition, Parts, Replica, Settings, SteppedDirectory, Table,
+    Leadership, Member, Naming, Partition, Parts, Replica, Settings, SteppedDirectory, Table,
 };
 use crate::replication::messages::{ReplicaFetched, ReplicaSynced, SyncedEnd};
 use crate::replication::{FetchId, FetchOptions, FetchState, FollowerStep, LeaderSessions};
@@ -127,7 +127,7 @@ impl Broker {
             let settings = settings.clone();
             let replica = Partition::new(Parts {
                 at,
-                topic: topic.clone(),
+                naming: Naming::new(&topic, at.partition, &metrics),
                 log: Log::create(directory.dir(), at, &metadata, options, NOW).unwrap(),
                 replica: Replica::new(
                     Member { broker, broker_epoch: me.epoch },
@@ -136,8 +136,6 @@ impl Broker {
                 settings,
                 directory: Arc::clone(&directory),
                 high_watermark: Offset::ZERO,
-                traffic: metrics.topic(&topic),
-                figures: metrics.partition(&topic, at.partition),
                 isr_requests: Arc::clone(&proposals) as _,
                 follower_events: Arc::clone(&reports) as _,
             });

@@ -8,7 +8,7 @@
 
 use std::ops::Range;
 
-use thalweg_protocol::{DirectoryId, LeaderEpoch, Offset, TopicPartition};
+use thalweg_protocol::{DirectoryId, LeaderEpoch, Offset, TopicName, TopicPartition};
 use thalweg_storage::object::{
     BuiltObject, ObjectLimits, ObjectList, ObjectRequest, PendingMarker,
 };
@@ -94,7 +94,8 @@ impl BuildOrder {
     pub fn rebuild(&self, partition: &Partition) -> Result<BuiltObject, String> {
         let Range { start, end } = self.offsets;
         let reader = partition.reader();
-        let built = match reader.rebuild_object(&self.request(partition, end)) {
+        let topic = partition.topic();
+        let built = match reader.rebuild_object(&self.request(&topic, end)) {
             Ok(Some(built)) => Ok(built),
             Ok(None) => Err(format!("the disk has no batch for the missing offset {start}")),
             Err(error) => Err(error.to_string()),
@@ -115,9 +116,9 @@ impl BuildOrder {
         }
     }
 
-    fn request<'a>(&'a self, partition: &'a Partition, end: Offset) -> ObjectRequest<'a> {
+    fn request<'a>(&'a self, topic: &'a TopicName, end: Offset) -> ObjectRequest<'a> {
         ObjectRequest {
-            topic_name: partition.topic().as_str(),
+            topic_name: topic.as_str(),
             offsets: self.offsets.start..end,
             epoch: self.name_epoch,
             random: self.name_random,
@@ -131,7 +132,8 @@ impl BuildOrder {
     fn read(&self, partition: &Partition) -> Result<BuiltObject, String> {
         let reader = partition.reader();
         let Range { start, end } = self.offsets;
-        let request = |end| self.request(partition, end);
+        let topic = partition.topic();
+        let request = |end| self.request(&topic, end);
         let local_start = reader.local_start();
         if partition.head().is_some_and(|head| start < head.log_start) {
             return Err(format!("the records at offset {start} were deleted meanwhile"));

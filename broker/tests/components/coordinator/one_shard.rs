@@ -15,8 +15,8 @@ use thalweg_broker::coordinator::{
 };
 use thalweg_broker::metrics::Metrics;
 use thalweg_broker::partition::{
-    Directory, Flusher, FlusherWorker, Leadership, Member, NoPeers, Partition, Parts, Preparer,
-    PreparerWorker, Replica, Settings, Table,
+    Directory, Flusher, FlusherWorker, Leadership, Member, Naming, NoPeers, Partition, Parts,
+    Preparer, PreparerWorker, Replica, Settings, Table,
 };
 use thalweg_harness::{Gate, until_blocking};
 use thalweg_protocol::batch::BatchReader;
@@ -97,14 +97,12 @@ impl Opened {
         let member = Member { broker: config.broker_id(), broker_epoch: BrokerEpoch::new(1) };
         let partition = Arc::new(Partition::new(Parts {
             at,
-            topic: topic.clone(),
+            naming: Naming::new(&topic, at.partition, metrics),
             log,
             replica: Replica::new(member, settings.durability),
             settings,
             directory: Arc::clone(&directory),
             high_watermark: Offset::ZERO,
-            traffic: metrics.topic(&topic),
-            figures: metrics.partition(&topic, at.partition),
             isr_requests: Arc::new(NoPeers),
             follower_events: Arc::new(NoPeers),
         }));

@@ -280,7 +280,7 @@ impl Partition {
         let commit =
             self.finish_append(log, epoch, awaited, Growth::of(!is_duplicate, gathering))?;
         if is_duplicate {
-            self.traffic.duplicate_batches.increment(1);
+            self.naming.load().traffic.duplicate_batches.increment(1);
         } else {
             self.count_produced(batch);
         }
@@ -351,7 +351,7 @@ impl Partition {
 
     fn count_produced(&self, batch: &CheckedBatch) {
         let records = u64::try_from(batch.header().record_count).unwrap_or_default();
-        self.traffic.produced(batch.bytes().len() as u64, records);
+        self.naming.load().traffic.produced(batch.bytes().len() as u64, records);
     }
 
     fn accepted(&self, appended: Option<&Appended>, commit: Option<Commit>) -> Accepted {
@@ -402,7 +402,7 @@ impl Partition {
             return Ok(None);
         };
         let accepted = self.accept_marker(log, epoch, appended)?;
-        self.traffic.aborted_orphans.increment(1);
+        self.naming.load().traffic.aborted_orphans.increment(1);
         let OpenTransaction { pair, first_offset } = orphan;
         tracing::warn!(
             partition = %self, producer = %pair.id, epoch = %pair.epoch, %first_offset,
@@ -429,7 +429,7 @@ impl Partition {
         let commit =
             self.finish_append(log, leader_epoch, awaited, Growth::of(!duplicate, None))?;
         if !duplicate {
-            self.traffic.produced_batches.increment(1);
+            self.naming.load().traffic.produced_batches.increment(1);
         }
         Ok(AcceptedMarker { number, epoch, commit })
     }
@@ -476,7 +476,10 @@ impl Partition {
             self.finish_append(guard, epoch, awaited, Growth::of(log_end > old_end, None))?;
         appended.map_err(failed)?;
         for (bytes, records) in batches.sizes() {
-            self.traffic.produced(bytes as u64, u64::try_from(records).unwrap_or_default());
+            self.naming
+                .load()
+                .traffic
+                .produced(bytes as u64, u64::try_from(records).unwrap_or_default());
         }
         Ok(AcceptedMirrored { epoch, log_end, commit })
     }
@@ -528,7 +531,7 @@ impl Partition {
             is_mirror = false;
         }
         if is_mirror {
-            return Err(PartitionError::ReadOnlyMirror { topic: self.topic().clone() });
+            return Err(PartitionError::ReadOnlyMirror { topic: self.topic() });
         }
         Ok(())
     }
@@ -674,7 +677,7 @@ impl Partition {
             self.directory.metrics().made_in_append.increment(unprepared_appends);
         }
         if committed > 0 {
-            self.traffic.acknowledged_batches.increment(committed);
+            self.naming.load().traffic.acknowledged_batches.increment(committed);
         }
         Ok(())
     }

@@ -185,7 +185,7 @@ impl Partition {
             log.expire_producers(now);
             log.thin_append_times(now);
         }
-        self.traffic.displaced_producers.increment(log.take_displaced_producers());
+        self.naming.load().traffic.displaced_producers.increment(log.take_displaced_producers());
         if !self.leads_in(LeaderEpoch::FIRST) {
             // A follower deletes the same records as its leader.
             self.head.confirm(Offset::ZERO);

@@ -272,7 +272,7 @@ impl Partition {
             aborted.clear();
         }
         let records = read.map(|read| {
-            let traffic = Arc::clone(self.traffic.figures());
+            let traffic = Arc::clone(self.naming.load().traffic.figures());
             Box::new(FetchedRecords { read, remote, is_from_follower: false, traffic })
         });
         Ok(Fetched {

@@ -1,0 +1,29 @@
+//! The name of a replica's topic, with the series that have this name as their label.
+//!
+//! A topic gets another name when it enters or leaves the trash, and when a restored topic
+//! displaces it. Everything else in a replica goes by the topic's id.
+
+use thalweg_metrics::{Metrics, PartitionMetrics, TopicSeries};
+use thalweg_protocol::{PartitionIndex, TopicName};
+
+#[derive(Debug)]
+pub struct Naming {
+    pub(crate) topic: TopicName,
+    pub(crate) traffic: TopicSeries,
+    pub(crate) figures: Option<PartitionMetrics>,
+}
+
+impl Naming {
+    pub fn new(topic: &TopicName, partition: PartitionIndex, metrics: &Metrics) -> Self {
+        Self {
+            topic: topic.clone(),
+            traffic: metrics.topic(topic),
+            figures: Some(metrics.partition(topic, partition)),
+        }
+    }
+
+    /// For a topic in the trash. The number of series is limited, and live topics need them.
+    pub fn without_series(topic: &TopicName) -> Self {
+        Self { topic: topic.clone(), traffic: TopicSeries::unlisted(), figures: None }
+    }
+}
