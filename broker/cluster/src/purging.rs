@@ -6,6 +6,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
+use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::{TimestampMs, TopicId};
 
 use crate::controller::Rules;
@@ -128,6 +129,9 @@ fn choose_expired(candidates: &mut [Candidate<'_>], expiry_time: Option<Timestam
 /// spares tiered topics, and the smallest topics once they together take less than a hundredth of
 /// the capacity.
 fn choose_for_space(candidates: &mut [Candidate<'_>], disk: &TrashOnDisk) {
+    if planted(Defect::KeepTrashOnFullDisk) {
+        return;
+    }
     let bytes_of = |topic: &Topic| disk.bytes.get(&topic.id).copied().unwrap_or(0);
     let mut freed: u64 = 0;
     let mut open = Vec::new();

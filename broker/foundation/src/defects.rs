@@ -493,6 +493,16 @@ defects! {
     TrustSourceAddress = "trust-source-address",
     /// Look a leader epoch of the source up among the epochs of the mirror.
     LookUpForeignEpoch = "look-up-foreign-epoch",
+    /// Forget the offsets and saves of a topic in the trash when a newer topic takes its name.
+    ForgetTrashedOffsets = "forget-trashed-offsets",
+    /// Give up the markers for a topic in the trash.
+    SkipMarkersInTrash = "skip-markers-in-trash",
+    /// Purge a topic that was restored since the decision to purge it.
+    PurgeRestoredTopic = "purge-restored-topic",
+    /// Keep the expiries of the trash in metadata that may lack a restore.
+    KeepExpiriesOfTrash = "keep-expiries-of-trash",
+    /// Purge nothing for a full disk.
+    KeepTrashOnFullDisk = "keep-trash-on-full-disk",
     /// Go on copying while too many bytes of a tiered mirror wait for their upload.
     IgnoreFullMirror = "ignore-full-mirror",
 }

@@ -26,7 +26,7 @@ pub(crate) struct OffsetTopics {
 struct OffsetTopic {
     /// The number of its offsets in all groups.
     offsets: usize,
-    /// Its name, unless it was missing already when its offsets were loaded.
+    /// Its last name outside the trash, unless it was missing already when its offsets were loaded.
     name: Option<Name>,
 }
 
@@ -54,19 +54,29 @@ impl OffsetTopics {
         if let Some(topic) = self.by_id.get_mut(&id)
             && topic.name.is_none()
         {
-            topic.name = topics.name_of(id).map(Name::from);
+            topic.name = last_name(id, topics);
         }
     }
 
     pub(crate) fn remember_names(&mut self, topics: &dyn Topics) {
         for (id, topic) in &mut self.by_id {
-            topic.name = topics.name_of(*id).map(Name::from);
+            topic.name = last_name(*id, topics);
         }
     }
 
-    /// Whether the topic has offsets, but no remembered name.
-    pub(crate) fn lacks_name(&self, id: TopicId) -> bool {
-        self.by_id.get(&id).is_some_and(|topic| topic.name.is_none())
+    /// Remembers the current names of the changed topics. Returns whether a topic with offsets had
+    /// another name, or no remembered name.
+    pub(crate) fn follow_names(&mut self, changes: &TopicChanges, topics: &dyn Topics) -> bool {
+        let mut has_new_name = false;
+        for name in &changes.names {
+            let topic = topics.named(name).and_then(|facts| self.by_id.get_mut(&facts.id));
+            if let Some(topic) = topic.filter(|topic| topic.name.as_deref() != Some(name.as_str()))
+            {
+                topic.name = Some(Name::from(name.as_str()));
+                has_new_name = true;
+            }
+        }
+        has_new_name
     }
 
     /// The deleted topics whose names these changes have given to newer topics.
@@ -87,7 +97,7 @@ impl OffsetTopics {
 
     /// Notes which topics are missing now. Returns those that count as deleted.
     pub(crate) fn note_absent(&mut self, topics: &dyn Topics, now: Monotonic) -> HashSet<TopicId> {
-        let is_missing = |id: &TopicId| topics.with_id(*id).is_none();
+        let is_missing = |id: &TopicId| topics.with_id(*id).is_none() && !topics.is_trashed(*id);
         self.absent.retain(|id, _| self.by_id.contains_key(id) && is_missing(id));
         for id in self.by_id.keys().copied().filter(is_missing) {
             self.absent.entry(id).or_insert(now);
@@ -95,4 +105,8 @@ impl OffsetTopics {
         let deleted = self.absent.iter().filter(|(_, since)| now.since(**since) >= ABSENT_MAX);
         deleted.map(|(id, _)| *id).collect()
     }
+}
+
+fn last_name(id: TopicId, topics: &dyn Topics) -> Option<Name> {
+    topics.name_of(id).or_else(|| topics.trashed_name(id)).map(Name::from)
 }

@@ -17,7 +17,7 @@ use crate::limits::{
     check_count, check_group, check_group_limit, check_named_group, check_offset_limit,
     check_written, needs_upgrade, shortened,
 };
-use crate::options::GroupContext;
+use crate::options::{GroupContext, Topics};
 use crate::partitions::Partitions;
 use crate::queue::{follow_topic_names, forget_topic_names};
 use crate::record::{Name, Record};
@@ -249,8 +249,9 @@ pub(crate) fn delete_offsets(
 }
 
 /// Deletes the offsets that nobody has used for longer than the retention time: those of groups
-/// without members, and those of former topics.
-pub(crate) fn expire_offsets(groups: &mut Groups, expiry_time: TimestampMs) {
+/// without members, and those of former topics. Nobody can use the offsets of a topic in the
+/// trash, so they stay.
+pub(crate) fn expire_offsets(groups: &mut Groups, expiry_time: TimestampMs, topics: &dyn Topics) {
     let mut expired = Vec::new();
     for (name, group) in groups.table.iter().filter(|(_, group)| !group.is_queue()) {
         let kept = groups.options.retention_of(name);
@@ -267,7 +268,8 @@ pub(crate) fn expire_offsets(groups: &mut Groups, expiry_time: TimestampMs) {
                 && groups.pending_offsets.list(name, at).is_empty()
         };
         for (at, offset) in &group.offsets {
-            if is_old(offset.commit_time) && (is_abandoned || is_left(*at)) {
+            let is_unused = is_old(offset.commit_time) && (is_abandoned || is_left(*at));
+            if is_unused && !topics.is_trashed(at.topic) {
                 expired.push((Arc::clone(name), *at));
             }
         }
@@ -275,7 +277,7 @@ pub(crate) fn expire_offsets(groups: &mut Groups, expiry_time: TimestampMs) {
     forget_all(groups, expired);
 }
 
-/// Deletes the offsets of deleted topics.
+/// Deletes the offsets of deleted topics that cannot be restored.
 pub(crate) fn expire_topics(groups: &mut Groups, context: &GroupContext<'_>) {
     if context.topics.may_be_incomplete() {
         return;

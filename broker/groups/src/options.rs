@@ -96,7 +96,7 @@ pub struct TopicFacts {
 /// The difference between two states of [`Topics`], as far as it matters to groups.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TopicChanges {
-    /// The topics that were created, deleted or extended.
+    /// The names whose topics were created, deleted, restored, renamed or extended.
     pub names: BTreeSet<String>,
     /// Whether an ACL was added or removed.
     pub has_new_acls: bool,
@@ -109,6 +109,9 @@ impl TopicChanges {
 }
 
 /// The current topics of the cluster.
+///
+/// A topic in the trash counts as deleted, and has neither facts nor a name. It may return, though,
+/// so its offsets, saves and transactions stay until its purge.
 pub trait Topics: Sync {
     fn named(&self, name: &str) -> Option<TopicFacts>;
 
@@ -119,6 +122,15 @@ pub trait Topics: Sync {
     /// Whether the topic was deleted. One that is only missing may be newer than this broker's
     /// metadata.
     fn was_deleted(&self, id: TopicId) -> bool;
+
+    /// The former name of a topic that is in the trash.
+    fn trashed_name(&self, _: TopicId) -> Option<&str> {
+        None
+    }
+
+    fn is_trashed(&self, id: TopicId) -> bool {
+        self.trashed_name(id).is_some()
+    }
 
     /// Whether the metadata has lost changes, so that a missing topic may return with a newer copy
     /// of the metadata.

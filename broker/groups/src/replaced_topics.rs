@@ -5,11 +5,14 @@
 //! entry for the same partition of the new one: the group reads that partition, and has committed
 //! nothing. Its next member starts as in any new topic. Queues follow the names that they store, in
 //! `queue/topic_names.rs`.
+//!
+//! While the old topic is in the trash, its offsets stay beside the empty entries.
 
 use std::sync::Arc;
 
 use thalweg_protocol::TopicPartition;
 
+use crate::group::Group;
 use crate::options::{GroupContext, TopicChanges, TopicFacts};
 use crate::queue::follow_changed_topic_names;
 use crate::record::{Name, Record};
@@ -38,7 +41,7 @@ pub(crate) fn follow_replaced_topics(
         if let Some(newer) = replaced.get(&at.topic) {
             read_replacement(groups, &name, at, *newer, context);
         }
-        groups.forget_offset(&name, at);
+        groups.forget_replaced_offset(&name, at, context);
     }
 }
 
@@ -53,7 +56,8 @@ fn read_replacement(
 ) {
     let replacement = TopicPartition::new(newer.id, at.partition);
     let exists = usize::try_from(at.partition.get()).is_ok_and(|it| it < newer.partitions);
-    let group = groups.table.get(name).filter(|group| !group.departures.contains_key(&at.topic));
+    let reads = |group: &&Group| !group.is_queue() && !group.departures.contains_key(&at.topic);
+    let group = groups.table.get(name).filter(reads);
     if exists && group.is_some_and(|group| !group.offsets.contains_key(&replacement)) {
         let none = CommittedOffset { commit_time: context.wall, ..CommittedOffset::NONE };
         groups.write(Record::Offset(Arc::clone(name), replacement, Some(none)));

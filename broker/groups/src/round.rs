@@ -112,7 +112,7 @@ pub(crate) fn topics_changed(
 pub(crate) fn clean(groups: &mut Groups, context: &GroupContext<'_>) -> Round {
     note_all_departures(groups, context);
     if let Some(time) = context.expiry_time() {
-        offsets::expire_offsets(groups, time);
+        offsets::expire_offsets(groups, time, context.topics);
     }
     offsets::expire_topics(groups, context);
     queue::follow_all_topic_names(groups, context);

@@ -279,6 +279,23 @@ impl Groups {
         }
     }
 
+    /// Forgets an offset in a topic whose name belongs to another topic now, unless the old topic
+    /// can be restored.
+    pub(crate) fn forget_replaced_offset(
+        &mut self,
+        name: &Name,
+        at: TopicPartition,
+        context: &GroupContext<'_>,
+    ) {
+        let mut may_return = context.topics.is_trashed(at.topic);
+        if planted(Defect::ForgetTrashedOffsets) {
+            may_return = false;
+        }
+        if !may_return {
+            self.forget_offset(name, at);
+        }
+    }
+
     /// Deletes the saves of a queue partition. The tombstone of the snapshot comes first, and ends
     /// them all.
     pub(crate) fn forget_saves(&mut self, name: &Name, at: TopicPartition) {

@@ -296,7 +296,7 @@ impl Lag {
                     records: position.lag_records.unsigned_abs(),
                     age: age_ms.map(|ms| Duration::from_millis(ms.unsigned_abs())),
                 };
-                Some((position, (image.topic(at.topic)?.name.clone(), at.partition, lag)))
+                Some((position, (image.live_topic(at.topic)?.name.clone(), at.partition, lag)))
             };
             let (positions, known): (Vec<_>, Vec<_>) =
                 group.offsets.iter().enumerate().filter_map(lag).unzip();

@@ -49,3 +49,4 @@ pub use restored::RestoredOffset;
 pub(crate) use restored::restored_shards;
 pub use service::{Coordinator, CoordinatorOptions, Listing};
 pub use thalweg_groups::*;
+pub use topics::changes_between;

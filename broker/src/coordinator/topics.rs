@@ -1,6 +1,7 @@
 //! Provides groups with the cluster's topics, from the metadata image and the logs that this broker
 //! leads.
 
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::sync::Arc;
 
@@ -23,15 +24,21 @@ fn facts(topic: &Topic) -> TopicFacts {
 }
 
 /// The changes between two images that matter to groups. New leaders and settings do not.
-pub(super) fn changes_between(old: &Image, new: &Image) -> TopicChanges {
-    let size = |topic: &Arc<Topic>| topic.partitions.len();
-    let resized =
-        new.changed_topics(old).filter(|change| change.old.map(size) != change.new.map(size));
-    let topics = resized.filter_map(|change| change.new.or(change.old));
-    TopicChanges {
-        names: topics.map(|topic| topic.name.as_str().to_owned()).collect(),
-        has_new_acls: old.access().acls() != new.access().acls(),
+pub fn changes_between(old: &Image, new: &Image) -> TopicChanges {
+    let mut names = BTreeSet::new();
+    for change in new.changed_topics(old) {
+        let before = change.old.and_then(|topic| name_and_size(topic));
+        let after = change.new.and_then(|topic| name_and_size(topic));
+        if before != after {
+            names.extend(before.into_iter().chain(after).map(|(name, _)| name.to_owned()));
+        }
     }
+    TopicChanges { names, has_new_acls: old.access().acls() != new.access().acls() }
+}
+
+/// `None` for a topic in the trash.
+fn name_and_size(topic: &Topic) -> Option<(&str, usize)> {
+    (!topic.is_trashed()).then(|| (topic.name.as_str(), topic.partitions.len()))
 }
 
 impl Topics for ImageTopics {
@@ -40,16 +47,20 @@ impl Topics for ImageTopics {
     }
 
     fn with_id(&self, id: TopicId) -> Option<TopicFacts> {
-        self.image.topic(id).map(|topic| facts(topic))
+        self.image.live_topic(id).map(|topic| facts(topic))
     }
 
     fn name_of(&self, id: TopicId) -> Option<&str> {
-        self.image.topic(id).map(|topic| topic.name.as_str())
+        self.image.live_topic(id).map(|topic| topic.name.as_str())
     }
 
     fn was_deleted(&self, id: TopicId) -> bool {
         // Most topics exist, and the list of deleted ones may be long.
-        self.image.topic(id).is_none() && self.image.was_deleted(id)
+        self.image.topic(id).map_or_else(|| self.image.was_deleted(id), |topic| topic.is_trashed())
+    }
+
+    fn trashed_name(&self, id: TopicId) -> Option<&str> {
+        Some(self.image.topic(id)?.trashed.as_ref()?.name.as_str())
     }
 
     fn may_be_incomplete(&self) -> bool {
@@ -61,7 +72,7 @@ impl Topics for ImageTopics {
     }
 
     fn each(&self, visit: &mut dyn FnMut(&str, TopicFacts)) {
-        for topic in self.image.topics().filter(|topic| !topic.internal) {
+        for topic in self.image.live_topics().filter(|topic| !topic.internal) {
             visit(topic.name.as_str(), facts(topic));
         }
     }

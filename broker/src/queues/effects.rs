@@ -192,7 +192,8 @@ impl Executor {
         let entry = entry
             .filter(|it| it.leader != BrokerId::NONE)
             .ok_or_else(|| invalid("has no leader"))?;
-        let topic = image.topic(source.topic).map(|it| it.name.to_string()).unwrap_or_default();
+        let topic =
+            image.topic(source.topic).map(|it| it.public_name().to_string()).unwrap_or_default();
         let call = ShardCall::AppendLetters {
             target: TopicPartition::new(target.id, entry.index),
             letters: Letters { group, topic, partition: source.partition, letters },

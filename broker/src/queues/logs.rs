@@ -22,6 +22,12 @@ pub struct LedLogs<'a> {
 impl Logs for LedLogs<'_> {
     fn facts(&self, at: TopicPartition) -> Result<LogFacts, ApiError> {
         let topic = self.image.topic(at.topic);
+        // The queue drops its state as after a change of leaders, and opens the saved state again
+        // if the topic is restored.
+        if topic.is_some_and(|topic| topic.is_trashed()) {
+            let message = format!("there is no topic with id {}", at.topic);
+            return Err(ApiError::new(ErrorCode::UnknownTopic, message));
+        }
         let entry = self.image.partition(at);
         let leader_epoch = entry.map_or(LeaderEpoch::FIRST, |it| it.leader_epoch);
         let unclean_epoch = entry.map_or(LeaderEpoch::UNCHECKED, |it| it.unclean_epoch);

@@ -6,6 +6,7 @@
 use std::sync::Arc;
 
 use thalweg_base::config::TopicConfig;
+use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::mirror::MIRROR_FIRST_EPOCH;
 use thalweg_protocol::{TimestampMs, TopicId};
 
@@ -102,7 +103,11 @@ pub(crate) fn purge(
     id: TopicId,
     seen: &Trashed,
 ) -> Result<(Vec<Record>, TopicId), Refusal> {
-    if image.topic(id).and_then(|topic| topic.trashed.as_ref()) != Some(seen) {
+    let mut is_unchanged = image.topic(id).and_then(|topic| topic.trashed.as_ref()) == Some(seen);
+    if planted(Defect::PurgeRestoredTopic) {
+        is_unchanged = image.topic(id).is_some();
+    }
+    if !is_unchanged {
         return Err(Refusal::NotInTrash { id });
     }
     Ok((vec![TopicDeleted { topic: id }.into()], id))
@@ -111,6 +116,9 @@ pub(crate) fn purge(
 /// Leaves the purge of all topics in the trash to an operator. This is for metadata that may lack
 /// the last changes, and so the restore of such a topic.
 pub(super) fn remove_expiries(image: &Image) -> Vec<Record> {
+    if planted(Defect::KeepExpiriesOfTrash) {
+        return Vec::new();
+    }
     let without_expiry = |(topic, trashed): (&Arc<Topic>, &Trashed)| {
         let trashed = Some(Trashed { expiry: None, ..trashed.clone() });
         Record::from(TopicRenamed { topic: topic.id, name: topic.name.clone(), trashed })

@@ -3,6 +3,9 @@
 //! A topic that is deleted and created again stays in its queues, and begins at offset 0. Offsets
 //! belong to a topic id, and the metadata forgets the name of a deleted topic. So a queue stores
 //! the names, which outlast a load and the old offsets.
+//!
+//! A topic in the trash keeps its offsets and saves, also after a newer topic has taken its name.
+//! Once it is restored, the queue has both topics, each under its current name.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -26,9 +29,8 @@ pub(crate) fn follow_changed_topic_names(
     changes: &TopicChanges,
     context: &GroupContext<'_>,
 ) {
-    // A queue lacks the name of a topic that was missing when its offsets were loaded.
-    let mut existing = changes.names.iter().filter_map(|name| context.topics.named(name));
-    let may_lack_name = existing.any(|facts| groups.table.offset_topics.lacks_name(facts.id));
+    // A queue lacks the name of a topic that was renamed, or missing when its offsets were loaded.
+    let may_lack_name = groups.table.offset_topics.follow_names(changes, context.topics);
     let is_concerned = |queue: &Group| {
         may_lack_name || queue.topic_names.keys().any(|name| changes.names.contains(&**name))
     };
@@ -59,11 +61,12 @@ pub(crate) fn follow_topic_names(groups: &mut Groups, name: &Name, context: &Gro
     let with_offsets: BTreeSet<_> = queue.offsets.keys().map(|at| at.topic).collect();
     for (topic, id) in stored.clone() {
         let is_deleted = topics.was_deleted(id);
+        let is_renamed = topics.name_of(id).is_some_and(|current| current != &*topic);
         if let Some(newer) = topics.named(&topic).filter(|_| is_deleted) {
             replace_topic(groups, name, id, newer, context);
             groups.write(Record::QueueTopic(Arc::clone(name), Arc::clone(&topic), Some(newer.id)));
             stored.insert(topic, newer.id);
-        } else if !is_deleted && !with_offsets.contains(&id) {
+        } else if is_renamed || !is_deleted && !with_offsets.contains(&id) {
             stored.remove(&topic);
             groups.write(Record::QueueTopic(Arc::clone(name), topic, None));
         }
@@ -97,7 +100,7 @@ fn replace_topic(
         groups.write(Record::Offset(Arc::clone(name), at, Some(first)));
     }
     for at in gone {
-        groups.forget_offset(name, at);
+        groups.forget_replaced_offset(name, at, context);
     }
 }
 

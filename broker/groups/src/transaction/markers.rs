@@ -66,8 +66,16 @@ impl Transactions {
     }
 
     /// Whether a topic was deleted, so that it needs no markers. A missing topic may be newer than
-    /// this broker's metadata.
+    /// this broker's metadata. A topic in the trash needs its markers: a committed transaction
+    /// would be aborted there as an orphan.
     fn is_gone(&mut self, topic: TopicId, context: &GroupContext<'_>) -> bool {
+        let mut may_return = context.topics.is_trashed(topic);
+        if planted(Defect::SkipMarkersInTrash) {
+            may_return = false;
+        }
+        if may_return {
+            return false;
+        }
         if context.topics.was_deleted(topic) {
             return true;
         }

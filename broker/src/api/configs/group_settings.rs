@@ -104,7 +104,14 @@ async fn check_dead_letters(
     let image = services.metadata.image();
     // The offsets of a deleted topic stay for a minute.
     let mut existing = topics.into_iter().filter(|id| !image.was_deleted(*id));
-    existing.try_for_each(|id| view.require_by_id(Operation::Read, id))
+    existing.try_for_each(|id| match image.topic(id) {
+        // The queue continues in a topic of the trash once that topic is restored.
+        Some(topic) if topic.is_trashed() => {
+            let name = topic.public_name().as_str();
+            view.require_concealed(Operation::Read, name, "a deleted topic of the queue")
+        }
+        _ => view.require_by_id(Operation::Read, id),
+    })
 }
 
 fn shown(value: Option<&String>) -> String {

@@ -20,6 +20,7 @@ mod queues;
 mod records;
 pub mod rules;
 pub mod sim;
+mod trash;
 mod viewers;
 pub mod world;
 

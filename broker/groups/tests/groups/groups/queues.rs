@@ -14,10 +14,10 @@ use super::world::at;
 
 const OPEN: QueueStep = QueueStep::Open { leader_epoch: LeaderEpoch::FIRST, may_add_topic: false };
 
-type Event = (&'static str, fn(&mut Tester));
+pub type Event = (&'static str, fn(&mut Tester));
 
 /// Everything that may happen in a shard between the deletion of a topic and the next open.
-const EVENTS: [Event; 5] = [
+pub const EVENTS: [Event; 5] = [
     ("nothing", |_| {}),
     ("a tick", Tester::look),
     ("a load", Tester::reload),
@@ -34,7 +34,7 @@ const EVENTS: [Event; 5] = [
 ];
 
 /// Creates the topic `t` with one partition, and the queue `g` at its offset 5.
-fn create_queue(tester: &mut Tester) -> TopicId {
+pub fn create_queue(tester: &mut Tester) -> TopicId {
     let topic = tester.topic("t", 1);
     let item = CommitItem {
         partition: at(topic, 0),
@@ -54,7 +54,7 @@ fn create_queue(tester: &mut Tester) -> TopicId {
     topic
 }
 
-fn call(partition: TopicPartition, step: QueueStep) -> Request {
+pub fn call(partition: TopicPartition, step: QueueStep) -> Request {
     Request::Queue(QueueCall { group: "g".to_owned(), steps: vec![(partition, step)] })
 }
 
@@ -64,7 +64,7 @@ fn reply(answer: Answer) -> QueueReply {
 }
 
 /// `None` if the topic does not belong to the queue.
-fn open(tester: &mut Tester, partition: TopicPartition) -> Option<Basis> {
+pub fn open(tester: &mut Tester, partition: TopicPartition) -> Option<Basis> {
     match reply(tester.ask(call(partition, OPEN)).unwrap()).outcomes.remove(0) {
         StepOutcome::Opened { state } => Some(state.basis),
         StepOutcome::ForeignTopic => None,

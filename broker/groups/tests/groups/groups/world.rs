@@ -22,6 +22,8 @@ pub struct World {
     pub describable: Vec<(&'static str, TopicId)>,
     pub may_be_incomplete: bool,
     deleted: BTreeSet<TopicId>,
+    /// The deleted topics that can be restored, each with its former name.
+    trash: BTreeMap<TopicId, (String, Topic)>,
     made: u128,
     /// The topics that have changed since [`Self::take_changes`], and the ACLs at that time.
     changed: BTreeSet<String>,
@@ -43,6 +45,29 @@ impl World {
         let topic = self.topics.remove(name).unwrap();
         self.deleted.insert(topic.id);
         self.changed.insert(name.to_owned());
+    }
+
+    pub fn put_into_trash(&mut self, name: &str) {
+        let topic = self.topics[name].clone();
+        self.delete(name);
+        self.trash.insert(topic.id, (name.to_owned(), topic));
+    }
+
+    pub fn restore(&mut self, id: TopicId, name: &str) {
+        let (_, topic) = self.trash.remove(&id).unwrap();
+        self.deleted.remove(&id);
+        assert!(self.topics.insert(name.to_owned(), topic).is_none(), "{name} is taken");
+        self.changed.insert(name.to_owned());
+    }
+
+    pub fn rename(&mut self, name: &str, new_name: &str) {
+        let id = self.topics[name].id;
+        self.put_into_trash(name);
+        self.restore(id, new_name);
+    }
+
+    pub fn purge(&mut self, id: TopicId) {
+        self.trash.remove(&id).unwrap();
     }
 
     pub fn grow(&mut self, name: &str, partitions: usize) {
@@ -113,6 +138,10 @@ impl Topics for World {
 
     fn was_deleted(&self, id: TopicId) -> bool {
         self.deleted.contains(&id)
+    }
+
+    fn trashed_name(&self, id: TopicId) -> Option<&str> {
+        self.trash.get(&id).map(|(name, _)| name.as_str())
     }
 
     fn each(&self, visit: &mut dyn FnMut(&str, TopicFacts)) {

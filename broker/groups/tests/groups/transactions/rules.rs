@@ -221,6 +221,19 @@ fn deleted_topic_needs_no_marker() {
 }
 
 #[test]
+fn topic_in_the_trash_needs_its_markers_until_the_purge() {
+    let mut tester = ending();
+    tester.world.put_into_trash("t");
+    for _ in 0..2 {
+        tester.wait(HOUR);
+        assert_eq!(tester.describe().state, TransactionState::PrepareCommit);
+    }
+    tester.world.purge(partition(0).topic);
+    tester.wait(250);
+    assert_eq!(tester.describe().state, TransactionState::CompleteCommit);
+}
+
+#[test]
 fn missing_topic_counts_as_deleted_only_with_a_lease() {
     let mut tester = ending();
     tester.world.topics.remove("t");
