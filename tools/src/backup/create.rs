@@ -9,9 +9,10 @@ use std::collections::BTreeMap;
 use clap::Args;
 use clap_complete::ArgValueCandidates;
 use thalweg_broker::base::ProblemKind;
-use thalweg_client::{Admin, AdminError, CallError, ClusterId, TopicName};
+use thalweg_client::{Admin, AdminError, CallError, ClusterId, TimestampMs, TopicName};
 use thalweg_operations::clock::wall_clock;
 use thalweg_operations::failure::Failure;
+use thalweg_operations::timestamp;
 use thalweg_operations::topics::count_hidden;
 use thalweg_operations::values::{count, size};
 use thalweg_protocol::ErrorCode;
@@ -19,11 +20,13 @@ use thalweg_protocol::native::SCHEMAS_TOPIC;
 
 use super::copy::{Run, Source};
 use super::decided::await_markers;
+use super::earlier::Keeping;
 use super::folder::Folder;
 use super::inventory::{Inventory, export_access};
 use super::journal::Journal;
 use super::location::Location;
-use super::manifest::{Manifest, Partition, PartitionRef, Topic};
+use super::losses::{self, DroppedRecords, dropped_records};
+use super::manifest::{EarlierState, Manifest, Partition, PartitionRef, Topic};
 use super::progress::Progress;
 use super::schemas::FORBIDDEN_WARNING;
 use super::summary::{Summary, first_names};
@@ -40,7 +43,8 @@ const WITHOUT_REMOTE_WARNING: &str = "warning: the older records of tiered topic
 #[command(
     after_help = "The folder or prefix must be empty, missing, or an earlier backup of this cluster.\n\
     A later run copies only new records, except those of compacted topics. Records \
-    that the cluster has deleted, such as by retention, leave the backup, too.\n\
+    that the cluster has deleted, such as by retention, leave the backup, too. \
+    If a command has deleted them, the state before that run stays for seven days: see `thalweg backup list`.\n\
     A run that fails or is interrupted leaves the former backup as it was, and the next run continues its work."
 )]
 #[expect(clippy::struct_excessive_bools, reason = "independent options")]
@@ -64,6 +68,8 @@ pub(crate) struct CreateArgs {
     #[arg(long)]
     skip_damaged: bool,
     #[command(flatten)]
+    keeping: Keeping,
+    #[command(flatten)]
     location: Location,
     #[command(flatten)]
     connect: Connect,
@@ -74,8 +80,7 @@ impl CreateArgs {
         let runtime = runtime()?;
         let admin = runtime.block_on(async { self.connect.client() })?.admin();
         let cluster = runtime.block_on(admin.cluster_id())?;
-        let given_timeout = self.connect.timeout_source.is_given.then_some(self.connect.timeout);
-        let (folder, former) = self.location.open_to_write(given_timeout)?;
+        let (folder, former) = self.open()?;
         let former = former.as_ref();
         check_cluster(&folder, former, cluster)?;
         check_metadata(runtime.block_on(has_lost_metadata(&admin)), former.is_some(), console)?;
@@ -125,7 +130,7 @@ impl CreateArgs {
             partitions: partitions.by_ref().take(described.partitions.len()).collect(),
             ..topic
         });
-        let manifest = Manifest {
+        let mut manifest = Manifest {
             cluster,
             run: number,
             started_at,
@@ -136,17 +141,51 @@ impl CreateArgs {
                 .map(|access| folder.write_access(number, access))
                 .transpose()?,
             settings: inventory.settings.unwrap_or_default(),
+            earlier: Vec::new(),
         };
-        folder.commit(&manifest)?;
-        note_newer_format(former, &manifest, console);
-        note_dropped_records(former, &manifest, console);
-
         let mut summary = Summary::of(&manifest, access.as_ref());
+        summary.kept_state = self.commit(&run, former, &mut manifest, console)?;
         summary.copied_bytes = Some(progress.bytes());
         if !summary.without_remote.is_empty() {
             console.note(WITHOUT_REMOTE_WARNING);
         }
         summary.print(&format!("copied {} to {folder}", size(progress.bytes())), console)
+    }
+
+    /// The backup, and its manifest without the expired states.
+    fn open(&self) -> Result<(Folder, Option<Manifest>), Failure> {
+        let given_timeout = self.connect.timeout_source.is_given.then_some(self.connect.timeout);
+        let (folder, mut former) = self.location.open_to_write(given_timeout)?;
+        if let Some(former) = &mut former {
+            self.keeping.expire(&mut former.earlier, wall_clock().get());
+        }
+        Ok((folder, former))
+    }
+
+    /// Makes `manifest` the current state. Returns the number of `former`, if it stays as an
+    /// earlier state.
+    fn commit(
+        &self,
+        run: &Run<'_>,
+        former: Option<&Manifest>,
+        manifest: &mut Manifest,
+        console: &Console,
+    ) -> Result<Option<u32>, Failure> {
+        let Some(former) = former else { return run.folder.commit(manifest).map(|()| None) };
+        if !self.keeping.is_off() {
+            let now = wall_clock().get();
+            let losses = losses::find(run, former, manifest, now)?;
+            manifest.earlier = self.keeping.states_after(former, losses, now);
+        }
+        run.folder.commit(manifest)?;
+        note_newer_format(former, manifest, console);
+        note_dropped_records(former, manifest, console);
+        let kept = manifest.earlier.last().filter(|state| state.backup.run == former.run);
+        if let Some(kept) = kept {
+            note_kept_state(kept, console);
+            note_displaced_state(former, manifest, console);
+        }
+        Ok(kept.map(|kept| kept.backup.run))
     }
 
     async fn warn_of_hidden_topics(&self, admin: &Admin, console: &Console) {
@@ -283,9 +322,10 @@ fn warn(mut unfinished_commits: Vec<String>, inventory: &Inventory, console: &mu
     }
 }
 
-fn note_newer_format(former: Option<&Manifest>, manifest: &Manifest, console: &Console) {
+fn note_newer_format(former: &Manifest, manifest: &Manifest, console: &Console) {
+    let before = former.format();
     let format = manifest.format();
-    if let Some(before) = former.map(Manifest::format).filter(|before| *before < format) {
+    if before < format {
         console.note(&format!(
             "note: the backup now has format {format} instead of {before}, so an earlier release may refuse to restore it"
         ));
@@ -294,29 +334,39 @@ fn note_newer_format(former: Option<&Manifest>, manifest: &Manifest, console: &C
 
 /// Names the records that have left the backup because the log start has risen. Retention is the
 /// usual cause, so this is no warning.
-fn note_dropped_records(former: Option<&Manifest>, manifest: &Manifest, console: &Console) {
-    let Some(former) = former else { return };
-    let before: BTreeMap<_, _> =
-        former.partitions().map(|entry| (entry.at, entry.partition)).collect();
-    let mut dropped = Vec::new();
-    for PartitionRef { topic, at, partition } in manifest.partitions() {
-        let Some(copied) = before.get(&at) else { continue };
-        let first = copied.log_start;
-        let end = partition.remote_start.unwrap_or(partition.log_start).min(copied.log_end);
-        if first < end {
-            dropped.push(format!(
-                "{}:{} (offsets {first} to {})",
-                topic.name,
-                at.partition,
-                end - 1
-            ));
-        }
-    }
+fn note_dropped_records(former: &Manifest, manifest: &Manifest, console: &Console) {
+    let named = |records: &DroppedRecords<'_>| {
+        let PartitionRef { topic, at, .. } = records.former;
+        let first = records.offsets.start;
+        let last = records.offsets.end - 1;
+        format!("{}:{} (offsets {first} to {last})", topic.name, at.partition)
+    };
+    let dropped: Vec<_> = dropped_records(former, manifest).iter().map(named).collect();
     if !dropped.is_empty() {
         console.note(&format!(
             "note: the backup has dropped records that the cluster no longer has, in {}: {}",
             count(dropped.len(), "partition"),
             first_names(&dropped)
+        ));
+    }
+}
+
+fn note_kept_state(kept: &EarlierState, console: &Console) {
+    console.note(&format!(
+        "note: until {}, `thalweg backup restore --state {}` restores the state before this run, which still has: {}",
+        timestamp::print(TimestampMs::new(kept.expires_at)),
+        kept.backup.run,
+        first_names(&kept.losses)
+    ));
+}
+
+/// For a run that has kept a state.
+fn note_displaced_state(former: &Manifest, manifest: &Manifest, console: &Console) {
+    let states = former.earlier.len();
+    if let Some(oldest) = former.earlier.first().filter(|_| manifest.earlier.len() <= states) {
+        console.note(&format!(
+            "note: a backup has at most {states} earlier states, so state {} is gone",
+            oldest.backup.run
         ));
     }
 }

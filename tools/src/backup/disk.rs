@@ -31,6 +31,8 @@ pub(super) struct Disk {
     path: PathBuf,
     /// The number of the last complete run, or 0.
     last_run: u32,
+    /// The number of earlier states in the manifest when the backup was opened.
+    earlier_states: usize,
     /// Exclusive for a writer, shared among readers. A copy of a backup may lack the file.
     _lock: Option<File>,
 }
@@ -78,8 +80,12 @@ impl Disk {
     fn open(path: &Path, lock: Option<File>) -> Result<(Self, Option<Manifest>), Failure> {
         let has_file = path.join(MANIFEST_FILE).exists();
         let manifest = if has_file { read_manifest(path)? } else { None };
-        let disk =
-            Self { path: path.to_owned(), last_run: last_run(manifest.as_ref()), _lock: lock };
+        let disk = Self {
+            path: path.to_owned(),
+            last_run: last_run(manifest.as_ref()),
+            earlier_states: manifest.as_ref().map_or(0, |manifest| manifest.earlier.len()),
+            _lock: lock,
+        };
         // Folders of runs without a manifest are normal only while the first backup is unfinished,
         // and then there is a journal.
         if !has_file && !disk.journal().exists() && !disk.named(is_run)?.is_empty() {
@@ -144,8 +150,12 @@ impl Medium for Disk {
         file.read_exact_at(&mut buffer[start..], range.start).map_err(unreadable(&path))
     }
 
-    /// The lock is held already.
-    fn claim(&self, _: Option<&Manifest>) -> Result<Option<u32>, Failure> {
+    /// The lock is held already. Expired states leave the manifest now, so that their files can
+    /// make space for this run.
+    fn claim(&self, former: Option<&Manifest>) -> Result<Option<u32>, Failure> {
+        if let Some(former) = former.filter(|former| former.earlier.len() < self.earlier_states) {
+            private_file::replace(&self.path.join(MANIFEST_FILE), former.encode())?;
+        }
         Ok(None)
     }
 

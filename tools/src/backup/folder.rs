@@ -108,8 +108,12 @@ fn access_name(run: u32) -> String {
     format!("{}/access", run_folder(run))
 }
 
-/// The names of the files that belong to a backup, without its manifest.
+/// The names of the files that belong to any state of a backup, without its manifest.
 pub(super) fn used_by(manifest: &Manifest) -> HashSet<String> {
-    let segments = manifest.segments().map(|listed| segment_name(listed.at, listed.segment));
-    segments.chain(manifest.access.map(|_| access_name(manifest.run))).collect()
+    let mut used = HashSet::new();
+    for state in manifest.states() {
+        used.extend(state.segments().map(|listed| segment_name(listed.at, listed.segment)));
+        used.extend(state.access.map(|_| access_name(state.run)));
+    }
+    used
 }

@@ -30,7 +30,7 @@ pub(super) const REPLACE_HINT: &str =
 
 /// The content of the manifest's file.
 #[derive(Serialize, Deserialize)]
-struct Envelope<T> {
+struct Envelope<T, S> {
     format: u32,
     #[serde(skip_serializing_if = "Option::is_none")]
     claim: Option<Claim>,
@@ -38,6 +38,29 @@ struct Envelope<T> {
     crc32c: u32,
     /// Only a file with a claim may lack it.
     backup: Option<T>,
+    /// Outside of `backup` and its checksum, so that releases without earlier states still read the
+    /// current state.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    earlier: Option<StoredStates<S>>,
+}
+
+#[derive(Serialize, Deserialize)]
+struct StoredStates<S> {
+    crc32c: u32,
+    states: S,
+}
+
+/// The backup as it was before an update that may have followed a mistake.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(super) struct EarlierState {
+    /// The time of that update. Both times are in milliseconds since 1970.
+    pub(super) replaced_at: i64,
+    /// The first update from this time on drops the state.
+    pub(super) expires_at: i64,
+    /// The things that the update has lost, such as `records of orders`.
+    pub(super) losses: Vec<String>,
+    /// Has no earlier states itself.
+    pub(super) backup: Manifest,
 }
 
 /// In a bucket, marks the run that has begun last, until that run stores its manifest.
@@ -62,7 +85,7 @@ struct Version {
     format: u32,
 }
 
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Manifest {
     #[serde(with = "as_text")]
     pub(super) cluster: ClusterId,
@@ -77,9 +100,12 @@ pub(super) struct Manifest {
     /// The settings that were set for the whole cluster.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(super) settings: BTreeMap<String, String>,
+    /// The oldest state comes first.
+    #[serde(skip)]
+    pub(super) earlier: Vec<EarlierState>,
 }
 
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Topic {
     #[serde(with = "as_text")]
     pub(super) name: TopicName,
@@ -127,7 +153,7 @@ pub(super) struct Segment {
     pub(super) crc32c: u32,
 }
 
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Group {
     pub(super) name: String,
     /// For a queue, these are its start offsets.
@@ -136,13 +162,13 @@ pub(super) struct Group {
     pub(super) queue: Option<Queue>,
 }
 
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Queue {
     /// The settings that were set for the queue.
     pub(super) settings: BTreeMap<String, String>,
 }
 
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct GroupOffset {
     #[serde(with = "as_text")]
     pub(super) topic: TopicName,
@@ -186,19 +212,22 @@ impl StoredManifest {
                 "has format {format}, and this release reads the formats {FIRST_FORMAT} to {THIRD_FORMAT}: use the release that wrote the backup"
             ));
         }
-        let Envelope::<Manifest> { claim, crc32c, backup, .. } =
+        let Envelope::<Manifest, Vec<EarlierState>> { claim, crc32c, backup, earlier, .. } =
             serde_json::from_str(text).map_err(damaged)?;
         let is_intact = match &backup {
-            Some(backup) => backup.checksum() == crc32c,
+            Some(backup) => checksum(backup) == crc32c,
             None => claim.is_some() && crc32c == 0,
         };
-        if !is_intact {
+        if !is_intact || earlier.as_ref().is_some_and(|it| checksum(&it.states) != it.crc32c) {
             return Err(format!(
                 "is damaged, or was edited: its checksum does not match{REPLACE_HINT}"
             ));
         }
+        let earlier = earlier.map(|earlier| earlier.states).unwrap_or_default();
+        let backup = backup.map(|backup| Manifest { earlier, ..backup });
+        let states = backup.iter().flat_map(Manifest::states);
         if let Some(PartitionRef { topic, at, .. }) =
-            backup.iter().flat_map(Manifest::partitions).find(|it| !it.partition.is_gapless())
+            states.flat_map(Manifest::partitions).find(|it| !it.partition.is_gapless())
         {
             let name = &topic.name;
             let index = at.partition;
@@ -238,8 +267,9 @@ impl Manifest {
         if is_newer { SECOND_FORMAT } else { FIRST_FORMAT }
     }
 
-    fn checksum(&self) -> u32 {
-        crc_fast::crc32_iscsi(&serde_json::to_vec(self).expect("all keys are texts"))
+    /// The earlier states, and then the current state.
+    pub(super) fn states(&self) -> impl Iterator<Item = &Self> {
+        self.earlier.iter().map(|state| &state.backup).chain([self])
     }
 
     /// The groups that are queues.
@@ -335,10 +365,16 @@ pub(super) fn last_run(manifest: Option<&Manifest>) -> u32 {
     manifest.map_or(0, |it| it.run)
 }
 
+fn checksum(value: &impl Serialize) -> u32 {
+    crc_fast::crc32_iscsi(&serde_json::to_vec(value).expect("all keys are texts"))
+}
+
 fn encode(backup: Option<&Manifest>, claim: Option<Claim>) -> String {
     let (format, crc32c) =
-        backup.map_or((SECOND_FORMAT, 0), |backup| (backup.format(), backup.checksum()));
-    let envelope = Envelope { format, claim, crc32c, backup };
+        backup.map_or((SECOND_FORMAT, 0), |backup| (backup.format(), checksum(backup)));
+    let states = backup.map(|backup| &backup.earlier).filter(|states| !states.is_empty());
+    let earlier = states.map(|states| StoredStates { crc32c: checksum(states), states });
+    let envelope = Envelope { format, claim, crc32c, backup, earlier };
     serde_json::to_string_pretty(&envelope).expect("all keys are texts") + "\n"
 }
 

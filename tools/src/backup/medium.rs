@@ -43,8 +43,8 @@ pub(super) trait Medium: Sync {
     /// Appends exactly this range of a file to `buffer`.
     fn read(&self, name: &str, range: Range<u64>, buffer: &mut Vec<u8>) -> Result<(), FileError>;
 
-    /// Keeps all other runs from committing. Returns the number of this run, if the medium assigns
-    /// it.
+    /// Keeps all other runs from committing, and stores `former`, which may have lost earlier
+    /// states since it was read. Returns the number of this run, if the medium assigns it.
     fn claim(&self, former: Option<&Manifest>) -> Result<Option<u32>, Failure>;
 
     /// Begins a file of this run. A run may write the same file again.

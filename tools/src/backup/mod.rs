@@ -4,10 +4,10 @@
 //! Owns the format of a backup, which `docs/formats/disk-format.md` describes. Creating a backup is
 //! the work of a client, and changes nothing in the cluster. Restoring it needs no cluster.
 //!
-//! Invariants: a backup is exactly the files that its manifest names; these files never change, and
-//! are synced before the manifest replaces the former one; each partition is a gapless range of its
-//! log below the high watermark, with markers and aborted records. The restore aborts the
-//! transactions that are open at its end.
+//! Invariants: a backup is exactly the files that its manifest names, for the current state and for
+//! earlier states; these files never change, and are synced before the manifest replaces the former
+//! one; each partition is a gapless range of its log below the high watermark, with markers and
+//! aborted records. The restore aborts the transactions that are open at its end.
 
 mod batches;
 mod bucket;
@@ -16,10 +16,13 @@ mod copy;
 mod create;
 mod decided;
 mod disk;
+mod earlier;
 mod folder;
 mod inventory;
 mod journal;
+pub(crate) mod list;
 mod location;
+mod losses;
 mod manifest;
 mod medium;
 mod merge;

@@ -19,6 +19,7 @@ use thalweg_protocol::TopicPartition;
 use thalweg_storage::AppendError;
 
 use super::batches::warn_of_lost_ranges;
+use super::earlier::StateChoice;
 use super::location::Location;
 use super::manifest::{Group, Manifest, PartitionRef, Topic};
 use super::progress::Progress;
@@ -46,12 +47,15 @@ pub(crate) struct RestoreArgs {
     #[arg(long)]
     without_tiering: bool,
     #[command(flatten)]
+    state: StateChoice,
+    #[command(flatten)]
     location: Location,
 }
 
 impl RestoreArgs {
     pub(super) fn run(self, console: &mut Console) -> Result<(), Failure> {
-        let (folder, mut manifest) = self.location.open_to_read()?;
+        let (folder, manifest) = self.location.open_to_read()?;
+        let mut manifest = self.state.choose(manifest)?;
         if folder.contains(&self.data_dir) {
             return Err(Failure::failed(format!(
                 "{} is part of the backup, whose next update could delete it: name a folder outside",
@@ -128,6 +132,11 @@ impl RestoreArgs {
 
 /// Says what the new cluster needs besides its start.
 fn warn(manifest: &Manifest, has_lost_range: bool, console: &mut Console) {
+    if !manifest.earlier.is_empty() {
+        console.note(
+            "note: the backup also has states from before deletions; `thalweg backup list` shows them, and --state restores one",
+        );
+    }
     if manifest.settings.get("balance").is_some_and(|mode| mode == "off") {
         console.note(
             "warning: the backup has the setting balance=off, so topics keep a single replica when brokers join; \

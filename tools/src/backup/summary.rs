@@ -35,6 +35,8 @@ pub(crate) struct Summary {
     remote_offsets: u64,
     /// Of `backup create`: the size of the records that this run has copied.
     pub(super) copied_bytes: Option<u64>,
+    /// Of `backup create`: the number of the earlier state that this run has kept, if any.
+    pub(super) kept_state: Option<u32>,
     /// Of `backup restore`: the id of the restored cluster.
     pub(super) new_cluster: Option<String>,
 }
@@ -56,6 +58,7 @@ impl Summary {
             without_remote: without_remote.map(|it| it.name.to_string()).collect(),
             remote_offsets: remote_offsets.fold(0, u64::saturating_add),
             copied_bytes: None,
+            kept_state: None,
             new_cluster: None,
         }
     }

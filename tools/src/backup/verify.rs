@@ -1,11 +1,12 @@
-//! `thalweg backup verify`: reads every file of a backup, and names all that are damaged or
-//! missing.
+//! `thalweg backup verify`: reads every file of one state of a backup, and names all that are
+//! damaged or missing.
 
 use clap::Args;
 use thalweg_operations::failure::Failure;
 use thalweg_operations::values::count;
 
 use super::batches::warn_of_lost_ranges;
+use super::earlier::StateChoice;
 use super::location::Location;
 use super::manifest::SegmentRef;
 use super::medium::FileError;
@@ -18,12 +19,15 @@ use crate::console::Console;
 #[derive(Debug, Args)]
 pub(crate) struct VerifyArgs {
     #[command(flatten)]
+    state: StateChoice,
+    #[command(flatten)]
     location: Location,
 }
 
 impl VerifyArgs {
     pub(super) fn run(self, console: &mut Console) -> Result<(), Failure> {
         let (folder, manifest) = self.location.open_to_read()?;
+        let manifest = self.state.choose(manifest)?;
         // Read the file with users and ACLs first: an update of the backup that ends meanwhile
         // removes it.
         let access = folder.read_access(&manifest);

@@ -140,6 +140,7 @@ pub(super) fn all() -> Vec<(&'static str, Vec<Output>)> {
         ]),
         ("Backups", vec![
             output::<crate::backup::summary::Summary>(&["backup create", "backup verify", "backup restore"]),
+            output::<Vec<crate::backup::list::ListedState>>(&["backup list"]),
         ]),
         ("Security", vec![
             output::<crate::security::init::Created>(&["security init"]),

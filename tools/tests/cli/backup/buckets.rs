@@ -216,7 +216,7 @@ fn reader_does_not_take_an_update_for_damage() {
     create(&site, &bucket.at("backup"));
     let reader = Held::start(&site, "verify", Gate::start(&bucket, "HEAD /tiered/backup/run-", 0));
     site.run("topic delete events --yes").good();
-    create(&site, &format!("{} --prune", bucket.at("backup")));
+    create(&site, &format!("{} --prune --drop-earlier", bucket.at("backup")));
     reader.finish().failed(1, &["another run has updated", "repeat the command"]);
 }
 

@@ -14,6 +14,7 @@ use crate::cli::groups::worker::{Worker, settings};
 const GOLDEN: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/golden/backup");
 const WITH_QUEUES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/golden/backup-queues");
 const WITH_JOBS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/golden/backup-jobs");
+const WITH_EARLIER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/golden/backup-earlier");
 
 /// The objects of a backup `--without-remote`, whose second run was interrupted.
 const IN_BUCKET: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/golden/backup-bucket");
@@ -64,6 +65,18 @@ fn golden_backup_with_unfinished_jobs_is_restored() {
     assert_eq!(worker.take(&["c1"])[0].attempt, 2);
     broker.run(&["queue", "skip", "mail", "0/0", "--no-dead-letter"]).good();
     worker.take(&["a2"]);
+}
+
+/// Only an update drops a state, so this state is restored however long ago it has expired.
+#[test]
+fn golden_backup_with_an_earlier_state_is_restored() {
+    let folder = tempfile::tempdir().unwrap();
+    for (state, expected) in [("1", "one\ntwo\n"), ("2", "three\n")] {
+        let data = folder.path().join(state);
+        let restore = ["backup", "restore", WITH_EARLIER, "--state", state, "--data-dir"];
+        run(thalweg().args(restore).arg(&data), b"").good();
+        assert_eq!(values(&Broker::start(&data), "events"), expected);
+    }
 }
 
 #[test]

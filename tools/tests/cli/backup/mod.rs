@@ -8,6 +8,7 @@ mod buckets;
 #[allow(dead_code, reason = "other tests use the rest")]
 mod copier;
 mod disaster;
+mod earlier;
 mod format;
 mod mirrors;
 mod moves;

@@ -144,7 +144,9 @@ fn deleted_topic_leaves_the_backup_only_with_prune() {
     assert_eq!(values(&site.restored("copy"), "events"), "one\ntwo\n");
     let pruned =
         site.run("backup create backup --prune --topic events --output json").good().json();
-    assert_eq!((&pruned["topics"], site.segments().len()), (&1.into(), 0));
+    assert_eq!((&pruned["topics"], site.segments().len()), (&1.into(), 1));
+    site.run("backup create backup --topic events --drop-earlier").good();
+    assert_eq!(site.segments().len(), 0);
 }
 
 #[test]

@@ -102,7 +102,9 @@ fn later_run_adds_new_records_and_drops_deleted_ones() {
     assert_eq!(records(&site.restored("copy"), "events"), records(&site.broker, "events"));
 
     site.run("topic delete-records events --before 2").good();
-    assert_eq!((copied(&site), &site.segments()[..]), (0.into(), &second[1..]));
+    assert_eq!((copied(&site), site.segments()), (0.into(), second.clone()));
+    site.run("backup create backup --drop-earlier").good();
+    assert_eq!(site.segments(), &second[1..]);
 
     site.produce("events", "four\n");
     site.run("topic delete-records events --before 4").good();

@@ -148,6 +148,7 @@ fn page_names_every_printed_field() {
 
     let backup = folder.path().join("backup");
     check(&broker, "backup create", &["backup", "create", backup.to_str().unwrap()]);
+    check(&broker, "backup list", &["backup", "list", backup.to_str().unwrap()]);
 
     let add = ["context", "add", "here", "--broker", &broker.address, "--output", "json"];
     let listed = run(thalweg().env("XDG_CONFIG_HOME", folder.path()).args(add), b"").good();
