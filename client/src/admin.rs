@@ -19,6 +19,7 @@ mod remote;
 mod survey;
 mod topic;
 mod transactions;
+mod trash;
 
 use std::sync::Arc;
 
@@ -57,6 +58,7 @@ pub use remote::{
 pub use survey::{BrokerClock, BrokerSetting, ClusterProblem, ClusterProblems, ClusterSurvey};
 pub use topic::{AlterTopic, CompactionStatus, CreatedTopic, NewTopic, TopicListing};
 pub use transactions::TransactionListing;
+pub use trash::{DeleteTopic, DeletedTopic, RestoreTopic, TrashedTopic};
 
 use crate::client::Client;
 use crate::error::{AdminError, ConfigError};
@@ -175,7 +177,8 @@ impl Admin {
         })
     }
 
-    /// Deletes a topic and all its records.
+    /// Deletes a topic and all its records. If the topic's `trash.ms` is not 0,
+    /// [`Self::restore_topic`] can bring it back for a while.
     pub async fn delete_topic(&self, name: &str) -> Result<(), AdminError> {
         let operation = format!("delete topic {name}");
         let request = DeleteTopicsRequest { names: vec![name.to_owned()] };

@@ -91,6 +91,11 @@ impl MetadataHandle {
         self.image.load_full()
     }
 
+    /// Whether the current image has a topic in the trash. Cheaper than [`Self::image`].
+    pub fn has_trash(&self) -> bool {
+        self.image.load().has_trash()
+    }
+
     /// Contains the current image and notifies about newer ones; intermediate ones may be skipped.
     pub fn subscribe(&self) -> watch::Receiver<Arc<Image>> {
         self.newest.clone()

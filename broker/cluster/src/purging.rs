@@ -70,7 +70,7 @@ pub struct TrashOnDisk {
     pub bytes: BTreeMap<TopicId, u64>,
 }
 
-/// What one broker knows when it decides.
+/// The knowledge of the broker that decides.
 #[derive(Clone, Copy, Debug)]
 pub struct PurgeFacts<'a> {
     pub is_controller: bool,

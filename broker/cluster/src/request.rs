@@ -381,6 +381,11 @@ requests! {
             /// The topics, each with the mark on which the decision is based.
             topics: Vec<(TopicId, Trashed)>,
         } = 51 -> TopicsDeleted { topics: Each<TopicId> },
+        /// Removes the expiries of all topics in the trash, because the metadata has lost changes.
+        KeepTrash {
+            /// The broker that has noticed the loss.
+            broker: BrokerId,
+        } = 52 -> Done {},
     }
 }
 
@@ -459,9 +464,10 @@ impl ControllerRequest {
     pub(crate) fn check_version(&self, image: &Image) -> Result<(), Refusal> {
         let is_default = |edit: &SettingEdit| Defaults::is_name(&edit.name);
         let needed = match self {
-            Self::TrashTopics { .. } | Self::RestoreTopic { .. } | Self::PurgeTopics { .. } => {
-                UPKEEP_SINCE
-            }
+            Self::TrashTopics { .. }
+            | Self::RestoreTopic { .. }
+            | Self::KeepTrash { .. }
+            | Self::PurgeTopics { .. } => UPKEEP_SINCE,
             Self::GrantProducerIds { .. } => OWNERS_SINCE,
             Self::ChangeGroupConfigs { .. } => QUEUES_SINCE,
             Self::PromoteTopics { .. } => MIRRORS_SINCE,
@@ -538,6 +544,7 @@ impl ControllerRequest {
                 })?;
                 Ok((plan.into_records(), ControllerResponse::TopicsTrashed { deletions }))
             }
+            Self::KeepTrash { .. } => Ok(done(controller::remove_expiries(image))),
             Self::RestoreTopic { order } => controller::restore(image, order).map(done),
             Self::PurgeTopics { topics } => {
                 let mut plan = Plan::on(image);

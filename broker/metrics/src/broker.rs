@@ -102,6 +102,13 @@ declare_metrics! {
             "Violated invariants of replicas, logs, groups and metadata: each one is a defect, and the log names it.";
         pub topics: Gauge = "thalweg_topics", Count, [],
             "Topics in the cluster.";
+        pub trash_bytes: Gauge = "thalweg_trash_bytes", Bytes, [],
+            "Size of this broker's replicas of deleted topics that can still be restored.";
+        pub purges_for_time for ["time"],
+        pub purges_for_space for ["space"],
+        pub purges_for_limits for ["limits"],
+        pub purges_on_request for ["request"]: Counter = "thalweg_trash_purges_total", Count, ["reason"],
+            "Topics that this broker has purged from the trash.";
         pub partitions_leading for ["leading"],
         pub partitions_following for ["following"],
         pub partitions_read_only for ["read_only"],

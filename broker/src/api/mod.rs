@@ -10,7 +10,7 @@
 //! - `call.rs`, `service.rs`, `services.rs`: the trait `Call` of all handlers, the entry of every
 //!   call, and the parts that handlers use
 //! - `guard/`: the check of a call's rights
-//! - `produce.rs`, `fetch.rs`, `metadata.rs`, `topics.rs`: records and topics
+//! - `produce.rs`, `fetch.rs`, `metadata.rs`, `topics.rs`, `trash.rs`: records and topics
 //! - `pacing/`, `append_queue.rs`, `standing_fetch.rs`: the work that requests share: rounds,
 //!   writes, and the knowledge of idle partitions
 //! - `logs/`: searching, describing and shortening the log of a partition
@@ -62,6 +62,7 @@ mod started;
 mod superseded;
 pub(crate) mod topics;
 pub(crate) mod transactions;
+mod trash;
 
 pub use append_queue::AppendQueue;
 use call::begin_checked;

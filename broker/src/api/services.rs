@@ -15,7 +15,7 @@ use crate::coordinator::{Coordinator, SchemaRegistry};
 use crate::metrics::ClientMetrics;
 use crate::partition::{CompactorHandle, Decompressor, Recompression, Table};
 use crate::queues::Queues;
-use crate::replication::LeaderSessions;
+use crate::replication::{LeaderSessions, Purger};
 use crate::tiering::TieringReport;
 
 /// The parts of the broker that handlers use.
@@ -33,6 +33,7 @@ pub(crate) struct Services {
     pub(crate) queues: Queues,
     pub(crate) registry: Arc<SchemaRegistry>,
     pub(crate) compactor: CompactorHandle,
+    pub(crate) purger: Purger,
     /// Checks batches that decompress to many bytes.
     pub(crate) decompressor: Decompressor,
     /// Compresses batches for topics that have a codec of their own.

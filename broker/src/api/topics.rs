@@ -7,9 +7,10 @@ use std::iter::{from_fn, once};
 use std::sync::Arc;
 use std::time::Duration;
 
+use thalweg_base::timestamp;
 use thalweg_protocol::mirror::MIRROR_SOURCE;
 use thalweg_protocol::native::AlterTopic;
-use thalweg_protocol::{DirectoryId, ErrorCode, TopicId, TopicName, TopicPartition};
+use thalweg_protocol::{DirectoryId, ErrorCode, TimestampMs, TopicId, TopicName, TopicPartition};
 use thalweg_storage::WritePriority;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout_at};
@@ -19,10 +20,10 @@ use super::{
     Call, Checked, Context, Failure, Guard, Operation, Permit, Resource, Services, Started,
     Verdict, begin_checked,
 };
-use crate::cluster::request::{AlterTopics, ChangeFactor, DeleteTopics};
+use crate::cluster::request::{AlterTopics, ChangeFactor, DeleteTopics, TrashTopics};
 use crate::cluster::{
-    CreatedTopic, Each, Image, MetadataError, NewTopic, OPERATIONS_SINCE, Refusal, TopicChange,
-    TopicSelector, TopicSettings,
+    ControllerRequest, ControllerResponse, CreatedTopic, Deletion, Each, Image, MetadataError,
+    NewTopic, OPERATIONS_SINCE, Refusal, TopicChange, TopicSelector, TopicSettings, UPKEEP_SINCE,
 };
 use crate::config::{AppliedDefaults, LikelySeconds, WantedTopic};
 use crate::partition::refusal_of_all;
@@ -40,6 +41,9 @@ pub(crate) struct Create {
 #[derive(Debug)]
 pub(crate) struct Delete {
     pub(crate) topics: Vec<TopicSelector>,
+    /// Whether they bypass the trash.
+    pub(crate) purge: bool,
+    pub(crate) validate_only: bool,
 }
 
 /// Topics to change. The changes of one topic are atomic. A replication factor may be
@@ -71,6 +75,8 @@ pub(crate) struct DeletedTopic {
     pub(crate) name: String,
     /// Its id; [`TopicId::NONE`] if the request has an unknown name.
     pub(crate) id: TopicId,
+    /// The time until which it can be restored, if it is in the trash now.
+    pub(crate) expiry: Option<TimestampMs>,
 }
 
 /// The result for each topic, in the order of the request.
@@ -108,7 +114,7 @@ fn require_for_creation(guard: &Guard<'_>, topic: &NewTopic) -> Result<(), Failu
 
 async fn create(
     services: Arc<Services>,
-    request: Create,
+    mut request: Create,
     context: Context,
 ) -> Result<Created, Failure> {
     if request.topics.is_empty() {
@@ -123,6 +129,10 @@ async fn create(
             find_likely_seconds(topic.configs.iter().map(|(key, value)| (key, Some(value))))
         })
         .collect();
+    let created = services.clock.trusted_time();
+    for topic in &mut request.topics {
+        topic.created = created;
+    }
     let no_space = no_space(&services);
     // Without space, still validate: an invalid topic gets its own error, the others `no_space`.
     let validate_only = request.validate_only || no_space.is_some();
@@ -309,29 +319,67 @@ impl Call for Delete {
                 topics: self.topics.iter().map(refuse).collect(),
             }));
         }
-        Started::pending(async move {
-            let deadline = Instant::now() + context.timeout;
-            let image = services.metadata.image();
-            let topics: Vec<_> = self.topics.iter().map(|topic| identify(&image, topic)).collect();
-            let request = DeleteTopics { topics: self.topics };
-            let defaults = services.defaults();
-            let intents =
-                topics.iter().map(|topic| audit::deletion(&image, &topic.name, &defaults));
-            let mut audited = AuditedChanges::begin(&context, false, intents);
-            let results =
-                audited.check(services.metadata.execute(request, context.timeout).await)?;
-            audited.conclude(results.iter().map(|result| Effect::of(result, |_| Effect::Stored)));
-            // Otherwise this broker could still acknowledge records after the response, and delete
-            // them.
-            wait_for_image(&services, services.table.watch_logs_settled(), deadline).await;
-            let results = topics.into_iter().zip(results).map(|(mut topic, result)| {
-                if let Ok(id) = &result {
-                    topic.id = *id;
-                }
-                (topic, result.map(drop).map_err(Failure::from))
-            });
-            Ok(Deleted { topics: results.collect() })
-        })
+        Started::pending(delete(services, self, context))
+    }
+}
+
+async fn delete(
+    services: Arc<Services>,
+    request: Delete,
+    context: Context,
+) -> Result<Deleted, Failure> {
+    let deadline = Instant::now() + context.timeout;
+    let image = services.metadata.image();
+    let validate_only = request.validate_only;
+    let topics: Vec<_> = request.topics.iter().map(|topic| identify(&image, topic)).collect();
+    let defaults = services.defaults();
+    let intents = topics.iter().map(|topic| audit::deletion(&image, &topic.name, &defaults));
+    let mut audited = AuditedChanges::begin(&context, validate_only, intents);
+    let results = audited.check(ask_to_delete(&services, request, context.timeout).await)?;
+    audited.conclude(results.iter().map(|result| Effect::of(result, |_| Effect::Stored)));
+    // Otherwise this broker could still acknowledge records after the response, and delete them.
+    wait_for_image(&services, services.table.watch_logs_settled(), deadline).await;
+    let results = topics.into_iter().zip(results).map(|(mut topic, result)| {
+        if let Ok(deletion) = &result {
+            topic.id = deletion.topic;
+            topic.expiry = deletion.expiry;
+        }
+        if let Some(expiry) = topic.expiry.filter(|_| !validate_only) {
+            let until = timestamp::print(expiry);
+            tracing::info!(topic = %topic.name, id = %topic.id, %until, "put a deleted topic into the trash");
+        }
+        (topic, result.map(drop).map_err(Failure::from))
+    });
+    Ok(Deleted { topics: results.collect() })
+}
+
+/// Below the metadata version with the trash, every deletion is final.
+async fn ask_to_delete(
+    services: &Services,
+    Delete { topics, purge, validate_only }: Delete,
+    timeout: Duration,
+) -> Result<Each<Deletion>, Failure> {
+    let image = services.metadata.image();
+    let request: ControllerRequest = if purge || image.metadata_version() < UPKEEP_SINCE {
+        DeleteTopics { topics }.into()
+    } else {
+        TrashTopics { topics, now: services.clock.stamp() }.into()
+    };
+    let response = if validate_only {
+        request.plan(&image, &services.purger.rules, &mut || 0)?.1
+    } else {
+        services.metadata.submit(request, timeout).await?
+    };
+    match response {
+        ControllerResponse::TopicsTrashed { deletions } => Ok(deletions),
+        ControllerResponse::TopicsDeleted { topics } => {
+            let for_good = |topic| Deletion { topic, expiry: None };
+            Ok(topics.into_iter().map(|result| result.map(for_good)).collect())
+        }
+        other => {
+            let message = format!("the controller has answered a deletion with {}", other.name());
+            Err(Failure::new(ErrorCode::Internal, message))
+        }
     }
 }
 
@@ -339,11 +387,11 @@ impl Call for Delete {
 fn identify(image: &Image, selector: &TopicSelector) -> DeletedTopic {
     let topic = match selector {
         TopicSelector::Name { name } => image.topic_named(name),
-        TopicSelector::Id { id } => image.topic(*id),
+        TopicSelector::Id { id } => image.live_topic(*id),
     };
     topic.map_or_else(
         || DeletedTopic::named_by(selector),
-        |topic| DeletedTopic { name: topic.name.to_string(), id: topic.id },
+        |topic| DeletedTopic { name: topic.name.to_string(), id: topic.id, expiry: None },
     )
 }
 
@@ -351,8 +399,10 @@ impl DeletedTopic {
     /// Only what the request says about it.
     pub(crate) fn named_by(selector: &TopicSelector) -> Self {
         match selector {
-            TopicSelector::Name { name } => Self { name: name.clone(), id: TopicId::NONE },
-            TopicSelector::Id { id } => Self { name: String::new(), id: *id },
+            TopicSelector::Name { name } => {
+                Self { name: name.clone(), id: TopicId::NONE, expiry: None }
+            }
+            TopicSelector::Id { id } => Self { name: String::new(), id: *id, expiry: None },
         }
     }
 }
@@ -572,7 +622,7 @@ fn outcomes<T>(names: Vec<String>, results: Vec<Result<T, Refusal>>) -> Outcomes
 
 /// Waits until `progress` has reached the current image. A committed change holds even if that
 /// takes too long, so the deadline is no error.
-async fn wait_for_image(
+pub(super) async fn wait_for_image(
     services: &Services,
     mut progress: watch::Receiver<u64>,
     deadline: Instant,

@@ -48,6 +48,7 @@ mod repairs;
 mod search;
 #[cfg(test)]
 pub(crate) mod tests;
+mod trash;
 mod usage;
 mod witnesses;
 
@@ -68,6 +69,8 @@ pub use messages::{
 };
 pub(crate) use placement::MetadataPlacement;
 pub use repairs::uncompacted;
+pub(crate) use trash::Purger;
+pub use trash::measure_trash;
 pub use usage::measure_usage;
 pub(crate) use usage::{sync_median, usable_bytes};
 pub(crate) use witnesses::Witnesses;

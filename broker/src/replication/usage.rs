@@ -39,6 +39,6 @@ pub(crate) fn usable_bytes(dir: &LogDir) -> Option<u64> {
     Some(if dir.is_full() { 0 } else { space.free.saturating_sub(dir.free_bytes_min()) })
 }
 
-fn empty_disk(dir: &LogDir) -> Option<DiskUsage> {
+pub(super) fn empty_disk(dir: &LogDir) -> Option<DiskUsage> {
     Some(DiskUsage { directory: dir.directory_id(), log_bytes: 0, free_bytes: usable_bytes(dir)? })
 }

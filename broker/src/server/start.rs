@@ -202,6 +202,7 @@ impl Broker {
         parts.upgrade_after_delay();
         parts.report_defaults();
         let assignment = parts.assign()?;
+        parts.purge_trash();
         let coordinator = parts.coordinate(&lease);
         let followers = parts.serve_followers(coordinator.clone());
         parts.settle_restart(stored);

@@ -190,6 +190,14 @@ apis! {
     AttachRemote(AttachRemoteRequest) = 93, "attach_remote", 0..=1;
     /// Reads and verifies the catalogs in the store.
     ListCatalogs(ListCatalogsRequest) = 94, "list_catalogs", 0..=0;
+    /// Deletes a topic, and tells until when that can be undone.
+    DeleteTopic(DeleteTopicRequest) = 96, "delete_topic", 0..=0;
+    /// The deleted topics that can be restored.
+    ListTrash(ListTrashRequest) = 97, "list_trash", 0..=0;
+    /// Takes a topic out of the trash.
+    RestoreTopic(RestoreTopicRequest) = 98, "restore_topic", 0..=0;
+    /// Removes a topic from the trash for good.
+    PurgeTopic(PurgeTopicRequest) = 99, "purge_topic", 0..=0;
     /// A call of the schema registry's REST API.
     CallRegistry(CallRegistryRequest) = 100, "call_registry", 0..=0;
     /// Appends the batches of another cluster to mirrors.

@@ -5,7 +5,8 @@ use super::{Api, ApiError, Request};
 
 message! {
     /// Requests the deletion of topics and their records; each succeeds or fails on its own. A
-    /// later topic of the same name has another id.
+    /// later topic of the same name has another id. A topic whose `trash.ms` is not 0 can be
+    /// restored for a while.
     pub struct DeleteTopicsRequest {
         /// Their names.
         pub names: Vec<String>,

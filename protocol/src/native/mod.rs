@@ -77,6 +77,7 @@ mod security_status;
 mod shard_call;
 mod start_queue;
 mod stray_replicas;
+mod trash;
 mod upgrade_cluster;
 mod verify_remote;
 mod voters;
@@ -229,6 +230,10 @@ pub use security_status::{
 pub use shard_call::{ShardCallRequest, ShardCallResponse};
 pub use start_queue::{StartQueueRequest, StartQueueResponse};
 pub use stray_replicas::{StrayId, StrayReplica, StrayReplicasRequest, StrayReplicasResponse};
+pub use trash::{
+    DeleteTopicRequest, DeleteTopicResponse, ListTrashRequest, ListTrashResponse,
+    PurgeTopicRequest, PurgeTopicResponse, RestoreTopicRequest, RestoreTopicResponse, TrashEntry,
+};
 pub use upgrade_cluster::{UpgradeClusterRequest, UpgradeClusterResponse};
 pub use verify_remote::{DamagedObject, VerifyRemoteRequest, VerifyRemoteResponse};
 pub use voters::{DescribedVoter, VotersRequest, VotersResponse};

@@ -92,7 +92,7 @@ pub(crate) use registration::{PlannedRegistration, is_older_copy, predecessor, r
 pub(crate) use removal::remove_broker;
 pub(crate) use replicas::{elect, elect_leaders, rebuild, rebuild_in_place, replace_lost};
 pub(crate) use topics::{FactorChange, alter, create, delete};
-pub(crate) use trash::{purge, put_into_trash, restore};
+pub(crate) use trash::{purge, put_into_trash, remove_expiries, restore};
 pub(crate) use trouble::report_sickness;
 pub(crate) use versions::upgrade;
 pub(crate) use voters::choose_voters;

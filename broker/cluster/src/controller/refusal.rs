@@ -43,7 +43,7 @@ pub enum Refusal {
     NotInTrash { id: TopicId },
     /// A newer topic has the name under which a topic is to be restored.
     #[error(
-        "another topic has the name {name} now: restore the deleted topic under another name with --as NAME, or rename the other topic with --displace NAME"
+        "another topic has the name {name} now: restore the deleted topic under another name, or displace the other topic"
     )]
     NameTaken { name: TopicName },
     /// The topic belongs to the brokers.

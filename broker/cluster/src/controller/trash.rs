@@ -76,6 +76,10 @@ fn kept_ms(topic: &Topic, now: TimestampMs, rules: &Rules) -> i64 {
 /// Restores a topic, and renames a newer topic of that name in the same entry.
 pub(crate) fn restore(image: &Image, order: &RestoreOrder) -> Result<Vec<Record>, Refusal> {
     let id = order.topic;
+    if image.topic_named(&order.name).is_some_and(|topic| topic.id == id) {
+        // A client has repeated its request.
+        return Ok(Vec::new());
+    }
     let topic = image.topic(id).filter(|topic| topic.is_trashed());
     let topic = topic.ok_or(Refusal::NotInTrash { id })?;
     let mut plan = Plan::on(image);
@@ -115,7 +119,7 @@ pub(crate) fn purge(
 
 /// Leaves the purge of all topics in the trash to an operator. This is for metadata that may lack
 /// the last changes, and so the restore of such a topic.
-pub(super) fn remove_expiries(image: &Image) -> Vec<Record> {
+pub(crate) fn remove_expiries(image: &Image) -> Vec<Record> {
     if planted(Defect::KeepExpiriesOfTrash) {
         return Vec::new();
     }

@@ -100,7 +100,7 @@ fn answer(services: &Services, context: &Context) -> Response {
         leaderless: count(&image, |partition| partition.leader == BrokerId::NONE),
         under_replicated: count(&image, crate::cluster::Partition::is_under_replicated),
         below_min_isr: below_min_isr(&image),
-        topics_with_one_replica: image.topics().filter(|topic| has_one_replica(topic)).count(),
+        topics_with_one_replica: image.live_topics().filter(|topic| has_one_replica(topic)).count(),
         is_current,
         time: services.clock.wall(),
         brokers,

@@ -89,7 +89,7 @@ fn replica(
     partition: &Partition,
 ) -> Option<Replica> {
     let at = partition.at();
-    let topic = &image.topic(at.topic)?.name;
+    let topic = &image.live_topic(at.topic)?.name;
     if named.is_some_and(|named| !named.contains(&(topic.as_str(), at.partition))) {
         return None;
     }

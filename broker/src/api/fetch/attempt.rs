@@ -266,8 +266,7 @@ impl Attempt {
 
     /// Checks the rights again, because records may have arrived after a revocation.
     pub(super) fn into_late_response(mut self, services: &Services, context: &Context) -> Response {
-        if context.rights.is_restricted() {
-            let view = Guard::new(services, context).view();
+        if let Some(view) = Guard::new(services, context).view_to_check_again() {
             for (at, result) in &mut self.items {
                 if let Err(failure) = view.require_by_id(Operation::Read, at.topic) {
                     *result = Err(failure);

@@ -33,9 +33,19 @@ impl<'a> Guard<'a> {
     }
 
     /// The view for checks of this operation; `None` if they would neither refuse nor audit
-    /// anything.
+    /// anything. The id of a topic in the trash is refused to everybody.
     pub(crate) fn view_to_check(&self, operation: Operation) -> Option<View> {
-        self.context.rights.checks(operation).then(|| self.view())
+        (self.context.rights.checks(operation) || self.has_trash()).then(|| self.view())
+    }
+
+    /// The view for checks after a wait, in which a right may have been revoked or a topic deleted;
+    /// `None` if they would refuse nothing.
+    pub(crate) fn view_to_check_again(&self) -> Option<View> {
+        (self.context.rights.is_restricted() || self.has_trash()).then(|| self.view())
+    }
+
+    fn has_trash(&self) -> bool {
+        self.services.metadata.has_trash()
     }
 
     pub(crate) fn require(
@@ -43,7 +53,8 @@ impl<'a> Guard<'a> {
         operation: Operation,
         resource: Resource<'_>,
     ) -> Result<(), Failure> {
-        self.view_to_check(operation).map_or(Ok(()), |view| view.require(operation, resource))
+        let view = self.context.rights.checks(operation).then(|| self.view());
+        view.map_or(Ok(()), |view| view.require(operation, resource))
     }
 
     /// Permits all of a request if the caller has the right.

@@ -7,10 +7,10 @@ use thalweg_protocol::{BrokerId, ClusterId, ErrorCode, TopicId};
 
 use crate::api::Failure;
 use crate::auth::{Resource, Rights};
-use crate::cluster::{Broker, Image, Topic};
+use crate::cluster::{Broker, Image, Refusal, Topic};
 
-/// One image for one request. Shows all brokers, but a topic only together with a right on it. The
-/// frontends have no other access to the metadata.
+/// One image for one request. Shows all brokers, but a topic only together with a right on it, and
+/// no topic in the trash. The frontends have no other access to the metadata.
 #[derive(Clone, Debug)]
 pub(crate) struct View {
     image: Arc<Image>,
@@ -61,7 +61,7 @@ impl View {
 
     /// The topics that the caller may describe.
     pub(crate) fn topics(&self) -> impl Iterator<Item = &Arc<Topic>> {
-        self.image.topics().filter(|topic| self.shows(topic.name.as_str()))
+        self.image.live_topics().filter(|topic| self.shows(topic.name.as_str()))
     }
 
     /// The groups with settings that the caller may describe.
@@ -72,7 +72,7 @@ impl View {
 
     /// The topic with this id, if the caller may describe it.
     pub(crate) fn topic(&self, id: TopicId) -> Option<&Arc<Topic>> {
-        self.image.topic(id).filter(|topic| self.shows(topic.name.as_str()))
+        self.image.live_topic(id).filter(|topic| self.shows(topic.name.as_str()))
     }
 
     /// Finds a topic for an operation on it. A forbidden name is an error whether it exists or not.
@@ -95,7 +95,7 @@ impl View {
 
     /// Whether the caller may describe the topic with this id. No ACL covers an unknown id.
     pub(in crate::api) fn shows_id(&self, id: TopicId) -> bool {
-        !self.rights.is_restricted() || self.topic(id).is_some()
+        (!self.rights.is_restricted() && !self.image.is_trashed(id)) || self.topic(id).is_some()
     }
 
     /// Whether the caller may carry out the operation. Audits nothing.
@@ -127,10 +127,10 @@ impl View {
         operation: Operation,
         id: TopicId,
     ) -> Result<(), Failure> {
-        let Some(topic) = self.image.topic(id) else {
+        let Some(topic) = self.image.live_topic(id) else {
             // The controller, a log or a newer image may know the id, so no handler must get it
             // unchecked.
-            if self.rights.is_restricted() && id != TopicId::NONE {
+            if (self.rights.is_restricted() && id != TopicId::NONE) || self.image.is_trashed(id) {
                 let message = format!("there is no topic with id {id}");
                 return Err(Failure::new(ErrorCode::UnknownTopic, message));
             }
@@ -140,6 +140,24 @@ impl View {
             operation,
             topic.name.as_str(),
             format_args!("the topic with id {id}"),
+        )
+    }
+
+    /// Checks an operation on the topic in the trash with this id, by its former name.
+    pub(in crate::api) fn require_in_trash(
+        &self,
+        operation: Operation,
+        id: TopicId,
+    ) -> Result<(), Failure> {
+        let Some(trashed) = self.image.topic(id).and_then(|topic| topic.trashed.as_ref()) else {
+            // A newer image may have it in the trash, so no handler must get the id unchecked.
+            let is_unchecked = self.rights.is_restricted();
+            return if is_unchecked { Err(Refusal::NotInTrash { id }.into()) } else { Ok(()) };
+        };
+        self.require_concealed(
+            operation,
+            trashed.name.as_str(),
+            format_args!("the deleted topic with id {id}"),
         )
     }
 

@@ -76,6 +76,9 @@ fn append_of(asked: MirroredPartition) -> (TopicPartition, MirroredAppend) {
 }
 
 fn append(services: &Services, at: TopicPartition, append: &MirroredAppend) -> Appended {
+    if services.metadata.image().is_trashed(at.topic) {
+        return Err(failed(PartitionError::UnknownTopic { at }.into()));
+    }
     let appended = services.table.ask(at, |partition| {
         Ok((Arc::clone(partition), partition.append_mirrored(append, services.clock.stamp())?))
     });

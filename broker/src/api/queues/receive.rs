@@ -186,7 +186,7 @@ fn received(
     services: &Services,
     context: &Context,
 ) -> Received {
-    let view = context.rights.is_restricted().then(|| Guard::new(services, context).view());
+    let view = Guard::new(services, context).view_to_check_again();
     let permitted = |(at, delivery): (TopicPartition, Result<Delivery, QueueError>)| {
         let checked =
             view.as_ref().map_or(Ok(()), |view| view.require_by_id(Operation::Read, at.topic));

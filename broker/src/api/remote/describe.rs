@@ -36,7 +36,8 @@ impl Call for DescribeRemoteRequest {
         let view = Guard::new(&services, &context).view();
         let hidden = image.tiered_topics().filter(|topic| {
             let allows = |operation| view.allows(operation, Resource::Topic(topic.name.as_str()));
-            !(allows(Operation::Describe) && allows(Operation::DescribeConfigs))
+            let is_shown = allows(Operation::Describe) && allows(Operation::DescribeConfigs);
+            !is_shown && !topic.is_trashed()
         });
         let hidden_topics = native_fields::count(hidden.count());
         let damage = services.cache.as_ref().map(|cache| cache.objects().known_damage());

@@ -94,7 +94,7 @@ impl Kind {
     }
 
     fn needed_in(self, image: &Image) -> Vec<(String, Vec<PartitionIndex>)> {
-        let needed = image.topics().filter_map(|topic| {
+        let needed = image.live_topics().filter_map(|topic| {
             let partitions =
                 topic.partitions.iter().filter(|entry| self.is_needed(entry, entry.leader));
             let indexes: Vec<_> = partitions.map(|partition| partition.index).collect();

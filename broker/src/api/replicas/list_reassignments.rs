@@ -44,7 +44,8 @@ impl Request {
             partitions.collect::<HashSet<_>>()
         });
         let moves = image.moves().filter(|(topic, partition, _)| {
-            named.as_ref().is_none_or(|named| named.contains(&(topic.id, partition.index)))
+            !topic.is_trashed()
+                && named.as_ref().is_none_or(|named| named.contains(&(topic.id, partition.index)))
         });
         moves.map(|(topic, partition, _)| (Arc::clone(topic), Arc::clone(partition))).collect()
     }

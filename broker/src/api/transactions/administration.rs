@@ -117,7 +117,7 @@ impl Call for Describe {
 fn with_topics(transaction: DescribedTransaction, image: &Image) -> Described {
     let mut topics: BTreeMap<String, Vec<PartitionIndex>> = BTreeMap::new();
     for at in &transaction.participants {
-        if let Some(topic) = image.topic(at.topic) {
+        if let Some(topic) = image.live_topic(at.topic) {
             topics.entry(topic.name.to_string()).or_default().push(at.partition);
         }
     }

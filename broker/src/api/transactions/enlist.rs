@@ -112,7 +112,7 @@ fn refusals(
 }
 
 fn check_partition(image: &Image, at: TopicPartition) -> Result<(), Failure> {
-    let Some(topic) = image.topic(at.topic) else {
+    let Some(topic) = image.live_topic(at.topic) else {
         let message = format!("there is no topic with id {}", at.topic);
         return Err(Failure::new(ErrorCode::UnknownTopic, message));
     };

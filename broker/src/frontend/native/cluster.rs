@@ -53,8 +53,8 @@ fn cluster(response: describe_cluster::Response) -> Reply<native::DescribeCluste
     let message = native::DescribeClusterResponse {
         cluster: response.image.cluster(),
         controller: response.image.controller(),
-        topics: count(response.image.topic_count()),
-        partitions: count(response.image.partition_count()),
+        topics: count(response.image.live_topic_count()),
+        partitions: count(response.image.live_partition_count()),
         partitions_leaderless: count(response.leaderless),
         partitions_under_replicated: count(response.under_replicated),
         partitions_below_min_isr: count(response.below_min_isr),

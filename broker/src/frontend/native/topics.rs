@@ -50,11 +50,56 @@ fn created(response: topics::Created) -> Reply<native::CreateTopicsResponse> {
 impl Translate for native::DeleteTopicsRequest {
     fn translate(self, context: &RequestContext<'_, Self>) -> Decoded {
         let topics = self.names.into_iter().map(|name| TopicSelector::Name { name }).collect();
-        context.change(topics::Delete { topics }, |response| {
+        let request = topics::Delete { topics, purge: false, validate_only: false };
+        context.change(request, |response| {
             let codes = error_codes(&response.topics);
             let topics =
                 response.topics.into_iter().map(|(topic, outcome)| result(topic.name, outcome));
             Reply::new(codes, native::DeleteTopicsResponse { topics: topics.collect() })
+        })
+    }
+}
+
+impl Translate for native::DeleteTopicRequest {
+    fn translate(self, context: &RequestContext<'_, Self>) -> Decoded {
+        let Self { name, purge, validate_only } = self;
+        let topics = vec![TopicSelector::Name { name }];
+        context.change(topics::Delete { topics, purge, validate_only }, |response| {
+            let codes = error_codes(&response.topics);
+            let mut message =
+                native::DeleteTopicResponse { error: None, topic: TopicId::NONE, expiry: None };
+            if let Some((topic, outcome)) = response.topics.into_iter().next() {
+                message.error = outcome.err().map(error);
+                message.topic = topic.id;
+                message.expiry = topic.expiry;
+            }
+            Reply::new(codes, message)
+        })
+    }
+}
+
+impl Translate for native::ListTrashRequest {
+    fn translate(self, context: &RequestContext<'_, Self>) -> Decoded {
+        context.read(self, Reply::plain)
+    }
+}
+
+impl Translate for native::RestoreTopicRequest {
+    fn translate(self, context: &RequestContext<'_, Self>) -> Decoded {
+        context.change(self, |outcome| {
+            let failure = outcome.err();
+            let codes = failure.iter().map(|failure| failure.code).collect();
+            Reply::new(codes, native::RestoreTopicResponse { error: failure.map(error) })
+        })
+    }
+}
+
+impl Translate for native::PurgeTopicRequest {
+    fn translate(self, context: &RequestContext<'_, Self>) -> Decoded {
+        context.change(self, |outcome| {
+            let failure = outcome.err();
+            let codes = failure.iter().map(|failure| failure.code).collect();
+            Reply::new(codes, native::PurgeTopicResponse { error: failure.map(error) })
         })
     }
 }

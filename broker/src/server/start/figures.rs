@@ -9,6 +9,7 @@ use thalweg_storage::DirState;
 use crate::cluster::{Heartbeats, Image, MetadataHandle};
 use crate::metrics::{Metrics, amount};
 use crate::partition::{Directory, Table};
+use crate::replication::measure_trash;
 use crate::server::capacity::limits::Limits;
 
 /// Computes the metrics of directories, partitions and topics for each rendering.
@@ -22,7 +23,9 @@ pub(super) fn show_figures(table: &Arc<Table>, metadata: &MetadataHandle, metric
     metrics.before_render(move || {
         let (Some(table), Some(metrics)) = (table.upgrade(), counts.upgrade()) else { return };
         let figures = &metrics.broker;
-        figures.topics.set(amount(image.borrow().topic_count() as u64));
+        figures.topics.set(amount(image.borrow().live_topic_count() as u64));
+        let newest = Arc::clone(&image.borrow());
+        figures.trash_bytes.set(amount(trash_bytes(&table, &newest)));
         show_access(&image.borrow(), &metrics);
         let differing = image.borrow().settings().disagreements().len();
         figures.differing_defaults.set(amount(differing as u64));
@@ -37,6 +40,13 @@ pub(super) fn show_figures(table: &Arc<Table>, metadata: &MetadataHandle, metric
         }
         show_partitions(&table, &metrics);
     });
+}
+
+fn trash_bytes(table: &Table, image: &Image) -> u64 {
+    if !image.has_trash() {
+        return 0;
+    }
+    measure_trash(table, image).iter().flat_map(|disk| disk.bytes.values()).sum()
 }
 
 fn show_access(image: &Image, metrics: &Metrics) {

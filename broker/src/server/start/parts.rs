@@ -18,7 +18,7 @@ use crate::api::cluster::own_problems::own_problems;
 use crate::api::registry::load_when_leading;
 use crate::api::{Pacer, SearchPool, Services};
 use crate::base::{ReadPool, Tasks};
-use crate::cluster::{ClusterChecker, Downtimes, Heartbeats, Image, ImageWatches};
+use crate::cluster::{ClusterChecker, Downtimes, Heartbeats, Image, ImageWatches, Rules};
 use crate::coordinator::{Coordinator, CoordinatorOptions, SchemaRegistry};
 use crate::frontend::ShareSessions;
 use crate::partition::{
@@ -27,7 +27,8 @@ use crate::partition::{
 };
 use crate::queues::{QueueOptions, Queues};
 use crate::replication::{
-    AfterRestart, AssignmentDriver, FolderThread, LeaderSessions, ReplicationOptions, Witnesses,
+    AfterRestart, AssignmentDriver, FolderThread, LeaderSessions, Purger, ReplicationOptions,
+    Witnesses,
 };
 use crate::server::clock_watch::{ClockWatch, ClockWatchOptions};
 use crate::server::health::{Monitor, UsageReporter, Vitals, forecast_space};
@@ -121,6 +122,23 @@ impl Parts {
         let clock = Arc::clone(&self.listening.clock);
         let requests = AfterRestart::new(self.membership.epoch, table, stored, clock.now());
         self.spawn("after restart", requests.run(self.membership.metadata.clone(), clock));
+    }
+
+    pub(super) fn purge_trash(&self) {
+        let purger = self.purger();
+        let service = Arc::clone(&self.membership.service);
+        self.spawn("trash", async move { purger.run(|| service.is_controller()).await });
+    }
+
+    fn purger(&self) -> Purger {
+        Purger {
+            table: Arc::clone(&self.table),
+            metadata: self.membership.metadata.clone(),
+            clock: Arc::clone(&self.listening.clock),
+            metrics: Arc::clone(&self.listening.metrics),
+            audit: self.listening.auth.audit.clone(),
+            rules: Arc::new(Rules::of(&self.listening.config)),
+        }
     }
 
     pub(super) fn maintain(&self) -> Result<Maintenance, StartError> {
@@ -281,6 +299,7 @@ impl Parts {
             tiering: self.tier(Arc::clone(&registry)),
             registry,
             compactor,
+            purger: self.purger(),
             decompressor,
             recompression: Recompression::default(),
             pacer: Pacer::new(

@@ -144,7 +144,9 @@ impl Translate for DeleteTopicsRequest {
             let responses = topics.into_iter().map(deleted_topic).collect();
             Reply::new(error_codes, DeleteTopicsResponse { responses, ..Default::default() })
         };
-        context.begin(Delete { topics }, respond).within(self.timeout_ms)
+        context
+            .begin(Delete { topics, purge: false, validate_only: false }, respond)
+            .within(self.timeout_ms)
     }
 }
 
