@@ -1,6 +1,7 @@
 //! Topics, settings and log directories, as admin clients and tools use them.
 
 mod defaults;
+mod protection;
 mod settings;
 
 use thalweg_protocol::kafka::alter_configs::{
