@@ -13,6 +13,7 @@ use crate::mixed::LOSSY;
 use crate::scenario::TOPIC;
 use crate::topic::is_synced;
 use crate::totals::Alteration;
+use crate::trash::original;
 use crate::world::{Event, World};
 
 impl World {
@@ -134,7 +135,7 @@ impl World {
     /// own for that.
     pub fn alter_durability(&mut self) -> bool {
         let Some(image) = self.controller().map(|it| it.core.image()) else { return false };
-        let topic = image.topic_named(LOSSY).or_else(|| image.topic_named(TOPIC)).unwrap();
+        let topic = original(&image, LOSSY).or_else(|| original(&image, TOPIC)).unwrap();
         let (alteration, durability) = if is_synced(topic) {
             (Alteration::ToReplicated, "replicated")
         } else {
@@ -155,7 +156,7 @@ impl World {
             return self.controller_mut().map(|it| it.change(&request)).is_some();
         }
         let Some(image) = self.controller().map(|it| it.core.image()) else { return false };
-        let topic = image.topic_named(TOPIC).unwrap();
+        let topic = original(&image, TOPIC).unwrap();
         let current = topic.partitions[0].replicas.len();
         let others = topic.insync_replicas_min()..=self.machines.len();
         let others = others.filter(|it| *it != current);
@@ -174,6 +175,10 @@ impl World {
         configs: Vec<(&str, String)>,
     ) -> bool {
         let Some(controller) = &mut self.machines[self.controller].process else { return false };
+        // The change waits until the topic is restored.
+        if original(&controller.core.image(), name).is_none_or(|topic| topic.is_trashed()) {
+            return false;
+        }
         let change = TopicChange {
             name: name.to_owned(),
             replication_factor,

@@ -210,7 +210,7 @@ impl Machine {
         })
     }
 
-    fn is_read_only(&self) -> bool {
+    pub fn is_read_only(&self) -> bool {
         let replicas = self.process.as_ref().and_then(|process| process.replicas.as_ref());
         replicas.is_some_and(|it| matches!(it.directory_state(), DirState::ReadOnly { .. }))
     }

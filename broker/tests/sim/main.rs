@@ -10,7 +10,8 @@
 //! The tests are in `random`, `rare` and `defects`. Some histories also move replicas (`moves`),
 //! run coordinators (`transactions`), run a queue (`queues`), have tiered topics (`tiering`), copy
 //! another cluster (`mirrors`), or combine some of these. `mixed` histories have all of them, and a
-//! schema registry (`schemas`).
+//! schema registry (`schemas`). In any history, an operator may delete and restore topics
+//! (`trash`).
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,
@@ -63,5 +64,6 @@ mod tiering;
 mod topic;
 mod totals;
 mod transactions;
+mod trash;
 mod voting;
 mod world;

@@ -99,6 +99,21 @@ pub enum ClientRequest {
     Registry(RegistryCall),
 }
 
+impl ClientRequest {
+    /// The partition that a client names. The queue checks its own partitions, and markers and
+    /// dead letters come from brokers.
+    pub fn used_partition(&self) -> Option<TopicPartition> {
+        match self {
+            Self::FindLeader { at }
+            | Self::Produce { at, .. }
+            | Self::Consume { at, .. }
+            | Self::Mirror { at, .. } => Some(*at),
+            Self::Transaction(call) if !matches!(call.body, Body::Marker { .. }) => Some(call.at),
+            _ => None,
+        }
+    }
+}
+
 /// The answer to a client.
 #[derive(Clone, Debug)]
 pub enum ClientResponse {

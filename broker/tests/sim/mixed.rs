@@ -13,8 +13,8 @@
 
 use thalweg_broker::cluster::{ControllerRequest, NewTopic};
 use thalweg_broker::config::SCHEMA_REGISTRY;
-use thalweg_protocol::TopicPartition;
 use thalweg_protocol::native::SCHEMAS_TOPIC;
+use thalweg_protocol::{TopicId, TopicPartition};
 
 use crate::client::Role;
 use crate::producer::{Producer, Workload};
@@ -76,5 +76,15 @@ impl World {
         let at = at.ok_or_else(|| format!("{name} was not created"))?;
         self.partitions.push(at);
         Ok(at)
+    }
+
+    /// Ends the faults and the producers of a topic that is gone for good.
+    pub fn forget_topic(&mut self, topic: TopicId) {
+        self.partitions.retain(|at| at.topic != topic);
+        for client in &mut self.clients {
+            if matches!(&client.role, Role::Producer(producer) if producer.at.topic == topic) {
+                client.role = Role::Scripted(Vec::new());
+            }
+        }
     }
 }

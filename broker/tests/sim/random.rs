@@ -32,6 +32,9 @@ const ALL_MIRRORS: u64 = 200;
 /// feature are expected.
 const ALL_MIXED: u64 = 1_000;
 
+/// The number of histories in which every reason for a purge is expected.
+const ALL_PURGES: u64 = 10 * ROUND;
+
 /// The number of histories with a queue in which every kind of fault is expected, and the rarer
 /// events.
 const ALL_FAULTS: u64 = 5 * ROUND;
@@ -124,6 +127,9 @@ fn assert_not_vacuous(totals: &Totals, setup: Setup) {
     if setup.theme.is_some() || count < ROUND {
         return;
     }
+    if setup.has_trash {
+        totals.assert_trash(count >= ALL_PURGES);
+    }
     if setup.is_mixed {
         return totals.assert_mixed(count >= ALL_MIXED);
     }
@@ -208,6 +214,19 @@ fn few_mixed_histories() {
         RemoteRead,
     ]);
     assert!(totals.transactions.commits > 0, "vacuous: {}", totals.transactions);
+}
+
+#[test]
+fn few_histories_with_the_trash() {
+    let setup = Setup::default().with_trash();
+    run(0..4, setup).assert_trash(false);
+    run(0..2, setup.with_queue()).assert_occurred(&[Occurrence::RestoredTopic]);
+}
+
+#[test]
+#[ignore = "slow: runs long histories"]
+fn mixed_histories_with_the_trash() {
+    run(0..6, Setup::mixed().with_trash()).assert_trash(false);
 }
 
 /// With seed 2168, a broker that is switched off gets a new replica. With seed 2632, a mirror gets

@@ -236,7 +236,10 @@ fn kind_of(header: &BatchHeader, record: &RecordRef<'_>) -> Kind {
             Some(coordinator::Record::Transaction(_, Some(stored))) => {
                 Kind::Shard(stored.ending.map(|ending| ending.outcome))
             }
-            Some(coordinator::Record::Offset(group, at, Some(it))) if &*group == COPIED_GROUP => {
+            // The entry in a newer topic of the same name has no offset.
+            Some(coordinator::Record::Offset(group, at, Some(it)))
+                if &*group == COPIED_GROUP && it.offset.get() >= 0 =>
+            {
                 let partition = usize::try_from(at.partition.get()).unwrap();
                 Kind::Offset { partition, offset: it.offset.get(), copy: it.metadata.parse().ok() }
             }

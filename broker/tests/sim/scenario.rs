@@ -82,6 +82,9 @@ impl World {
         if setup.has_tiering {
             roles.extend(self.begin_tiering(&roles)?);
         }
+        if setup.has_trash {
+            roles.push(self.begin_trash()?);
+        }
         self.start_clients(roles);
         let begin = later + Duration::from_millis(500);
         let has_spare_copies = self.topic.as_ref().is_some_and(TopicPlan::has_spare_copies);
@@ -96,6 +99,7 @@ impl World {
             self.network.conditions = Conditions { delay_us_max, ..Conditions::GOOD };
         }
         self.schedule_moves()?;
+        self.schedule_trash();
         let mut end = if setup.has_tiering { self.schedule_tier_operations() } else { self.now };
         if setup.has_mirror {
             end = end.max(self.schedule_migration());
@@ -183,6 +187,7 @@ impl World {
             transactions.holds.per_mille = 0;
         }
         self.end_operations();
+        self.end_deletions();
         self.end_tier_operations();
         self.end_migration_faults();
         self.align_clocks();
@@ -225,6 +230,7 @@ impl World {
             && self.partitions.iter().all(|at| self.invariants.is_settled(&image, *at))
             && self.have_transactions_ended()
             && self.has_migration_ended()
+            && self.has_restored_all()
     }
 
     /// Describes the position of each replica and client, for the error message.

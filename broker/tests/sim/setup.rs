@@ -23,6 +23,8 @@ pub struct Setup {
     pub has_mirror: bool,
     /// Whether all these features and a schema registry run together, on the topics of `mixed`.
     pub is_mixed: bool,
+    /// Whether an operator deletes, restores and purges topics.
+    pub has_trash: bool,
     pub driver_defect: Option<DriverDefect>,
 }
 
@@ -53,13 +55,14 @@ impl Setup {
         ]
     }
 
-    /// The features that the environment asks for.
+    /// The features that the environment asks for. The trash is used unless `NO_TRASH` is set.
     pub fn from_environment() -> Self {
         let is_set = |variable| std::env::var_os(variable).is_some_and(|it| !it.is_empty());
+        let has_trash = !is_set("NO_TRASH");
         if is_set("MIXED") {
-            return Self::mixed();
+            return Self { has_trash, ..Self::mixed() };
         }
-        let mut setup = Self::default();
+        let mut setup = Self { has_trash, ..Self::default() };
         for (variable, flag) in setup.flags() {
             *flag = is_set(variable);
         }
@@ -88,6 +91,10 @@ impl Setup {
 
     pub fn with_mirror(self) -> Self {
         Self { has_mirror: true, ..self }
+    }
+
+    pub fn with_trash(self) -> Self {
+        Self { has_trash: true, ..self }
     }
 
     /// In a search with tiered topics and no mirror, each third history has transactions, and each
@@ -123,6 +130,7 @@ impl Setup {
             let set = self.flags().into_iter().filter(|(_, flag)| **flag);
             words.extend(set.map(|(variable, _)| format!("{variable}=1")));
         }
+        words.extend((!self.has_trash).then(|| "NO_TRASH=1".to_owned()));
         words.join(" ")
     }
 }

@@ -157,6 +157,13 @@ pub enum Occurrence {
     MovedCompactedLog,
     MovedShard,
     MovedRegistry,
+    TrashedTopic,
+    RestoredTopic,
+    /// A restore has renamed a newer topic of the same name.
+    DisplacedTopic,
+    PurgeByTime,
+    PurgeForSpace,
+    PurgeOnRequest,
 }
 
 impl Occurrence {
@@ -446,6 +453,17 @@ impl Totals {
         let operations = TierOperation::ALL.into_iter().map(|(operation, _)| operation);
         let operations: Vec<_> = operations.filter(|it| !unsuitable.contains(it)).collect();
         assert_counted(&self.tier_operations, &operations);
+    }
+
+    /// Fails unless topics were deleted and restored. A long run must also have each purge.
+    pub fn assert_trash(&self, is_long: bool) {
+        use Occurrence::{
+            DisplacedTopic, PurgeByTime, PurgeForSpace, PurgeOnRequest, RestoredTopic, TrashedTopic,
+        };
+        self.assert_occurred(&[TrashedTopic, RestoredTopic, DisplacedTopic]);
+        if is_long {
+            self.assert_occurred(&[PurgeByTime, PurgeForSpace, PurgeOnRequest]);
+        }
     }
 
     /// Fails unless operators and the balancer have moved replicas.

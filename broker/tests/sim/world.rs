@@ -34,6 +34,7 @@ use crate::tiering::{TierOperation, TieringCourse};
 use crate::topic::TopicPlan;
 use crate::totals::{Occurrence, Totals};
 use crate::transactions::Transactions;
+use crate::trash::TrashCourse;
 
 #[derive(Debug)]
 pub enum Event {
@@ -66,6 +67,8 @@ pub enum Event {
     EndTier(TierOperation, usize),
     /// A turn of the source and the operator in a history with a mirror.
     Migrate,
+    /// A turn of the operator who deletes and restores topics.
+    UseTrash,
 }
 
 impl Event {
@@ -121,6 +124,8 @@ pub struct World {
     pub tiering: Option<TieringCourse>,
     /// `None` in a history without a mirror, and until its topics exist.
     pub migration: Option<Migration>,
+    /// `None` in a history without the trash, and until its topics exist.
+    pub trash: Option<TrashCourse>,
     pub clients: Vec<Client>,
     pub invariants: Invariants,
     lag_removals: LagRemovals,
@@ -205,6 +210,7 @@ impl World {
             queue: None,
             tiering: None,
             migration: None,
+            trash: None,
             clients: Vec::new(),
             invariants: Invariants::default(),
             lag_removals: LagRemovals::default(),
@@ -249,6 +255,7 @@ impl World {
             Event::Tier(operation) => self.operate_tiers(operation),
             Event::EndTier(operation, index) => self.end_tier_operation(operation, index),
             Event::Migrate => self.migrate(),
+            Event::UseTrash => self.use_trash(),
             Event::Vote => {
                 self.vote();
                 Ok(())
@@ -434,6 +441,7 @@ impl World {
                     reservation_interval: self.pace.reservation_interval,
                     queue_limits: self.queue.as_ref().map(|queue| queue.plan.limits),
                     tiering: machine.tiering.as_ref(),
+                    spared_topics: self.trash.as_ref().map(|course| &course.spared),
                     driver_defect: machine.driver_defect,
                     history: &mut self.history,
                     totals: &mut self.totals,
@@ -501,6 +509,7 @@ impl World {
         let checked = self.invariants.check(&mut self.machines, index, self.now);
         self.log_partitions(node, &before);
         checked?;
+        self.check_trash(index)?;
         self.follow_controller(index)?;
         self.check_transactions(index)?;
         self.check_tiering(index)?;

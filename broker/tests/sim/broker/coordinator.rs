@@ -313,6 +313,7 @@ impl Coordinator {
     /// Does all work that is due.
     pub fn run(&mut self, broker: &Surroundings, context: &mut ProcessContext<'_>) {
         for (at, shard) in &mut self.shards {
+            shard.follow_topics(&broker.topics.0, &broker.group_context());
             let released = shard.run(&broker.group_context(), context.driver_defect);
             for (to, answer) in released.answers {
                 respond(to, answer.map(Reply::Shard), context);
@@ -356,8 +357,13 @@ impl Coordinator {
             if let Some(epoch) = epoch.filter(|_| !self.shards.contains_key(&at))
                 && self.load_at <= broker.now
                 && let Ok(partition) = broker.table.get(at)
-                && let Some(shard) =
-                    Shard::load(&partition, epoch, context.now, &broker.group_context())
+                && let Some(shard) = Shard::load(
+                    &partition,
+                    epoch,
+                    context.now,
+                    &broker.topics.0,
+                    &broker.group_context(),
+                )
             {
                 context.log(|| format!("{at}: has loaded the shard in epoch {epoch}"));
                 self.shards.insert(at, shard);

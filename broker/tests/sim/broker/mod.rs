@@ -19,6 +19,7 @@
 //! | `queue` | `queues/`, `api/queues/`, and the append of dead letters | `Queue`, `LedLogs`, `Letters` |
 //! | `tiering`, `remote_reads` | `tiering/driver/`, `tiering/remote_reads.rs` and the cache; only in histories with tiered topics | `Uploads`, `LogStarts`, `CatalogWriter`, `sweep`, `Objects` |
 //! | `mirroring` | `api/mirrors/`, and the handler of deletions; only in histories with a mirror | `Partition` |
+//! | `purging` | `Purger`; only in histories that use the trash | `measure_trash`, `due_purges` |
 //! | `registry` | `coordinator/registry/` and `api/registry/`; only in mixed histories | `Registry`, `handle`, `Partition::append_at` |
 //!
 //! These are substitutes, so the histories prove nothing about the product's code for them:
@@ -38,6 +39,8 @@
 //!   simulated disk.
 //! - Producers use `acks=all`. For `acks=1`, the invariants only ask each leader whether it would
 //!   accept a write.
+//! - A broker refuses a topic in the trash before it reads the request. It counts the bytes of only
+//!   one topic for a purge.
 //! - Groups have no members. A coordinator makes up its producer ids, and refuses a request that
 //!   relies on the order of connections if the request is older than the load of its shard.
 //! - A queue steps at every event of its broker. It has no share sessions and no heartbeats. A
@@ -57,6 +60,7 @@ mod mirroring;
 mod outbound;
 mod peers;
 mod process;
+mod purging;
 mod queue;
 mod registry;
 mod remote_reads;
@@ -72,4 +76,5 @@ pub use coordinator::commit_of;
 pub use mirroring::Served;
 pub use peers::Peers;
 pub use process::{Process, ProcessContext};
+pub use purging::PurgeDecision;
 pub use replicas::Replicas;

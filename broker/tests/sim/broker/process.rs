@@ -1,5 +1,6 @@
 //! One broker process: handles messages, and polls its parts for work that is due.
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,7 +17,9 @@ use thalweg_broker::config::BrokerConfig;
 use thalweg_broker::metrics::Metrics;
 use thalweg_broker::partition::Follower;
 use thalweg_broker::replication::{AfterRestart, directory_trouble, isr_changes, measure_usage};
-use thalweg_protocol::{BrokerEpoch, BrokerId, ClusterId, ErrorCode, TimestampMs, TopicPartition};
+use thalweg_protocol::{
+    BrokerEpoch, BrokerId, ClusterId, ErrorCode, TimestampMs, TopicId, TopicPartition,
+};
 use thalweg_queues::Limits;
 use thalweg_storage::fs::FileSystem;
 use thalweg_storage::fs::sim::SimDisk;
@@ -29,6 +32,7 @@ use super::coordinator::Surroundings;
 use super::healer::heal;
 use super::membership::Membership;
 use super::peers::Peers;
+use super::purging::PurgeDecision;
 use super::replicas::Replicas;
 use super::shard::ImageTopics;
 use super::stale_reply::take_stale_for_refused;
@@ -74,6 +78,8 @@ pub struct ProcessContext<'a> {
     pub queue_limits: Option<Limits>,
     /// `None` in a history without tiered topics.
     pub tiering: Option<&'a StoreAccess>,
+    /// The topics that no full disk may purge; `None` in a history without the trash.
+    pub spared_topics: Option<&'a BTreeSet<TopicId>>,
     pub driver_defect: Option<DriverDefect>,
     pub history: &'a mut History,
     pub totals: &'a mut Totals,
@@ -130,6 +136,9 @@ pub struct Process {
     pub membership: Membership,
     pub(super) submissions: Submissions,
     pub(super) next_reservation: Monotonic,
+    pub(super) next_purge: Monotonic,
+    /// The decision that the checks have not taken yet.
+    pub purge_decision: Option<PurgeDecision>,
     unfencing: Unfencing,
     unfence_at: Monotonic,
     /// The metadata that this start found on the disk.
@@ -202,6 +211,8 @@ impl Process {
             controller_id: known_controller.filter(|_| is_formed).unwrap_or(machine.controller),
             submissions: Submissions::new(broker, incarnation),
             next_reservation: Monotonic::ZERO,
+            next_purge: Monotonic::ZERO,
+            purge_decision: None,
             unfencing: Unfencing::default(),
             unfence_at: Monotonic::ZERO,
         };
@@ -325,8 +336,19 @@ impl Process {
         parts.is_some_and(|(broker, replicas)| replicas.coordinator.is_idle(shard, &broker))
     }
 
-    /// Handles a message.
+    /// Handles a message. Clients cannot use a topic in the trash.
     pub fn receive(&mut self, from: Address, message: Message, context: &mut ProcessContext<'_>) {
+        if let Message::ClientRequest(number, request) = &message
+            && request.used_partition().is_some_and(|at| self.core.image().is_trashed(at.topic))
+        {
+            let refusal = ClientResponse::Failed(ErrorCode::UnknownTopic);
+            context.send(Outgoing::Response(from, Message::ClientResponse(*number, refusal)));
+        } else {
+            self.handle(from, message, context);
+        }
+    }
+
+    fn handle(&mut self, from: Address, message: Message, context: &mut ProcessContext<'_>) {
         let now = self.clock.now();
         match (message, &mut self.replicas) {
             (Message::Call(_, ClusterCall::ReportUsage(usage)), _) => {
@@ -558,6 +580,7 @@ impl Process {
             }
         }
         self.run_tiering(image, context);
+        self.purge(image, context);
         self.stay_unfenced(epoch, image);
         self.settle_restart(epoch, image);
         self.reserve_producer_ids(context.reservation_interval);

@@ -32,6 +32,7 @@ use crate::queues::GROUP;
 use crate::scenario::TOPIC;
 use crate::totals::{Occurrence, Totals};
 use crate::transactions::{Body, Call, Reply};
+use crate::trash::original;
 
 /// The time for one attempt of a call. Shorter than in the product, so that more calls arrive after
 /// their repetition.
@@ -172,7 +173,7 @@ impl QueueDriver {
         }
         if self.next_wake <= now {
             self.next_wake = now + WAKE_INTERVAL;
-            let topic = image.topic_named(TOPIC).unwrap();
+            let topic = original(image, TOPIC).unwrap();
             let partitions =
                 topic.partitions.iter().map(|it| TopicPartition::new(topic.id, it.index));
             queue.wake(&partitions.collect::<Vec<_>>(), &state);
@@ -280,8 +281,11 @@ impl QueueDriver {
                 self.call((at, request), Purpose::Steps(call), broker, context);
             }
             Effect::AppendLetters(id, topic, letters) => {
-                let target = broker.image().topic_named(topic.as_str()).unwrap().id;
-                let at = TopicPartition::new(target, PartitionIndex::new(0));
+                let Some(target) = broker.image().topic_named(topic.as_str()) else {
+                    let failure = ClientResponse::Failed(ErrorCode::InvalidConfig);
+                    return self.inputs.push(Input::Answer(Purpose::Letters(id), failure));
+                };
+                let at = TopicPartition::new(target.id, PartitionIndex::new(0));
                 let group = GROUP.to_owned();
                 let topic = TOPIC.to_owned();
                 let letters =

@@ -10,7 +10,7 @@ use thalweg_broker::base::Monotonic;
 use thalweg_broker::cluster::{Image, Topic};
 use thalweg_broker::coordinator::{
     Answer, Cause, GroupContext, GroupError, Markers, PendingId, Record, Request, Round,
-    SESSION_CHECK, ShardState, TopicFacts, Topics, TransactionOptions,
+    SESSION_CHECK, ShardState, TopicFacts, Topics, TransactionOptions, changes_between,
 };
 use thalweg_broker::partition::{Commit, Outcome, Partition, PartitionError};
 use thalweg_protocol::batch::{BatchBuilder, BatchHeader, BatchReader, Compression};
@@ -41,6 +41,8 @@ pub struct Shard {
     /// The true time of the load.
     pub loaded: Duration,
     state: ShardState,
+    /// The image whose topics the state knows.
+    image: Arc<Image>,
     /// The rounds that are not committed yet, in order.
     rounds: VecDeque<(Option<Commit>, Released)>,
     pending: BTreeMap<PendingId, Requester>,
@@ -57,6 +59,7 @@ impl Shard {
         partition: &Arc<Partition>,
         epoch: LeaderEpoch,
         loaded: Duration,
+        image: &Arc<Image>,
         context: &GroupContext<'_>,
     ) -> Option<Self> {
         let reader = partition.reader();
@@ -82,6 +85,7 @@ impl Shard {
             epoch,
             loaded,
             state,
+            image: Arc::clone(image),
             rounds: VecDeque::new(),
             pending: BTreeMap::new(),
             next_tick: context.now.plus(SESSION_CHECK),
@@ -101,6 +105,19 @@ impl Shard {
     pub fn ask(&mut self, request: Request, from: Option<Requester>, context: &GroupContext<'_>) {
         let round = self.state.round(vec![request], context);
         self.write(round, from, context.wall);
+    }
+
+    /// Tells the groups of the topics that have changed since the last call.
+    pub fn follow_topics(&mut self, image: &Arc<Image>, context: &GroupContext<'_>) {
+        if Arc::ptr_eq(image, &self.image) {
+            return;
+        }
+        let changes = changes_between(&self.image, image);
+        self.image = Arc::clone(image);
+        if !changes.is_empty() {
+            let round = self.state.topics_changed(&changes, context);
+            self.write(round, None, context.wall);
+        }
     }
 
     /// Handles timeouts, and returns what the committed rounds have released.
@@ -191,19 +208,23 @@ impl Topics for ImageTopics {
     }
 
     fn with_id(&self, id: TopicId) -> Option<TopicFacts> {
-        self.0.topic(id).map(|topic| facts(topic))
+        self.0.live_topic(id).map(|topic| facts(topic))
     }
 
     fn name_of(&self, id: TopicId) -> Option<&str> {
-        self.0.topic(id).map(|topic| topic.name.as_str())
+        self.0.live_topic(id).map(|topic| topic.name.as_str())
     }
 
     fn was_deleted(&self, id: TopicId) -> bool {
-        self.0.was_deleted(id)
+        self.0.was_deleted(id) || self.0.is_trashed(id)
+    }
+
+    fn trashed_name(&self, id: TopicId) -> Option<&str> {
+        Some(self.0.topic(id)?.trashed.as_ref()?.name.as_str())
     }
 
     fn each(&self, visit: &mut dyn FnMut(&str, TopicFacts)) {
-        for topic in self.0.topics().filter(|topic| !topic.internal) {
+        for topic in self.0.live_topics().filter(|topic| !topic.internal) {
             visit(topic.name.as_str(), facts(topic));
         }
     }

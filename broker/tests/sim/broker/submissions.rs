@@ -25,6 +25,7 @@ pub enum Purpose {
     /// Commits objects, or raises a log start for an operator.
     Heads,
     Retention,
+    Purge,
     Catalog,
     Schemas,
     /// Reports missing objects, or their return.
@@ -42,6 +43,7 @@ impl Purpose {
             | Self::HandOver
             | Self::Heads
             | Self::Retention
+            | Self::Purge
             | Self::Schemas
             | Self::Suspicions
             | Self::Catalog => Duration::from_secs(2),

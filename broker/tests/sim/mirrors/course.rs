@@ -33,6 +33,7 @@ use crate::records::{COPIED_GROUP, Kind};
 use crate::scenario::TOPIC;
 use crate::topic::TopicPlan;
 use crate::totals::{Occurrence, Totals};
+use crate::trash::original;
 use crate::world::{Event, World};
 
 /// The shortest time with faults.
@@ -291,7 +292,7 @@ impl World {
     }
 
     pub(super) fn is_mirror(&self) -> bool {
-        self.invariants.image().topic_named(TOPIC).unwrap().is_mirror()
+        original(self.invariants.image(), TOPIC).unwrap().is_mirror()
     }
 
     /// The replica that leads according to the controller's image.
@@ -473,7 +474,7 @@ impl Migration {
         is_fixed: bool,
         totals: &mut Totals,
     ) -> CheckResult {
-        let configs = &invariants.image().topic_named(TOPIC).unwrap().configs;
+        let configs = &original(invariants.image(), TOPIC).unwrap().configs;
         let end_epoch =
             configs.get(MIRROR_END_EPOCH).map(|it| LeaderEpoch::new(it.parse().unwrap()));
         self.was_promoted |= end_epoch.is_some();

@@ -40,7 +40,7 @@ impl World {
     /// the ISR are healthy.
     fn should_commit(&self, at: TopicPartition) -> bool {
         let image = self.invariants.image();
-        let (Some(topic), Some(entry)) = (image.topic(at.topic), image.partition(at)) else {
+        let (Some(topic), Some(entry)) = (image.live_topic(at.topic), image.partition(at)) else {
             return false;
         };
         let is_healthy = |index: usize| self.is_healthy(&self.machines[index]);

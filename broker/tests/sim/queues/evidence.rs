@@ -17,6 +17,7 @@ use crate::records::{Kind, Record};
 use crate::scenario::TOPIC;
 use crate::topic::is_compacted;
 use crate::totals::{Occurrence, Totals};
+use crate::trash::original;
 
 /// Also returns the commands about the records of the history. Without `has_exact_clocks`, no due
 /// time is checked.
@@ -26,7 +27,7 @@ pub fn history_of<'a>(
     invariants: &Invariants,
     has_exact_clocks: bool,
 ) -> (QueueHistory, Vec<&'a Command>) {
-    let is_compacted = is_compacted(invariants.image().topic_named(TOPIC).unwrap());
+    let is_compacted = is_compacted(original(invariants.image(), TOPIC).unwrap());
     let mut history = QueueHistory::new(plan.is_ordered, plan.attempts_max);
     let mut commands = Vec::new();
     for at in &layout.sources {

@@ -23,5 +23,5 @@ mod script;
 mod worker;
 
 pub use course::QueueCourse;
-pub use plan::{GROUP, QueuePlan};
+pub use plan::{GROUP, LETTERS, QueuePlan};
 pub use worker::Worker;

@@ -29,6 +29,7 @@ use crate::scenario::{RECOVERY_MAX, TOPIC};
 use crate::themes::Theme;
 use crate::topic::{TopicPlan, is_compacted};
 use crate::totals::Occurrence;
+use crate::trash::original;
 use crate::world::World;
 
 /// A tiered topic that an operator may delete while it gets records.
@@ -65,7 +66,7 @@ pub enum Given {
 
 /// The topics that are tiered, unless an operator has switched tiering off for a while.
 pub(super) fn tiered_topics(image: &Image) -> impl Iterator<Item = &Topic> {
-    let topics = [TOPIC, OUTPUT].into_iter().filter_map(|name| image.topic_named(name));
+    let topics = [TOPIC, OUTPUT].into_iter().filter_map(|name| original(image, name));
     topics.map(|topic| &**topic).filter(|topic| !is_compacted(topic))
 }
 
@@ -168,12 +169,7 @@ impl World {
         course.checks.check((&self.machines, index), &mut self.invariants, &mut self.totals)?;
         let image = self.invariants.image();
         if let Some(deleted) = course.passing.take_if(|at| image.partition(*at).is_none()) {
-            self.partitions.retain(|at| *at != deleted);
-            for client in &mut self.clients {
-                if matches!(&client.role, Role::Producer(producer) if producer.at == deleted) {
-                    client.role = Role::Scripted(Vec::new());
-                }
-            }
+            self.forget_topic(deleted.topic);
         }
         Ok(())
     }

@@ -31,6 +31,6 @@ mod script;
 mod scripted;
 mod ways_back;
 
-pub use course::TieringCourse;
+pub use course::{PASSING_TOPIC, TieringCourse};
 pub use operations::TierOperation;
 pub use plan::{StoreAccess, Timing};

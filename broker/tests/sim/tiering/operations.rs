@@ -18,6 +18,7 @@ use crate::messages::Node;
 use crate::operator::Repair;
 use crate::scenario::TOPIC;
 use crate::themes::Theme;
+use crate::trash::original;
 use crate::world::{Event, World};
 
 /// The shortest time with operations. Records need about two seconds to leave the disks.
@@ -219,7 +220,7 @@ impl World {
 
     /// The partitions of the topic, if the checks allow it to lose any of its records.
     fn partitions_that_may_lose(&self) -> Vec<TopicPartition> {
-        let topic = self.invariants.image().topic_named(TOPIC).unwrap();
+        let topic = original(self.invariants.image(), TOPIC).unwrap();
         let may_lose = self.may_lose && self.theme != Theme::Alterations;
         topic.partition_ids().filter(|_| may_lose).collect()
     }

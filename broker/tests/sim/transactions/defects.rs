@@ -9,7 +9,7 @@ use thalweg_storage::fs::FileSystem;
 
 use super::calls::{Body, Reply};
 use super::script::{ABORT, COMMIT, COORDINATOR, LEADER, Protocol, TransactionScript};
-use super::session::Step;
+use super::session::{Step, fetched_offset};
 use crate::defects::DriverDefect;
 use crate::defects::Planted::{self, Driver, Product};
 use crate::messages::Envelope;
@@ -321,5 +321,37 @@ fn leader_restarts_without_its_aborted_indexes() {
         script.start(LEADER);
         script.heal();
         script.world.judge_transactions().unwrap();
+    });
+}
+
+#[test]
+fn commit_reaches_a_topic_in_the_trash() {
+    check(Protocol::New, &[(Product(Defect::SkipMarkersInTrash), UNDECIDED)], |script| {
+        let output = script.at.topic;
+        script.succeed(&script.write(1));
+        script.hold_markers();
+        script.succeed(&COMMIT);
+        script.put_into_trash(output);
+        script.run_for(WHILE);
+        // The held markers are lost, and the leader looks for orphans.
+        script.take_held();
+        script.run_for(3 * WHILE);
+        script.restore(output);
+        script.finish(&[1]);
+    });
+}
+
+#[test]
+fn offset_returns_with_its_topic_past_a_namesake() {
+    const FORGOTTEN: &str = "the restored topic has another offset";
+    check(Protocol::New, &[(Product(Defect::ForgetTrashedOffsets), FORGOTTEN)], |script| {
+        let input = script.session.layout.input.topic;
+        script.succeed(&Step::CommitOffset(Offset::new(7)));
+        script.succeed(&COMMIT);
+        script.finish(&[]);
+        script.put_into_trash(input);
+        script.create_namesake(input);
+        script.restore(input);
+        assert_eq!(fetched_offset(&script.succeed(&Step::FetchOffset)), Some(7), "{FORGOTTEN}");
     });
 }
