@@ -25,11 +25,12 @@ pub(crate) const PAYLOAD_BYTES_MAX: usize = 1024 * 1024;
 const UNLIKELY_ID_MIN: u32 = 1 << 24;
 
 /// The number under which a registry stores a schema.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct SchemaId(u32);
 
 impl SchemaId {
     /// `None` unless the id is a positive 32-bit integer.
+    #[inline]
     pub fn new(id: u32) -> Option<Self> {
         i32::try_from(id).is_ok_and(i32::is_positive).then_some(Self(id))
     }
@@ -51,7 +52,7 @@ impl fmt::Display for SchemaId {
 }
 
 /// The name of a schema in the header of a record.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum SchemaKey {
     Id(SchemaId),
     Guid(Uuid),
@@ -67,6 +68,7 @@ impl fmt::Display for SchemaKey {
 }
 
 /// The schema id, if the bytes are in Confluent's framing. Other binary data can look the same.
+#[inline]
 pub fn schema_id(bytes: &[u8]) -> Option<SchemaId> {
     split(bytes).map(|(id, _)| id)
 }
@@ -79,6 +81,7 @@ pub fn may_be_coincidence(bytes: &[u8]) -> bool {
 
 /// The schema id and the payload. Registries count from 1, so a small 64-bit integer, which is a
 /// common key, is not mistaken for schema 0.
+#[inline]
 pub fn split(bytes: &[u8]) -> Option<(SchemaId, &[u8])> {
     let (id, payload) = bytes.strip_prefix(&[0])?.split_first_chunk()?;
     Some((SchemaId::new(u32::from_be_bytes(*id))?, payload))

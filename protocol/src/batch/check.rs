@@ -9,6 +9,7 @@ use super::header::{BatchHeader, HEADER_BYTES, checksum_of_parts, verify_checksu
 use super::reader::Batch;
 use super::record::{Fields, take_record};
 use super::scratch::Scratch;
+use super::visitor::RecordVisitor;
 use crate::{Sequence, TimestampMs};
 
 /// The maximum number of records that an error names.
@@ -60,7 +61,17 @@ pub fn check_transactional(
     limits: &BatchLimits,
     scratch: &mut Scratch,
 ) -> Result<BatchHeader, BatchError> {
-    check_records_with(batch, limits, scratch, |header, _| header)
+    check_visiting(batch, limits, scratch, None::<&mut ()>)
+}
+
+/// Like [`check_transactional`], and shows each record to the `visitor`.
+pub fn check_visiting(
+    batch: &[u8],
+    limits: &BatchLimits,
+    scratch: &mut Scratch,
+    visitor: Option<&mut impl RecordVisitor>,
+) -> Result<BatchHeader, BatchError> {
+    check_records_with(batch, limits, scratch, visitor, |header, _| header)
 }
 
 /// The result of [`check_briefly`] for a batch that is not refused.
@@ -79,11 +90,22 @@ pub fn check_briefly(
     budget_bytes: usize,
     scratch: &mut Scratch,
 ) -> Result<BriefCheck, BatchError> {
+    check_briefly_visiting(batch, limits, budget_bytes, scratch, None::<&mut ()>)
+}
+
+/// Like [`check_briefly`], and shows each record to the `visitor`. An unfinished check shows none.
+pub fn check_briefly_visiting(
+    batch: &[u8],
+    limits: &BatchLimits,
+    budget_bytes: usize,
+    scratch: &mut Scratch,
+    visitor: Option<&mut impl RecordVisitor>,
+) -> Result<BriefCheck, BatchError> {
     if limits.uncompressed_bytes_max(batch.len().saturating_sub(HEADER_BYTES)) <= budget_bytes {
-        return check_transactional(batch, limits, scratch).map(BriefCheck::Valid);
+        return check_visiting(batch, limits, scratch, visitor).map(BriefCheck::Valid);
     }
     let budget = BatchLimits { inflated_bytes_max: budget_bytes, ..*limits };
-    match check_transactional(batch, &budget, scratch) {
+    match check_visiting(batch, &budget, scratch, visitor) {
         Err(BatchError::Inflated { .. }) => Ok(BriefCheck::Unfinished),
         checked => checked.map(BriefCheck::Valid),
     }
@@ -94,11 +116,12 @@ pub(super) const fn outside_transaction(header: BatchHeader) -> Result<BatchHead
     if header.attributes.is_transactional() { Err(BatchError::Transactional) } else { Ok(header) }
 }
 
-/// Like [`check_transactional`], and calls `then` with the header and the uncompressed records.
+/// Like [`check_visiting`], and calls `then` with the header and the uncompressed records.
 pub(super) fn check_records_with<T>(
     batch: &[u8],
     limits: &BatchLimits,
     scratch: &mut Scratch,
+    visitor: Option<&mut impl RecordVisitor>,
     then: impl FnOnce(BatchHeader, &[u8]) -> T,
 ) -> Result<T, BatchError> {
     let found = batch.len();
@@ -113,7 +136,10 @@ pub(super) fn check_records_with<T>(
     let codec = check_header(&header)?;
     let data = batch.get(HEADER_BYTES..).unwrap_or_default();
     let check = |records: &[u8]| {
-        let max_timestamp = check_records(&header, records, limits)?;
+        let max_timestamp = match visitor {
+            Some(visitor) => check_records(&header, records, limits, visitor)?,
+            None => check_records_alone(&header, records, limits)?,
+        };
         Ok(then(with_max_timestamp(header, data, max_timestamp), records))
     };
     if codec == Compression::None {
@@ -200,11 +226,21 @@ fn check_producer(header: &BatchHeader) -> Result<(), BatchError> {
     Err(BatchError::Producer { producer, epoch, sequence })
 }
 
+/// A loop of its own, so that batches without a visitor pay nothing for each record.
+fn check_records_alone(
+    header: &BatchHeader,
+    data: &[u8],
+    limits: &BatchLimits,
+) -> Result<TimestampMs, BatchError> {
+    check_records(header, data, limits, &mut ())
+}
+
 /// Checks all records; returns their largest timestamp.
 fn check_records(
     header: &BatchHeader,
     data: &[u8],
     limits: &BatchLimits,
+    visitor: &mut impl RecordVisitor,
 ) -> Result<TimestampMs, BatchError> {
     let record_count = header.record_count;
     let mut rest = data;
@@ -222,6 +258,7 @@ fn check_records(
         })?;
         let timestamp = check_record(&fields, index, position, header, limits)?;
         largest = largest.max(timestamp);
+        visitor.visit(index, fields.key, fields.value, fields.headers);
         // Clients report the named records as invalid, and the others as valid.
         if limits.keys_required && fields.key.is_none() && without_key.len() < INDEXES_MAX {
             without_key.push(index);
@@ -233,6 +270,7 @@ fn check_records(
     if !without_key.is_empty() {
         return Err(BatchError::KeyMissing { indexes: without_key });
     }
+    visitor.finish(record_count);
     Ok(TimestampMs::new(largest))
 }
 

@@ -25,12 +25,14 @@ mod record;
 mod records;
 mod rewriter;
 mod scratch;
+mod visitor;
 
 pub use abort_filter::AbortFilter;
 pub use attributes::{Attributes, TimestampType, UnknownTimestampType};
 pub use builder::{BatchBuilder, NO_HEADERS, RecordHeader};
 pub use check::{
-    BatchLimits, BriefCheck, check_briefly, check_copied, check_produced, check_transactional,
+    BatchLimits, BriefCheck, check_briefly, check_briefly_visiting, check_copied, check_produced,
+    check_transactional, check_visiting,
 };
 pub use compression::{Compression, UnknownCompression};
 pub use error::{BatchError, RecordFault};
@@ -46,3 +48,4 @@ pub use rewriter::{BatchRewriter, cut_below, excerpt, offsets_only, without_reco
 #[expect(deprecated, reason = "the released name stays")]
 pub use scratch::INFLATED_BYTES_MAX;
 pub use scratch::{RATIO_MAX, Scratch, UNCOMPRESSED_BYTES_MAX};
+pub use visitor::RecordVisitor;

@@ -9,6 +9,7 @@ use super::error::BatchError;
 use super::header::{BatchHeader, HEADER_BYTES, LENGTH_END};
 use super::rewriter::sealed;
 use super::scratch::Scratch;
+use super::visitor::RecordVisitor;
 
 /// The limit of the memory for compression that is kept between batches.
 const KEPT_BYTES_MAX: usize = 4 * 1024 * 1024;
@@ -52,6 +53,16 @@ impl Recompressor {
         batch: &[u8],
         limits: &BatchLimits,
     ) -> Result<(BatchHeader, Bytes), BatchError> {
+        self.recompress_visiting(batch, limits, None::<&mut ()>)
+    }
+
+    /// Like [`Self::recompress_transactional`], and shows each record to the `visitor`.
+    pub fn recompress_visiting(
+        &mut self,
+        batch: &[u8],
+        limits: &BatchLimits,
+        visitor: Option<&mut impl RecordVisitor>,
+    ) -> Result<(BatchHeader, Bytes), BatchError> {
         let Self { scratch, compressor, compressed } = self;
         let codec = compressor.codec();
         let build = |header: BatchHeader, records: &[u8]| {
@@ -81,7 +92,7 @@ impl Recompressor {
             bytes.extend_from_slice(data);
             Ok((header, bytes.into()))
         };
-        let built = check_records_with(batch, limits, scratch, build);
+        let built = check_records_with(batch, limits, scratch, visitor, build);
         if compressed.capacity() > KEPT_BYTES_MAX {
             *compressed = Vec::new();
         }
