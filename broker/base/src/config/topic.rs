@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 
 use super::setting::Raw;
 use super::topic_mirror::MirrorSettings;
+use super::topic_validation::SchemaValidation;
 use super::topic_values::{
     CleanupPolicy, Durability, Ratio, SettingType, StoredCompression, TimestampType, TopicValue,
     Unit,
@@ -49,11 +50,13 @@ macro_rules! topic_settings {
         pub struct TopicConfig {
             $( $(#[doc = $doc])+ pub $field: $type, )*
             pub mirror: MirrorSettings,
+            /// `None` unless the topic demands registered schemas.
+            pub validation: Option<SchemaValidation>,
         }
 
         impl Default for TopicConfig {
             fn default() -> Self {
-                Self { $( $field: $default, )* mirror: MirrorSettings::default() }
+                Self { $( $field: $default, )* mirror: MirrorSettings::default(), validation: None }
             }
         }
 

@@ -1,11 +1,15 @@
 //! The topic settings that can have no default for all topics: those that only Kafka 3 or 4 has,
-//! those of mirrors, `deletion.protection` and `schema.registry`.
+//! those of mirrors and of validation, `deletion.protection` and `schema.registry`.
 //!
 //! Kafka's clients and tools may use its settings, as far as their promises are kept. Most have no
 //! effect. `topic_resolution.rs` applies the three that stand for settings of Thalweg.
 
 use thalweg_protocol::mirror::{MIRROR_END_EPOCH, MIRROR_FIRST_EPOCH, MIRROR_SOURCE};
 
+use super::topic_validation::{
+    KEY_STRATEGY, KEY_VALIDATION, SubjectStrategy, VALIDATION_ACTION, VALUE_STRATEGY,
+    VALUE_VALIDATION,
+};
 use super::topic_values::SettingType;
 
 /// Leaves room for the elections and recoveries of a mirror.
@@ -43,6 +47,10 @@ enum Values {
     Replicas,
     /// A release of Kafka, such as `2.8` or `3.0-IV1`.
     Release,
+    /// A [`SubjectStrategy`].
+    Strategy,
+    /// One of these words.
+    Words(&'static [&'static str]),
     /// Any text that is not empty.
     Text,
 }
@@ -66,6 +74,10 @@ const ONE_FORMAT: &str = "Without effect: all batches have the format of Kafka 0
 #[rustfmt::skip]
 pub(super) const EXTRA_KEYS: &[ExtraKey] = &[
     key("compression.lz4.level", Values::Int(1, 17), Some("9"), "Without effect: Thalweg compresses lz4 at its fastest level."),
+    key(KEY_VALIDATION[0], Values::Boolean, None, "Whether each key must name a schema that is registered for the topic. Not set: false."),
+    key(KEY_STRATEGY[0], Values::Strategy, None, "The subjects whose schemas keys may name: TOPIC-key, all that begin with TOPIC-, or all. Not set: TopicNameStrategy."),
+    key(VALUE_VALIDATION[0], Values::Boolean, None, "Whether each value must name a schema that is registered for the topic. Not set: false."),
+    key(VALUE_STRATEGY[0], Values::Strategy, None, "The subjects whose schemas values may name: TOPIC-value, all that begin with TOPIC-, or all. Not set: TopicNameStrategy."),
     key(DELETION_PROTECTION, Values::Boolean, None, "Whether the topic refuses its deletion, the deletion of its records, and each change of settings that keeps less."),
     key("errors.deadletterqueue.group.enable", Values::Boolean, Some("false"), "Without effect: any topic that is not compacted may take the dead letters of queues."),
     key("file.delete.delay.ms", Values::Long(0), Some("60000"), "Without effect: a deleted segment frees its space once nobody reads it."),
@@ -80,9 +92,14 @@ pub(super) const EXTRA_KEYS: &[ExtraKey] = &[
     key(MIRROR_END_EPOCH, Values::Int(0, i32::MAX), None, "The leader epoch that the promotion of this mirror has started. Cannot be set."),
     key(MIRROR_FIRST_EPOCH, Values::Int(0, FIRST_EPOCH_MAX), None, "The first leader epoch of this mirror; lower epochs are those of its source. Cannot be changed."),
     key(MIRROR_SOURCE, Values::Text, None, "The source of which this topic is a read-only mirror, until `thalweg migrate promote` removes the setting."),
+    key(KEY_VALIDATION[1], Values::Boolean, None, "Stands for confluent.key.schema.validation, unless that is set."),
+    key(KEY_STRATEGY[1], Values::Strategy, None, "Stands for confluent.key.subject.name.strategy, unless that is set."),
+    key(VALUE_VALIDATION[1], Values::Boolean, None, "Stands for confluent.value.schema.validation, unless that is set."),
+    key(VALUE_STRATEGY[1], Values::Strategy, None, "Stands for confluent.value.subject.name.strategy, unless that is set."),
     key("remote.copy.lag.bytes", Values::Long(-1), Some("-1"), NO_UPLOAD_LAG),
     key("remote.copy.lag.ms", Values::Long(-1), Some("0"), NO_UPLOAD_LAG),
     key(SCHEMA_REGISTRY, Values::Boolean, None, "Whether the built-in schema registry owns this topic, which then refuses producers. Only for _schemas."),
+    key(VALIDATION_ACTION, Values::Words(&["reject", "count"]), None, "Whether a validated topic refuses a batch with an invalid record, or stores the batch and counts the record. Not set: reject."),
     key("segment.index.bytes", Values::Int(4, i32::MAX), Some("10485760"), "Without effect: indexes grow with their segments."),
     key("segment.jitter.ms", Values::Long(0), Some("0"), "Without effect: a segment is closed when segment.ms or segment.bytes is reached."),
 ];
@@ -103,7 +120,9 @@ impl ExtraKey {
             Values::Long(_) => SettingType::Long,
             Values::Boolean => SettingType::Boolean,
             Values::Replicas => SettingType::List,
-            Values::Release | Values::Text => SettingType::Text,
+            Values::Release | Values::Strategy | Values::Words(_) | Values::Text => {
+                SettingType::Text
+            }
         }
     }
 
@@ -123,6 +142,8 @@ impl ExtraKey {
             Values::Boolean => word(&["true", "false"]),
             Values::Replicas => is_replica_list(text).then(|| text.to_owned()),
             Values::Release => is_release(text).then(|| text.to_owned()),
+            Values::Strategy => SubjectStrategy::parse(text).map(|_| text.to_owned()),
+            Values::Words(words) => word(words),
             Values::Text => (!text.is_empty()).then(|| text.to_owned()),
         }
     }
@@ -135,6 +156,12 @@ impl ExtraKey {
             Values::Boolean => "true or false".to_owned(),
             Values::Replicas => "\"*\" or a list of partition:broker (such as 0:1,1:2)".to_owned(),
             Values::Release => "a release of Kafka (such as 2.8 or 3.0-IV1)".to_owned(),
+            Values::Strategy => {
+                "TopicNameStrategy, TopicRecordNameStrategy or RecordNameStrategy, \
+                with or without Confluent's Java package"
+                    .to_owned()
+            }
+            Values::Words(words) => words.join(" or "),
             Values::Text => "a text that is not empty".to_owned(),
         }
     }

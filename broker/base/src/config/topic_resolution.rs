@@ -7,6 +7,7 @@ use super::topic::{DURABILITY, SEGMENT_BYTES_MIN, TopicConfig};
 use super::topic_entries::TopicOverrides;
 use super::topic_extras::{FLUSH_MESSAGES, INTERNAL_SEGMENT_BYTES, TIMESTAMP_DIFFERENCE};
 use super::topic_mirror::{MirrorSettings, MirrorState};
+use super::topic_validation::SchemaValidation;
 use super::topic_values::Durability;
 
 impl TopicConfig {
@@ -36,6 +37,7 @@ impl TopicConfig {
     pub(super) fn apply(&mut self, entries: &BTreeMap<String, String>) {
         self.overlay(entries);
         self.mirror = MirrorSettings::of(entries);
+        self.validation = SchemaValidation::of(entries);
         let number = |name: &str| entries.get(name)?.trim().parse::<i64>().ok();
         if let Some(messages) = number(FLUSH_MESSAGES)
             && !entries.contains_key(DURABILITY)

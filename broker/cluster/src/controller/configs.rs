@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use thalweg_base::config::{
     DELETION_PROTECTION, Durability, ListEdit, REMOTE_STORAGE_ENABLE, TopicConfig,
-    TopicConfigError, TopicOverrides, TopicSources,
+    TopicConfigError, TopicOverrides, TopicSources, VALIDATION_SETTINGS,
 };
 use thalweg_protocol::TopicName;
 
@@ -219,7 +219,8 @@ impl TopicFacts<'_> {
             let name = self.name.clone();
             return Err(Refusal::ConfigNotUpgraded { name, setting, found, needed });
         }
-        for (key, needed) in NEWER_SETTINGS {
+        let of_validation = VALIDATION_SETTINGS.map(|key| (key, UPKEEP_SINCE));
+        for (key, needed) in NEWER_SETTINGS.into_iter().chain(of_validation) {
             let found = self.metadata_version;
             if found < needed
                 && let Some(value) = settings.sources.own.get(key)

@@ -1,15 +1,15 @@
-//! Protects the topic of the schema registry.
+//! Protects the topic of the schema registry, and checks the topics that depend on the registry.
 //!
 //! The registry orders its changes in one partition, and retention would delete schemas that
 //! records still need.
 
 use thalweg_base::config::{
-    CleanupPolicy, SCHEMA_REGISTRY, TopicConfig, TopicConfigError, TopicOverrides,
+    CleanupPolicy, SCHEMA_REGISTRY, SchemaValidation, TopicConfig, TopicConfigError, TopicOverrides,
 };
 use thalweg_protocol::TopicName;
 use thalweg_protocol::native::SCHEMAS_TOPIC;
 
-use super::Refusal;
+use super::{Refusal, Rules};
 use crate::metadata::image::{Configs, Image, Topic, is_switched_on};
 use crate::metadata::record::REGISTRY_SINCE;
 
@@ -39,6 +39,30 @@ pub(super) fn check(
         "with schema.registry=true, the topic must have exactly one partition"
     } else if config.cleanup_policy != CleanupPolicy::Compact {
         "with schema.registry=true, the topic itself must have cleanup.policy=compact"
+    } else {
+        return Ok(());
+    };
+    Err(refuse(name, reason))
+}
+
+/// Refuses to begin the validation of schemas while producers register their schemas elsewhere.
+/// The topic would then accept no record.
+pub(super) fn check_validation(
+    image: &Image,
+    name: &TopicName,
+    configs: &Configs,
+    rules: &Rules,
+) -> Result<(), Refusal> {
+    let validates = |configs: &Configs| SchemaValidation::of(configs).is_some();
+    let has_validated = image.topic_named(name.as_str()).is_some_and(|it| validates(&it.configs));
+    let reason = if !validates(configs) || has_validated {
+        return Ok(());
+    } else if image.topic_named(SCHEMAS_TOPIC).is_some_and(|topic| !topic.is_registry()) {
+        "the validation of schemas needs the built-in registry, but _schemas belongs to another \
+         registry: stop that registry, and set schema.registry=true for _schemas"
+    } else if rules.has_other_registry {
+        "the validation of schemas needs the built-in registry, but the brokers use another \
+         registry: import its schemas, and remove schema_registry.url"
     } else {
         return Ok(());
     };

@@ -36,6 +36,8 @@ pub struct Rules {
     pub topic_defaults: TopicOverrides,
     /// Whether the broker has a `tiering.url`, without which it could write no catalog.
     pub has_store: bool,
+    /// Whether the broker has a `schema_registry.url`, and so uses another schema registry.
+    pub has_other_registry: bool,
     /// The first producer id if the cluster is new.
     pub producer_id_first: ProducerId,
     /// The metadata version if the cluster is new.
@@ -61,6 +63,7 @@ impl Rules {
             frame_bytes_max: limits.frame_bytes_max.bytes(),
             topic_defaults: config.topic_defaults.clone(),
             has_store: config.tiering.url.is_some(),
+            has_other_registry: config.schema_registry.url.is_some(),
             producer_id_first: ProducerId::new(0),
             metadata_version_first: config.initial_metadata_version.unwrap_or(METADATA_VERSION),
             balance_first: config.initial_balance,

@@ -60,6 +60,7 @@ pub(crate) fn create(
     protection::check_complete(&name, &configs, rules)?;
     let partitions = with_eligible(mirrors::with_initial_epoch(partitions, &configs), &configs);
     registry_topic::check(image, &name, partitions.len(), &configs)?;
+    registry_topic::check_validation(image, &name, &configs, rules)?;
     let created = CreatedTopic {
         id,
         name: name.clone(),
@@ -193,6 +194,7 @@ pub(crate) fn alter(
     let configs = mirrors::keep_settings(topic, asked, configs)?;
     let configs = protection::check_change(topic, asked, configs, rules)?;
     registry_topic::check(image, &topic.name, altered.partitions.len(), &configs)?;
+    registry_topic::check_validation(image, &topic.name, &configs, rules)?;
     plan.add(replicas::reconfigure(&altered, configs, rules))?;
     if how == FactorChange::ByMoves {
         replicas::raise_minimum(&mut plan, topic.id, rules)?;

@@ -219,6 +219,35 @@ fn settings_of_kafka_4_4_wait_for_the_upgrade() {
 }
 
 #[test]
+fn validation_waits_for_the_upgrade() {
+    let mut cluster = Cluster::before_upgrade(1);
+    let topic = || with_config("redpanda.value.schema.id.validation", "true");
+    cluster.submit(&ControllerRequest::Upgrade { version: crate::WITNESSES_SINCE }).unwrap();
+    assert!(matches!(create(&mut cluster, topic()), Err(Refusal::ConfigNotUpgraded { .. })));
+    cluster.submit(&ControllerRequest::Upgrade { version: crate::UPKEEP_SINCE }).unwrap();
+    create(&mut cluster, topic()).unwrap();
+}
+
+#[test]
+fn validation_begins_only_with_the_built_in_registry() {
+    const VALIDATION: &str = "confluent.value.schema.validation";
+    let mut cluster = Cluster::of(1);
+    cluster.rules.has_other_registry = true;
+    let refused = create(&mut cluster, with_config(VALIDATION, "true")).unwrap_err();
+    assert!(refused.to_string().contains("remove schema_registry.url"), "{refused}");
+    create(&mut cluster, with_config(VALIDATION, "false")).unwrap();
+
+    cluster.rules.has_other_registry = false;
+    cluster.create(with_config(VALIDATION, "true"));
+    cluster.create(new_topic("_schemas", 1, 1));
+    // The way out of an outage stays open.
+    alter(&mut cluster, change(None, &[("schema.validation.action", Some("count"))])).unwrap();
+    alter(&mut cluster, change(None, &[(VALIDATION, None)])).unwrap();
+    let refused = alter(&mut cluster, change(None, &[(VALIDATION, Some("true"))])).unwrap_err();
+    assert!(refused.to_string().contains("belongs to another registry"), "{refused}");
+}
+
+#[test]
 fn settings_keep_their_earlier_form_until_the_upgrade() {
     let mut cluster = Cluster::before_upgrade(3);
     cluster.create(new_topic("t", 1, 3));
