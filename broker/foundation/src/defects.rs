@@ -377,6 +377,10 @@ defects! {
     DecideOnIncompleteReplay = "decide-on-incomplete-replay",
     /// Take the highest id of a schema only from the versions that the log still has.
     ForgetHighestId = "forget-highest-id",
+    /// Refuse a record by a list of schemas that was requested before its batch arrived.
+    RefuseByEarlierListing = "refuse-by-earlier-listing",
+    /// Let a topic accept the schemas of all subjects.
+    ListOtherSubjects = "list-other-subjects",
     /// Upload records above the high watermark.
     UploadUncommitted = "upload-uncommitted",
     /// Upload records above the last stable offset.

@@ -1,4 +1,5 @@
-//! Metrics of the schema registry. Its gauges are 0 except at the leader of `_schemas`.
+//! Metrics of the schema registry, whose gauges are 0 except at the leader of `_schemas`, and of
+//! the validation of records.
 
 use metrics::{Counter, Gauge};
 use thalweg_base::declare_metrics;
@@ -18,5 +19,7 @@ declare_metrics! {
             "Confirmed registrations, deletions, and changes of levels and modes.";
         pub skipped_records: Counter = "thalweg_registry_skipped_records_total", Count, [],
             "Unknown or unreadable records in _schemas; each load counts them again.";
+        pub known_ids: Gauge = "thalweg_validation_schema_ids", Count, [],
+            "The schema ids that this broker accepts without the registry, summed over its validated topics.";
     }
 }

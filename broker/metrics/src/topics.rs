@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex};
 
 use metrics::{Counter, Gauge};
 use thalweg_base::declare_metrics;
-use thalweg_base::metrics::{Registry, amount};
+use thalweg_base::metrics::{Labelled, Registry, amount};
 use thalweg_foundation::MutexExt;
 use thalweg_protocol::{Offset, PartitionIndex, TopicName};
 
@@ -29,6 +29,9 @@ declare_metrics! {
             "Batches acknowledged as their producer asked.";
         pub duplicate_batches: Counter = "thalweg_duplicate_batches_total", Count, ["topic"],
             "Repeated batches, which were not stored again.";
+        pub invalid_records: Labelled<Counter> =
+            "thalweg_invalid_records_total", Count, ["topic", "reason"],
+            "Keys and values that the validation of schemas has refused or counted: `no_schema_id`, `unknown_schema`, `too_many_schemas`, or `unchecked` while the registry cannot answer.";
         pub aborted_orphans: Counter = "thalweg_aborted_orphans_total", Count, ["topic"],
             "Open transactions that a leader has aborted because no coordinator knew them.";
         pub displaced_producers: Counter =

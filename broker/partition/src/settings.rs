@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use thalweg_base::config::{self, BrokerConfig, MirrorSettings, StoredCompression, TopicConfig};
+use thalweg_base::config::{
+    self, BrokerConfig, MirrorSettings, SchemaValidation, StoredCompression, TopicConfig,
+};
 use thalweg_protocol::batch::{Compression, TimestampType};
 use thalweg_storage::{CompactionOptions, LogOptions, RetentionLimits};
 
@@ -57,6 +59,8 @@ pub struct Settings {
     pub timestamp_after_ms_max: i64,
     /// Whether each record must have a key: the topic is compacted.
     pub keys_required: bool,
+    /// `None` unless the records of producers must name registered schemas.
+    pub validation: Option<SchemaValidation>,
     /// The codec in which batches are stored, and its level; `None` if they stay as the producer
     /// compressed them.
     pub codec: Option<Codec>,
@@ -95,6 +99,7 @@ impl Settings {
             timestamp_before_ms_max: timestamp_limit(topic.message_timestamp_before_max_ms),
             timestamp_after_ms_max: timestamp_limit(topic.message_timestamp_after_max_ms),
             keys_required: log.compaction.is_some(),
+            validation: topic.validation,
             codec: match topic.compression_type {
                 StoredCompression::Producer => None,
                 StoredCompression::Uncompressed => Some((Compression::None, None)),

@@ -32,6 +32,7 @@ mod spellings;
 mod state;
 mod subject;
 mod usage;
+pub mod validation;
 
 pub use call::{Call, Cost};
 pub use handling::{Change, Step, handle};

@@ -358,6 +358,25 @@ impl Registry {
         })
     }
 
+    /// The versions of the subjects whose names, with their contexts, begin with `prefix`.
+    pub(crate) fn versions_with_prefix<'a>(
+        &'a self,
+        prefix: &'a Subject,
+    ) -> impl Iterator<Item = &'a Version> {
+        let following = self.versions.range(VersionKey::new(prefix, 0)..).map(|(_, it)| it);
+        following
+            .take_while(move |version| version.key.subject.as_str().starts_with(prefix.as_str()))
+    }
+
+    /// The scopes with settings of their own whose names begin with `prefix`.
+    pub(crate) fn configured_with_prefix<'a>(
+        &'a self,
+        prefix: &'a Subject,
+    ) -> impl Iterator<Item = &'a Subject> {
+        let following = self.configs.range(prefix.clone()..).map(|(scope, _)| scope);
+        following.take_while(move |scope| scope.as_str().starts_with(prefix.as_str()))
+    }
+
     pub(crate) fn with_id(
         &self,
         context: &str,

@@ -20,6 +20,7 @@
 //! - `mirrors/`: the appends, commits and promotions of copiers
 //! - `registry/`: the calls of the schema registry, the rights on subjects, and the creation of
 //!   `_schemas`
+//! - `validation/`: the check that produced records name registered schemas
 //! - `cluster/`, `replicas/`: administering brokers and voters; electing, moving and rebuilding
 //!   replicas
 //! - `configs/`, `access/`: settings; users, ACLs and quotas
@@ -63,6 +64,7 @@ mod superseded;
 pub(crate) mod topics;
 pub(crate) mod transactions;
 mod trash;
+pub(crate) mod validation;
 
 pub use append_queue::AppendQueue;
 use call::begin_checked;

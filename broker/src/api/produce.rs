@@ -4,7 +4,8 @@
 //!
 //! - A *queued* batch is small and pipelined. It waits in the connection's `AppendQueue`, to share
 //!   a write with the batches of the next requests.
-//! - A *slow* batch is first checked on another thread.
+//! - A *slow* batch is first checked on another thread, or waits for the schema registry
+//!   (`validation/`).
 //! - An *unpermitted* batch begins a transaction in its partition, and first needs a *permit* from
 //!   the transaction's coordinator.
 //!
@@ -35,6 +36,7 @@ use self::queued::{Queued, may_queue};
 use self::refusals::{check_still_leads, foreign, forgotten, not_checked, not_given};
 use self::slots::{Slot, Slots};
 use super::superseded::{may_have_other_leader, refuse_doubted};
+use super::validation::{Admission, RequestValidation, Surveyed, survey_for};
 use super::{
     AppendQueue, Call, Checked, Failure, Guard, Operation, Permit, Resource, Services, Started,
     Verdict,
@@ -184,6 +186,7 @@ struct Appending {
     transaction: Option<Transaction>,
     rights: Arc<Rights>,
     timeout: Duration,
+    validation: RequestValidation,
     /// The paced round in which its batches are synced and copied.
     gathering: Option<Arc<Gathering>>,
     /// The batches that are not appended yet.
@@ -206,6 +209,8 @@ struct Slow {
 enum SlowCheck {
     /// The batch is large when it is decompressed, or has to be compressed again.
     Validate(Bytes),
+    /// It names a schema that this broker does not know.
+    Schemas(Box<Surveyed>),
     /// It may be a duplicate of a stored one.
     Compare(Box<Repetition>),
 }
@@ -224,6 +229,7 @@ impl Appending {
             transaction,
             rights,
             timeout,
+            validation: RequestValidation::new(timeout),
             gathering,
             slots: Slots::new(items.len()),
             left: items.into_iter(),
@@ -240,12 +246,15 @@ impl Appending {
         queue: Option<&AppendQueue>,
     ) -> Option<Slow> {
         while let Some(item) = self.left.next() {
+            let mut survey = None;
             let checked: Result<_, Failure> = SCRATCH.with_borrow_mut(|scratch| {
                 let partition = services.table.get(item.partition)?;
                 super::refuse_internal(services, &partition, "written to")?;
                 refuse_doubted(&services.table, item.partition)?;
+                survey = survey_for(&partition);
+                let now = services.clock.wall();
                 let check =
-                    partition.check_briefly(&item.records, services.clock.wall(), scratch)?;
+                    partition.check_briefly(&item.records, now, scratch, survey.as_mut())?;
                 Ok((partition, check))
             });
             let (partition, check) = match checked {
@@ -262,26 +271,24 @@ impl Appending {
             let BriefCheck::Valid(header) = check else {
                 return Some(Slow { partition, leader_epoch, check: SlowCheck::Validate(records) });
             };
-            let batch = CheckedBatch::new(header, records);
-            let now = services.clock.stamp();
-            if let Some(queue) = queue {
-                match self.admit(services, &partition, batch) {
-                    Ok(batch) => {
-                        let result = queue.push(
-                            &partition,
-                            leader_epoch,
-                            batch,
-                            now,
-                            self.gathering.clone(),
-                        );
-                        let place = self.slots.next_place();
-                        self.slots.push(partition.at(), Slot::Queued);
-                        self.queued.push(Queued { place, partition, leader_epoch, result });
-                    }
-                    Err(failure) => self.refuse(partition.at(), failure),
+            let surveyed = Surveyed { batch: CheckedBatch::new(header, records), survey };
+            let validator = &services.validator;
+            let batch = match self.validation.admit(validator, &self.rights, &partition, surveyed) {
+                Ok(Admission::Passed(batch)) => batch,
+                Ok(Admission::Undecided(surveyed)) => {
+                    let check = SlowCheck::Schemas(surveyed);
+                    return Some(Slow { partition, leader_epoch, check });
                 }
+                Err(failure) => {
+                    self.refuse(partition.at(), failure);
+                    continue;
+                }
+            };
+            if let Some(queue) = queue {
+                self.enqueue(services, queue, partition, leader_epoch, batch);
                 continue;
             }
+            let now = services.clock.stamp();
             let slow = self.append(services, partition, leader_epoch, batch, now);
             if slow.is_some() {
                 return slow;
@@ -290,7 +297,26 @@ impl Appending {
         None
     }
 
-    /// Has each slow batch checked on another thread, and continues with the rest. Then appends the
+    fn enqueue(
+        &mut self,
+        services: &Services,
+        queue: &AppendQueue,
+        partition: Arc<Partition>,
+        leader_epoch: LeaderEpoch,
+        batch: CheckedBatch,
+    ) {
+        let batch = match self.admit(services, &partition, batch) {
+            Ok(batch) => batch,
+            Err(failure) => return self.refuse(partition.at(), failure),
+        };
+        let now = services.clock.stamp();
+        let result = queue.push(&partition, leader_epoch, batch, now, self.gathering.clone());
+        let place = self.slots.next_place();
+        self.slots.push(partition.at(), Slot::Queued);
+        self.queued.push(Queued { place, partition, leader_epoch, result });
+    }
+
+    /// Has each slow batch checked, and continues with the rest. Then appends the
     /// batches that need a permit.
     async fn append_slowly(
         mut self,
@@ -299,7 +325,12 @@ impl Appending {
         round: PermittedRound,
     ) -> Started<Response> {
         while let Some(Slow { partition, leader_epoch, check }) = next {
-            let checked = check_slowly(&services, &partition, check);
+            let validation = &mut self.validation;
+            let rights = &self.rights;
+            let checked = async {
+                let surveyed = check_slowly(&services, &partition, check).await?;
+                validation.admit_slowly(&services.validator, rights, &partition, surveyed).await
+            };
             let refused = match tokio::time::timeout(self.timeout, checked).await {
                 Ok(Ok(batch)) => {
                     let now = services.clock.stamp();
@@ -307,7 +338,7 @@ impl Appending {
                     next = next.or_else(|| self.append_until_slow(&services, None));
                     continue;
                 }
-                Ok(Err(error)) => error.into(),
+                Ok(Err(failure)) => failure,
                 Err(_elapsed) => not_checked(&partition, self.timeout),
             };
             self.refuse(partition.at(), refused);
@@ -499,22 +530,27 @@ impl Appending {
     }
 }
 
-/// Checks a batch on another thread.
+/// Checks a batch on another thread, unless only its schemas are left to check.
 async fn check_slowly(
     services: &Services,
     partition: &Arc<Partition>,
     check: SlowCheck,
-) -> Result<CheckedBatch, PartitionError> {
+) -> Result<Surveyed, PartitionError> {
     let records = match check {
         SlowCheck::Validate(records) => records,
+        SlowCheck::Schemas(surveyed) => return Ok(*surveyed),
         SlowCheck::Compare(repetition) => {
-            return services.decompressor.compare(partition, *repetition).await;
+            let batch = services.decompressor.compare(partition, *repetition).await?;
+            return Ok(Surveyed { batch, survey: None });
         }
     };
     let now = services.clock.wall();
+    let survey = survey_for(partition);
     if let Some(codec) = partition.codec_for(&records) {
-        return services.recompression.run(partition, &records, codec, now).await;
+        let (batch, survey) =
+            services.recompression.run(partition, &records, codec, now, survey).await?;
+        return Ok(Surveyed { batch, survey });
     }
-    let header = services.decompressor.check(partition, &records, now).await?;
-    Ok(CheckedBatch::new(header, records))
+    let (header, survey) = services.decompressor.check(partition, &records, now, survey).await?;
+    Ok(Surveyed { batch: CheckedBatch::new(header, records), survey })
 }

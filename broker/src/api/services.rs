@@ -7,6 +7,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::pacing::Pacer;
 use super::search_pool::SearchPool;
+use super::validation::Validator;
 use crate::auth::Auth;
 use crate::base::{Clock, GuardedClock, ReadPool};
 use crate::cluster::{ClusterChecker, Downtimes, Heartbeats, ImageWatches, MetadataHandle};
@@ -32,6 +33,7 @@ pub(crate) struct Services {
     pub(crate) groups: Coordinator,
     pub(crate) queues: Queues,
     pub(crate) registry: Arc<SchemaRegistry>,
+    pub(crate) validator: Validator,
     pub(crate) compactor: CompactorHandle,
     pub(crate) purger: Purger,
     /// Checks batches that decompress to many bytes.

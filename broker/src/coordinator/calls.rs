@@ -8,7 +8,7 @@
 
 use std::fmt::Debug;
 use std::future::ready;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use futures_util::future::{BoxFuture, Either, join_all, try_join_all};
@@ -17,6 +17,7 @@ use thalweg_groups::{Answer, Enlistment, Outcome, Request, TransactionRequest, s
 use thalweg_protocol::{
     BrokerId, ErrorCode, LeaderEpoch, PartitionIndex, ProducerId, TopicPartition,
 };
+use thalweg_registry::validation::{Listings, Question};
 use tokio::time::timeout;
 
 use super::dead_letters::append_letters;
@@ -54,14 +55,29 @@ impl CallShards for NoPeers {
     }
 }
 
+/// Answers [`ShardCall::ListSchemas`], which needs the handlers' proof of leadership.
+pub(crate) trait ListSchemas: Debug + Send + Sync + 'static {
+    fn list_schemas(
+        &self,
+        questions: Vec<Question>,
+        within: Duration,
+    ) -> BoxFuture<'_, Result<Listings, CoordinatorError>>;
+}
+
 /// Both ends of the calls. Cheap to clone.
 #[derive(Clone, Debug)]
 pub(crate) struct Calls {
     pub(super) router: Router,
     pub(super) peers: Arc<dyn CallShards>,
+    /// Set when the broker begins to serve clients.
+    pub(super) schemas: Arc<OnceLock<Box<dyn ListSchemas>>>,
 }
 
 impl Calls {
+    pub(crate) fn list_schemas_with(&self, lister: Box<dyn ListSchemas>) {
+        assert!(self.schemas.set(lister).is_ok(), "a broker has one registry");
+    }
+
     /// Calls `broker`, which works on the call for at most `within`.
     ///
     /// Boxed, so that it is compiled once, and not for each caller.
@@ -155,6 +171,14 @@ impl Calls {
                     Answer::Topics(topics) => Ok(ShardReply::Topics(topics)),
                     _ => Err(CoordinatorError::OtherAnswer),
                 }
+            }
+            ShardCall::ListSchemas { questions } => {
+                let Some(lister) = self.schemas.get() else {
+                    let message = "the leader of _schemas is starting".to_owned();
+                    let code = ErrorCode::LeaderNotAvailable;
+                    return Err(CoordinatorError::Refused { code, message });
+                };
+                lister.list_schemas(questions, within).await.map(ShardReply::Schemas)
             }
         }
     }

@@ -10,6 +10,7 @@ use thalweg_protocol::{
     TransactionNumber, encode_enum, encode_struct,
 };
 use thalweg_queues::Letters;
+use thalweg_registry::validation::{Listings, Question};
 
 const WHAT: &str = "shard_call";
 
@@ -37,6 +38,8 @@ pub enum ShardCall {
     Topics { group: String },
     /// Has the leader of these partitions open them for a queue. Needs metadata version 6.
     Wake { group: String, partitions: Vec<TopicPartition> },
+    /// Asks the leader of `_schemas` for the schemas of validated topics. Needs metadata version 7.
+    ListSchemas { questions: Vec<Question> },
 }
 
 /// The reply to the call in the same position of [`ShardCall`].
@@ -51,6 +54,7 @@ pub enum ShardReply {
     Appended,
     Topics(Vec<TopicId>),
     Woken,
+    Schemas(Listings),
 }
 
 /// A participant that has committed a marker, with what it then knows about the producer.
@@ -70,6 +74,7 @@ encode_enum! {
         5 => AppendLetters { target, letters },
         6 => Topics { group },
         7 => Wake { group, partitions },
+        8 => ListSchemas { questions },
     }
 }
 
@@ -82,6 +87,7 @@ encode_enum! {
         5 => Appended,
         6 => Topics(topics),
         7 => Woken,
+        8 => Schemas(listings),
     }
 }
 
@@ -131,6 +137,7 @@ mod tests {
     use thalweg_protocol::Offset;
     use thalweg_protocol::batch::control::Marker;
     use thalweg_queues::Letter;
+    use thalweg_registry::validation::{Listing, Revision};
 
     use super::*;
 
@@ -219,6 +226,21 @@ mod tests {
         check_reply(ShardReply::Appended, "05");
         check_reply(ShardReply::Woken, "07");
         check_reply(ShardReply::Topics(Vec::new()), "06 00000000");
+    }
+
+    #[test]
+    fn listings_of_schemas_keep_their_bytes() {
+        let topic = partition().topic;
+        let revision = Revision { topic, epoch: LeaderEpoch::new(3), end: Offset::new(9) };
+        let question = Question { name: "t-".to_owned(), is_prefix: true, known: Some(revision) };
+        let call = ShardCall::ListSchemas { questions: vec![question] };
+        let hex = "08 00000001 0002 742d 01 01 P 0000000000000009";
+        check(&call, ShardCall::encode, ShardCall::decode, hex);
+        let changed = vec![None, Some(Listing { ids: vec![7], guids: vec![(1, 2)] })];
+        let reply = ShardReply::Schemas(Listings { revision, is_mirror: false, changed });
+        let hex = "08 P 0000000000000009 00 00000002 00 01 00000001 00000007 \
+                   00000001 0000000000000001 0000000000000002";
+        check(&reply, ShardReply::encode, ShardReply::decode, hex);
     }
 
     #[test]

@@ -40,7 +40,7 @@ mod wakes;
 mod writer;
 
 pub use calls::CallShards;
-pub(crate) use calls::Calls;
+pub(crate) use calls::{Calls, ListSchemas};
 pub use error::CoordinatorError;
 pub use log_ends::{AskLogEnds, BatchRead, LogEnd};
 pub use messages::{Marked, ShardCall, ShardReply};

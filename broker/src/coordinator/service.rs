@@ -152,7 +152,7 @@ impl Coordinator {
         });
         tasks.spawn("groups", &control, follow(Arc::clone(&shared)));
         let router = Router::new(shared);
-        let calls = Calls { router: router.clone(), peers: options.peers };
+        let calls = Calls { router: router.clone(), peers: options.peers, schemas: Arc::default() };
         tasks.spawn("markers", &data, send_markers(calls.clone(), released));
         let orphan_interval = config.transactions.orphan_check_interval_ms.duration();
         tasks.spawn("orphans", &data, Orphans::new(calls.clone()).run(orphan_interval));
@@ -316,7 +316,7 @@ impl Coordinator {
         self.router.options().cache.as_ref()
     }
 
-    /// The calls with which queues reach their shards, and the partitions for their dead letters.
+    /// The calls with which queues and validated topics reach other leaders.
     pub(crate) fn calls(&self) -> Calls {
         self.calls.clone()
     }

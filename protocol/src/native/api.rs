@@ -206,6 +206,8 @@ apis! {
     PromoteTopics(PromoteTopicsRequest) = 102, "promote_topics", 0..=0;
     /// Commits the offsets that a group has in another cluster.
     CopyOffsets(CopyOffsetsRequest) = 103, "copy_offsets", 0..=1;
+    /// The clients that have recently sent records without a schema of their topic.
+    DescribeInvalidRecords(DescribeInvalidRecordsRequest) = 104, "describe_invalid_records", 0..=0;
 }
 
 message! {

@@ -31,6 +31,7 @@ mod delete_topics;
 mod describe_access;
 mod describe_cluster;
 mod describe_groups;
+mod describe_invalid_records;
 mod describe_lost_locks;
 mod describe_moves;
 mod describe_remote;
@@ -130,6 +131,9 @@ pub use describe_groups::{
     DescribeGroupsRequest, DescribeGroupsResponse, DescribedGroup, DescribedMember,
     DescribedOffset, DescribedQueue, DescribedQueuePartition, DescribedTopicOffsets, FilteredGroup,
     GroupUsage, QueueLimit,
+};
+pub use describe_invalid_records::{
+    DescribeInvalidRecordsRequest, DescribeInvalidRecordsResponse, InvalidRecordsEntry,
 };
 pub use describe_lost_locks::{
     DescribeLostLocksRequest, DescribeLostLocksResponse, QueueLostLocks,

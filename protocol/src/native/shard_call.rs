@@ -1,5 +1,5 @@
 //! Calls between brokers: permits, markers and orphans of transactions; saves and dead letters of
-//! queues.
+//! queues; the schemas of validated topics.
 //!
 //! The bodies are opaque here. Brokers send them from metadata version 4 on.
 
@@ -30,6 +30,10 @@ message! {
     ///
     /// Kinds 4 to 7 serve queues: saves, dead letters, the topics of a group, and waking a leader.
     /// `broker/src/coordinator/messages.rs` declares their fields.
+    ///
+    /// Kind 8, *list schemas*, asks the leader of `_schemas` for the ids of the schemas that topics
+    /// accept. It needs metadata version 7. `broker/registry/src/validation/listing.rs` declares
+    /// its fields.
     pub struct ShardCallRequest {
         /// The call.
         pub body: Bytes,

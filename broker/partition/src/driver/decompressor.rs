@@ -14,7 +14,7 @@ use std::thread::JoinHandle;
 use bytes::Bytes;
 use thalweg_base::{Tasks, set_thread_niceness};
 use thalweg_protocol::TimestampMs;
-use thalweg_protocol::batch::{BatchHeader, Scratch};
+use thalweg_protocol::batch::{BatchHeader, RecordVisitor, Scratch};
 use thalweg_storage::{AppendError, CheckedBatch, Repetition, SequenceError};
 use tokio::sync::oneshot;
 
@@ -64,13 +64,15 @@ impl Decompressor {
         Ok((Self { queue: queue.clone() }, DecompressorWorker { queue, thread: Some(thread) }))
     }
 
-    /// Validates a batch whose [brief check](Partition::check_briefly) is unfinished.
-    pub async fn check(
+    /// Validates a batch whose [brief check](Partition::check_briefly) is unfinished. Returns the
+    /// `visitor`, which has seen its records.
+    pub async fn check<V: RecordVisitor + Send + 'static>(
         &self,
         partition: &Arc<Partition>,
         records: &Bytes,
         now: TimestampMs,
-    ) -> Result<BatchHeader, PartitionError> {
+        mut visitor: Option<V>,
+    ) -> Result<(BatchHeader, Option<V>), PartitionError> {
         let target = Arc::clone(partition);
         let records = records.clone();
         let check = move |scratch: &mut Scratch| {
@@ -80,7 +82,8 @@ impl Decompressor {
                 // again.
                 *scratch = Scratch::with_room(needed);
             }
-            target.check(&records, now, scratch)
+            let header = target.check_visiting(&records, now, scratch, visitor.as_mut())?;
+            Ok((header, visitor))
         };
         self.run(partition, check).await
     }

@@ -10,7 +10,7 @@ use bytes::Bytes;
 use thalweg_base::run_blocking_unboxed;
 use thalweg_foundation::MutexExt;
 use thalweg_protocol::TimestampMs;
-use thalweg_protocol::batch::Recompressor;
+use thalweg_protocol::batch::{Recompressor, RecordVisitor};
 use thalweg_storage::CheckedBatch;
 use tokio::sync::Semaphore;
 
@@ -45,14 +45,15 @@ impl Default for Recompression {
 
 impl Recompression {
     /// Validates a batch for `partition`, and compresses it with the codec that
-    /// [`Partition::codec_for`] has returned.
-    pub async fn run(
+    /// [`Partition::codec_for`] has returned. Returns the `visitor`, which has seen its records.
+    pub async fn run<V: RecordVisitor + Send + 'static>(
         &self,
         partition: &Arc<Partition>,
         records: &Bytes,
         codec: Codec,
         now: TimestampMs,
-    ) -> Result<CheckedBatch, PartitionError> {
+        mut visitor: Option<V>,
+    ) -> Result<(CheckedBatch, Option<V>), PartitionError> {
         let (codec, level) = codec;
         let level = level.map(|level| level.min(ZSTD_LEVEL_MAX));
         let permit = Arc::clone(&self.permits).acquire_owned().await;
@@ -66,9 +67,9 @@ impl Recompression {
             let lock = || idle.locked();
             let same = lock().pop().filter(|idle| idle.compresses_with(codec, level));
             let mut recompressor = same.unwrap_or_else(|| Recompressor::new(codec, level));
-            let batch = recompress(&partition, &records, now, &mut recompressor);
+            let batch = recompress(&partition, &records, now, &mut recompressor, visitor.as_mut());
             lock().push(recompressor);
-            batch
+            batch.map(|batch| (batch, visitor))
         };
         run_blocking_unboxed(job).await
     }
@@ -79,9 +80,10 @@ fn recompress(
     records: &[u8],
     now: TimestampMs,
     recompressor: &mut Recompressor,
+    visitor: Option<&mut impl RecordVisitor>,
 ) -> Result<CheckedBatch, PartitionError> {
     let (header, bytes) = recompressor
-        .recompress_transactional(records, &partition.limits(now))
+        .recompress_visiting(records, &partition.limits(now), visitor)
         .map_err(|error| partition.refused(records, error))?;
     Ok(CheckedBatch::new(header, bytes))
 }

@@ -1,6 +1,8 @@
-//! Translates the calls of the schema registry.
+//! Translates the calls of the schema registry, and the question about invalid records.
 
-use thalweg_protocol::native::{CallRegistryRequest, CallRegistryResponse};
+use thalweg_protocol::native::{
+    CallRegistryRequest, CallRegistryResponse, DescribeInvalidRecordsRequest,
+};
 
 use super::request::{Decoded, RequestContext, Translate};
 use crate::api::registry::CallRegistry;
@@ -13,6 +15,12 @@ impl Translate for CallRegistryRequest {
         } else {
             context.read(CallRegistry::from(self), reply)
         }
+    }
+}
+
+impl Translate for DescribeInvalidRecordsRequest {
+    fn translate(self, context: &RequestContext<'_, Self>) -> Decoded {
+        context.read(self, Reply::plain)
     }
 }
 

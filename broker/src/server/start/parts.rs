@@ -15,7 +15,8 @@ use super::join::Membership;
 use super::listening::Listening;
 use super::supervision::supervised;
 use crate::api::cluster::own_problems::own_problems;
-use crate::api::registry::load_when_leading;
+use crate::api::registry::{SchemaLister, load_when_leading};
+use crate::api::validation::{Validator, keep_schemas_known};
 use crate::api::{Pacer, SearchPool, Services};
 use crate::base::{ReadPool, Tasks};
 use crate::cluster::{ClusterChecker, Downtimes, Heartbeats, Image, ImageWatches, Rules};
@@ -298,6 +299,10 @@ impl Parts {
             groups: coordinator,
             tiering: self.tier(Arc::clone(&registry)),
             registry,
+            validator: Validator::new(
+                Arc::clone(&self.listening.metrics.schemas),
+                Arc::clone(&self.listening.clock),
+            ),
             compactor,
             purger: self.purger(),
             decompressor,
@@ -317,7 +322,7 @@ impl Parts {
             guarded_clock: Arc::clone(&self.listening.guarded_clock),
             stop: self.listening.stop.clone(),
         });
-        self.spawn("schema registry's load", load_when_leading(Arc::clone(&services)));
+        self.serve_schemas(&services);
         // The services own the checker, which must not keep them alive in turn.
         let weak = Arc::downgrade(&services);
         let readiness = self.listening.readiness.clone();
@@ -332,6 +337,12 @@ impl Parts {
         let clients = ClientService { identity, services, gate, share_sessions };
         let served = self.listening.clients.set(clients);
         assert!(served.is_ok(), "the broker starts to serve clients once");
+    }
+
+    fn serve_schemas(&self, services: &Arc<Services>) {
+        self.spawn("schema registry's load", load_when_leading(Arc::clone(services)));
+        services.groups.calls().list_schemas_with(Box::new(SchemaLister(Arc::downgrade(services))));
+        self.spawn("schemas of validated topics", keep_schemas_known(Arc::clone(services)));
     }
 
     pub(super) fn vitals(&self) -> Arc<Vitals> {

@@ -176,6 +176,9 @@ fn topics() -> Vec<Row> {
         native(&[(Describe, Topic)], move |it| replicas(Some(vec![it.topic])))
             .refusal(Refusal::Omission),
         native(&[(Describe, Topic)], move |_| replicas(None)).refusal(Refusal::Omission),
+        native(&[(Describe, Topic)], |it| n::DescribeInvalidRecordsRequest {
+            topic: Some(it.topic),
+        }),
         native(&[(Create, Topic)], |it| create(&it.topic)).or((Create, Cluster)),
         native(&[(Delete, Topic)], |it| n::DeleteTopicsRequest { names: vec![it.topic] })
             .or((Delete, Cluster)),

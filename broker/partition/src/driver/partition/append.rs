@@ -9,14 +9,16 @@
 
 use std::sync::Arc;
 
+use thalweg_base::config::SchemaValidation;
 use thalweg_foundation::MutexExt;
 use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::batch::control::Marker;
 use thalweg_protocol::batch::{
-    BatchError, BatchHeader, BatchLimits, BriefCheck, Scratch, check_briefly, check_transactional,
+    BatchError, BatchHeader, BatchLimits, BriefCheck, RecordVisitor, Scratch,
+    check_briefly_visiting, check_visiting,
 };
 use thalweg_protocol::{
-    LeaderEpoch, Offset, ProducerEpoch, ProducerPair, TimestampMs, TransactionNumber,
+    ErrorCode, LeaderEpoch, Offset, ProducerEpoch, ProducerPair, TimestampMs, TransactionNumber,
 };
 use thalweg_storage::{
     AppendError, AppendOutcome, Appended, AppendedMarker, CheckedBatch, Continuation,
@@ -106,6 +108,17 @@ impl Partition {
         (header.attributes.compression() != Ok(codec.0)).then_some(codec)
     }
 
+    /// `None` unless the records of producers must name registered schemas. The caller checks
+    /// that, with a [`RecordVisitor`].
+    pub fn validation(&self) -> Option<SchemaValidation> {
+        self.settings.load().validation
+    }
+
+    /// Counts keys or values that have not passed the [validation](Self::validation).
+    pub fn count_invalid(&self, reason: &str, records: u64) {
+        self.traffic.invalid_records.get(&[reason]).increment(records);
+    }
+
     /// Validates a producer's batch. Takes no lock; the bytes are still in the CPU's cache.
     pub fn check(
         &self,
@@ -113,7 +126,17 @@ impl Partition {
         now: TimestampMs,
         scratch: &mut Scratch,
     ) -> Result<BatchHeader, PartitionError> {
-        check_transactional(records, &self.limits(now), scratch)
+        self.check_visiting(records, now, scratch, None::<&mut ()>)
+    }
+
+    pub(crate) fn check_visiting(
+        &self,
+        records: &[u8],
+        now: TimestampMs,
+        scratch: &mut Scratch,
+        visitor: Option<&mut impl RecordVisitor>,
+    ) -> Result<BatchHeader, PartitionError> {
+        check_visiting(records, &self.limits(now), scratch, visitor)
             .map_err(|error| self.refused(records, error))
     }
 
@@ -125,11 +148,12 @@ impl Partition {
         records: &[u8],
         now: TimestampMs,
         scratch: &mut Scratch,
+        visitor: Option<&mut impl RecordVisitor>,
     ) -> Result<BriefCheck, PartitionError> {
         let checked = if self.codec_for(records).is_some() {
             BriefCheck::Unfinished
         } else {
-            check_briefly(records, &self.limits(now), SMALL_BYTES_MAX, scratch)
+            check_briefly_visiting(records, &self.limits(now), SMALL_BYTES_MAX, scratch, visitor)
                 .map_err(|error| self.refused(records, error))?
         };
         if checked == BriefCheck::Unfinished {
@@ -166,6 +190,13 @@ impl Partition {
         if let Ok(header) = BatchHeader::decode(records) {
             self.resumed_sequences.locked().failed(header.producer, header.base_sequence);
         }
+    }
+
+    /// Notes that the caller has refused a valid batch with this error. After a shortage, the next
+    /// batches of its producer get a retriable error, too: see `GapGrace`.
+    pub fn note_refused(&self, batch: &CheckedBatch, code: ErrorCode) {
+        self.note_failed(batch.bytes());
+        self.gap_grace.locked().refused(code, self.directory.flusher().now());
     }
 
     /// Like [`Partition::try_append`], but fails with a retriable error if the batch needs another

@@ -1,0 +1,22 @@
+//! The driver of [`thalweg_registry::validation`]: refuses or counts the records that name no
+//! schema of their topic.
+//!
+//! 1. `produce.rs` has a batch of a validated topic surveyed while the batch is checked.
+//! 2. `request.rs` passes the batch, refuses it, or lets it wait for the registry.
+//! 3. `asking.rs` calls the leader of `_schemas`, where `registry/listing.rs` answers.
+//! 4. `validator.rs` holds the state that all of them share, and `reports.rs` the faults of
+//!    clients, which `describe.rs` returns.
+//!
+//! Copies in mirrors, restored logs, markers and dead letters never take this path.
+
+mod asking;
+mod describe;
+mod reports;
+mod request;
+mod subjects;
+mod validator;
+
+pub(crate) use asking::keep_schemas_known;
+pub(super) use request::{Admission, RequestValidation, Surveyed};
+pub(super) use subjects::survey_for;
+pub(crate) use validator::Validator;

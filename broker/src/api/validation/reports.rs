@@ -1,0 +1,145 @@
+//! Remembers and logs which clients have recently sent invalid records. Older clients do not show
+//! the message of a refusal, `acks=0` has no response, and a counting topic refuses nothing.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use thalweg_foundation::MutexExt;
+use thalweg_protocol::native::InvalidRecordsEntry;
+use thalweg_protocol::{TimestampMs, TopicId};
+use thalweg_registry::validation::{Finding, Part, Reason};
+
+use crate::auth::Identity;
+use crate::base::{Clock, Monotonic};
+use crate::log_rate_limiter::LogRateLimiter;
+
+/// The most entries. A new entry displaces the entry that has been silent for longest.
+const ENTRIES_MAX: usize = 1_000;
+
+/// The time for which an entry outlasts its last record.
+const KEPT_FOR: Duration = Duration::from_hours(24);
+
+/// The least time between two log lines of one entry.
+const LOG_INTERVAL_MIN: Duration = Duration::from_mins(1);
+
+/// The part of a client's id, or of its user's name, that is kept.
+const NAME_BYTES_MAX: usize = 256;
+
+/// One finding in a batch of a client.
+pub(super) struct Report<'a> {
+    pub(super) topic: TopicId,
+    pub(super) client: &'a Identity,
+    pub(super) finding: &'a Finding,
+    pub(super) is_refused: bool,
+    pub(super) message: &'a str,
+}
+
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+struct Key {
+    topic: TopicId,
+    user: String,
+    client_id: String,
+    address: IpAddr,
+    part: Part,
+    reason: Reason,
+    is_refused: bool,
+}
+
+struct Entry {
+    records: u64,
+    last_seen: TimestampMs,
+    expiry: Monotonic,
+    /// The earliest time for its next log line.
+    log_at: Monotonic,
+    message: String,
+}
+
+pub(super) struct Reports {
+    entries: Mutex<BTreeMap<Key, Entry>>,
+    log_limiter: LogRateLimiter,
+    clock: Arc<dyn Clock>,
+}
+
+impl Reports {
+    pub(super) fn new(clock: Arc<dyn Clock>) -> Self {
+        Self { entries: Mutex::default(), log_limiter: LogRateLimiter::default(), clock }
+    }
+
+    pub(super) fn note(&self, report: &Report<'_>) {
+        let user = shortened(report.client.principal.name());
+        let client_id = shortened(&report.client.client_id);
+        let key = Key {
+            topic: report.topic,
+            user: user.to_owned(),
+            client_id: client_id.to_owned(),
+            address: report.client.address,
+            part: report.finding.part,
+            reason: report.finding.reason,
+            is_refused: report.is_refused,
+        };
+        let Some(records) = self.add(key, report) else { return };
+        let address = report.client.address;
+        let outcome = if report.is_refused { "refused" } else { "accepted and counted" };
+        tracing::warn!(
+            user, client_id, %address, records, reason = report.message,
+            "{outcome} records without a confirmed schema of their topic"
+        );
+    }
+
+    /// Returns the entry's number of records, if a log line is due.
+    fn add(&self, key: Key, report: &Report<'_>) -> Option<u64> {
+        let now = self.clock.now();
+        let last_seen = self.clock.wall();
+        let mut entries = self.entries.locked();
+        if entries.len() >= ENTRIES_MAX
+            && !entries.contains_key(&key)
+            && let Some((oldest, _)) = entries.iter().min_by_key(|(_, entry)| entry.expiry)
+        {
+            let oldest = oldest.clone();
+            entries.remove(&oldest);
+        }
+        let new = Entry { records: 0, last_seen, expiry: now, log_at: now, message: String::new() };
+        let entry = entries.entry(key).or_insert(new);
+        let earlier = if now < entry.expiry { entry.records } else { 0 };
+        entry.records = earlier.saturating_add(report.finding.records);
+        entry.last_seen = last_seen;
+        entry.expiry = now.plus(KEPT_FOR);
+        report.message.clone_into(&mut entry.message);
+        if now < entry.log_at || self.log_limiter.permit(now).is_none() {
+            return None;
+        }
+        entry.log_at = now.plus(LOG_INTERVAL_MIN);
+        Some(entry.records)
+    }
+
+    /// The entries of the topics for which `name_of` returns a name.
+    pub(super) fn list(
+        &self,
+        name_of: impl Fn(TopicId) -> Option<String>,
+    ) -> Vec<InvalidRecordsEntry> {
+        let now = self.clock.now();
+        let mut entries = self.entries.locked();
+        entries.retain(|_, entry| now < entry.expiry);
+        let describe = |(key, entry): (&Key, &Entry)| {
+            Some(InvalidRecordsEntry {
+                topic: name_of(key.topic)?,
+                user: key.user.clone(),
+                client_name: key.client_id.clone(),
+                host: key.address.to_string(),
+                is_key: key.part == Part::Key,
+                reason: key.reason.name().to_owned(),
+                is_refused: key.is_refused,
+                records: entry.records,
+                last_seen: entry.last_seen,
+                message: entry.message.clone(),
+            })
+        };
+        entries.iter().filter_map(describe).collect()
+    }
+}
+
+fn shortened(name: &str) -> &str {
+    &name[..name.floor_char_boundary(NAME_BYTES_MAX)]
+}

@@ -1,0 +1,111 @@
+//! Passes or refuses the batches of one produce request. One invalid record refuses its whole
+//! batch, because dropping single records would break the sequences of their producer.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use thalweg_protocol::ErrorCode;
+use thalweg_registry::validation::{Arrival, Survey, Verdict, WAIT_MAX};
+use thalweg_storage::CheckedBatch;
+use tokio::time::{Instant, timeout};
+
+use super::validator::{Counted, Validator};
+use crate::api::Failure;
+use crate::auth::Rights;
+use crate::config::ValidationAction;
+use crate::partition::Partition;
+
+/// A well-formed batch, with the schemas that it names if its topic is validated.
+pub(in crate::api) struct Surveyed {
+    pub(in crate::api) batch: CheckedBatch,
+    pub(in crate::api) survey: Option<Survey>,
+}
+
+pub(in crate::api) enum Admission {
+    Passed(CheckedBatch),
+    /// The batch has to wait for the registry.
+    Undecided(Box<Surveyed>),
+}
+
+pub(in crate::api) struct RequestValidation {
+    /// Set by the first validated batch. All batches of the request then share one call.
+    arrival: Option<Arrival>,
+    /// The time for which the request may still wait for the registry.
+    patience: Duration,
+}
+
+impl RequestValidation {
+    /// The error of a late registry must reach the client before the request's `timeout`.
+    pub(in crate::api) fn new(timeout: Duration) -> Self {
+        Self { arrival: None, patience: WAIT_MAX.min(timeout / 2) }
+    }
+
+    /// Decides without waiting.
+    #[inline]
+    pub(in crate::api) fn admit(
+        &mut self,
+        validator: &Validator,
+        rights: &Arc<Rights>,
+        partition: &Arc<Partition>,
+        Surveyed { batch, survey }: Surveyed,
+    ) -> Result<Admission, Failure> {
+        let Some(survey) = survey else { return Ok(Admission::Passed(batch)) };
+        let verdict = validator.judge(&survey, &mut self.arrival);
+        if verdict.findings.is_empty() {
+            return Ok(Admission::Passed(batch));
+        }
+        if partition.validation().is_none_or(|it| it.action == ValidationAction::Count) {
+            let arrival = self.arrival.expect("the verdict has set the arrival");
+            let partition = Arc::clone(partition);
+            let rights = Arc::clone(rights);
+            validator.count(Counted { partition, rights, survey, arrival }, &verdict);
+            return Ok(Admission::Passed(batch));
+        }
+        if verdict.fault().is_none() && !self.patience.is_zero() && !validator.is_in_outage() {
+            partition.note_failed(batch.bytes());
+            return Ok(Admission::Undecided(Box::new(Surveyed { batch, survey: Some(survey) })));
+        }
+        let failure = refusal(validator, rights, partition, &verdict);
+        partition.note_refused(&batch, failure.code);
+        Err(failure)
+    }
+
+    /// Waits for the registry if the batch needs that.
+    pub(in crate::api) async fn admit_slowly(
+        &mut self,
+        validator: &Validator,
+        rights: &Arc<Rights>,
+        partition: &Arc<Partition>,
+        mut surveyed: Surveyed,
+    ) -> Result<CheckedBatch, Failure> {
+        let mut ends_of_calls = validator.ends_of_calls();
+        loop {
+            match self.admit(validator, rights, partition, surveyed)? {
+                Admission::Passed(batch) => return Ok(batch),
+                Admission::Undecided(undecided) => surveyed = *undecided,
+            }
+            let began = Instant::now();
+            self.patience = match timeout(self.patience, ends_of_calls.changed()).await {
+                Ok(_) => self.patience.saturating_sub(began.elapsed()),
+                Err(_elapsed) => Duration::ZERO,
+            };
+        }
+    }
+}
+
+/// Reports a verdict with findings, and returns its error. Clients retry only after a doubt.
+fn refusal(
+    validator: &Validator,
+    rights: &Rights,
+    partition: &Partition,
+    verdict: &Verdict,
+) -> Failure {
+    let report = |finding| validator.report(partition, rights, finding, ValidationAction::Reject);
+    let messages: Vec<_> = verdict.faults().map(report).collect();
+    if let Some(first) = messages.into_iter().next() {
+        let records = verdict.invalid_indexes();
+        return Failure { records, ..Failure::new(ErrorCode::InvalidRecord, first) };
+    }
+    let doubt = verdict.doubt().expect("a finding is a fault or a doubt");
+    Failure::new(ErrorCode::NotEnoughReplicas, report(doubt))
+}
