@@ -16,6 +16,7 @@ use thalweg_test::internal::cluster::{
 };
 
 use crate::support::copier::{Copier, mirror, record};
+use crate::support::trash::{put_into_trash, restore};
 
 const UNCONFIRMED: &str = "a queue's start is not confirmed";
 
@@ -299,4 +300,34 @@ async fn first_save_corrects_the_epoch_of_the_start() {
     assert_eq!(first_job(&client, "mail").await, "wanted");
     let described = within(admin.describe_queue("mail")).await.unwrap();
     assert_eq!(described.group.offsets[0].partitions[0].leader_epoch, written_in);
+}
+
+#[tokio::test]
+async fn topic_changes_its_leader_in_the_trash() {
+    let mut cluster = Cluster::start(3);
+    let client = cluster.client();
+    voters_until(&client, 3).await;
+    let admin = client.admin();
+    within(admin.create_topic(NewTopic::new("jobs").partitions(1).replication_factor(3)))
+        .await
+        .unwrap();
+    within(admin.create_queue(NewQueue::new("mail").topic("jobs"))).await.unwrap();
+    let before = partition_until(&client, "jobs", "a full ISR", |it| it.isr.len() == 3).await;
+    publish_value(&client, "jobs", "finished").await;
+    let queue = client.queue("mail");
+    let delivery = within(queue.receive(1, Duration::from_secs(20))).await.unwrap().remove(0);
+    let accepted = Acknowledgement::new(&delivery.receipt, Verdict::Accept);
+    within(queue.acknowledge([accepted])).await.remove(0).unwrap();
+    publish_value(&client, "jobs", "waiting").await;
+
+    let topic = put_into_trash(&client, "jobs").await;
+    let lost = number(before.leader);
+    cluster.abandon_broker(lost);
+    let leader = || Some(cluster.image(lost % 3 + 1).topic(topic)?.partitions[0].leader);
+    until("another leader", || leader().is_some_and(|it| it.get() > 0 && it != before.leader))
+        .await;
+    let client = cluster.client_of(lost % 3 + 1);
+    restore(&client, topic, "jobs").await;
+    assert_eq!(read_values(&client, "jobs", 2).await, ["finished", "waiting"]);
+    assert_eq!(first_job(&client, "mail").await, "waiting");
 }

@@ -13,6 +13,7 @@ use thalweg_test::internal::one_broker::{Fixture, create, numbered, publish, rea
 use tokio::io::AsyncReadExt;
 
 use crate::one_broker::bad_input::long_poll;
+use crate::support::trash::{put_into_trash, restore};
 
 /// The response of `/metrics`.
 pub struct Shown(String);
@@ -355,4 +356,29 @@ async fn series_of_a_deleted_topic_are_removed() {
         until_async("the series of a deleted topic end", is_gone).await;
     }
     assert!(!Shown::now(&fixture).await.0.contains("(other)"));
+}
+
+#[tokio::test]
+async fn series_follow_the_name_of_a_restored_topic() {
+    let fixture = Fixture::start();
+    let client = fixture.client();
+    let mut deleted = Vec::new();
+    for count in [5, 2] {
+        create(&client, "t", 1, &[]).await;
+        let producer = fixture.client().producer().build().await.unwrap();
+        publish(&producer, "t", 0, &numbered("v", count)).await;
+        deleted.push(put_into_trash(&client, "t").await);
+        let is_gone = async || !Shown::now(&fixture).await.0.contains("topic=");
+        until_async("the series of a deleted topic end", is_gone).await;
+    }
+    restore(&client, deleted[1], "t").await;
+    restore(&client, deleted[0], "t").await;
+    for (name, end) in [("t", 5.0), ("displaced", 2.0)] {
+        let series =
+            format!("thalweg_partition_log_end_offset{{topic=\"{name}\",partition=\"0\"}}");
+        Shown::once(&fixture, &series, end).await;
+    }
+    let producer = fixture.client().producer().build().await.unwrap();
+    publish(&producer, "displaced", 0, &numbered("v", 1)).await;
+    Shown::once(&fixture, "thalweg_produced_records_total{topic=\"displaced\"}", 1.0).await;
 }

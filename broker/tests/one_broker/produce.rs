@@ -1,9 +1,12 @@
 //! Producing: codecs, acknowledgements, durabilities, idempotence.
 
 use thalweg_client::{Acks, Compression, Record, SendError, StartAt};
+use thalweg_harness::until_async;
 use thalweg_test::internal::one_broker::{
     Fixture, create, numbered, publish, read, values, within,
 };
+
+use crate::support::trash::{put_into_trash, restore};
 
 #[tokio::test]
 async fn order_with_every_codec() {
@@ -185,4 +188,29 @@ async fn producer_works_across_durability_changes() {
         }
     };
     within(rounds).await;
+}
+
+/// The restored partition remembers the producer's sequences, which begin anew in each topic.
+#[tokio::test]
+async fn producer_returns_from_a_namesake_to_a_restored_topic() {
+    let fixture = Fixture::start();
+    let admin = fixture.client();
+    let producer = fixture.client().producer().build().await.unwrap();
+    // The first record for a topic that was replaced may fail.
+    let send = async |value: &str| {
+        until_async("the record is stored", async || {
+            let receipt = producer.send(Record::to("t").value(value)).await;
+            within(receipt.map_err(|it| it.to_string())?).await.map_err(|it| it.to_string())
+        })
+        .await;
+    };
+    create(&admin, "t", 1, &[]).await;
+    send("before").await;
+    let topic = put_into_trash(&admin, "t").await;
+    create(&admin, "t", 1, &[]).await;
+    send("between").await;
+    put_into_trash(&admin, "t").await;
+    restore(&admin, topic, "t").await;
+    send("after").await;
+    assert_eq!(values(&read(&fixture.client(), "t", 2).await), ["before", "after"]);
 }

@@ -13,6 +13,8 @@ use thalweg_harness::until_async;
 use thalweg_protocol::{ErrorCode, LeaderEpoch, MemberEpoch, Offset, TimestampMs};
 use thalweg_test::internal::one_broker::{Fixture, create, numbered, publish, read, within};
 
+use crate::support::trash::{put_into_trash, restore};
+
 const LONG: Duration = Duration::from_secs(20);
 const DEAD_LETTERS: (&str, &str) = ("errors.deadletterqueue.topic.name", "dead");
 const COPIES: (&str, &str) = ("errors.deadletterqueue.copy.record.enable", "true");
@@ -456,4 +458,38 @@ async fn invalid_settings_change_nothing() {
         assert!(error.to_string().contains(key), "{error}");
     }
     assert!(within(admin.group_settings("mail")).await.unwrap().iter().all(|it| it.is_default));
+}
+
+#[tokio::test]
+async fn restored_topic_has_its_unfinished_jobs() {
+    let jobs = Jobs::start(&[("share.ordering", "key")]).await;
+    jobs.send(&["a1", "b1", "a2"]).await;
+    let first = jobs.take(&["a1", "b1"]).await;
+    jobs.decide(&first[1], Verdict::Accept).await.unwrap();
+    let topic = put_into_trash(&jobs.client, "jobs").await;
+    assert!(jobs.client.admin().describe_group("mail").await.unwrap().offsets.is_empty());
+    restore(&jobs.client, topic, "jobs").await;
+    jobs.await_figures([0, 1, 0, 1, 0]).await;
+    jobs.decide(&first[0], Verdict::Accept).await.unwrap();
+    jobs.take(&["a2"]).await;
+}
+
+#[tokio::test]
+async fn jobs_outlast_a_namesake_and_a_restart_in_the_trash() {
+    let mut jobs = Jobs::start(&[]).await;
+    jobs.send(&["a1"]).await;
+    jobs.decide(&jobs.take(&["a1"]).await[0], Verdict::Accept).await.unwrap();
+    jobs.send(&["b1"]).await;
+    let topic = put_into_trash(&jobs.client, "jobs").await;
+    create(&jobs.client, "jobs", 1, &[]).await;
+    jobs.restart();
+    jobs.send(&["new"]).await;
+    jobs.decide(&jobs.take(&["new"]).await[0], Verdict::Accept).await.unwrap();
+    restore(&jobs.client, topic, "jobs").await;
+    jobs.restart();
+    jobs.take(&["b1"]).await;
+    let described = within(jobs.client.admin().describe_group("mail")).await.unwrap();
+    let mut topics: Vec<_> = described.offsets.iter().map(|it| it.name.as_str()).collect();
+    topics.sort_unstable();
+    assert_eq!(topics, ["displaced", "jobs"]);
 }

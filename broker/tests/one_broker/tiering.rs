@@ -3,11 +3,14 @@
 use std::path::Path;
 
 use thalweg_broker::base::Millis;
+use thalweg_broker::cluster::{Catalog, CatalogName};
 use thalweg_broker::config::Text;
 use thalweg_client::{AlterTopic, AttachRemote, Client, Compression, PartitionTiers};
 use thalweg_harness::until_async;
 use thalweg_protocol::Offset;
-use thalweg_test::internal::one_broker::{Fixture, create, numbered, publish};
+use thalweg_test::internal::one_broker::{Fixture, create, numbered, publish, read, values};
+
+use crate::support::trash::{put_into_trash, restore};
 
 fn start(store: &Path) -> Fixture {
     Fixture::start_with(|config| {
@@ -106,5 +109,47 @@ async fn switching_off_needs_consent_and_empties_the_store() {
     let refusal = client.admin().alter_topic(off()).await.unwrap_err().to_string();
     assert!(refusal.contains("remote.log.delete.on.disable"), "{refusal}");
     client.admin().alter_topic(off().set("remote.log.delete.on.disable", "true")).await.unwrap();
+    until_async("the objects are swept", async || count_objects(store.path()) == 0).await;
+}
+
+fn has_catalog_with_trash(store: &Path) -> bool {
+    let folder = store.join(thalweg_storage::object::CATALOG_FOLDER);
+    let decode = |entry: std::fs::DirEntry| {
+        let name = CatalogName::parse(entry.file_name().to_str()?)?;
+        Catalog::decode(name, &std::fs::read(entry.path()).ok()?.into()).ok()
+    };
+    let mut catalogs = std::fs::read_dir(folder).unwrap().flatten().filter_map(decode);
+    catalogs.any(|catalog| catalog.image().has_trash())
+}
+
+#[tokio::test]
+async fn new_cluster_restores_a_topic_from_the_store() {
+    let store = tempfile::tempdir().unwrap();
+    let former = start(store.path());
+    let client = former.client();
+    fill(&client).await;
+    let is_trimmed = async || tiers(&client).await.is_some_and(|it| it.local_start.get() > 0);
+    until_async("segments leave the disk", is_trimmed).await;
+    let topic = put_into_trash(&client, "old").await;
+    until_async("a catalog has the deletion", async || has_catalog_with_trash(store.path())).await;
+    drop(former);
+
+    let fixture = start(store.path());
+    let client = fixture.client();
+    client.admin().attach_remote(AttachRemote::new().take_over(true)).await.unwrap();
+    assert!(tiers(&client).await.is_none(), "the deleted topic is back");
+    restore(&client, topic, "renamed").await;
+    assert_eq!(values(&read(&client, "renamed", 100).await), numbered(&"x".repeat(500), 100));
+}
+
+#[tokio::test]
+async fn purge_frees_the_store() {
+    let store = tempfile::tempdir().unwrap();
+    let fixture = start(store.path());
+    let client = fixture.client();
+    fill(&client).await;
+    let topic = put_into_trash(&client, "old").await;
+    assert!(count_objects(store.path()) > 0);
+    client.admin().purge_topic(topic).await.unwrap();
     until_async("the objects are swept", async || count_objects(store.path()) == 0).await;
 }

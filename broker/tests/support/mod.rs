@@ -2,3 +2,4 @@
 
 pub mod copier;
 pub mod metadata;
+pub mod trash;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use thalweg_broker::config::{Address, Listener};
-use thalweg_client::{CommitError, ErrorCode, GroupEvent, Offset};
+use thalweg_client::{Client, CommitError, ErrorCode, GroupEvent, Offset};
 use thalweg_harness::raw::{Connection, native_frame};
 use thalweg_harness::{until, until_async};
 use thalweg_protocol::MemberEpoch;
@@ -11,6 +11,7 @@ use thalweg_protocol::native::{Api, GroupHeartbeatRequest, Purpose, Request};
 use thalweg_test::internal::one_broker::{create, numbered, publish, within};
 
 use super::members::{GROUP, Member, broker, quick, shared, subscribed, tally};
+use crate::support::trash::{put_into_trash, restore};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn uncommitted_records_of_a_dead_member() {
@@ -23,8 +24,7 @@ async fn uncommitted_records_of_a_dead_member() {
     let dead = std::thread::spawn(move || {
         let runtime = tokio::runtime::Runtime::new().unwrap();
         let id = runtime.block_on(async {
-            let client =
-                thalweg_client::Client::builder().bootstrap(address).client_name("dies").build();
+            let client = Client::builder().bootstrap(address).client_name("dies").build();
             let builder = subscribed(&client.unwrap(), &["events"]);
             let builder = builder.session_timeout(Duration::from_secs(1));
             let consumer = builder.build().await.unwrap();
@@ -216,4 +216,56 @@ async fn slow_processing_is_limited_by_the_guard() {
     let record = within(consumer.next()).await.unwrap().unwrap();
     assert_eq!(consumer.member_id().unwrap(), id);
     assert_eq!(record.offset, Offset::ZERO, "uncommitted records are read again");
+}
+
+/// Waits until the group has committed this offset in its only topic.
+async fn await_commit(client: &Client, offset: i64) {
+    until_async("the commit", async || {
+        let described = client.admin().describe_group(GROUP).await.unwrap();
+        let mut partitions = described.offsets.iter().flat_map(|topic| &topic.partitions);
+        partitions.any(|partition| partition.committed == Offset::new(offset))
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn member_continues_in_a_restored_topic() {
+    let broker = broker();
+    let client = broker.client();
+    create(&client, "events", 1, &[]).await;
+    let producer = client.producer().build().await.unwrap();
+    publish(&producer, "events", 0, &numbered("a", 3)).await;
+    let member = Member::start(subscribed(&client, &["events"])).await;
+    await_commit(&client, 3).await;
+    let topic = put_into_trash(&client, "events").await;
+    shared(&[&member], &[0]).await;
+    restore(&client, topic, "events").await;
+    publish(&producer, "events", 0, &numbered("b", 2)).await;
+    await_commit(&client, 5).await;
+    assert_eq!(member.seen.lock().unwrap().values, ["a0", "a1", "a2", "b0", "b1"]);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn offsets_outlast_a_namesake_and_a_restart_in_the_trash() {
+    let mut broker = broker();
+    let client = broker.client();
+    let mut deleted = Vec::new();
+    for count in [3, 1] {
+        create(&client, "events", 1, &[]).await;
+        let own = broker.client();
+        let producer = own.producer().build().await.unwrap();
+        publish(&producer, "events", 0, &numbered("read", count)).await;
+        let member = Member::start(subscribed(&own, &["events"])).await;
+        await_commit(&client, i64::try_from(count).unwrap()).await;
+        member.close().await;
+        publish(&producer, "events", 0, &numbered("unread", 1)).await;
+        deleted.push(put_into_trash(&client, "events").await);
+    }
+    assert!(broker.stop());
+    broker.restart_with(|config| quick(&mut config.groups));
+    let client = broker.client();
+    restore(&client, deleted[0], "events").await;
+    let member = Member::start(subscribed(&client, &["events"])).await;
+    await_commit(&client, 4).await;
+    assert_eq!(member.seen.lock().unwrap().records, [("events".to_owned(), 0, 3)]);
 }

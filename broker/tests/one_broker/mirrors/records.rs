@@ -16,6 +16,7 @@ use thalweg_test::internal::one_broker::{
 };
 
 use crate::support::copier::{Copier, SOURCE_EPOCH, at, in_transaction, marker, mirror, record};
+use crate::support::trash::{put_into_trash, restore};
 
 const PRODUCER: ProducerId = ProducerId::new(77);
 
@@ -224,4 +225,15 @@ async fn queue_reads_a_promoted_mirror_from_the_store() {
     let expected: Vec<_> = (1..=10).map(|number| 10 * number).chain(104..114).collect();
     assert_eq!(consumed(client, 20).await, expected);
     assert_eq!(work_off(client, 20).await, expected);
+}
+
+#[tokio::test]
+async fn copier_continues_in_a_restored_mirror() {
+    let (_fixture, copier) = start().await;
+    copier.copy(0, &[record(0, "a")]).await;
+    let topic = put_into_trash(&copier.client, "t").await;
+    restore(&copier.client, topic, "t").await;
+    assert_eq!(copier.ends().await.log_end, Offset::new(1));
+    copier.copy(1, &[record(1, "b")]).await;
+    assert_eq!(values(&read(&copier.client, "t", 2).await), ["a", "b"]);
 }

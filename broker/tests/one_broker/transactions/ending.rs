@@ -12,6 +12,7 @@ use thalweg_test::internal::one_broker::{create, publish, read, within};
 use super::setup::{
     ID, assert_aborted, assert_fenced, commit, open, producer, send, settled, start, visible,
 };
+use crate::support::trash::{put_into_trash, restore};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn readers_wait_for_the_commit() {
@@ -251,4 +252,17 @@ async fn invalid_options_are_refused() {
     let mut automatic = client.consumer().group("g").subscribe(["input"]).build().await.unwrap();
     let error = producer(&client).await.begin_with(&mut automatic).await.unwrap_err();
     assert!(error.to_string().contains("manual_commit"), "{error}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn transaction_ends_while_its_topic_is_in_the_trash() {
+    let (broker, client) = start().await;
+    let mut producer = producer(&client).await;
+    let transaction = open(&mut producer, &["a", "b"]).await;
+    let topic = put_into_trash(&client, "output").await;
+    within(transaction.commit()).await.unwrap();
+    // The next instance starts only once all markers are confirmed.
+    within(client.producer().transactional(ID)).await.unwrap();
+    restore(&client, topic, "output").await;
+    assert_eq!(visible(&broker.client(), Isolation::ReadCommitted).await, ["a", "b"]);
 }

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use thalweg_broker::config::AccessMode;
 use thalweg_harness::until_async;
-use thalweg_protocol::access::Operation::{Describe, Read, Write};
+use thalweg_protocol::access::Operation::{AlterConfigs, Describe, Read, Write};
 use thalweg_protocol::access::ResourceKind::{Group, Topic};
 use thalweg_protocol::kafka::describe_share_group_offsets::{
     DescribeShareGroupOffsetsRequest, ShareOffsetsGroup,
@@ -184,4 +184,22 @@ async fn share_consumer_learns_that_it_may_not_add_a_topic() {
             assert!(message.contains("dead"), "{message}");
         }
     }
+}
+
+/// The queue would copy the records of that topic after its restore.
+#[tokio::test]
+async fn dead_letters_need_the_right_on_a_topic_in_the_trash() {
+    let mut setup = start().await;
+    add_topic(&mut setup, "orders").await;
+    let deletion = native::DeleteTopicsRequest { names: vec!["orders".to_owned()] };
+    setup.admin.native(&deletion).await.unwrap();
+    let key = "errors.deadletterqueue.topic.name".to_owned();
+    let changes = vec![native::ConfigChange { key, value: Some("dead".to_owned()) }];
+    let request = native::GroupSettingsRequest { group: QUEUE.to_owned(), changes };
+    let rights = || [allow(AlterConfigs, Group, QUEUE), allow(Write, Topic, "dead")];
+    setup.set_acls(rights()).await;
+    let refused = setup.native.native(&request).await.unwrap_err();
+    assert_eq!(refused.code, ErrorCode::NotAuthorized, "{refused}");
+    setup.set_acls(rights().into_iter().chain([allow(Read, Topic, "orders")])).await;
+    setup.native.native(&request).await.unwrap();
 }

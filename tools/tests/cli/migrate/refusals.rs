@@ -186,3 +186,17 @@ fn expired_tombstone_is_found_by_its_key() {
     let warning = ["topic users may differ", "key \"ann\""];
     run(&pair.target, "migrate promote users --force --yes").failed(0, &warning);
 }
+
+#[test]
+fn copying_continues_after_a_restore_at_the_source() {
+    let pair = Pair::start();
+    run(&pair.source, "topic create orders -p 1 --config trash.ms=1d").good();
+    produce(&pair.source, "orders", "1\n2\n").good();
+    pair.migrate("--once").good();
+    run(&pair.source, "topic delete orders --yes").good();
+    pair.migrate("--once").failed(1, &["topic orders is not copied"]);
+    run(&pair.source, "trash restore orders").good();
+    produce(&pair.source, "orders", "3\n").good();
+    pair.migrate("--once").good();
+    assert_eq!(records(&pair.target, "orders"), records(&pair.source, "orders"));
+}
