@@ -102,7 +102,7 @@ pub(crate) fn check(
     shows: Shows<'_>,
 ) -> CheckResult {
     let check = Check { image, contact, stop, shows };
-    let mirrors = image.topics().filter(|topic| topic.is_mirror()).count();
+    let mirrors = image.live_topics().filter(|topic| topic.is_mirror()).count();
     let mut result = CheckResult { mirrors, ..CheckResult::default() };
     if !contact.is_current {
         let message =
@@ -205,7 +205,8 @@ impl Check<'_> {
             }
         }
         partitions.add_unnamed(own.unlisted);
-        let is_hidden = |topic: &Topic| !topic.internal && !(self.shows)(topic.name.as_str());
+        let is_hidden =
+            |topic: &Topic| !topic.internal && !(self.shows)(topic.public_name().as_str());
         let mut named =
             self.image.topics().filter(|topic| own.detail.contains(topic.name.as_str()));
         let detail = if named.any(|topic| is_hidden(topic)) { "" } else { own.detail.as_str() };
@@ -220,17 +221,20 @@ impl Check<'_> {
             is_warning: own.is_warning,
             broker: None,
             message,
-            remedy: own.remedy.clone(),
+            remedy: partitions.with_purge(&own.remedy),
             topics: partitions.into_topics(),
         };
         problem.of_broker(broker)
     }
 
     fn add(&self, partitions: &mut Partitions, topic: &Topic, index: PartitionIndex) {
-        if (self.shows)(topic.name.as_str()) {
-            partitions.add(topic.name.as_str(), index);
-        } else {
+        let name = topic.public_name().as_str();
+        if !(self.shows)(name) {
             partitions.add_unnamed(1);
+        } else if topic.is_trashed() {
+            partitions.add_trashed(name, index);
+        } else {
+            partitions.add(name, index);
         }
     }
 
@@ -246,7 +250,7 @@ impl Check<'_> {
         }
         // Only a warning, because producers and consumers go on.
         for (broker, cause) in tiering.problems() {
-            let tiered = self.image.topics().filter(|topic| topic.is_tiered());
+            let tiered = self.image.live_topics().filter(|topic| topic.is_tiered());
             let names = tiered.map(|it| it.name.to_string()).filter(|name| (self.shows)(name));
             let message = format!("broker {broker} cannot upload: {cause}");
             let problem = Problem::new(ProblemKind::StoreUnusable, message);
@@ -260,7 +264,7 @@ impl Check<'_> {
         let mut single = Partitions::default();
         for (topic, partition) in self.image.partitions() {
             let may_grow = topic.internal || topic.factor.is_some_and(|it| it.replicas > 1);
-            if brokers > 1 && partition.settled_count() == 1 && !may_grow {
+            if brokers > 1 && partition.settled_count() == 1 && !may_grow && !topic.is_trashed() {
                 self.add(&mut single, topic, partition.index);
             }
         }
@@ -407,6 +411,7 @@ impl Check<'_> {
             if shortage == Shortage::AwaitsStore {
                 problem = problem.with_remedy("they wait for `thalweg remote attach`");
             }
+            problem.remedy = partitions.with_purge(&problem.remedy);
             result.add(problem.with_topics(partitions.into_topics()));
         }
     }

@@ -6,6 +6,8 @@ use std::fmt;
 use thalweg_base::Problem;
 use thalweg_protocol::PartitionIndex;
 
+use crate::metadata::trashed::PURGE_ADVICE;
+
 /// The number of partitions that a message names. It counts the others.
 const NAMED_MAX: usize = 3;
 
@@ -15,6 +17,7 @@ pub(super) struct Partitions {
     count: usize,
     names: Vec<String>,
     topics: BTreeSet<String>,
+    has_trashed: bool,
 }
 
 impl Partitions {
@@ -25,6 +28,24 @@ impl Partitions {
         }
         if self.topics.len() < Problem::TOPICS_MAX && !self.topics.contains(topic) {
             self.topics.insert(topic.to_owned());
+        }
+    }
+
+    /// Adds a partition of a topic in the trash. No command finds that topic by its former name.
+    pub(super) fn add_trashed(&mut self, former_name: &str, index: PartitionIndex) {
+        self.count += 1;
+        self.has_trashed = true;
+        if self.names.len() < NAMED_MAX {
+            self.names.push(format!("{former_name}:{index} (deleted)"));
+        }
+    }
+
+    /// Adds the purge to the remedy, if that would solve the problem for some of the partitions.
+    pub(super) fn with_purge(&self, remedy: &str) -> String {
+        match (self.has_trashed, remedy) {
+            (false, _) => remedy.to_owned(),
+            (true, "") => PURGE_ADVICE.to_owned(),
+            (true, _) => format!("{remedy}; {PURGE_ADVICE}"),
         }
     }
 

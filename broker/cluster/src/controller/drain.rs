@@ -6,6 +6,7 @@ use thalweg_protocol::BrokerId;
 use super::Refusal;
 use crate::metadata::image::{Image, Topic};
 use crate::metadata::record::{DrainChanged, Record};
+use crate::metadata::trashed::PURGE_ADVICE;
 
 /// The number of topics that a refusal names.
 const TOPICS_NAMED_MAX: usize = 10;
@@ -35,14 +36,19 @@ fn check_drain(image: &Image, broker: BrokerId) -> Result<(), String> {
     }
     let topics: Vec<_> = image.topics().filter(|topic| brokers_needed(topic) > others).collect();
     if !topics.is_empty() {
-        let name = |topic: &Topic| format!("{} ({})", topic.name, brokers_needed(topic));
+        let name = |topic: &Topic| {
+            let deleted = if topic.is_trashed() { ", deleted" } else { "" };
+            format!("{} ({}{deleted})", topic.public_name(), brokers_needed(topic))
+        };
+        let has_trashed = topics.iter().any(|topic| topic.is_trashed());
+        let purge = if has_trashed { format!("; {PURGE_ADVICE}") } else { String::new() };
         let mut names: Vec<_> = topics.iter().take(TOPICS_NAMED_MAX).map(|it| name(it)).collect();
         if topics.len() > TOPICS_NAMED_MAX {
             names.push(format!("and {} more", topics.len() - TOPICS_NAMED_MAX));
         }
         return Err(format!(
             "the number of brokers would fall to {others}, and these topics have more replicas: {}; add a broker first, or \
-             lower their factor with `thalweg topic alter --replication-factor`",
+             lower their factor with `thalweg topic alter --replication-factor`{purge}",
             names.join(", ")
         ));
     }

@@ -9,6 +9,9 @@ use super::field::fields;
 
 const PREFIX: &str = "__trash.";
 
+/// The remedy if a topic in the trash has a problem, or stands in the way.
+pub(crate) const PURGE_ADVICE: &str = "`thalweg trash purge NAME` removes a deleted topic for good";
+
 fields! {
     /// The mark of a deleted topic that can still be restored.
     pub struct Trashed {
