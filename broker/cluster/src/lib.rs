@@ -124,7 +124,7 @@ pub use metadata::sickness::Sickness;
 pub use metadata::tiering::{
     CatalogName, KnownCatalog, Ownership, StoreClaim, StoreProblem, Tiering,
 };
-pub use metadata::trashed::Trashed;
+pub use metadata::trashed::{Trashed, is_name_in_trash};
 pub use metadata::voters::{VoterId, Voters};
 pub use metadata::watches::{ImagePart, ImageWatch, ImageWatches};
 pub use metadata_error::{MetadataError, RequestResult};

@@ -4,7 +4,8 @@ use std::path::{Path, PathBuf};
 
 use thalweg_broker::config::Address;
 use thalweg_client::{
-    Acks, BrokerId, Client, CommitOffset, DescribedPartition, LeaderChoice, Offset, Record, StartAt,
+    Acks, BrokerId, Client, CommitOffset, DeleteTopic, DescribedPartition, LeaderChoice, Offset,
+    Record, StartAt,
 };
 use thalweg_harness::{Gate, copy_folder, until_async};
 use thalweg_storage::fs::sim::SimDisk;
@@ -122,7 +123,11 @@ async fn blank_disk_counts_only_once_it_has_the_records() {
     // Broker 2 would copy the topics of earlier attempts from broker 1, and be ready to serve them.
     for other in client.admin().list_topics().await.unwrap() {
         if other.name != topic {
-            client.admin().delete_topic(&other.name).await.unwrap();
+            client
+                .admin()
+                .delete_topic_with(DeleteTopic::new(&other.name).purge(true))
+                .await
+                .unwrap();
         }
     }
     partition_until(&client, &topic, "in sync on both", |it| it.isr.len() == 2).await;

@@ -31,5 +31,6 @@ mod strays;
 mod tiering;
 mod topics;
 mod transactions;
+mod trash;
 mod upkeep;
 mod waiting_fetch;

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use thalweg_client::DeleteTopic;
 use thalweg_storage::fs::sim::SimDisk;
 use thalweg_test::internal::one_broker::{
     Fixture, create, numbered, publish, read, values, within,
@@ -26,7 +27,9 @@ async fn broker_works_although_every_open_fails_once() {
             publish(&producer, topic, 0, record).await;
         }
     }
-    within(client.admin().delete_topic("deleted")).await.unwrap();
+    within(client.admin().delete_topic_with(DeleteTopic::new("deleted").purge(true)))
+        .await
+        .unwrap();
     drop((producer, client));
     fixture.abandon();
     fixture.restart_with(|_| {});

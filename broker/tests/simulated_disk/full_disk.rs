@@ -1,7 +1,7 @@
 //! A full disk refuses records before any write fails, continues to serve reads, and accepts
 //! records again as soon as it has space.
 
-use thalweg_client::{ConsumedRecord, ErrorCode, NewTopic, Offset, SendError};
+use thalweg_client::{ConsumedRecord, DeleteTopic, ErrorCode, NewTopic, Offset, SendError};
 use thalweg_harness::until_blocking;
 
 use crate::simulated_disk::machine::{Machine, TOPIC};
@@ -60,4 +60,31 @@ fn new_topics_need_free_space() {
     machine.disk.set_capacity(None);
     until_blocking("the broker is ready", || machine.get("/readyz").0 == 200);
     machine.run(admin.create_topic(NewTopic::new("new"))).unwrap();
+}
+
+#[test]
+#[ignore = "slow: takes seconds"]
+fn deleted_topic_frees_a_full_disk_despite_the_trash() {
+    let mut machine = Machine::start();
+    let admin = machine.client().admin();
+    machine.run(admin.create_topic(NewTopic::new("small").partitions(1))).unwrap();
+    machine.create_topic(1, &[("segment.bytes", "262144"), ("max.message.bytes", "131072")]);
+    machine.disk.set_capacity(Some(CAPACITY_BYTES));
+    let value = "x".repeat(40 * 1024);
+    let is_full = |error: SendError| {
+        let error = error.to_string();
+        error.contains("full") || error.contains("read-only")
+    };
+    let has_filled = (0..400).any(|_| machine.try_publish(0, &value).is_err_and(is_full));
+    assert!(has_filled, "vacuous: the disk never became full");
+    until_blocking("the disk is full", || machine.get("/readyz").1.contains("read-only"));
+
+    let deleted = machine.run(admin.delete_topic_with(DeleteTopic::new(TOPIC))).unwrap();
+    assert_eq!((deleted.expiry, deleted.is_space_needed), (None, true));
+    until_blocking("the broker is ready", || machine.get("/readyz").0 == 200);
+    assert!(machine.disk.used_bytes() < CAPACITY_BYTES / 2);
+    let purged = "thalweg_trash_purges_total{reason=\"space\"} 1";
+    until_blocking("the purge is counted", || machine.get("/metrics").1.contains(purged));
+    let deleted = machine.run(admin.delete_topic_with(DeleteTopic::new("small"))).unwrap();
+    assert!(deleted.expiry.is_some(), "the trash works again");
 }

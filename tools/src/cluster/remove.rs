@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use clap::Args;
 use clap_complete::ArgValueCandidates;
 use serde::Serialize;
+use thalweg_broker::cluster::is_name_in_trash;
 use thalweg_client::{Admin, BrokerId, BrokerRemoval, LastCopy, LeaderChoice};
 use thalweg_operations::failure::Failure;
 use thalweg_operations::values::{self, count};
@@ -74,7 +75,8 @@ impl RemoveArgs {
 
 /// Lets the partition continue with the longest of the other copies, if a broker with one answers.
 async fn elect_other(admin: &Admin, copy: &LastCopy) -> Result<Option<BrokerId>, Failure> {
-    if copy.others.is_empty() {
+    // No request finds a topic in the trash by its name.
+    if copy.others.is_empty() || is_name_in_trash(&copy.topic) {
         return Ok(None);
     }
     let found = admin.describe_copies(&copy.topic, copy.partition.get()).await?;
@@ -89,11 +91,16 @@ async fn elect_other(admin: &Admin, copy: &LastCopy) -> Result<Option<BrokerId>,
 
 /// Names the partitions that would lose records, and the ways out.
 fn refusal(broker: BrokerId, copies: &[LastCopy]) -> String {
+    let purge = if copies.iter().any(|copy| is_name_in_trash(&copy.topic)) {
+        "\n  hint: a name __trash.NAME.ID is that of a deleted topic, which `thalweg trash purge NAME` removes for good"
+    } else {
+        ""
+    };
     format!(
         "nothing was changed: no other broker is known to have all records of {}\n  hint: start broker {broker} again, and let other \
          brokers copy them (`thalweg cluster drain {broker}`, or below metadata version 4 \
          `thalweg topic alter TOPIC --replication-factor 3`). Only if its disks are lost: --force \
-         gives up what the others lack",
+         gives up what the others lack{purge}",
         names(copies)
     )
 }
@@ -175,6 +182,11 @@ fn consequences(removed: BrokerId, lost: &[(LastCopy, Option<BrokerId>)]) -> Vec
 
 fn leaderless(copy: &LastCopy) -> String {
     let at = format!("{}:{}", copy.topic, copy.partition);
+    if is_name_in_trash(&copy.topic) {
+        return format!(
+            "{at} is deleted, and has no leader: purge its topic with `thalweg trash purge`, or restore it and elect a leader"
+        );
+    }
     let others: Vec<String> = copy.others.iter().map(ToString::to_string).collect();
     format!(
         "{at} has no leader: start one of its brokers, {}, then `thalweg cluster elect {at} --unclean`",
@@ -204,6 +216,15 @@ mod tests {
         assert!(text.contains("events:9, 2 more\n"), "{text}");
         assert!(text.contains("start broker 3 again") && text.contains("--force"), "{text}");
         assert!(refusal(BrokerId::new(3), &copies[..10]).contains("events:9\n"));
+    }
+
+    #[test]
+    fn deleted_topic_gets_the_advice_to_purge() {
+        let topic = "__trash.events.00010203-0405-0607-0809-0a0b0c0d0e0f".to_owned();
+        let deleted = LastCopy { topic, ..copy(0, &[2]) };
+        assert!(leaderless(&deleted).contains("thalweg trash purge"));
+        assert!(refusal(BrokerId::new(3), &[deleted]).contains("thalweg trash purge"));
+        assert!(!refusal(BrokerId::new(3), &[copy(0, &[2])]).contains("purge"));
     }
 
     #[test]

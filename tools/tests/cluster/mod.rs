@@ -21,6 +21,7 @@
 //!   not answer and lost replicas.
 //! - `majority`: With two of three voters killed, records stay readable, and `/readyz` and the
 //!   commands name the problem.
+//! - `passing_topics`: Thousands of short-lived topics pass through the trash of a default broker.
 //! - `power_cut`: The same as `leaders` when one broker loses power, or all do.
 //! - `registry`: Rival schemas are registered at all brokers while the leader of `_schemas` is
 //!   killed. No confirmed schema is lost, no id is given twice, and no two rivals are admitted.
@@ -73,6 +74,8 @@ mod kubernetes;
 mod leaders;
 mod majority;
 mod namespaces;
+#[cfg(feature = "defects")]
+mod passing_topics;
 mod power_cut;
 mod readers;
 mod registry;

@@ -22,6 +22,7 @@ mod scale;
 mod succession;
 mod tiering;
 mod topics;
+mod trash;
 mod versions;
 mod voters;
 

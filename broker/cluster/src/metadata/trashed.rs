@@ -32,8 +32,8 @@ pub(crate) fn name_in_trash(former: &TopicName, id: TopicId) -> TopicName {
     TopicName::new(&format!("{PREFIX}{kept}{suffix}")).expect("all its parts are valid")
 }
 
-/// Whether the name has the form of [`name_in_trash`], so that a deletion may need it.
-pub(crate) fn is_name_in_trash(name: &str) -> bool {
+/// Whether the name has the form `__trash.NAME.ID`, which only topics in the trash may have.
+pub fn is_name_in_trash(name: &str) -> bool {
     let parts = name.strip_prefix(PREFIX).and_then(|rest| rest.rsplit_once('.'));
     parts.is_some_and(|(_, id)| id.parse::<TopicId>().is_ok())
 }

@@ -3,7 +3,7 @@
 
 use thalweg_broker::StoppedBroker;
 use thalweg_broker::config::BrokerConfig;
-use thalweg_client::{AlterCluster, BrokerId, NewTopic, PartitionMove};
+use thalweg_client::{AlterCluster, BrokerId, DeleteTopic, NewTopic, PartitionMove};
 use thalweg_harness::{copy_folder, until};
 use thalweg_protocol::{DirectoryId, PartitionIndex, TopicPartition};
 use thalweg_test::internal::cluster::{Cluster, within};
@@ -26,7 +26,7 @@ impl Scene {
             let dirs = &self.cluster.config(broker).data_dirs;
             let folder = dirs[0].join(at.to_string());
             until("the folder is created", || folder.exists()).await;
-            within(admin.delete_topic(name)).await.unwrap();
+            within(admin.delete_topic_with(DeleteTopic::new(name).purge(true))).await.unwrap();
             let is_gone = || !folder.exists() && !folder.with_extension("deleted").exists();
             until("the folder is deleted", is_gone).await;
         }
@@ -43,7 +43,9 @@ async fn cancelled_move_and_deleted_topic_leave_no_folder() {
 
     scene.start_move(&[2]).await;
     scene.until_folders(2, &[""]).await;
-    within(scene.client.admin().delete_topic(TOPIC)).await.unwrap();
+    within(scene.client.admin().delete_topic_with(DeleteTopic::new(TOPIC).purge(true)))
+        .await
+        .unwrap();
     for broker in [1, 2] {
         scene.until_folders(broker, &[]).await;
     }

@@ -6,7 +6,7 @@
 use futures_util::future::join_all;
 use thalweg_broker::base::Millis;
 use thalweg_broker::config::Address;
-use thalweg_client::{Client, NewTopic, Producer, Record, StartAt};
+use thalweg_client::{Client, DeleteTopic, NewTopic, Producer, Record, StartAt};
 use thalweg_counting::bytes_live;
 use thalweg_harness::until_async;
 use thalweg_test::internal::cluster::{Cluster, voters_until, within};
@@ -44,7 +44,7 @@ async fn create_use_and_delete(client: &Client, producer: &Producer, number: usi
         within(client.consumer().topic(&name, StartAt::Earliest).build()).await.unwrap();
     within(consumer.next()).await.unwrap().unwrap();
     drop(consumer);
-    within(admin.delete_topic(&name)).await.unwrap();
+    within(admin.delete_topic_with(DeleteTopic::new(&name).purge(true))).await.unwrap();
 }
 
 /// Lets these topics come and go. Returns the smallest heap during the last quarter of them:

@@ -1,5 +1,6 @@
 //! `kafka-metadata-quorum` and `kafka-cluster unregister`.
 
+use thalweg_client::DeleteTopic;
 use thalweg_harness::until_async;
 use thalweg_protocol::BrokerId;
 use thalweg_protocol::kafka::ErrorCode;
@@ -85,7 +86,13 @@ async fn broker_is_unregistered_only_without_loss() {
     assert!(message.contains("the only complete copy of 1 of its partitions"), "{message}");
     assert_eq!(cluster.image().brokers().len(), 2);
 
-    cluster.controller.client().admin().delete_topic("events").await.unwrap();
+    cluster
+        .controller
+        .client()
+        .admin()
+        .delete_topic_with(DeleteTopic::new("events").purge(true))
+        .await
+        .unwrap();
     // A client repeats the request if its response is lost.
     for _ in 0..2 {
         assert_eq!(unregister(&mut cluster, 2).await, (ErrorCode::NONE, String::new()));

@@ -76,9 +76,13 @@ async fn check_all(rows: Vec<Row>) {
     for (number, row) in rows.iter().enumerate() {
         let topic = format!("topic-{number}-present");
         let group = format!("group-{number}-present");
+        let is_about_trash =
+            [Api::ListTrash, Api::PurgeTopic].map(Kind::Native).contains(&row.kind);
+        let trashed =
+            if is_about_trash { setup.deleted_topic(&topic).await } else { TopicId::NONE };
         let id = setup.topic(&topic).await;
         setup.commit(&group, id).await;
-        let names = Names { pair: setup.begin(&group).await, topic, id, group };
+        let names = Names { pair: setup.begin(&group).await, topic, id, trashed, group };
         let mut check = Check { setup: &mut setup, row, names, failure: None };
         check.refusals().await;
         check.permissions().await;

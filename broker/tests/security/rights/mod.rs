@@ -12,3 +12,4 @@ mod row;
 mod setup;
 mod shares;
 mod transaction_rows;
+mod trash;

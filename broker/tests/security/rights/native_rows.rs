@@ -182,6 +182,22 @@ fn topics() -> Vec<Row> {
         native(&[(Create, Topic)], |it| create(&it.topic)).or((Create, Cluster)),
         native(&[(Delete, Topic)], |it| n::DeleteTopicsRequest { names: vec![it.topic] })
             .or((Delete, Cluster)),
+        native(&[(Delete, Topic)], |it| n::DeleteTopicRequest {
+            name: it.topic,
+            purge: true,
+            validate_only: false,
+        })
+        .or((Delete, Cluster)),
+        native(&[(Describe, Topic)], |_| n::ListTrashRequest {}).refusal(Refusal::Omission),
+        native(&[(Alter, Cluster)], |it| n::RestoreTopicRequest {
+            topic: it.id,
+            name: None,
+            displaced_name: None,
+            check_groups_only: false,
+        }),
+        native(&[(Delete, Topic)], |it| n::PurgeTopicRequest { topic: it.trashed })
+            .or((Delete, Cluster))
+            .by_id(),
         native(&[(Alter, Topic)], move |it| alter(it.topic, Some(2), Vec::new(), None)),
         native(&[(AlterConfigs, Topic)], move |it| alter(it.topic, None, setting(), None)),
         native(&[(AlterConfigs, Topic)], move |it| alter(it.topic, None, Vec::new(), None)),

@@ -19,6 +19,8 @@ pub type Right = (Operation, ResourceKind);
 pub struct Names {
     pub topic: String,
     pub id: TopicId,
+    /// A topic in the trash that has had the same name.
+    pub trashed: TopicId,
     pub group: String,
     /// The pair of the transaction that is open at first.
     pub pair: ProducerPair,

@@ -72,6 +72,14 @@ impl Setup {
         id
     }
 
+    /// Creates a topic with one record, and deletes it into the trash.
+    pub async fn deleted_topic(&mut self, name: &str) -> TopicId {
+        let id = self.topic(name).await;
+        let delete = native::DeleteTopicsRequest { names: vec![name.to_owned()] };
+        assert_eq!(self.admin.native(&delete).await.unwrap().topics[0].error, None);
+        id
+    }
+
     pub async fn append(&mut self, topic: TopicId) {
         let produced = self.admin.native(&produce(topic)).await.unwrap();
         assert_eq!(produced.topics[0].partitions[0].error, None);

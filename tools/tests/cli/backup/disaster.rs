@@ -125,7 +125,7 @@ fn drill(bucket: &Bucket, backup: &str) {
     assert_eq!(consume(&drill, "events"), format!("{HISTORY}drill\n"));
     drill.run("topic delete-records events --before 4 --yes").good();
     wait_until_refused(&drill);
-    drill.run("topic delete events --yes").good();
+    drill.run("topic delete events --yes --purge").good();
 }
 
 fn wait_until_refused(cluster: &Secured) {

@@ -192,7 +192,7 @@ fn deleted_records_of_a_drill_count_as_replaced() {
         assert!(!plan.stderr.contains("reads will fail"), "{plan:?}");
     }
 
-    run(&drill, "topic delete history --yes").good();
+    run(&drill, "topic delete history --yes --purge").good();
     let plan = json(&drill, "remote attach --take-over --discard-local --dry-run");
     assert_eq!(plan["skipped_topics"], json!(["history"]));
     assert_eq!(plan["hidden"], json!([]));
@@ -407,7 +407,7 @@ fn second_cluster_takes_over_only_when_told() {
     await_status(&second, "`thalweg remote attach --dry-run` names them");
     run(&second, "topic create history").good();
     run(&second, "remote attach --yes").failed(1, &["delete this cluster's topic first"]);
-    run(&second, "topic delete history --yes").good();
+    run(&second, "topic delete history --yes --purge").good();
 
     let catalogs = children(&site.path("store/catalog"));
     run(&second, "remote attach --take-over")

@@ -99,7 +99,7 @@ fn locked_bucket_takes_uploads_and_is_swept() {
     }
     await_status(&broker, "the last sweep is incomplete: cannot delete /catalog/");
     await_warning(&broker, "sweep-fails");
-    run(&broker, "topic delete history --yes").good();
+    run(&broker, "topic delete history --yes --purge").good();
     until_blocking("the objects are swept", || count(false) == 0);
 }
 

@@ -117,7 +117,7 @@ fn drill_and_its_deletions_cost_no_object() {
     let drill = site.broker("drill", &[NO_HOLD]);
     run(&drill, "remote attach --yes").good();
     assert_eq!(values(&drill), "012");
-    run(&drill, "topic delete events --yes").good();
+    run(&drill, "topic delete events --yes --purge").good();
     assert!(site.content() == content, "the drill has changed the store");
 
     run(&drill, TAKE_OVER).failed(1, &["has deleted topic events", "--discard-local"]);

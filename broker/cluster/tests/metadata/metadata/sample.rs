@@ -14,8 +14,8 @@ use thalweg_cluster::{
     ProducerIdsReserved, Proposal, QuotaChanged, Record, RemovedBroker, Replica, ReplicaEnd,
     RequestId, RequestsAnswered, SaltKeyChosen, SettingEdit, SettingsChanged, Sickness,
     SicknessChanged, StoreClaim, StoreClaimChanged, StoreProblem, StoreProblemChanged, Term,
-    TopicConfigChanged, TopicCreated, TopicDeleted, TopicsGone, VoterId, Voters, VotersChanged,
-    VotersChosen,
+    TopicConfigChanged, TopicCreated, TopicDeleted, TopicRenamed, TopicsGone, Trashed, VoterId,
+    Voters, VotersChanged, VotersChosen,
 };
 use thalweg_protocol::access::{
     Acl, Operation, Pattern, QuotaEntity, QuotaKey, QuotaName, QuotaValue, ResourceKind,
@@ -368,6 +368,38 @@ pub(crate) fn witnesses_kinds() -> Vec<Vec<Record>> {
     vec![
         vec![MetadataVersionRaised { version: 6 }.into()],
         vec![HeadsChanged { heads, pending_markers }.into(), StoreClaimChanged { claim }.into()],
+    ]
+}
+
+/// Entries to follow [`witnesses_kinds`], with the records that version 7 adds or changes.
+pub(crate) fn upkeep_kinds() -> Vec<Vec<Record>> {
+    let name = |text: &str| TopicName::new(text).unwrap();
+    let created = |number, text: &str| {
+        Record::from(TopicCreated {
+            topic: topic_id(number),
+            name: name(text),
+            internal: false,
+            configs: Configs::new(),
+            partitions: vec![partition(0)],
+            factor: Some(Factor::new(1, false)),
+            created: Some(TimestampMs::new(24)),
+            trashed: None,
+        })
+    };
+    let trashed = |number, former: &str, expiry| {
+        let topic = topic_id(number);
+        Record::from(TopicRenamed {
+            topic,
+            name: name(&format!("__trash.{former}.{topic}")),
+            trashed: Some(Trashed { name: name(former), deleted: TimestampMs::new(25), expiry }),
+        })
+    };
+    let restored = TopicRenamed { topic: topic_id(0xb2), name: name("restored"), trashed: None };
+    vec![
+        vec![MetadataVersionRaised { version: 7 }.into()],
+        vec![created(0xb1, "deleted"), created(0xb2, "mistaken")],
+        vec![trashed(0xb1, "deleted", Some(TimestampMs::new(26))), trashed(0xb2, "mistaken", None)],
+        vec![restored.into()],
     ]
 }
 
