@@ -1,0 +1,103 @@
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import java.util.function.Supplier;
+import org.apache.kafka.clients.consumer.ConsumerRecords;
+import org.apache.kafka.clients.consumer.KafkaConsumer;
+import org.apache.kafka.clients.consumer.KafkaShareConsumer;
+import org.apache.kafka.clients.producer.KafkaProducer;
+import org.apache.kafka.clients.producer.ProducerRecord;
+import org.apache.kafka.common.KafkaException;
+import org.apache.kafka.common.serialization.StringDeserializer;
+import org.apache.kafka.common.serialization.StringSerializer;
+
+/** An application of trial.py with Kafka's own clients: Application BROKERS TOPIC SWITCH */
+public class Application {
+    private static final Duration POLL = Duration.ofMillis(500);
+    private static String brokers;
+    private static String topic;
+    private static Path consuming;
+
+    public static void main(String[] arguments) {
+        brokers = arguments[0];
+        topic = arguments[1];
+        consuming = Path.of(arguments[2]);
+        whileConsuming(() -> readInGroup("classic"));
+        whileConsuming(() -> readInGroup("consumer"));
+        whileConsuming(Application::share);
+        produce();
+    }
+
+    private static void produce() {
+        Map<String, Object> settings = Map.of("bootstrap.servers", brokers);
+        try (var producer = new KafkaProducer<>(settings, new StringSerializer(), new StringSerializer())) {
+            for (int number = 0; ; number++) {
+                String value = ProcessHandle.current().pid() + "-" + number;
+                try {
+                    producer.send(new ProducerRecord<>(topic, number % 2, null, value), (stored, error) ->
+                            report("producer", error == null ? "acknowledged " + value : "error " + error));
+                } catch (KafkaException error) {
+                    report("producer", "error " + error);
+                }
+                pause();
+            }
+        }
+    }
+
+    private static void readInGroup(String protocol) {
+        Map<String, Object> settings = Map.of("bootstrap.servers", brokers, "group.id", topic + "-" + protocol,
+                "group.protocol", protocol, "auto.offset.reset", "earliest", "enable.auto.commit", false);
+        try (var consumer = new KafkaConsumer<>(settings, new StringDeserializer(), new StringDeserializer())) {
+            consumer.subscribe(List.of(topic));
+            read(protocol, () -> consumer.poll(POLL), consumer::commitSync);
+        }
+    }
+
+    private static void share() {
+        Map<String, Object> settings = Map.of("bootstrap.servers", brokers, "group.id", topic + "-share");
+        try (var consumer = new KafkaShareConsumer<>(settings, new StringDeserializer(), new StringDeserializer())) {
+            consumer.subscribe(List.of(topic));
+            read("share", () -> consumer.poll(POLL), () -> consumer.commitSync().values().forEach(result -> {
+                if (result.isPresent()) throw result.get();
+            }));
+        }
+    }
+
+    private static void read(String role, Supplier<ConsumerRecords<String, String>> poll, Runnable commit) {
+        while (Files.exists(consuming)) {
+            try {
+                var records = poll.get();
+                if (records.isEmpty()) continue;
+                records.forEach(record -> report(role, "read " + record.value()));
+                commit.run();
+                report(role, "committed");
+            } catch (RuntimeException error) {
+                report(role, "error " + error);
+                pause();
+            }
+        }
+    }
+
+    private static void whileConsuming(Runnable consumer) {
+        new Thread(() -> {
+            while (true) {
+                if (Files.exists(consuming)) consumer.run();
+                pause();
+            }
+        }).start();
+    }
+
+    private static void report(String role, String event) {
+        System.out.print(role + " " + event.replace('\n', ' ') + "\n");
+    }
+
+    private static void pause() {
+        try {
+            Thread.sleep(100);
+        } catch (InterruptedException error) {
+            throw new IllegalStateException(error);
+        }
+    }
+}
