@@ -4,6 +4,7 @@
 //! A [`Load`] runs them, and enters each record with its result into a journal. The load judges no
 //! record: that is the job of the checker in `thalweg_test::history`.
 
+mod consumers;
 mod content;
 mod progress;
 pub mod topic;
@@ -15,6 +16,7 @@ use thalweg_test::history::Journal;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
+pub use self::consumers::{Consumers, GROUP, JOBS, QUEUE};
 pub use self::content::{Content, identify_noise, noise};
 pub use self::progress::{Counts, Progress};
 pub use self::writer::{Pace, Writer, partitions};

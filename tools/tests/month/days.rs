@@ -10,9 +10,10 @@ use super::alarms::Alarms;
 use super::calendar::{Calendar, HOUR};
 use super::fleet::Fleet;
 use super::retention::Retention;
-use super::topics::{GROUP, JOBS, PLAIN, TOPICS, identify, stored_in};
+use super::topics::{PLAIN, TOPICS, identify, stored_in};
 use super::traffic::Traffic;
 use super::violations::{Verdict, Violations};
+use crate::load::{GROUP, JOBS};
 
 /// The fields are dropped in this order: clients, brokers, and the folder.
 pub struct Month {

@@ -13,7 +13,6 @@
 
 mod alarms;
 mod calendar;
-mod consumers;
 mod days;
 mod events;
 mod fleet;

@@ -8,18 +8,14 @@ use thalweg_client::{Admin, ConsumedRecord, NewQueue, NewTopic};
 use thalweg_harness::run;
 use thalweg_test::history::RecordId;
 
-use crate::load::Content;
+use crate::load::{Content, JOBS, QUEUE};
 
 pub const PLAIN: &str = "events";
 pub const COMPACTED: &str = "profiles";
-pub const JOBS: &str = "jobs";
 /// Gets records only on the first day.
 pub const QUIET: &str = "archive";
 pub const TOPICS: [&str; 4] = [PLAIN, COMPACTED, JOBS, QUIET];
 pub const PARTITIONS: i32 = 3;
-
-pub const GROUP: &str = "readers";
-pub const QUEUE: &str = "mailers";
 
 pub async fn create(admin: &Admin) {
     for name in TOPICS {

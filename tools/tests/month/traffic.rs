@@ -9,18 +9,15 @@ use thalweg_client::{
     AdminError, Client, Compression, ConsumeError, ConsumedRecord, OffsetQuery, StartAt,
 };
 use thalweg_harness::{DEADLINE, runtime, until_async};
-use thalweg_test::history::{
-    Action, Journal, QueueHistory, QueuedRecord, RecordAt, RecordId, check, check_queue,
-};
+use thalweg_test::history::{Action, Journal, RecordAt, RecordId, check};
 use tokio::runtime::Runtime;
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
 use super::calendar::Calendar;
-use super::consumers::Consumers;
-use super::topics::{self, COMPACTED, GROUP, JOBS, PARTITIONS, PLAIN, QUEUE, QUIET, TOPICS};
-use crate::load::{Content, Load, Pace, Writer, partitions};
+use super::topics::{self, COMPACTED, PARTITIONS, PLAIN, QUIET, TOPICS};
+use crate::load::{Consumers, Content, GROUP, JOBS, Load, Pace, QUEUE, Writer, partitions};
 
 pub struct Traffic {
     /// The topics of the group, from its next start on.
@@ -178,14 +175,11 @@ impl Traffic {
 
     /// The anomalies of the whole history. Call [`Self::read_all`] first.
     pub fn anomalies(&self) -> Vec<String> {
-        let Consumers { journal, attempts, .. } = &self.consumers;
+        let journal = &self.consumers.journal;
         journal.check_troubles();
-        let mut queue = QueueHistory::new(false, 5);
-        queue.attempts.clone_from(&attempts.lock().unwrap());
-        let jobs = self.jobs.iter();
-        queue.records.extend(jobs.map(|(position, id)| QueuedRecord::new(*position, *id, None)));
         let mut anomalies: Vec<_> = journal.judge(check).iter().map(ToString::to_string).collect();
-        anomalies.extend(check_queue(&queue).iter().map(ToString::to_string));
+        anomalies
+            .extend(self.consumers.queue_anomalies(&self.jobs).iter().map(ToString::to_string));
         anomalies
     }
 

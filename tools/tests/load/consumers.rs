@@ -1,14 +1,21 @@
-//! The member of the group and the worker of the queue, which run all month.
+//! A member of a group and a worker of a queue, which outlast failures of the brokers.
 
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use thalweg_client::{Acknowledgement, Client, ConsumeError, Delivery, StartAt, Verdict};
-use thalweg_test::history::{Attempt, Journal, Outcome, RecordAt, RecordId, TopicPartition};
+use thalweg_test::history::{
+    Attempt, Journal, Outcome, QueueAnomaly, QueueHistory, QueuedRecord, RecordAt, RecordId,
+    TopicPartition, check_queue,
+};
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
-use super::topics::{GROUP, JOBS, QUEUE};
+pub const GROUP: &str = "readers";
+pub const QUEUE: &str = "mailers";
+/// The topic of the queue.
+pub const JOBS: &str = "jobs";
 
 #[derive(Clone)]
 pub struct Consumers {
@@ -22,6 +29,15 @@ pub struct Consumers {
 impl Consumers {
     pub async fn run(self, topics: &[&str], stop: CancellationToken) {
         tokio::join!(self.read(topics, &stop), self.work(&stop));
+    }
+
+    /// Judges the deliveries of these jobs, which are all that the queue has had.
+    pub fn queue_anomalies(&self, jobs: &BTreeMap<RecordAt, RecordId>) -> Vec<QueueAnomaly> {
+        let mut queue = QueueHistory::new(false, 5);
+        queue.attempts.clone_from(&self.attempts.lock().unwrap());
+        let records = jobs.iter().map(|(position, id)| QueuedRecord::new(*position, *id, None));
+        queue.records.extend(records);
+        check_queue(&queue)
     }
 
     async fn read(&self, topics: &[&str], stop: &CancellationToken) {
