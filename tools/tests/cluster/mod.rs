@@ -41,6 +41,8 @@
 //! - `copy`: A copy of a broker's folder becomes a new cluster beside the running original.
 //! - `tiering`: Tiered topics keep their history through elections, moves, a recovery and a full
 //!   disk, and leave no needless object in the store.
+//! - `trash`: A topic is deleted under load, and restored after the kill of a leader. No record is
+//!   lost, and its group and its queue continue.
 //! - `standby`: Three brokers follow a source while brokers and copiers are killed, and take over
 //!   after a failover.
 //! - `upgrade`: Brokers of this and of the earlier release run in one cluster, and can be
@@ -86,5 +88,6 @@ mod source;
 mod standby;
 mod stored;
 mod tiering;
+mod trash;
 mod upgrade;
 mod workload;

@@ -15,8 +15,8 @@ use tokio::sync::watch;
 pub struct Counts {
     pub sent: u64,
     pub acknowledged: u64,
-    failed: u64,
-    unknown: u64,
+    pub failed: u64,
+    pub unknown: u64,
     /// Records that the follower has read.
     pub read: u64,
     /// The size of the values without a result.

@@ -2,6 +2,9 @@
 
 use thalweg_client::{Client, Producer, ProducerBuilder, Record, SendError};
 use thalweg_harness::DEADLINE;
+use thalweg_harness::raw::Connection;
+use thalweg_protocol::kafka::ErrorCode;
+use thalweg_protocol::kafka::delete_topics::DeleteTopicsRequest;
 use thalweg_test::history::{Journal, RecordId, assert_none, check_strictly};
 use tokio::time::timeout;
 
@@ -9,6 +12,14 @@ use super::{Content, Load, Pace, Writer, identify_noise, noise, partitions};
 
 /// The size of a value whose size does not matter.
 pub const SMALL: usize = 16;
+
+/// Deletes a topic with the request of `kafka-topics --delete`.
+pub async fn delete_by_kafka(address: &str, topic: &str) {
+    let topic_names = vec![topic.to_owned()];
+    let request = DeleteTopicsRequest { topic_names, timeout_ms: 120_000, ..Default::default() };
+    let response = Connection::connect(address).await.kafka(5, &request).await;
+    assert_eq!(response.responses[0].error_code, ErrorCode::NONE, "{response:?}");
+}
 
 pub struct Topic {
     name: &'static str,

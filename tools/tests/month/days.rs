@@ -152,6 +152,13 @@ impl Month {
         });
     }
 
+    pub fn await_empty_trash(&mut self) {
+        self.violations.await_none("the trash", || {
+            let listed = self.fleet.run("trash list").good().stdout;
+            listed.lines().skip(1).map(|topic| format!("the trash still has {topic}")).collect()
+        });
+    }
+
     pub fn summary(&self) -> String {
         let counts = TOPICS.map(|topic| self.retention.counts(topic));
         format!(

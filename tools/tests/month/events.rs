@@ -6,7 +6,7 @@
 
 use fastrand::Rng;
 use rustix::process::Signal;
-use thalweg_harness::until_blocking;
+use thalweg_harness::{runtime, until_blocking};
 
 use super::alarms::Alarms;
 use super::calendar::{DAY, HOUR};
@@ -14,6 +14,8 @@ use super::days::Month;
 use super::fleet::AMPLE_MEBIBYTES;
 use super::retention::RETENTION;
 use super::topics::{COMPACTED, PLAIN};
+use crate::load::JOBS;
+use crate::load::topic::delete_by_kafka;
 
 #[derive(Clone, Copy)]
 pub struct Event {
@@ -31,6 +33,7 @@ const EVENTS: &[Event] = &[
     Event { name: "shorter-retention", days: 2, brokers_min: 1, happen: shorter_retention },
     Event { name: "former-topic", days: 1, brokers_min: 1, happen: former_topic },
     Event { name: "tidying", days: 1, brokers_min: 1, happen: tidying },
+    Event { name: "wrong-deletion", days: 1, brokers_min: 1, happen: wrong_deletion },
     Event { name: "reboot", days: 1, brokers_min: 1, happen: reboot },
     Event { name: "crash", days: 1, brokers_min: 1, happen: crash },
     Event { name: "outage", days: 2, brokers_min: 3, happen: outage },
@@ -135,6 +138,28 @@ fn tidying(month: &mut Month) {
     month.run_logged("group delete trial-run --yes", "trial-run");
     month.run_logged("topic delete-records scratch --before end --yes", "scratch");
     month.run_logged("topic delete scratch --yes", "scratch");
+    assert!(month.fleet.run("trash list").good().stdout.contains("scratch"));
+    month.pass_day();
+    month.await_empty_trash();
+}
+
+/// One of Kafka's tools deletes the topics of the group and of the queue, and a broker crashes
+/// before they are restored.
+fn wrong_deletion(month: &mut Month) {
+    let id = month.any_broker();
+    // The producers of the month tolerate no error.
+    month.traffic.stop_producers();
+    month.begin_fault(Alarms::default());
+    for topic in [PLAIN, JOBS] {
+        runtime().block_on(delete_by_kafka(&month.fleet.broker(id).address, topic));
+    }
+    month.fleet.kill(id);
+    month.fleet.start(&[id]);
+    for topic in [PLAIN, JOBS] {
+        month.run_logged(&format!("trash restore {topic}"), topic);
+    }
+    month.end_fault();
+    month.traffic.start_producers();
     month.pass_day();
 }
 
