@@ -214,7 +214,7 @@ bench-starts: ## what a start, a kill, an idle broker or cluster and many partit
 bench-scale: ## each cost at a usual size and at ten times that, up to 60 brokers and 100,000 partitions; five minutes; ROWS=topics selects rows
 	@benches/scale.sh
 
-bench-moves: ## the rates of moves, backups and restores, and what moves cost live traffic; two minutes
+bench-moves: ## the rates of moves, backups and restores, and what moves and the trash cost live traffic; five minutes
 	@benches/moves.sh
 
 bench-tiering: ## what uploads, remote reads, a hanging store, a slow link and a long history cost; six minutes; ROWS=reads selects rows

@@ -1,9 +1,10 @@
 #!/usr/bin/env bash
-# Measures moves, backups and restores on three brokers, each beside its control in the same round.
+# Measures moves, backups, restores and the trash on three brokers, each beside its control in the same round.
 #
-#   benches/moves.sh                 takes about two minutes, and 5 GB of disk
+#   benches/moves.sh                 takes about five minutes, and 12 GB of disk
+#   ROWS=trash benches/moves.sh      only these rows: moves or trash
 #   THALWEG=PATH benches/moves.sh    this binary instead of a new release build
-#   RECORDS=20000 ROUND_MS=300 ROUNDS=1 benches/moves.sh    less of everything: to see whether it works
+#   RECORDS=20000 ROUND_MS=300 TRASH_MB=20 TRASH_TOPICS=10 ROUNDS=1 benches/moves.sh    less of everything: to see whether it works
 #
 # Rates are MB/s of record values.
 set -euo pipefail
@@ -14,8 +15,9 @@ source benches/shared/run.sh
 source benches/peers/kafka-broker.sh
 source benches/peers/thalweg-broker.sh
 
-require_numbers RECORDS ROUND_MS
-records=${RECORDS:-500000}
+require_numbers RECORDS ROUND_MS TRASH_MB TRASH_TOPICS
+select_rows 'moves trash'
+records=${RECORDS:-500000} trash_mb=${TRASH_MB:-10000} trash_topics=${TRASH_TOPICS:-1000}
 workload=(--record-size 1024 --durability replicated --no-control)
 
 # bench_rate <workload and options>...
@@ -58,7 +60,7 @@ measure_round() {
     local result control
     create_topic plain 2
     control=$(bench_rate produce --topic plain)
-    quietly topic delete plain --yes
+    quietly topic delete plain --purge --yes
     quietly cluster move stored --to 1 --wait
     result=$(command_rate cluster move stored --to 2 --wait)
     compare "a move, MB/s" "$result" "producing to two replicas" "$control"
@@ -81,14 +83,66 @@ measure_round() {
     rm -rf "$work/backup" "$work/restored"
 }
 
+row_moves() {
+    create_topic stored 1
+    create_topic live 3
+    bench_rate produce --topic stored --warm-up 0s >/dev/null
+    for _ in $(round_numbers); do measure_round; done
+    quietly topic delete '*' --purge --yes
+}
+
+# restore_time <topic>: the milliseconds until the deleted topic is restored, and all its leaders describe their logs.
+restore_time() {
+    quietly topic delete "$1" --yes
+    milliseconds restore_and_describe "$1"
+}
+
+restore_and_describe() {
+    quietly trash restore "$1"
+    quietly topic describe "$1"
+}
+
+measure_restores() {
+    local result control
+    quietly topic create small --partitions 1 --replication-factor 1
+    quietly topic create large --partitions 100 --replication-factor 1 --config durability=replicated
+    run_bench produce "${workload[@]}" --topic large --partitions 100 --records $((trash_mb * 1000000 / 1024)) --warm-up 0s
+    sync -f "$work"
+    for _ in $(round_numbers); do
+        control=$(restore_time small)
+        result=$(restore_time large)
+        compare "restoring $(grouped "$trash_mb") MB in 100 partitions from the trash, ms" "$result" "an empty partition" "$control"
+    done
+    quietly topic delete '*' --purge --yes
+}
+
+measure_beside_trash() {
+    local names produced consumed result beside
+    beside="beside $(grouped "$trash_topics") deleted topics, MB/s"
+    mapfile -t names < <(seq -f deleted-%g "$trash_topics")
+    for _ in $(round_numbers); do
+        produced=$(bench_rate produce)
+        consumed=$(bench_rate consume)
+        quietly topic create "${names[@]}" --partitions 1 --timeout 1min
+        quietly topic delete 'deleted-*' --yes --timeout 1min
+        result=$(bench_rate produce)
+        compare "producing $beside" "$result" "with an empty trash" "$produced"
+        result=$(bench_rate consume)
+        compare "consuming $beside" "$result" "with an empty trash" "$consumed"
+        quietly trash purge '*' --yes --timeout 1min
+    done
+}
+
+row_trash() {
+    measure_restores
+    measure_beside_trash
+}
+
 begin_run moves
 trap 'touch "$work/enough"; stop_thalweg; rm -rf "$work"' EXIT
 start_thalweg 3
 export THALWEG_BROKER=$thalweg_address
 quietly cluster set balance=off
-create_topic stored 1
-create_topic live 3
-bench_rate produce --topic stored --warm-up 0s >/dev/null
 comparison_with_controls
-for _ in $(round_numbers); do measure_round; done
+for row in "${rows[@]}"; do "row_$row"; done
 print_tables

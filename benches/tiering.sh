@@ -142,7 +142,7 @@ row_uploads() {
         start_with_folder 1 store
         quietly topic create plain --partitions 4
         control=$(rate produce --topic plain --warm-up 0s)
-        quietly topic delete plain --yes
+        quietly topic delete plain --purge --yes
         quietly topic create tiered --partitions 4 "${tiered[@]}"
         await "the first catalog is written" test -d "$stores/store/catalog"
         # The broker begins to upload after its next check of the store.

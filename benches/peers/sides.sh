@@ -60,6 +60,9 @@ fail_client() {
 start_brokers() {
     local product=${product_of[$1]} work=$work/$1 thalweg=${binary_of[$1]:-} status=0
     local -n started_pids=${product}_pids started_address=${product}_address
+    local thalweg_options=("${thalweg_options[@]}")
+    # Each round awaits the removal of its topic's files. A baseline may be too old to have a trash.
+    if is_thalweg "$1" && "$thalweg" help trash &>/dev/null; then thalweg_options+=(--set topic_defaults.trash.ms=0); fi
     mkdir -p "$work"
     "start_$product" "$brokers" || status=$?
     pids_of[$1]=${started_pids[*]} address_of[$1]=${started_address:-} http_of[$1]=${thalweg_http_addresses[*]}

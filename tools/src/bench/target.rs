@@ -5,7 +5,9 @@ use std::time::Duration;
 
 use clap::Args;
 use thalweg_broker::base::process_cpu;
-use thalweg_client::{Client, ClientBuilder, DescribedTopic, NewTopic};
+use thalweg_client::{
+    Admin, AdminError, Client, ClientBuilder, DeleteTopic, DescribedTopic, NewTopic,
+};
 use thalweg_harness::process::ANY_PORT;
 use thalweg_operations::advertised;
 use thalweg_operations::failure::Failure;
@@ -160,7 +162,7 @@ impl Target {
     /// Deletes the topic if this run created it. Embedded brokers are deleted as a whole.
     pub(super) async fn delete_topic(&self, plan: &Plan) -> Result<(), Failure> {
         if self.is_new_topic && self.embedded.is_empty() {
-            self.client()?.admin().delete_topic(&plan.topic).await?;
+            purge_topic(&self.client()?.admin(), &plan.topic).await?;
         }
         Ok(())
     }
@@ -237,4 +239,9 @@ fn adopt(plan: &mut Plan, topic: &DescribedTopic) -> Result<(), Failure> {
     plan.replicas = topic.replication_factor();
     plan.partitions = i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX);
     Ok(())
+}
+
+/// Bypasses the trash, in which the records of a measurement would only fill the disks.
+pub(super) async fn purge_topic(admin: &Admin, name: &str) -> Result<(), AdminError> {
+    admin.delete_topic_with(DeleteTopic::new(name).purge(true)).await.map(drop)
 }

@@ -20,7 +20,7 @@ use super::number::{float, rate, share};
 use super::payload::{Kind, Payload};
 use super::plan::Durability;
 use super::progress::Progress;
-use super::target::{Target, TargetArgs};
+use super::target::{Target, TargetArgs, purge_topic};
 use crate::console::Console;
 
 const PARTITIONS: i32 = 2;
@@ -80,7 +80,7 @@ impl TransactionsArgs {
         let topic = NewTopic::new(&self.topic).partitions(PARTITIONS);
         client.admin().create_topic(topic.config("durability", "synced")).await?;
         let figures = self.measure(&client, progress).await.map_err(|it| target.explain(it));
-        let deleted = client.admin().delete_topic(&self.topic).await;
+        let deleted = purge_topic(&client.admin(), &self.topic).await;
         target.end()?;
         let figures = figures?;
         deleted?;

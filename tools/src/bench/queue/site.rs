@@ -9,7 +9,7 @@ use thalweg_operations::values;
 
 use super::super::payload::{Kind, Payload};
 use super::super::progress::Progress;
-use super::super::target::Target;
+use super::super::target::{Target, purge_topic};
 use super::options::QueueArgs;
 
 /// Each value begins with the number of its record in the backlog.
@@ -47,7 +47,7 @@ impl Site<'_> {
         let deleted = [
             admin.delete_group(name).await,
             admin.alter_group_settings(name, [("share.ordering", None::<&str>)]).await.map(drop),
-            admin.delete_topic(name).await,
+            purge_topic(&admin, name).await,
         ];
         let measured = measured?;
         deleted.into_iter().collect::<Result<(), _>>()?;
