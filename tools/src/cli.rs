@@ -31,6 +31,7 @@ use crate::serve::ServeArgs;
 use crate::top::TopArgs;
 use crate::topic::TopicCommand;
 use crate::transaction::TransactionCommand;
+use crate::trash::TrashCommand;
 use crate::web_console::ConsoleArgs;
 use crate::work::WorkArgs;
 use crate::{habits, help, logging};
@@ -96,6 +97,9 @@ enum Command {
     /// Create, list, describe, change and delete topics
     #[command(subcommand)]
     Topic(TopicCommand),
+    /// List, restore and purge deleted topics
+    #[command(subcommand)]
+    Trash(TrashCommand),
     /// Publish lines of text or JSON, from standard input or files
     Produce(Box<ProduceArgs>),
     /// Read records, to standard output
@@ -198,6 +202,7 @@ impl Cli {
             Command::Serve(args) => args.run(console),
             Command::Ready(args) => args.run(console),
             Command::Topic(command) => command.run(console),
+            Command::Trash(command) => command.run(console),
             Command::Produce(args) => args.run(console),
             Command::Consume(args) => args.run(console),
             Command::Find(args) => args.run(console),

@@ -62,6 +62,13 @@ pub(crate) fn topics() -> Vec<CompletionCandidate> {
     candidates(names)
 }
 
+/// The former names of the topics in the trash.
+pub(crate) fn trashed_topics() -> Vec<CompletionCandidate> {
+    candidates(ask(async |admin| {
+        admin.list_trash().await.unwrap_or_default().into_iter().map(|topic| topic.name).collect()
+    }))
+}
+
 /// The transactional ids that have a transaction.
 pub(crate) fn transactions() -> Vec<CompletionCandidate> {
     let ids = ask(async |admin| {

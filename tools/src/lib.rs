@@ -53,6 +53,7 @@ mod timeout_source;
 mod top;
 mod topic;
 mod transaction;
+mod trash;
 mod wait;
 mod web_console;
 mod work;

@@ -1,4 +1,5 @@
-//! Suggests a topic when a command has failed because of a mistyped name.
+//! Suggests a topic when a command has failed because of a mistyped name, or the restore of a
+//! topic that is in the trash.
 //!
 //! Works on the failure of any command, and asks with that command's connection. So it names only
 //! topics that the user may see.
@@ -6,7 +7,7 @@
 use std::time::Duration;
 
 use thalweg_broker::config::nearest;
-use thalweg_client::ErrorCode;
+use thalweg_client::{ErrorCode, TopicListing};
 use thalweg_operations::FailureKind;
 use thalweg_operations::failure::Failure;
 
@@ -19,15 +20,15 @@ const WAIT_MAX: Duration = Duration::from_secs(2);
 /// A shorter name is similar to others by chance.
 const NAME_CHARS_MIN: usize = 4;
 
-/// Adds the most similar topic to the failure, if that is about an unknown topic.
+/// Adds a hint to the failure, if that is about an unknown topic.
 pub(crate) fn suggest(failure: Failure) -> Failure {
     if failure.kind() != FailureKind::Refused(ErrorCode::UnknownTopic) {
         return failure;
     }
     failure.map_text(|text| {
-        let Some(similar) = unknown_name(&text).and_then(similar_to) else { return text };
+        let Some(hint) = unknown_name(&text).and_then(hint_for) else { return text };
         let (error, hints) = text.split_at(text.find('\n').unwrap_or(text.len()));
-        format!("{error}\n  hint: did you mean {similar:?}?{hints}")
+        format!("{error}\n  hint: {hint}{hints}")
     })
 }
 
@@ -40,15 +41,26 @@ fn unknown_name(text: &str) -> Option<&str> {
     before.rsplit_once("topic ").map(|(_, name)| name)
 }
 
-fn similar_to(typed: &str) -> Option<String> {
+fn hint_for(typed: &str) -> Option<String> {
+    let builder = connect::first_builder()?.api_timeout(WAIT_MAX);
+    let runtime = runtime().ok()?;
+    let hint = runtime.block_on(async {
+        let admin = builder.build().ok()?.admin();
+        let (trash, topics) = tokio::join!(admin.list_trash(), admin.list_topics());
+        if trash.is_ok_and(|trash| trash.iter().any(|topic| topic.name == typed)) {
+            return Some(format!("it was deleted; `thalweg trash restore {typed}` brings it back"));
+        }
+        let topics = topics.ok()?;
+        similar_to(typed, &topics).map(|similar| format!("did you mean {similar:?}?"))
+    });
+    runtime.shutdown_background();
+    hint
+}
+
+fn similar_to(typed: &str, topics: &[TopicListing]) -> Option<String> {
     if typed.chars().count() < NAME_CHARS_MIN {
         return None;
     }
-    let builder = connect::first_builder()?.api_timeout(WAIT_MAX);
-    let runtime = runtime().ok()?;
-    let topics = runtime.block_on(async { builder.build().ok()?.admin().list_topics().await.ok() });
-    runtime.shutdown_background();
-    let topics = topics?;
     let names = topics.iter().filter(|topic| !topic.internal).map(|topic| topic.name.as_str());
     // The topic may have been created meanwhile.
     nearest(typed, names).filter(|name| *name != typed).map(str::to_owned)

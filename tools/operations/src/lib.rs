@@ -33,6 +33,7 @@ pub mod sorting;
 pub mod text;
 pub mod topics;
 pub mod transactions;
+pub mod trash;
 pub mod values;
 pub mod wording;
 

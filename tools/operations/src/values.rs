@@ -8,7 +8,9 @@ use base64::engine::general_purpose::STANDARD;
 use thalweg_base::config::LikelySeconds;
 pub use thalweg_base::readable_size as size;
 use thalweg_base::{ByteSize, Millis};
-use thalweg_client::BrokerId;
+use thalweg_client::{BrokerId, TimestampMs};
+
+use crate::clock::wall_clock;
 
 /// Parses a duration such as `500ms`, `2min` or `7d`. A number without a unit means milliseconds.
 pub fn duration(text: &str) -> Result<Duration, String> {
@@ -166,6 +168,13 @@ pub fn age(age: Duration) -> String {
         (_, seconds) if seconds < 48 * 60 * MINUTE => format!("{} h", seconds / (60 * MINUTE)),
         (_, seconds) => format!("{} d", grouped(seconds / (24 * 60 * MINUTE))),
     }
+}
+
+/// Formats a moment as `in 5 min` or `3 h ago`.
+pub fn distance(time: TimestampMs) -> String {
+    let now = wall_clock();
+    let age = age(Duration::from_millis(time.get().abs_diff(now.get())));
+    if time > now { format!("in {age}") } else { format!("{age} ago") }
 }
 
 /// Names partitions as `events:0, events:1`. Of a long list, the first ones are named and the

@@ -24,8 +24,14 @@ pub(crate) const OTHER_DEAD_LETTERS: &str =
     "name another topic with --dead-letter-topic, or drop dead records with --no-dead-letters";
 pub(crate) const SKIP_LOCKED: &str = "take the job from it with --force";
 pub(crate) const SKIP_WITHOUT_LETTER: &str = "if that is meant, skip with --no-dead-letter";
+pub(crate) const NAME_TAKEN: &str =
+    "give the restored topic another name with --as NAME, or the newer one with --displace NAME";
 
 const HTTP_FORMS: &[(&str, &str)] = &[
+    (
+        NAME_TAKEN,
+        "give the restored topic another name with `as`, or the newer one with `displace`",
+    ),
     (SKIP_LOCKED, "take the job from it with force"),
     (SKIP_WITHOUT_LETTER, "if that is meant, skip with no_dead_letter"),
     (CREATE_TOPICS, "create_topics creates it"),
@@ -98,6 +104,7 @@ fn request(command: &str) -> Option<String> {
             let (key, value) = setting.split_once('=')?;
             format!("PATCH /v1/topics/{name} {{\"configs\":{{{key:?}:{value:?}}}}}")
         }
+        ["trash", "list"] => "GET /v1/trash".to_owned(),
         ["schema", "list"] => "GET /registry/subjects".to_owned(),
         ["cluster", "status"] => "GET /v1/cluster".to_owned(),
         ["remote", "status"] => "GET /v1/remote".to_owned(),

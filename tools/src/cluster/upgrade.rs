@@ -2,7 +2,8 @@
 
 use clap::Args;
 use serde::Serialize;
-use thalweg_broker::cluster::TIERING_SINCE;
+use thalweg_broker::cluster::{TIERING_SINCE, UPKEEP_SINCE};
+use thalweg_broker::config::{Defaults, TRASH_MS};
 use thalweg_client::{Admin, ClusterUpgrade};
 use thalweg_operations::failure::Failure;
 
@@ -56,6 +57,9 @@ impl UpgradeArgs {
                 ask_people(console, &question)?;
             }
             admin.upgrade_cluster().await?;
+            if former < UPKEEP_SINCE {
+                offer_trash(&admin, console).await;
+            }
         }
         if console.is_json() {
             let raised = UpgradeReport {
@@ -72,6 +76,17 @@ impl UpgradeArgs {
         } else {
             format!("the metadata version is {version} already, the highest that the brokers support")
         })?)
+    }
+}
+
+/// The raise leaves the trash off, unless a broker's file has chosen a default.
+async fn offer_trash(admin: &Admin, console: &Console) {
+    let Ok(settings) = admin.cluster_settings().await else { return };
+    let key = Defaults::name_of(TRASH_MS);
+    if settings.iter().any(|setting| setting.key == key && setting.value.as_deref() == Some("0")) {
+        console.note(&format!(
+            "note: the deletion of a topic is still final; `thalweg cluster set {key}=1d` switches the trash on"
+        ));
     }
 }
 

@@ -5,7 +5,7 @@ use schemars::generate::SchemaSettings;
 use serde_json::Value;
 use thalweg_operations::{
     Warned, access, cluster, find, groups, migration, publish, queues, read, remote, schemas,
-    topics, transactions,
+    topics, transactions, trash,
 };
 
 use super::commands;
@@ -41,11 +41,14 @@ pub(super) fn all() -> Vec<(&'static str, Vec<Output>)> {
             output::<topics::TopicCreation>(&["topic create"]).note("A line for each topic."),
             output::<Vec<topics::ListedTopic>>(&["topic list"]),
             output::<topics::TopicDescription>(&["topic describe"]),
-            output::<topics::TopicDone>(&["topic alter", "topic delete"])
-                .note("A line for each topic."),
+            output::<topics::TopicDone>(&["topic alter"]).note("A line for each topic."),
+            output::<topics::TopicDeletion>(&["topic delete"]).note("A line for each topic."),
             output::<crate::topic::apply::Shown<'_>>(&["topic apply"]),
             output::<Vec<topics::NewStart>>(&["topic delete-records"]),
             output::<Vec<crate::topic::compact::Row>>(&["topic compact"]),
+            output::<Vec<trash::TrashEntry>>(&["trash list"]),
+            output::<trash::RestoredTopic>(&["trash restore"]).note("A line for each topic."),
+            output::<trash::TrashEntry>(&["trash purge"]).note("A line for each topic."),
         ]),
         ("Records", vec![
             output::<publish::Published>(&["produce"]),

@@ -174,7 +174,7 @@ fn copies(topic: &str, factor: i16, is_moving: bool, needed: Option<usize>) -> S
 }
 
 /// Confirms the change.
-pub(super) fn done(console: &mut Console, result: &TopicDone) -> Result<(), Failure> {
+fn done(console: &mut Console, result: &TopicDone) -> Result<(), Failure> {
     if console.is_json() {
         return console.json(result);
     }

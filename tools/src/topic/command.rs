@@ -29,6 +29,9 @@ pub(crate) enum TopicCommand {
     /// Compact a topic now, so that only the last record of each key remains
     Compact(CompactArgs),
     /// Delete a topic, or all topics with a prefix, with their records
+    ///
+    /// The command says until when `thalweg trash restore` can undo the deletion, or that it is
+    /// final.
     Delete(DeleteArgs),
     /// Delete the records below an offset
     DeleteRecords(DeleteRecordsArgs),

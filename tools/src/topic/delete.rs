@@ -6,12 +6,13 @@ use thalweg_client::{Admin, Offset};
 use thalweg_operations::cluster::FullDisks;
 use thalweg_operations::failure::Failure;
 use thalweg_operations::queues::letter_topic_warnings;
-use thalweg_operations::topics::{self, DeletionPreview, RecordCount};
+use thalweg_operations::topics::{
+    self, DeletionOptions, DeletionPreview, RecordCount, TopicDeletion,
+};
 use thalweg_operations::values;
 
-use super::alter::done;
 use crate::complete;
-use crate::confirm::{ask, can_ask, confirm};
+use crate::confirm::{agree, ask, can_ask, confirm};
 use crate::connect::Connect;
 use crate::console::Console;
 use crate::table::Table;
@@ -22,6 +23,12 @@ pub(crate) struct DeleteArgs {
     /// The topic's name; 'payments.*' stands for all topics with this prefix
     #[arg(add = ArgValueCandidates::new(complete::topics))]
     name: String,
+    /// Bypass the trash: the records go at once, and the deletion is final
+    #[arg(long)]
+    purge: bool,
+    /// Only check whether the topic can be deleted, and until when that could be undone
+    #[arg(long, visible_alias = "validate")]
+    dry_run: bool,
     /// Do not ask for confirmation; needed in scripts
     #[arg(short, long)]
     yes: bool,
@@ -56,11 +63,12 @@ impl DeleteArgs {
         for warning in letter_topic_warnings(&admin, &names).await {
             console.note(&warning);
         }
-        if !self.yes {
+        if !self.yes && !self.dry_run {
             self.confirm(&admin, &names, console).await?;
         }
+        let options = DeletionOptions { purge: self.purge, validate: self.dry_run };
         for name in &names {
-            done(console, &topics::delete(&admin, name).await?)?;
+            self.report(&topics::delete(&admin, name, options).await?, console)?;
         }
         Ok(())
     }
@@ -72,17 +80,34 @@ impl DeleteArgs {
         names: &[String],
         console: &Console,
     ) -> Result<(), Failure> {
+        let trial = DeletionOptions { purge: self.purge, validate: true };
         let mut described = Vec::new();
         for name in names {
             let records = RecordCount::of(&admin.describe_topic(name).await?);
-            described.push(format!("topic {name} with {records}"));
+            let outlook = topics::delete(admin, name, trial).await?.outlook();
+            described.push(format!("This deletes topic {name} with {records}. {outlook}"));
         }
         if !topics::is_pattern(&self.name) {
-            return confirm(console, &described.concat(), "topic", &self.name);
+            return agree(console, &described.concat(), "topic", &self.name);
         }
         console.note(&described.join("\n"));
-        let what = format!("the {} above", values::count(names.len(), "topic"));
-        confirm(console, &what, "pattern", &self.name)
+        let all = format!("The pattern selects the {} above.", values::count(names.len(), "topic"));
+        agree(console, &all, "pattern", &self.name)
+    }
+
+    /// The outlook goes to standard error, because scripts may compare the result.
+    fn report(&self, deletion: &TopicDeletion, console: &mut Console) -> Result<(), Failure> {
+        if console.is_json() {
+            return console.json(deletion);
+        }
+        let TopicDeletion { topic, done, .. } = deletion;
+        console.line(&format!("{done} topic {topic}"))?;
+        console.flush()?;
+        console.note(&deletion.outlook());
+        if deletion.expires_at.is_some() && !self.dry_run {
+            console.note(&format!("  hint: `thalweg trash restore {topic}` brings it back"));
+        }
+        Ok(())
     }
 }
 

@@ -87,7 +87,7 @@ impl JsonSchema for Factor {
 #[derive(Clone, Debug, Serialize, JsonSchema)]
 pub struct TopicDone {
     pub topic: String,
-    /// `altered`, `could alter` or `deleted`.
+    /// `altered` or `could alter`.
     pub done: &'static str,
 }
 

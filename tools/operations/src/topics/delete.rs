@@ -4,14 +4,17 @@ use std::collections::BTreeMap;
 
 use futures_util::future::BoxFuture;
 use schemars::JsonSchema;
-use serde::Serialize;
-use thalweg_client::{Admin, DescribedPartition, ErrorCode, Offset, OffsetQuery};
+use serde::{Deserialize, Serialize};
+use thalweg_base::timestamp;
+use thalweg_client::{
+    Admin, DeleteTopic, DescribedPartition, ErrorCode, Offset, OffsetQuery, TimestampMs,
+};
 
-use super::alter::TopicDone;
 use super::count::RecordCount;
 use crate::cluster::FullDisks;
 use crate::failure::Failure;
 use crate::failure_kind::FailureKind;
+use crate::values;
 
 const NOTHING_FREED: &str = "note: nothing was freed. Deleted records take space until their whole \
                              segment is deleted, or the disk is full";
@@ -26,9 +29,59 @@ pub struct NewStart {
     pub freed_bytes: Option<u64>,
 }
 
-pub async fn delete(admin: &Admin, topic: &str) -> Result<TopicDone, Failure> {
-    admin.delete_topic(topic).await?;
-    Ok(TopicDone { topic: topic.to_owned(), done: "deleted" })
+/// The way in which a topic is deleted.
+#[derive(Clone, Copy, Debug, Default, Deserialize, JsonSchema)]
+#[serde(default)]
+pub struct DeletionOptions {
+    /// Bypass the trash, so that the deletion is final.
+    pub purge: bool,
+    /// Only tell what the deletion would do.
+    pub validate: bool,
+}
+
+/// The result of the deletion of a topic.
+#[derive(Clone, Debug, Serialize, JsonSchema)]
+pub struct TopicDeletion {
+    pub topic: String,
+    /// `deleted` or `could delete`.
+    pub done: &'static str,
+    /// The time until which the topic can be restored, in ms since 1970. Null if the deletion is
+    /// final.
+    pub expires_at: Option<i64>,
+    /// Whether the deletion is final only because a disk needs the space.
+    pub space_needed: bool,
+}
+
+impl TopicDeletion {
+    /// A sentence that says whether the deletion can be undone.
+    pub fn outlook(&self) -> String {
+        match self.expires_at.map(TimestampMs::new) {
+            Some(expiry) => format!(
+                "The deletion can be undone until {} ({}), unless a disk fills up.",
+                timestamp::print(expiry),
+                values::distance(expiry)
+            ),
+            None if self.space_needed => {
+                "The deletion is final, because a disk needs the space.".to_owned()
+            }
+            None => "The deletion is final.".to_owned(),
+        }
+    }
+}
+
+pub async fn delete(
+    admin: &Admin,
+    topic: &str,
+    options: DeletionOptions,
+) -> Result<TopicDeletion, Failure> {
+    let request = DeleteTopic::new(topic).purge(options.purge).validate_only(options.validate);
+    let deleted = admin.delete_topic_with(request).await?;
+    Ok(TopicDeletion {
+        topic: topic.to_owned(),
+        done: if options.validate { "could delete" } else { "deleted" },
+        expires_at: deleted.expiry.map(TimestampMs::get),
+        space_needed: deleted.is_space_needed,
+    })
 }
 
 /// Parses the first offset to keep. `end` is `Offset::NONE`.

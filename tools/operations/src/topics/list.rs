@@ -5,10 +5,10 @@ use std::collections::BTreeSet;
 use futures_util::future::BoxFuture;
 use schemars::JsonSchema;
 use serde::Serialize;
-use thalweg_client::access::{ResourceKind, WILDCARD};
+use thalweg_client::access::WILDCARD;
 use thalweg_client::{Admin, AdminError, ErrorCode, TopicId};
 
-use crate::access::{pattern, topic_pattern};
+use crate::access::topic_pattern;
 use crate::migration::mirror_source;
 use crate::{Failure, FailureKind};
 
@@ -105,21 +105,25 @@ pub fn is_pattern(text: &str) -> bool {
     text.contains(WILDCARD)
 }
 
+/// The beginning of the names that a pattern stands for.
+pub(crate) fn prefix_of(pattern: &str) -> Result<&str, Failure> {
+    if topic_pattern(pattern).is_err() {
+        return Err(Failure::usage(format!(
+            "{pattern:?} is no pattern of topics; write a prefix with a final *, such as 'payments.*'"
+        )));
+    }
+    Ok(pattern.trim_end_matches(WILDCARD))
+}
+
 /// The names that the text stands for; at least one. A pattern never selects internal topics.
 pub async fn select(admin: &Admin, text: &str) -> Result<Vec<String>, Failure> {
     if !is_pattern(text) {
         return Ok(vec![text.to_owned()]);
     }
-    if topic_pattern(text).is_err() {
-        return Err(Failure::usage(format!(
-            "{text:?} is no pattern of topics; write a prefix with a final *, such as 'payments.*'"
-        )));
-    }
-    let pattern = pattern(ResourceKind::Topic, text);
+    let prefix = prefix_of(text)?;
     let mut topics = admin.list_topics().await?;
-    topics.retain(|topic| !topic.internal && pattern.matches(ResourceKind::Topic, &topic.name));
+    topics.retain(|topic| !topic.internal && topic.name.starts_with(prefix));
     if topics.is_empty() {
-        let prefix = text.trim_end_matches(WILDCARD);
         return Err(Failure::new(
             FailureKind::Refused(ErrorCode::UnknownTopic),
             format!(

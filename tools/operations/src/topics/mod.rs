@@ -19,12 +19,13 @@ pub use alter::{Factor, TopicChange, TopicDone, alter};
 pub use count::RecordCount;
 pub use create::{TopicCreation, TopicRequest, create};
 pub use delete::{
-    DeletedRange, DeletionPreview, NewStart, before, delete, delete_records, plan_deletion,
-    space_warnings,
+    DeletedRange, DeletionOptions, DeletionPreview, NewStart, TopicDeletion, before, delete,
+    delete_records, plan_deletion, space_warnings,
 };
 pub use describe::{PartitionDescription, SettingSources, TopicDescription, TopicSetting};
 pub use health::{damage_warnings, lagging, out_of_sync, placement, trouble};
 pub use key_order::{moved_keys_note, overtaking_warnings};
+pub(crate) use list::prefix_of;
 pub use list::{ListedTopic, TopicNames, TopicSummary, count_hidden, is_pattern, list, select};
 pub use loss::{losses, losses_by_defaults};
 pub use protection::{refuse_protected, retention_to_keep};

@@ -129,6 +129,10 @@ fn page_names_every_printed_field() {
     check(&broker, "topic alter", &["topic", "alter", "events", "--config", "retention.ms=1d"]);
     check(&broker, "topic delete-records", &["topic", "delete-records", "events", "--before", "1"]);
     check(&broker, "topic delete", &["topic", "delete", "applied", "--yes"]);
+    check(&broker, "trash list", &["trash", "list"]);
+    check(&broker, "trash restore", &["trash", "restore", "applied"]);
+    broker.run(&["topic", "delete", "applied", "--yes"]).good();
+    check(&broker, "trash purge", &["trash", "purge", "applied", "--yes"]);
 
     check_group(&broker);
     broker.run(&["consume", "events", "--group", "old"]).good();

@@ -27,6 +27,7 @@ pub mod security_files;
 mod serve;
 mod temporary;
 mod topics;
+mod trash;
 mod usage;
 
 use tempfile::TempDir;

@@ -40,6 +40,8 @@ fn deletions_say_what_goes_and_ask_on_a_terminal() {
         ("topic delete-records team.a --before 2", &["Delete 2 records of topic team.a"]),
         ("topic delete-records team.a --before end", &["everything in topic team.a: 3 records"]),
         ("topic delete team.*", &["topic team.b with 1 record", "the 2 topics above"]),
+        ("topic delete team.a", &["topic team.a with 3 records", "can be undone until"]),
+        ("topic delete team.a --purge", &["The deletion is final."]),
     ] {
         assert_eq!(answer(&broker, line, texts, "\n"), 1, "{line}");
     }
@@ -53,6 +55,10 @@ fn deletions_say_what_goes_and_ask_on_a_terminal() {
     assert_eq!(good(&broker, "consume team.a"), "3\n");
     assert_eq!(answer(&broker, "topic delete team.*", &[], "team.*\n"), 0);
     assert!(!good(&broker, "topic list").contains("team."));
+    assert_eq!(answer(&broker, "trash purge team.*", &["the 2 topics above, for good"], "\n"), 1);
+    assert_eq!(answer(&broker, "trash purge team.a", &["for good"], "team.a\n"), 0);
+    let trash = good(&broker, "trash list");
+    assert!(trash.contains("team.b") && !trash.contains("team.a"), "{trash}");
 }
 
 #[test]

@@ -13,3 +13,4 @@ mod requests;
 mod schemas;
 pub mod tasks;
 mod topics;
+mod trash;

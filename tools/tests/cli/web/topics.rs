@@ -50,7 +50,7 @@ fn topic_is_created_changed_and_deleted() {
     assert_eq!(describe()["automatic_factor"], true);
 
     let deleted = http.delete("/v1/topics/orders").good().json();
-    assert_eq!(deleted, json!({ "topic": "orders", "done": "deleted" }));
+    assert_eq!((&deleted["topic"], &deleted["done"]), (&json!("orders"), &json!("deleted")));
     http.delete("/v1/topics/orders").failed(404, &["unknown_topic"]);
 }
 
@@ -83,7 +83,7 @@ fn bad_requests_name_their_cause_and_change_nothing() {
     ] {
         http.json("PATCH", "/v1/topics/orders", &body).failed(400, &[cause]);
     }
-    http.delete("/v1/topics/orders?validate=true").failed(400, &["unknown parameter"]);
+    http.delete("/v1/topics/orders?dry_run=true").failed(400, &["unknown parameter"]);
     assert_eq!(state(), before);
 }
 

@@ -9,5 +9,6 @@ mod queues;
 mod records;
 mod routes;
 mod topics;
+mod trash;
 
 pub(crate) use routes::routes;

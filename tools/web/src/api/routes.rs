@@ -1,12 +1,13 @@
 //! The table of the API's routes.
 
-use super::{cluster, groups, offsets, queues, records, topics};
+use super::{cluster, groups, offsets, queues, records, topics, trash};
 use crate::route::Route;
 
 pub(crate) fn routes() -> Vec<Route> {
     let routes = [
         cluster::routes(),
         topics::routes(),
+        trash::routes(),
         records::routes(),
         groups::routes(),
         offsets::routes(),

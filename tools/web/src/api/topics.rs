@@ -7,8 +7,8 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 use thalweg_operations::remote::Tiers;
 use thalweg_operations::topics::{
-    self, ListedTopic, NewStart, SettingSources, TopicChange, TopicCreation, TopicDescription,
-    TopicDone, TopicRequest,
+    self, DeletionOptions, ListedTopic, NewStart, SettingSources, TopicChange, TopicCreation,
+    TopicDeletion, TopicDescription, TopicDone, TopicRequest,
 };
 use thalweg_operations::{Warned, values};
 
@@ -37,7 +37,8 @@ pub(super) fn routes() -> Vec<Route> {
             .response::<Warned<TopicDone>>(StatusCode::OK),
         Route::delete("/v1/topics/{topic}", delete)
             .named("deleteTopic", "Delete a topic with all its records")
-            .response::<TopicDone>(StatusCode::OK),
+            .query::<DeletionOptions>()
+            .response::<TopicDeletion>(StatusCode::OK),
         Route::delete("/v1/topics/{topic}/records", delete_records)
             .named("deleteRecords", "Delete the records below an offset")
             .query::<OldRecords>()
@@ -83,9 +84,9 @@ async fn alter(
 async fn delete(
     caller: Caller,
     Path(topic): Path<String>,
-    _: Query<NoParameters>,
-) -> Result<Json<TopicDone>, HttpError> {
-    Ok(Json(topics::delete(&caller.client().admin(), &topic).await?))
+    Query(options): Query<DeletionOptions>,
+) -> Result<Json<TopicDeletion>, HttpError> {
+    Ok(Json(topics::delete(&caller.client().admin(), &topic, options).await?))
 }
 
 #[derive(Deserialize, JsonSchema)]

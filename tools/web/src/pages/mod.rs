@@ -25,6 +25,7 @@ mod snapshot;
 mod topic;
 mod topics;
 mod transactions;
+mod trash;
 mod ui;
 mod viewer;
 

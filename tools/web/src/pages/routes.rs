@@ -2,7 +2,7 @@
 
 use super::{
     access, assets, broker, group, groups, jump, login, moves, overview, record, schema, topic,
-    topics, transactions,
+    topics, transactions, trash,
 };
 use crate::route::Route;
 
@@ -12,6 +12,7 @@ pub(crate) fn routes() -> Vec<Route> {
         broker::routes(),
         topics::routes(),
         topic::routes(),
+        trash::routes(),
         record::routes(),
         schema::routes(),
         groups::routes(),

@@ -106,6 +106,7 @@ async fn page(viewer: Viewer, Query(query): Query<Parameters>) -> Response {
         }
     };
     let actions = html! {
+        a #show-trash .button href="/trash" { (ui::icon(Icon::Trash)) "Trash" }
         @if viewer.may_change {
             a #new-topic .button.primary href="/new-topic" data-key="n" data-key-help="Create a topic" {
                 (ui::icon(Icon::Plus)) "New topic"

@@ -14,6 +14,7 @@ mod queues;
 mod records;
 mod rights;
 mod topics;
+mod trash;
 
 use std::process::Command;
 

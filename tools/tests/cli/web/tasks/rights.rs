@@ -119,6 +119,8 @@ fn read_only_console_searches_but_changes_nothing() {
         "/topics/events/delete",
         "/topics/events/add-partitions",
         "/topics/events/delete-records",
+        "/trash/events/restore",
+        "/trash/events/purge",
         "/schema-settings",
         "/schemas/a/settings",
         "/schemas/a/delete",

@@ -1,11 +1,13 @@
 //! The tab with the settings of a topic, and the forms that change a setting or delete the topic.
 
+use std::time::Duration;
+
 use axum::response::{Html, Redirect, Response};
 use maud::{Markup, html};
 use serde::Deserialize;
 use thalweg_client::{ConfigSource, DescribedTopic};
 use thalweg_operations::sorting::sort_by_key;
-use thalweg_operations::topics::{self, RecordCount, SettingSources, TopicChange};
+use thalweg_operations::topics::{self, DeletionOptions, RecordCount, SettingSources, TopicChange};
 
 use super::frame::{Tab, frame};
 use crate::error::HttpError;
@@ -18,6 +20,9 @@ use crate::route::Route;
 
 /// The settings that people look for most. They follow those that the topic sets itself.
 const COMMON: [&str; 4] = ["retention.ms", "retention.bytes", "cleanup.policy", topics::MINIMUM];
+
+/// The settings are shown without a controller, too.
+const OUTLOOK_WAIT_MAX: Duration = Duration::from_secs(3);
 
 pub(super) fn routes() -> Vec<Route> {
     vec![
@@ -79,7 +84,7 @@ async fn delete(
     Form(confirmation): Form<Confirmation>,
 ) -> Result<Redirect, HttpError> {
     confirmation.check("topic", &topic)?;
-    topics::delete(&viewer.client.admin(), &topic).await?;
+    topics::delete(&viewer.client.admin(), &topic, DeletionOptions::default()).await?;
     viewer.resample().await;
     Ok(Redirect::to("/topics"))
 }
@@ -101,12 +106,13 @@ async fn body(
     let mut rows: Vec<_> = rows.collect();
     let rank = |key| COMMON.iter().position(|it| *it == key).unwrap_or(COMMON.len());
     sort_by_key(&mut rows, |row| (!row.is_changed, rank(row.key)));
+    let may_change = viewer.may_change && !topic.internal;
+    let outlook = if may_change { deletion_outlook(viewer, &topic.name).await } else { None };
     let effect = html! {
-        p { "This deletes the topic with " (RecordCount::of(topic)) ". It cannot be undone." }
+        p { "This deletes the topic with " (RecordCount::of(topic)) ". " (outlook.unwrap_or_default()) }
         (CommandLine::new("topic delete", &topic.name).markup(viewer))
     };
     let action = format!("{}/delete", links::topic(&topic.name));
-    let may_change = viewer.may_change && !topic.internal;
     html! {
         div.stack {
             (form::report(report))
@@ -117,6 +123,14 @@ async fn body(
             (ui::section("Delete the topic", &html! {}, &Confirmation::form(&action, "topic", &topic.name, &effect)))
         }
     }
+}
+
+/// Says whether a deletion could be undone. `None` if the controller refuses it, or is slow.
+async fn deletion_outlook(viewer: &Viewer, topic: &str) -> Option<String> {
+    let admin = viewer.client.admin();
+    let trial = topics::delete(&admin, topic, DeletionOptions { purge: false, validate: true });
+    let deletion = tokio::time::timeout(OUTLOOK_WAIT_MAX, trial).await.ok()?.ok()?;
+    Some(deletion.outlook())
 }
 
 impl Setting {

@@ -8,6 +8,10 @@ pub(crate) fn topic(name: &str) -> String {
     format!("/topics/{}", link::segment(name))
 }
 
+pub(crate) fn trashed(topic_id: &str) -> String {
+    format!("/trash/{}", link::segment(topic_id))
+}
+
 pub(crate) fn record(topic_name: &str, partition: i32, offset: i64) -> String {
     format!("{}/{partition}/{offset}", topic(topic_name))
 }

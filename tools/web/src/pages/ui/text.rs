@@ -3,8 +3,6 @@
 use std::time::Duration;
 
 use maud::{Markup, html};
-use thalweg_client::TimestampMs;
-use thalweg_operations::clock::wall_clock;
 use thalweg_operations::monitor::{Rate, Topic};
 use thalweg_operations::values::{self, is_invisible};
 
@@ -98,13 +96,6 @@ impl Sizes {
 pub(crate) fn age(ms: Option<i64>) -> String {
     let ms = ms.and_then(|ms| u64::try_from(ms).ok());
     or_unknown(ms.map(|ms| values::age(Duration::from_millis(ms))))
-}
-
-/// Such as `in 5 min` or `3 h ago`.
-pub(crate) fn distance(time: TimestampMs) -> String {
-    let now = wall_clock();
-    let age = values::age(Duration::from_millis(time.get().abs_diff(now.get())));
-    if time > now { format!("in {age}") } else { format!("{age} ago") }
 }
 
 pub(crate) fn rate(rate: Option<Rate>) -> String {

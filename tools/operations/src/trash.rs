@@ -1,0 +1,190 @@
+//! Lists the deleted topics in the trash, restores them, and purges them.
+
+use futures_util::future::BoxFuture;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use thalweg_client::{Admin, ErrorCode, RestoreTopic, TimestampMs, TopicId, TrashedTopic};
+
+use crate::failure::Failure;
+use crate::failure_kind::FailureKind;
+use crate::results::Warned;
+use crate::wording::NAME_TAKEN;
+use crate::{topics, values};
+
+/// A deleted topic that can be restored.
+#[derive(Clone, Debug, Serialize, JsonSchema)]
+pub struct TrashEntry {
+    /// Its name before the deletion.
+    pub topic: String,
+    pub topic_id: String,
+    pub partitions: u32,
+    /// The size of all its replicas, on the brokers that have answered.
+    pub bytes: u64,
+    /// The time of the deletion, in ms since 1970.
+    pub deleted_at: i64,
+    /// The time of its purge, in ms since 1970. Null if only a request purges it.
+    pub expires_at: Option<i64>,
+    /// Whether it is about to be purged, because a disk needs the space.
+    pub space_needed: bool,
+    #[serde(skip)]
+    id: TopicId,
+}
+
+/// The names that a restore gives.
+#[derive(Clone, Debug, Default, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct RestoreNames {
+    /// Another name for the restored topic.
+    #[serde(rename = "as")]
+    pub name: Option<String>,
+    /// The new name of a newer topic that has taken the name.
+    pub displace: Option<String>,
+}
+
+/// The result of a restore.
+#[derive(Clone, Debug, Serialize, JsonSchema)]
+pub struct RestoredTopic {
+    /// The name that the topic has now.
+    pub topic: String,
+    pub topic_id: String,
+    /// The new name of the newer topic that has had this name, if there was such a topic.
+    pub displaced: Option<String>,
+}
+
+impl TrashEntry {
+    fn new(topic: TrashedTopic) -> Self {
+        Self {
+            topic: topic.name,
+            topic_id: topic.id.to_string(),
+            partitions: topic.partitions,
+            bytes: topic.bytes,
+            deleted_at: topic.deleted.get(),
+            expires_at: topic.expiry.map(TimestampMs::get),
+            space_needed: topic.is_space_needed,
+            id: topic.id,
+        }
+    }
+
+    /// Such as `3 h ago`.
+    pub fn deleted(&self) -> String {
+        values::distance(TimestampMs::new(self.deleted_at))
+    }
+
+    /// Such as `in 21 h`.
+    pub fn expires(&self) -> String {
+        match self.expires_at {
+            _ if self.space_needed => "now, for space".to_owned(),
+            Some(time) => values::distance(TimestampMs::new(time)),
+            None => "never".to_owned(),
+        }
+    }
+
+    /// The facts that tell topics of the same name apart.
+    pub fn summary(&self) -> String {
+        let partitions = values::count(self.partitions, "partition");
+        format!("{} in {partitions}, deleted {}", values::size(self.bytes), self.deleted())
+    }
+}
+
+/// The deleted topics that the user may see, by name and then by the time of their deletion.
+pub fn list(admin: &Admin) -> BoxFuture<'_, Result<Vec<TrashEntry>, Failure>> {
+    Box::pin(
+        async move { Ok(admin.list_trash().await?.into_iter().map(TrashEntry::new).collect()) },
+    )
+}
+
+/// The one topic with this id or this former name.
+pub async fn find(admin: &Admin, text: &str) -> Result<TrashEntry, Failure> {
+    let mut found = list(admin).await?;
+    // An id is a valid name, too.
+    if found.iter().any(|entry| entry.topic_id == text) {
+        found.retain(|entry| entry.topic_id == text);
+    } else {
+        found.retain(|entry| entry.topic == text);
+    }
+    refuse_namesakes(&found)?;
+    found.pop().ok_or_else(|| not_found(&format!("{text:?}")))
+}
+
+/// Like [`find`], or all topics that a pattern such as `team01.*` stands for; at least one.
+pub async fn select(admin: &Admin, text: &str) -> Result<Vec<TrashEntry>, Failure> {
+    if !topics::is_pattern(text) {
+        return Ok(vec![find(admin, text).await?]);
+    }
+    let prefix = topics::prefix_of(text)?;
+    let mut found = list(admin).await?;
+    found.retain(|entry| entry.topic.starts_with(prefix));
+    if found.is_empty() {
+        return Err(not_found(&format!("that begins with {prefix:?}")));
+    }
+    Ok(found)
+}
+
+/// Fails if several of these topics, which are sorted by name, have the same name.
+pub fn refuse_namesakes(entries: &[TrashEntry]) -> Result<(), Failure> {
+    let mut by_name = entries.chunk_by(|first, second| first.topic == second.topic);
+    let Some(namesakes @ [first, ..]) = by_name.find(|namesakes| namesakes.len() > 1) else {
+        return Ok(());
+    };
+    let choice = |entry: &TrashEntry| format!("{}   {}", entry.topic_id, entry.summary());
+    let choices: Vec<_> = namesakes.iter().map(choice).collect();
+    let text = format!(
+        "the trash has {} topics with the name {}; choose one by its id:\n  {}",
+        namesakes.len(),
+        first.topic,
+        choices.join("\n  ")
+    );
+    Err(Failure::new(FailureKind::Conflict, text))
+}
+
+fn not_found(description: &str) -> Failure {
+    let text = format!(
+        "the trash has no topic {description}\n  hint: `thalweg trash list` shows what there is; a \
+         purged topic comes back only from a backup"
+    );
+    Failure::new(FailureKind::NotFound, text)
+}
+
+pub fn restore<'a>(
+    admin: &'a Admin,
+    entry: &'a TrashEntry,
+    names: &'a RestoreNames,
+) -> BoxFuture<'a, Result<Warned<RestoredTopic>, Failure>> {
+    Box::pin(async move {
+        let topic = names.name.as_ref().unwrap_or(&entry.topic);
+        let mut request = RestoreTopic::new(entry.id).name(topic.as_str());
+        let mut displaced = None;
+        if let Some(name) = &names.displace {
+            request = request.displace(name.as_str());
+            displaced = is_taken(admin, topic).await.then(|| name.clone());
+        }
+        admin.restore_topic(request).await.map_err(|error| match error.code() {
+            Some(code @ ErrorCode::TopicExists) if names.displace.is_none() => Failure::new(
+                FailureKind::Refused(code),
+                format!("another topic has the name {topic} now\n  hint: {NAME_TAKEN}"),
+            ),
+            _ => error.into(),
+        })?;
+        let warnings = displaced.iter().map(|name| displacement_note(name)).collect();
+        let result =
+            RestoredTopic { topic: topic.clone(), topic_id: entry.topic_id.clone(), displaced };
+        Ok(Warned { result, warnings })
+    })
+}
+
+/// Whether a topic has this name, unless the cluster denies that.
+pub async fn is_taken(admin: &Admin, name: &str) -> bool {
+    let described = admin.describe_topic_metadata(name).await;
+    !described.is_err_and(|error| error.code() == Some(ErrorCode::UnknownTopic))
+}
+
+fn displacement_note(displaced: &str) -> String {
+    format!(
+        "note: restart the producers of the newer topic, because they may go on writing to {displaced}"
+    )
+}
+
+/// Deletes the topic for good.
+pub async fn purge(admin: &Admin, entry: &TrashEntry) -> Result<(), Failure> {
+    Ok(admin.purge_topic(entry.id).await?)
+}

@@ -1,0 +1,44 @@
+//! `thalweg trash list`.
+
+use clap::Args;
+use thalweg_operations::failure::Failure;
+use thalweg_operations::{trash, values};
+
+use crate::connect::Connect;
+use crate::console::Console;
+use crate::table::Table;
+
+/// Options of `thalweg trash list`.
+#[derive(Debug, Args)]
+#[command(
+    after_help = "The size counts all replicas. A disk that fills up purges topics before they expire."
+)]
+pub(crate) struct ListArgs {
+    #[command(flatten)]
+    connect: Connect,
+}
+
+impl ListArgs {
+    pub(super) async fn run(self, console: &mut Console) -> Result<(), Failure> {
+        let entries = trash::list(&self.connect.client()?.admin()).await?;
+        if console.is_json() {
+            return console.json(&entries);
+        }
+        if entries.is_empty() {
+            console.note("the trash is empty, or has no topic that you may see");
+            return Ok(());
+        }
+        let mut table = Table::new(&["topic", "#?partitions", "#size", "deleted", "expires", "id"]);
+        for entry in &entries {
+            table.row([
+                entry.topic.clone(),
+                entry.partitions.to_string(),
+                values::size(entry.bytes),
+                entry.deleted(),
+                entry.expires(),
+                entry.topic_id.clone(),
+            ]);
+        }
+        Ok(console.table(&table)?)
+    }
+}

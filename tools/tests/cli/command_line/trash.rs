@@ -1,0 +1,138 @@
+//! Deleted topics are listed, restored and purged, and a deletion says whether it can be undone.
+
+use serde_json::{Value, json};
+use thalweg_harness::{Broker, Ran};
+
+use super::broker;
+use crate::cli::access::Secured;
+
+fn run(broker: &Broker, line: &str) -> Ran {
+    broker.run(&line.split(' ').chain(["--timeout", "1m"]).collect::<Vec<_>>())
+}
+
+fn create(broker: &Broker, topic: &str, records: &str) {
+    run(broker, &format!("topic create {topic} --partitions 1")).good();
+    broker.run_with(&["produce", topic], records.as_bytes()).good();
+}
+
+fn records(broker: &Broker, topic: &str) -> String {
+    run(broker, &format!("consume {topic}")).good().stdout
+}
+
+/// One field of each topic in the trash.
+fn listed(broker: &Broker, field: &str) -> Vec<Value> {
+    let trash = run(broker, "trash list --output json").good().json();
+    trash.as_array().unwrap().iter().map(|entry| entry[field].clone()).collect()
+}
+
+#[test]
+fn restored_topic_has_its_records_settings_and_offsets() {
+    let (_folder, broker) = broker();
+    create(&broker, "orders", "1\n2\n3\n");
+    run(&broker, "topic alter orders --config retention.ms=30d").good();
+    run(&broker, "consume orders --group billing --from beginning --count 2").good();
+    let before = run(&broker, "topic describe orders").good().stdout;
+
+    let deleted = run(&broker, "topic delete orders --yes").good();
+    assert_eq!(deleted.stdout, "deleted topic orders\n");
+    assert!(deleted.stderr.contains("can be undone until"), "{deleted:?}");
+    run(&broker, "topic describe orders").failed(1, &["`thalweg trash restore orders`"]);
+    let table = run(&broker, "trash list").good().stdout;
+    assert!(table.contains("orders") && table.contains(" ago "), "{table}");
+    assert!(listed(&broker, "bytes")[0].as_u64().unwrap() > 0);
+
+    assert_eq!(run(&broker, "trash restore orders").good().stdout, "restored topic orders\n");
+    assert_eq!(run(&broker, "topic describe orders").good().stdout, before);
+    assert_eq!(run(&broker, "consume orders --group billing --count 1").good().stdout, "3\n");
+    assert!(run(&broker, "trash list").good().stderr.contains("the trash is empty"));
+    run(&broker, "trash restore orders").failed(1, &["the trash has no topic \"orders\""]);
+}
+
+#[test]
+fn deletion_says_whether_it_is_final() {
+    let (_folder, broker) = broker();
+    run(&broker, "topic create orders secrets --partitions 1").good();
+    run(&broker, "topic alter secrets --config trash.ms=0").good();
+    for (arguments, outlook) in
+        [("orders", "can be undone until"), ("orders --purge", "is final"), ("secrets", "is final")]
+    {
+        run(&broker, &format!("topic delete {arguments}")).failed(2, &["use --yes", outlook]);
+        let tried = run(&broker, &format!("topic delete {arguments} --dry-run")).good();
+        assert!(tried.stdout.starts_with("could delete topic"), "{tried:?}");
+        assert!(tried.stderr.contains(outlook), "{tried:?}");
+    }
+    for arguments in ["orders --purge", "secrets"] {
+        let deleted = run(&broker, &format!("topic delete {arguments} --yes --output json")).good();
+        assert_eq!(deleted.json()["expires_at"], Value::Null, "{deleted:?}");
+    }
+    assert!(listed(&broker, "topic").is_empty());
+}
+
+#[test]
+fn newer_topic_of_the_name_needs_a_choice() {
+    let (_folder, broker) = broker();
+    for content in ["first\n", "second\n"] {
+        create(&broker, "orders", content);
+        run(&broker, "topic delete orders --yes").good();
+    }
+    create(&broker, "orders", "third\n");
+    let ids = listed(&broker, "topic_id");
+    let [first, second] = [0, 1].map(|index| ids[index].as_str().unwrap());
+    for command in ["restore orders", "restore *", "purge orders --yes"] {
+        run(&broker, &format!("trash {command}")).failed(1, &["by its id", first, second]);
+    }
+    run(&broker, &format!("trash restore {first}")).failed(1, &["--as NAME", "--displace NAME"]);
+
+    let renamed = run(&broker, &format!("trash restore {second} --as old")).good();
+    assert_eq!(renamed.stdout, "restored topic orders as old\n");
+    run(&broker, "trash restore orders --displace old").failed(1, &["exists"]);
+    let displaced = run(&broker, "trash restore orders --displace new").good();
+    assert!(displaced.stdout.ends_with("renamed the newer topic orders to new\n"), "{displaced:?}");
+    let contents = ["orders", "old", "new"].map(|topic| records(&broker, topic));
+    assert_eq!(contents, ["first\n", "second\n", "third\n"]);
+}
+
+#[test]
+fn pattern_restores_and_purges_topics_by_their_prefix() {
+    let (_folder, broker) = broker();
+    run(&broker, "topic create team.a team.b teams other --partitions 1").good();
+    run(&broker, "topic delete * --yes").good();
+    run(&broker, "trash restore team.* --as one").failed(2, &["not a pattern"]);
+    run(&broker, "trash restore t*m").failed(2, &["final *"]);
+    run(&broker, "trash purge none.* --yes").failed(1, &["begins with \"none.\""]);
+    let restored = run(&broker, "trash restore team.*").good().stdout;
+    assert_eq!(restored, "restored topic team.a\nrestored topic team.b\n");
+
+    run(&broker, "trash purge other").failed(2, &["use --yes", "for good"]);
+    assert_eq!(listed(&broker, "topic"), [json!("other"), json!("teams")]);
+    assert_eq!(run(&broker, "trash purge * --yes --output json").good().json_lines().len(), 2);
+    assert!(listed(&broker, "topic").is_empty());
+}
+
+#[test]
+fn upgrade_says_how_to_switch_the_trash_on() {
+    let folder = tempfile::tempdir().unwrap();
+    let settings = ["initial_metadata_version=6"];
+    let broker = Broker::start_set(&folder.path().join("data"), &settings, &[]);
+    run(&broker, "topic create orders --partitions 1").good();
+    let outlook = || run(&broker, "topic delete orders --dry-run").good().stderr;
+    assert!(outlook().contains("is final"));
+    let upgraded = run(&broker, "cluster upgrade").good();
+    assert!(outlook().contains("is final"));
+    let command = upgraded.stderr.split('`').nth(1).expect("a command");
+    run(&broker, command.strip_prefix("thalweg ").unwrap()).good();
+    assert!(outlook().contains("can be undone until"));
+}
+
+#[test]
+fn owner_of_a_topic_may_purge_but_not_restore_it() {
+    let secured = Secured::start();
+    secured.run("topic create orders secrets --partitions 1").good();
+    secured.add("owner", "--manage orders");
+    secured.run("topic delete * --yes").good();
+    let table = secured.run_as("owner", "trash list").good().stdout;
+    assert!(table.contains("orders") && !table.contains("secrets"), "{table}");
+    secured.run_as("owner", "trash restore orders").failed(1, &["lacks the right"]);
+    secured.run_as("owner", "trash purge secrets --yes").failed(1, &["has no topic"]);
+    secured.run_as("owner", "trash purge orders --yes").good();
+}

@@ -1,0 +1,49 @@
+//! The pages of the trash restore and purge deleted topics.
+
+use thalweg_harness::http::Http;
+
+use super::html::{attributes, element, input, text};
+use super::{line, publish_numbers, run_shown, started};
+
+/// Deletes the topic `events`, and returns the path of its page in the trash.
+fn delete(http: &Http) -> String {
+    assert_eq!(http.form("/topics/events/delete", &[("confirm", "events")]).status, 303);
+    attributes(element(&http.get("/trash").good().text(), "trash"), "href").remove(0)
+}
+
+#[test]
+fn deleted_topic_is_restored_in_place_of_a_newer_topic() {
+    let (_folder, broker, http) = started();
+    publish_numbers(&broker, 2);
+    assert!(http.get("/topics").good().text().contains("href=\"/trash\""));
+    let settings = http.get("/topics/events?tab=settings").good().text();
+    assert!(text(&settings, "delete-form").contains("can be undone until"), "{settings}");
+    let path = delete(&http);
+    assert!(!http.get(&path).good().text().contains("restore-displace"));
+
+    line(&broker, "topic create events").good();
+    let restore = |fields: &[(&str, &str)]| http.form(&format!("{path}/restore"), fields);
+    restore(&[("name", "")]).failed(409, &["form-error", "restore-displace"]);
+    let refused = restore(&[("displace", "<b>")]).failed(400, &["&lt;b&gt;"]).text();
+    assert_eq!(input(&refused, "displace"), "<b>");
+    let restored = restore(&[("name", ""), ("displace", "newer")]).good().text();
+    assert!(text(&restored, "done").contains("has the name newer"), "{restored}");
+    assert_eq!(line(&broker, "consume events").good().stdout, "0\n1\n");
+    http.get("/trash").failed(200, &["The trash is empty"]);
+    http.get(&path).failed(404, &["the trash has no topic"]);
+}
+
+#[test]
+fn purge_needs_the_name_and_shown_commands_work() {
+    let (_folder, broker, http) = started();
+    let path = delete(&http);
+    let command = http.form(&format!("{path}/restore/command"), &[]).good().text();
+    assert_eq!(run_shown(&broker, &command).good().stdout, "restored topic events\n");
+
+    let path = delete(&http);
+    let purge = |typed| http.form(&format!("{path}/purge"), &[("confirm", typed)]);
+    purge("").failed(400, &["nothing was deleted"]);
+    run_shown(&broker, &http.get(&path).good().text()).failed(2, &["for good"]);
+    assert_eq!(purge("events").status, 303);
+    http.get("/trash").failed(200, &["The trash is empty"]);
+}
