@@ -104,6 +104,14 @@ fn every_line_for_topics_and_groups_works() {
 
 #[test]
 #[ignore = "slow: runs real processes"]
+fn every_line_for_undoing_works() {
+    let mut script = Script::with_brokers(1, "");
+    script.add_page("docs/operating/undo.md", "undo", &["trash restore", "--displace", "purge"]);
+    script.run();
+}
+
+#[test]
+#[ignore = "slow: runs real processes"]
 fn every_line_for_users_and_quotas_works() {
     let mut steps = vec![
         Step::new("unset THALWEG_BROKER; export THALWEG_CONTEXT=secure-local"),
