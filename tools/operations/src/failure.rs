@@ -190,6 +190,13 @@ pub fn undelivered(error: &SendError) -> String {
             "a record of {bytes} bytes is too large for topic {topic}; its max.message.bytes raises the limit, up to 64 MiB"
         );
     }
+    if let SendError::Refused { code: ErrorCode::InvalidRecord, message, .. } = error
+        && let Some(part) = ["key", "value"]
+            .into_iter()
+            .find(|part| message.contains(&format!("the {part} has no schema id")))
+    {
+        return format!("{error}\n  hint: `--{part}-schema` encodes JSON with a registered schema");
+    }
     // The broker names the right on the cluster that Kafka has for this, but the usual one is that
     // on a topic.
     if matches!(error, SendError::NoProducerId { .. })

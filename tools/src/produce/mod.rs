@@ -13,6 +13,7 @@ mod rows;
 mod run;
 mod sink;
 mod source;
+mod suggestion;
 mod summary;
 mod timeout;
 

@@ -17,8 +17,7 @@ use thalweg_client::{
 use thalweg_operations::clock::Started;
 use thalweg_operations::failure::Failure;
 use thalweg_operations::publish::{
-    self, CopyCheck, EncoderCache, Encoders, FieldPath, Format, KeySource, SchemaOptions, Shape,
-    TopicRules,
+    self, EncoderCache, Encoders, FieldPath, Format, KeySource, SchemaOptions, Shape, TopicRules,
 };
 use thalweg_operations::text::{self, CsvOptions};
 use thalweg_operations::values;
@@ -230,12 +229,11 @@ impl ProduceArgs {
         let input = Input::read(&self.files, &shape, rules)?;
         let builder = self.producer(&client, &described);
         let topic = self.topic.as_str();
-        let copy_check = CopyCheck::new(&client, &shape, rules);
         let Some(id) = &self.transaction else {
             let mut producer = builder.build().await?;
             let progress = self.progress(Some(producer.clone()), console);
             let started = Started::now();
-            let mut run = Run::new(&shape, rules, copy_check, input, &mut producer, progress);
+            let mut run = Run::new(&client, &shape, rules, input, &mut producer, progress);
             let result = run.all(signals).await;
             let counts = run.end();
             let summary =
@@ -247,14 +245,8 @@ impl ProduceArgs {
         let mut producer = builder.transactional(id).await?;
         let mut transaction = producer.begin().await?;
         let started = Started::now();
-        let mut run = Run::new(
-            &shape,
-            rules,
-            copy_check,
-            input,
-            &mut transaction,
-            self.progress(None, console),
-        );
+        let mut run =
+            Run::new(&client, &shape, rules, input, &mut transaction, self.progress(None, console));
         let result = run.all(signals).await;
         let counts = run.end();
         if result.is_err() {

@@ -8,15 +8,16 @@
 use std::collections::VecDeque;
 use std::pin::pin;
 
-use thalweg_client::{Delivered, Receipt, SendError};
+use thalweg_client::{Client, Delivered, Receipt, SendError};
 use thalweg_operations::failure::{Failure, undelivered};
-use thalweg_operations::publish::{CopyCheck, Shape, TopicRules};
+use thalweg_operations::publish::{CopyCheck, Shape, TopicRules, invalid_index, own_refusal};
 use thalweg_operations::{text, values};
 
 use super::lines::{EXACT_HINT, Input};
 use super::piece::{LinePosition, Piece};
 use super::progress::Progress;
 use super::sink::Sink;
+use super::suggestion::Suggestion;
 use super::summary::Counts;
 use crate::signals::EndSignals;
 
@@ -31,6 +32,7 @@ pub(super) struct Run<'a, S> {
     shape: &'a Shape,
     rules: TopicRules,
     copy_check: CopyCheck,
+    suggestion: Suggestion,
     input: Input,
     sink: &'a mut S,
     /// Records without a receipt, in the order of their lines.
@@ -41,16 +43,18 @@ pub(super) struct Run<'a, S> {
 
 impl<'a, S: Sink> Run<'a, S> {
     pub(super) fn new(
+        client: &Client,
         shape: &'a Shape,
         rules: TopicRules,
-        copy_check: CopyCheck,
         input: Input,
         sink: &'a mut S,
         progress: Progress,
     ) -> Self {
+        let copy_check = CopyCheck::new(client, shape, rules);
+        let suggestion = Suggestion::new(client);
         let waiting = VecDeque::new();
         let counts = Counts::default();
-        Self { shape, rules, copy_check, input, sink, waiting, counts, progress }
+        Self { shape, rules, copy_check, suggestion, input, sink, waiting, counts, progress }
     }
 
     /// Publishes all lines and waits for all receipts. The first signal stops reading the input,
@@ -94,24 +98,30 @@ impl<'a, S: Sink> Run<'a, S> {
         let sent = self.send_all().await;
         // Records that were sent before the failure are still delivered and counted.
         let delivered = self.deliver_rest().await;
+        if let Some(warning) = self.suggestion.warning().await {
+            self.progress.note(&warning);
+        }
         sent.and(delivered)
     }
 
     async fn send_all(&mut self) -> Result<(), Failure> {
         loop {
             let first = self.first_waiting();
-            let Self { input, waiting, progress, .. } = self;
+            let Self { input, waiting, progress, suggestion, .. } = self;
             let next = async {
                 tokio::select! {
                     piece = input.next() => Next::Piece(piece),
                     // Report a failed delivery even while no input arrives.
                     (position, result) = oldest(waiting), if !waiting.is_empty() => Next::Settled(position, result),
+                    warning = suggestion.warning(), if suggestion.is_under_way() => Next::Suggested(warning),
                 }
             };
             match progress.during(first, next).await {
                 Next::Piece(Some(piece)) => self.send(&piece?).await?,
                 Next::Piece(None) => return Ok(()),
                 Next::Settled(position, result) => self.settle(position, result)?,
+                Next::Suggested(Some(warning)) => self.progress.note(&warning),
+                Next::Suggested(None) => {}
             }
         }
     }
@@ -159,6 +169,7 @@ impl<'a, S: Sink> Run<'a, S> {
                 let position = self.input.describe(position);
                 self.progress.note(&format!("warning: {position}: {warning}"));
             }
+            self.suggestion.observe(self.shape, &draft, || self.input.describe(position));
             let record = self.shape.record(&draft, kept);
             let receipt = match self.sink.try_send(&record) {
                 Ok(Some(receipt)) => Ok(receipt),
@@ -168,7 +179,10 @@ impl<'a, S: Sink> Run<'a, S> {
                 }
                 Err(error) => Err(error),
             };
-            let receipt = receipt.map_err(|problem| self.failed(position, &problem))?;
+            // In a transaction, the refusal of an earlier line also fails the sending of this line.
+            let receipt = receipt.map_err(|problem| {
+                self.invalid_line().unwrap_or_else(|| self.failed(position, &problem))
+            })?;
             self.waiting.push_back(Sent { position, receipt });
             self.counts.sent += 1;
             self.counts.bytes += u64::try_from(line.len()).unwrap_or(u64::MAX);
@@ -191,7 +205,10 @@ impl<'a, S: Sink> Run<'a, S> {
         let mut first = Ok(());
         while !self.waiting.is_empty() {
             let (position, result) = oldest(&mut self.waiting).await;
-            first = first.and(self.settle(position, result));
+            // Only the first error is worth a search for its line.
+            if first.is_ok() || result.is_ok() {
+                first = first.and(self.settle(position, result));
+            }
         }
         first
     }
@@ -213,14 +230,20 @@ impl<'a, S: Sink> Run<'a, S> {
             Err(error) => {
                 // A refused batch fails all its records. Name the line that has caused the refusal,
                 // which may be a later line than this.
-                let index = offending_index(&error).filter(|index| *index > 0);
-                let offending = index.and_then(|index| {
-                    self.waiting.iter().find(|sent| is_receipt_of(&sent.receipt, index, &error))
-                });
-                let position = offending.map_or(position, |sent| sent.position);
-                Err(self.failed(position, &undelivered(&error)))
+                let has_later_cause = matches!(error, SendError::TransactionFailed)
+                    || invalid_index(&error).is_some_and(|index| index > 0);
+                let cause = if has_later_cause { self.invalid_line() } else { None };
+                Err(cause.unwrap_or_else(|| self.failed(position, &undelivered(&error))))
             }
         }
+    }
+
+    /// The failure of the first waiting line that has caused the refusal of its batch.
+    fn invalid_line(&self) -> Option<Failure> {
+        self.waiting.iter().find_map(|sent| {
+            let error = own_refusal(&sent.receipt)?;
+            Some(self.failed(sent.position, &undelivered(&error)))
+        })
     }
 
     fn first_waiting(&self) -> Option<LinePosition> {
@@ -242,6 +265,7 @@ impl<'a, S: Sink> Run<'a, S> {
 enum Next {
     Piece(Option<Result<Piece, Failure>>),
     Settled(LinePosition, Result<Delivered, SendError>),
+    Suggested(Option<String>),
 }
 
 /// Waits for the oldest receipt and removes it. Cancel-safe: a dropped call changes nothing.
@@ -252,19 +276,4 @@ async fn oldest(waiting: &mut VecDeque<Sent>) -> (LinePosition, Result<Delivered
     let settled = (*position, receipt.await);
     waiting.pop_front();
     settled
-}
-
-/// The index in its batch of the record because of which the broker rejected the batch, if named.
-fn offending_index(error: &SendError) -> Option<u32> {
-    let SendError::Refused { message, .. } = error else { return None };
-    let (_, rest) = message.split_once("record ")?;
-    rest.split_once(':')?.0.parse().ok()
-}
-
-/// Whether this receipt belongs to the record with index `place` in the batch that failed with
-/// `error`.
-fn is_receipt_of(receipt: &Receipt, place: u32, error: &SendError) -> bool {
-    let failed = receipt.try_get().and_then(Result::err);
-    receipt.index_in_batch() == place
-        && failed.is_some_and(|failed| failed.to_string() == error.to_string())
 }

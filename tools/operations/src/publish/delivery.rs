@@ -8,6 +8,7 @@ use thalweg_client::{Delivered, Producer, Receipt, SendError};
 
 use super::body::{Body, Parts};
 use super::check::Pace;
+use super::refusal::own_refusal;
 use super::schemas::CopyCheck;
 use super::shape::Shape;
 use crate::clock::Started;
@@ -43,7 +44,7 @@ pub(super) async fn deliver(
         if waiting.len() >= WAITING_MAX
             && let Some((line, receipt)) = waiting.pop_front()
         {
-            tally.add(line, receipt.await);
+            tally.settle(line, receipt).await;
         }
         if !tally.failed.is_empty() {
             unsent.push(line);
@@ -67,7 +68,7 @@ pub(super) async fn deliver(
     // The receipts contain the errors.
     drop(producer.flush().await);
     for (line, receipt) in waiting {
-        tally.add(line, receipt.await);
+        tally.settle(line, receipt).await;
     }
     tally.add_unsent(unsent);
     let time = started.elapsed();
@@ -97,6 +98,22 @@ struct Tally {
 }
 
 impl Tally {
+    async fn settle(&mut self, line: u32, mut receipt: Receipt) {
+        self.add(line, (&mut receipt).await);
+        if let Some(error) = own_refusal(&receipt) {
+            self.name_invalid_line(line, error.into());
+        }
+    }
+
+    /// Lets the entry of a failed line tell of this line, unless an earlier line is invalid, too.
+    fn name_invalid_line(&mut self, line: u32, failure: Failure) {
+        let entry = self.failed.iter_mut().find(|it| it.kind == failure.kind());
+        if let Some(entry) = entry.filter(|it| it.invalid_line.is_none()) {
+            entry.invalid_line = Some(line);
+            entry.message = failure.into_text();
+        }
+    }
+
     fn add(&mut self, line: u32, outcome: Result<Delivered, SendError>) {
         match outcome {
             Ok(delivered) => {
@@ -118,7 +135,13 @@ impl Tally {
         }
         let error = kind.name();
         let message = failure.into_text();
-        self.failed.push(FailedLines { kind, error, message, lines: vec![line] });
+        self.failed.push(FailedLines {
+            kind,
+            error,
+            message,
+            invalid_line: None,
+            lines: vec![line],
+        });
     }
 
     fn add_unsent(&mut self, lines: Vec<u32>) {
@@ -131,7 +154,7 @@ impl Tally {
             let message = "not sent, because an earlier record has failed".to_owned();
             let kind = first.kind;
             let error = "not_sent".to_owned();
-            self.failed.push(FailedLines { kind, error, message, lines });
+            self.failed.push(FailedLines { kind, error, message, invalid_line: None, lines });
         }
     }
 }
@@ -186,8 +209,11 @@ pub struct FailedLines {
     /// The name of the error. With `outcome_unknown` or `not_enough_replicas_after_append` the
     /// records may be stored.
     pub error: String,
-    /// The message for the first of the records.
+    /// The message for `invalid_line`, or else for the first of the records.
     pub message: String,
+    /// The first line for which a broker has refused a whole batch; absent if no line is named.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub invalid_line: Option<u32>,
     /// The numbers of their lines, from 1.
     pub lines: Vec<u32>,
 }

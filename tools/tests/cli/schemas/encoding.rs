@@ -188,8 +188,10 @@ fn live_keys_in_another_encoding_are_named() {
     assert!(produce("--key 1").contains(WARNING));
     let path = "/v1/topics/table/records?format=key&key_schema=table-key";
     assert!(site.http().post(path, "text/plain", "1").good().text().contains(WARNING));
-    assert!(!produce("--key 1").contains("warning"));
-    assert!(!produce("--format key").contains("warning"));
+    // A plain key still gets the suggestion of its subject.
+    let is_other = |line: &str| line.contains("warning") && !line.contains("subject table-key");
+    assert!(!produce("--key 1").lines().any(is_other));
+    assert!(!produce("--format key").lines().any(is_other));
     assert!(produce("--format key").contains("deleted already"));
 }
 

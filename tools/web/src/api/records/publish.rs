@@ -170,6 +170,9 @@ pub(super) async fn publish(
         caller.cached::<Publisher>().publish(caller.client(), &shape, &body).await?;
     let warnings = publication.warnings.into_iter().chain(doubt);
     publication.warnings = warnings.map(wording::for_http).collect();
+    for lines in &mut publication.failed {
+        lines.message = wording::for_http(std::mem::take(&mut lines.message));
+    }
     Ok(match error_of(&publication) {
         None => Json(publication).into_response(),
         Some(error) => (error.status, Json(Incomplete { error, publication })).into_response(),
@@ -197,7 +200,7 @@ fn error_of(publication: &Publication) -> Option<HttpError> {
         "{} of {} acknowledged; line {}: {}",
         totals.records,
         values::count(totals.records + lines as u64, "record"),
-        cause.lines.first()?,
+        cause.invalid_line.or(cause.lines.first().copied())?,
         cause.message,
     );
     let mut error = HttpError::from(Failure::new(cause.kind, message));

@@ -5,7 +5,9 @@ use axum::response::{Html, IntoResponse, Redirect, Response};
 use maud::{Markup, html};
 use serde::Deserialize;
 use thalweg_client::{Delivered, Isolation};
-use thalweg_operations::publish::{EncoderCache, Publisher, Shape, missed_key, missing_schema};
+use thalweg_operations::publish::{
+    Draft, EncoderCache, PlainParts, Publisher, Shape, missed_key, missing_schema,
+};
 use thalweg_operations::read::{self, Encoding, Place};
 use thalweg_operations::schemas::subjects_of_topic;
 
@@ -124,15 +126,13 @@ async fn send(
         let message = format!("nothing was published: {}", draft.doubts.join("; "));
         return Err(HttpError::new(StatusCode::CONFLICT, UNSURE_ENCODING, message));
     }
-    let request = viewer.web.read_request(topic);
+    let shape = Shape { partition, encoders, ..Shape::new(topic) };
     if !fields.without_schema
-        && let Some(warning) =
-            missing_schema(caller.client(), &viewer.decoder, &request, &draft).await
+        && let Some(warning) = schema_warning(viewer, caller, &shape, &draft).await
     {
         let message = format!("nothing was published: {warning}");
         return Err(HttpError::new(StatusCode::CONFLICT, NEEDS_SCHEMA, message));
     }
-    let shape = Shape { partition, encoders, ..Shape::new(topic) };
     if !fields.key_confirmed
         && let Some(warning) = missed_key(caller.client(), &shape, &draft).await?
     {
@@ -141,6 +141,24 @@ async fn send(
     }
     let publisher = caller.cached::<Publisher>();
     Ok(publisher.publish_one(caller.client(), topic, partition, &draft).await?)
+}
+
+/// The warning if the record lacks a schema that the topic's subjects or newest records have.
+async fn schema_warning(
+    viewer: &Viewer,
+    caller: &Caller,
+    shape: &Shape,
+    draft: &Draft<'_>,
+) -> Option<String> {
+    if let Some(plain) = PlainParts::of(shape, draft) {
+        let subjects = subjects_of_topic(&viewer.registry(), &shape.topic).await;
+        if let Some(unused) = plain.unused_subject(&subjects) {
+            let advice = format!("to encode JSON, enter it as the {}'s subject", unused.part);
+            return Some(format!("{}; {advice}", unused.warning()));
+        }
+    }
+    let request = viewer.web.read_request(&shape.topic);
+    missing_schema(caller.client(), &viewer.decoder, &request, draft).await
 }
 
 fn encoding_field(label: &str, name: &str, encoding: Encoding) -> Markup {

@@ -1,0 +1,16 @@
+//! Finds the record because of which a broker has refused a whole batch.
+
+use thalweg_client::{Receipt, SendError};
+
+/// The index in its batch of the record that a refusal names.
+pub fn invalid_index(error: &SendError) -> Option<u32> {
+    let SendError::Refused { message, .. } = error else { return None };
+    let (_, rest) = message.split_once("record ")?;
+    rest.split_once(':')?.0.parse().ok()
+}
+
+/// The refusal of a batch, if the record of this receipt has caused it.
+pub fn own_refusal(receipt: &Receipt) -> Option<SendError> {
+    let error = receipt.try_get()?.err()?;
+    (invalid_index(&error) == Some(receipt.index_in_batch())).then_some(error)
+}
