@@ -368,6 +368,18 @@ impl Inventory {
             || (self.targets.keys().any(is_promoted) && !self.actions(scope).iter().any(is_copied))
     }
 
+    /// Whether the target has or gets the source's `_schemas`.
+    pub(crate) fn brings_schemas(&self, scope: &Scope) -> bool {
+        match self.action(SCHEMAS_TOPIC) {
+            Action::Follow(_) | Action::Promoted => true,
+            Action::Create => {
+                self.sources.contains_key(SCHEMAS_TOPIC)
+                    && scope.selection(SCHEMAS_TOPIC) == Selection::Selected
+            }
+            Action::Leave(_) => false,
+        }
+    }
+
     /// Fails if the ids in copied records would name the schemas of another registry.
     pub(crate) fn check_schemas(&self, scope: &Scope) -> Result<(), Failure> {
         let is_copied = self.sources.contains_key(SCHEMAS_TOPIC)

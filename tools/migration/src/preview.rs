@@ -57,6 +57,7 @@ struct Planning<'a> {
     admin: &'a Admin,
     source: &'a Source,
     options: &'a CopyOptions,
+    brings_schemas: bool,
     preview: Preview,
     /// The estimated size of all replicas of the new mirrors that stay on the disks.
     needed_bytes: u64,
@@ -73,7 +74,9 @@ pub fn preview<'a>(
         let warnings = options.scope.unmatched(&inventory.sources);
         let preview =
             Preview { source: source.cluster_id().to_owned(), warnings, ..Preview::default() };
-        let mut planning = Planning { admin, source, options, preview, needed_bytes: 0 };
+        let brings_schemas = inventory.brings_schemas(&options.scope);
+        let mut planning =
+            Planning { admin, source, options, brings_schemas, preview, needed_bytes: 0 };
         for (name, action) in inventory.actions(&options.scope) {
             let mut row = TopicPreview { action: "leave", topic: name, ..TopicPreview::default() };
             match (inventory.sources.get(&row.topic), action) {
@@ -135,10 +138,11 @@ impl Planning<'_> {
                 &topic.name,
                 &read.unwrap_or_default(),
                 &self.options.scope.settings(&topic.name),
+                self.brings_schemas,
             ),
             Err(error) => return Ok(Err(error.to_string())),
         };
-        self.preview.warnings.extend(settings.warning(&topic.name));
+        self.preview.warnings.extend(settings.warnings(&topic.name));
         let validate =
             |settings| self.admin.validate_topic(new_mirror(self.source, topic, settings));
         let (validated, refusals) = settings.try_creations(validate).await;

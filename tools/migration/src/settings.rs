@@ -8,6 +8,9 @@
 //! `unclean.*`, throttles, `min.insync.replicas` and the replication factor. A warning lists those
 //! that the topic sets itself. The option `--config remote.storage.enable=true` spares compacted
 //! topics.
+//!
+//! The validation of schemas is copied only together with `_schemas`, because the promoted topic
+//! would otherwise refuse every record.
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
@@ -29,6 +32,30 @@ const TIERING: [&str; 3] = [REMOTE_STORAGE_ENABLE, "local.retention.ms", "local.
 const TIMESTAMP_DIFFERENCE: &str = "message.timestamp.difference.max.ms";
 const TIMESTAMP_AFTER: &str = "message.timestamp.after.max.ms";
 
+/// The settings that switch the validation of schemas on.
+const VALIDATION: [&str; 2] =
+    ["confluent.key.schema.validation", "confluent.value.schema.validation"];
+const STRATEGY: [&str; 2] =
+    ["confluent.key.subject.name.strategy", "confluent.value.subject.name.strategy"];
+const STRATEGY_PACKAGE: &str = "io.confluent.kafka.serializers.subject.";
+
+/// The values that apply while these settings are not set. Descriptions then lack the settings.
+const UNLISTED_DEFAULTS: [(&str, &str); 5] = [
+    (VALIDATION[0], "false"),
+    (VALIDATION[1], "false"),
+    (STRATEGY[0], "TopicNameStrategy"),
+    (STRATEGY[1], "TopicNameStrategy"),
+    ("schema.validation.action", "reject"),
+];
+
+/// Redpanda's settings, each with the setting of Confluent that means the same.
+const SYNONYMS: [(&str, &str); 4] = [
+    ("redpanda.key.schema.id.validation", VALIDATION[0]),
+    ("redpanda.value.schema.id.validation", VALIDATION[1]),
+    ("redpanda.key.subject.name.strategy", STRATEGY[0]),
+    ("redpanda.value.subject.name.strategy", STRATEGY[1]),
+];
+
 /// Settings that describe the source's brokers and disks. Kafka's default for `flush.messages`
 /// would mean `durability=replicated`.
 const LEFT_OUT: [&str; 8] = [
@@ -48,6 +75,7 @@ static BUILT_IN: LazyLock<BTreeMap<&'static str, String>> = LazyLock::new(|| {
         .describe()
         .into_iter()
         .map(|setting| (setting.key, setting.value))
+        .chain(UNLISTED_DEFAULTS.map(|(name, value)| (name, value.to_owned())))
         .collect()
 });
 
@@ -62,13 +90,22 @@ pub(crate) struct Settings {
     tiering: BTreeMap<String, String>,
     /// The topic's own settings that are not copied, as `key=value`.
     left_out: Vec<String>,
+    /// Whether the source validates schemas that the target does not get.
+    loses_validation: bool,
     /// The source's `delete.retention.ms`, if the topic is compacted.
     pub(crate) tombstone_retention_ms: Option<i64>,
 }
 
 impl Settings {
-    /// `chosen` are the settings that the user has given for all new mirrors.
-    pub(crate) fn of(topic: &str, source: &[Setting], chosen: &[(String, String)]) -> Self {
+    /// `chosen` are the settings that the user has given for all new mirrors. `brings_schemas`
+    /// says whether the target gets the source's `_schemas`.
+    pub(crate) fn of(
+        topic: &str,
+        source: &[Setting],
+        chosen: &[(String, String)],
+        brings_schemas: bool,
+    ) -> Self {
+        let source = &comparable(source, brings_schemas);
         let value = |name: &str| source.iter().find(|it| it.name == name).map(|it| &*it.value);
         let mut fixed: BTreeMap<_, _> = if topic == SCHEMAS_TOPIC {
             REGISTRY_TOPIC_SETTINGS.map(|(name, value)| (name.to_owned(), value.to_owned())).into()
@@ -103,6 +140,13 @@ impl Settings {
                 continue;
             }
             match normal(name, text).filter(|_| !LEFT_OUT.iter().any(|it| name.starts_with(it))) {
+                Some(normal)
+                    if normal == "true"
+                        && !brings_schemas
+                        && VALIDATION.contains(&name.as_str()) =>
+                {
+                    settings.loses_validation = true;
+                }
                 Some(normal) => drop(settings.copied.insert(name.clone(), normal)),
                 None if *is_own && !MIRROR_SETTINGS.contains(&name.as_str()) => {
                     settings.left_out.push(format!("{name}={text}"));
@@ -161,7 +205,8 @@ impl Settings {
 
     /// The source's values from which those of the mirror differ.
     pub(crate) fn changes(&self, mirror: &DescribedTopic) -> Vec<(String, String)> {
-        let ours = |name: &str| normal(name, setting(mirror, name)?);
+        let unlisted = |name: &str| Some(UNLISTED_DEFAULTS.iter().find(|it| it.0 == name)?.1);
+        let ours = |name: &str| normal(name, setting(mirror, name).or_else(|| unlisted(name))?);
         let differing =
             self.copied.iter().filter(|&(name, value)| ours(name).as_ref() != Some(value));
         differing.map(|(name, value)| (name.clone(), value.clone())).collect()
@@ -187,15 +232,45 @@ impl Settings {
         changes
     }
 
-    pub(crate) fn warning(&self, topic: &str) -> Option<String> {
-        (!self.left_out.is_empty()).then(|| {
-            format!(
+    pub(crate) fn warnings(&self, topic: &str) -> Vec<String> {
+        let mut warnings = Vec::new();
+        if !self.left_out.is_empty() {
+            warnings.push(format!(
                 "topic {topic}: these settings are not copied, because they are unknown here or \
                  belong to the source's brokers: {}; `thalweg topic alter` sets those that you want",
                 self.left_out.join(", ")
-            )
-        })
+            ));
+        }
+        if self.loses_validation {
+            warnings.push(format!(
+                "topic {topic}: its validation of schemas is not copied, because {SCHEMAS_TOPIC} is \
+                 not; run `thalweg schema import`, and then switch it on with `thalweg topic alter`"
+            ));
+        }
+        warnings
     }
+}
+
+/// Gives Redpanda's settings the names of Confluent. Redpanda lists both names, and the default of
+/// one name must not override the value of the other.
+///
+/// With `brings_schemas`, also lists the missing defaults, so that a mirror follows a reset.
+fn comparable(source: &[Setting], brings_schemas: bool) -> Vec<Setting> {
+    let own = |name: &str| source.iter().find(|setting| setting.is_own && setting.name == name);
+    let mut settings = source.to_vec();
+    for (synonym, name) in SYNONYMS {
+        settings.retain(|setting| setting.name != synonym);
+        if let Some(setting) = own(synonym).filter(|_| own(name).is_none()) {
+            settings.retain(|other| other.name != name);
+            settings.push(Setting { name: name.to_owned(), ..setting.clone() });
+        }
+    }
+    for (name, value) in UNLISTED_DEFAULTS {
+        if brings_schemas && settings.iter().all(|setting| setting.name != name) {
+            settings.push(Setting { name: name.into(), value: value.into(), is_own: false });
+        }
+    }
+    settings
 }
 
 /// The value in Thalweg's spelling; `None` for an unknown name or an invalid value.
@@ -203,6 +278,7 @@ fn normal(name: &str, value: &str) -> Option<String> {
     if name == DELETE_RETENTION {
         return tombstone_retention_ms(value).map(|ms| ms.to_string());
     }
+    let value = value.strip_prefix(STRATEGY_PACKAGE).unwrap_or(value);
     TopicOverrides::from_entries([(name, value)]).ok()?.normalized().get(name).cloned()
 }
 
@@ -241,14 +317,18 @@ mod tests {
     use super::*;
 
     /// A setting that begins with `!` is the topic's own.
-    fn settings(topic: &str, source: &[&str], chosen: &[(&str, &str)]) -> Settings {
+    fn parsed(source: &[&str]) -> Vec<Setting> {
         let setting = |text: &&str| {
             let (name, value) = text.trim_start_matches('!').split_once('=').unwrap();
             Setting { name: name.into(), value: value.into(), is_own: text.starts_with('!') }
         };
+        source.iter().map(setting).collect()
+    }
+
+    fn settings(topic: &str, source: &[&str], chosen: &[(&str, &str)]) -> Settings {
         let chosen: Vec<_> =
             chosen.iter().map(|pair| (pair.0.to_owned(), pair.1.to_owned())).collect();
-        Settings::of(topic, &source.iter().map(setting).collect::<Vec<_>>(), &chosen)
+        Settings::of(topic, &parsed(source), &chosen, false)
     }
 
     fn created(settings: &Settings) -> Vec<String> {
@@ -270,7 +350,26 @@ mod tests {
         let expected =
             ["cleanup.policy=delete,compact", "delete.retention.ms=5", "retention.ms=1000"];
         assert_eq!(created(&settings), expected);
-        assert_eq!((settings.tombstone_retention_ms, settings.warning("orders")), (Some(5), None));
+        assert_eq!(settings.tombstone_retention_ms, Some(5));
+        assert_eq!(settings.warnings("orders"), [""; 0]);
+    }
+
+    #[test]
+    fn validation_of_redpanda_is_copied_only_with_the_schemas() {
+        let source = parsed(&[
+            "confluent.value.schema.validation=false",
+            "confluent.value.subject.name.strategy=\
+             io.confluent.kafka.serializers.subject.TopicNameStrategy",
+            "!redpanda.value.schema.id.validation=true",
+            "!confluent.key.schema.validation=false",
+            "!redpanda.key.schema.id.validation=true",
+        ]);
+        let with_schemas = Settings::of("orders", &source, &[], true);
+        assert_eq!(created(&with_schemas), ["confluent.value.schema.validation=true"]);
+        assert_eq!(with_schemas.warnings("orders"), [""; 0]);
+        let alone = Settings::of("orders", &source, &[], false);
+        assert_eq!(created(&alone), [""; 0]);
+        assert!(alone.warnings("orders")[0].contains("validation of schemas is not copied"));
     }
 
     #[test]

@@ -56,6 +56,8 @@ struct Visit<'a> {
     settings: Option<Result<Vec<Setting>, SourceError>>,
     /// Whether the target lacks the topic.
     is_new: bool,
+    /// See [`Inventory::brings_schemas`].
+    brings_schemas: bool,
     reports: &'a Reports,
 }
 
@@ -190,6 +192,7 @@ impl TopicRound {
         let mut visits = Vec::new();
         let mut results = Vec::new();
         let may_be_stale = context.options.is_continuous && !self.inventory.promoted.is_empty();
+        let brings_schemas = self.inventory.brings_schemas(&context.options.scope);
         for name in names {
             let source = sources.get(name);
             let is_new = !self.inventory.targets.contains_key(name);
@@ -202,8 +205,15 @@ impl TopicRound {
                 results.push((name.clone(), Ok(Visited::Left(MIRRORS_TARGET.to_owned()))));
                 continue;
             }
-            let visit =
-                Visit { context, name, source, settings: settings.remove(name), is_new, reports };
+            let visit = Visit {
+                context,
+                name,
+                source,
+                settings: settings.remove(name),
+                is_new,
+                brings_schemas,
+                reports,
+            };
             visits.push(async move { (name.clone(), visit.run().await) }.boxed());
         }
         let mut others: Vec<_> = stream::iter(visits).buffered(REQUESTS_MAX).collect().await;
@@ -233,7 +243,7 @@ impl Visit<'_> {
         let chosen =
             if context.promotes(name) { Vec::new() } else { context.options.scope.settings(name) };
         let settings = match &self.settings {
-            Some(Ok(source)) => Some(Settings::of(name, source, &chosen)),
+            Some(Ok(source)) => Some(Settings::of(name, source, &chosen, self.brings_schemas)),
             Some(Err(error)) if error.is_retriable() => return Err(context.source_failed(error)),
             Some(Err(error)) if self.is_new => return Ok(Visited::Left(error.to_string())),
             Some(Err(error)) => {
@@ -349,7 +359,7 @@ impl Visit<'_> {
     fn differences(&self, settings: &Settings, topic: &DescribedTopic) -> Differences {
         let mut differences = Differences::default();
         if self.context.promoting.is_none() {
-            if let Some(warning) = settings.warning(self.name) {
+            for warning in settings.warnings(self.name) {
                 self.context.notes.warn(&warning);
             }
             differences.changes = settings.changes(topic);

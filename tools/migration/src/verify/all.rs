@@ -184,14 +184,15 @@ impl Verification<'_> {
         let settings = self.source.topic_settings(&[name.to_owned()]).await;
         let settings = settings.and_then(|mut all| all.pop().transpose());
         let settings = settings.map_err(|error| of_source(&error))?.unwrap_or_default();
-        let settings = Settings::of(name, &settings, &self.scope.settings(name));
+        let brings_schemas = inventory.brings_schemas(self.scope);
+        let settings = Settings::of(name, &settings, &self.scope.settings(name), brings_schemas);
         if let Some((key, value)) = settings.changes(&ours).first() {
             let here = setting(&ours, key).unwrap_or("not set");
             return Err(different(&format!(
                 "{key} is {value} in the source, and {here} in the mirror"
             )));
         }
-        self.result.notes.extend(settings.warning(name));
+        self.result.notes.extend(settings.warnings(name));
         if !settings.missing_tiering(&ours).is_empty() {
             self.result.notes.push(format!("topic {name} is tiered only in the source"));
         }

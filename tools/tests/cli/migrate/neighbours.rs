@@ -4,7 +4,7 @@
 use serde_json::json;
 use thalweg_harness::{Broker, Ran, until_blocking};
 
-use super::{Pair, json, produce, records, run, setting};
+use super::{Pair, json, produce, records, run, setting, with_orders};
 
 fn add_schema(broker: &Broker, subject: &str, schema: &str) -> Ran {
     let words = ["schema", "add", subject, "-", "--format", "avro", "--output", "json"];
@@ -56,6 +56,49 @@ fn two_registries_are_refused() {
     run(&pair.source, "topic create orders -p 1").good();
     pair.migrate("--once --topic orders").failed(1, &["other schemas", "--exclude _schemas"]);
     pair.migrate("--once --exclude _schemas").good();
+}
+
+const VALIDATION: &str = "confluent.value.schema.validation";
+
+/// The source's topic `orders` demands its schema, and has an older record without a schema.
+fn validating() -> Pair {
+    let pair = with_orders();
+    add_schema(&pair.source, "orders-value", "\"string\"").good();
+    run(&pair.source, "topic alter orders -c redpanda.value.schema.id.validation=true").good();
+    pair
+}
+
+#[test]
+#[ignore = "slow: a promotion watches the source for 3 s"]
+fn validation_is_copied_and_begins_with_the_promotion() {
+    let pair = validating();
+    let target = &pair.target;
+    let plan = pair.migrate("--dry-run").good();
+    assert!(plan.stdout.contains(&format!("{VALIDATION}=true")), "{plan:?}");
+    pair.migrate("--once").good();
+    assert_eq!(records(target, "orders"), records(&pair.source, "orders"));
+    pair.migrate("verify").good();
+    // The schemas are still a mirror afterwards.
+    pair.migrate("promote orders --yes").good();
+    produce(target, "orders", "plain\n").failed(1, &["has no schema id"]);
+    produce(target, "orders --value-schema orders-value", "\"tea\"\n").good();
+}
+
+#[test]
+#[ignore = "slow: runs the copier five times"]
+fn validation_is_not_copied_without_the_schemas() {
+    let pair = validating();
+    for words in ["--dry-run", "--once", "verify"] {
+        let ran = pair.migrate(&format!("{words} --exclude _schemas")).good();
+        let printed = ran.stdout + &ran.stderr;
+        assert!(printed.contains("validation of schemas is not copied"), "{words}: {printed}");
+    }
+    assert_eq!(json(&pair.target, "topic describe orders").get("validation"), None);
+    pair.migrate("--once").good();
+    assert_eq!(setting(&pair.target, "orders", VALIDATION), "true");
+    run(&pair.source, "topic alter orders --reset redpanda.value.schema.id.validation").good();
+    pair.migrate("--once").good();
+    assert_eq!(setting(&pair.target, "orders", VALIDATION), "false");
 }
 
 const TIERED: &str =
