@@ -5,13 +5,16 @@
 #   THALWEG=PATH tools/support/interop/schema-registry.sh    this binary
 #
 #   clients     Four clients and `thalweg` read each other's records in three formats, also in a restored backup.
+#   validation  Three clients publish to a validated topic through KILLS=6 kills of leaders. Producers of Java and librdkafka
+#               continue after a refusal.
 #   apicurio    Records whose schemas are in Apicurio Registry are shown and found, before and after `thalweg schema import`.
 #   oracles     Java's Avro and Python's libraries judge our checks of compatibility.
 #
 # Needs Java 11 or 17, Maven, Python, Node and Go. This distribution of Apicurio keeps its schemas in memory. The output of
-# Apicurio and of the last broker is left in target/schema-registry/.
+# Apicurio and of the last brokers is left in target/schema-registry/.
 set -euo pipefail
 cd "$(dirname "$0")/../../.."
+source tools/support/interop/dump-tool/kafka.sh
 source benches/peers/kafka-broker.sh
 source benches/peers/thalweg-broker.sh
 
@@ -78,7 +81,7 @@ stop_servers() {
         registry_pid=''
     fi
     stop_thalweg
-    cp "$work"/thalweg-1.txt "$installed/" 2>/dev/null || true
+    cp "$work"/thalweg-?.txt "$installed/" 2>/dev/null || true
 }
 
 # run_clients <the registry's URL> <write or read>
@@ -86,15 +89,19 @@ run_clients() {
     "$python" -B "$sources/clients.py" "$thalweg" "$work/schemas" "$installed" "$thalweg_address" "$@" || fail "a client has failed"
 }
 
-# The clients use the registry's own port, and after the restore the HTTP port.
-step_clients() {
-    local own_port
+prepare_clients() {
     install_python
     install_node
     nice go -C "$sources/go" build -o "$installed/go/" . || fail "Go cannot build its client"
     cp -r "$sources/schemas" "$work/"
     "$python" -m grpc_tools.protoc "-I$work/schemas" "--python_out=$work/schemas" --include_imports \
         "--descriptor_set_out=$work/schemas/order.pb" order.proto customer.proto
+}
+
+# The clients use the registry's own port, and after the restore the HTTP port.
+step_clients() {
+    local own_port
+    prepare_clients
     own_port=127.0.0.1:$(free_port)
     thalweg_options=(--set "schema_registry.listen=$own_port")
     start_thalweg 1
@@ -107,6 +114,39 @@ step_clients() {
     start_thalweg 1
     echo "in a restored backup:"
     run_clients "http://$thalweg_http/registry" read
+}
+
+# Kills and starts brokers as kills.py orders.
+publish_through_kills() {
+    local urls orders replies driver_pid verb number
+    printf -v urls 'http://%s/registry,' "${thalweg_http_addresses[@]}"
+    coproc driver {
+        exec nice "$python" -B "$sources/kills.py" "$thalweg" "$work/schemas" "$installed" "$thalweg_address" "${urls%,}" "${KILLS:-6}"
+    }
+    driver_pid=$!
+    # Bash closes its own descriptors when the driver ends.
+    exec {orders}<&"${driver[0]}" {replies}>&"${driver[1]}"
+    while read -r -u "$orders" verb number; do
+        if [ "$verb" = kill ]; then
+            kill -KILL "${thalweg_pids[number - 1]}"
+            wait "${thalweg_pids[number - 1]}" 2>/dev/null || true
+        else
+            start_thalweg_broker "$number" || fail "broker $number does not start again"
+        fi
+        echo >&"$replies"
+    done
+    exec {orders}<&- {replies}>&-
+    wait "$driver_pid" || fail "publishing through kills has failed"
+}
+
+step_validation() {
+    prepare_clients
+    fetch_kafka || fail "$missing"
+    thalweg_options=()
+    start_thalweg 3
+    publish_through_kills
+    nice "$python" -B "$sources/refusals.py" "$thalweg" "$thalweg_address" "${kafka_java[@]}" -cp "$kafka_jars/*" ||
+        fail "a producer does not continue after a refusal"
 }
 
 step_apicurio() {
@@ -125,13 +165,14 @@ mkdir -p "$installed"
 work=$(mktemp -d "$installed/run-XXXXXX")
 trap 'stop_servers; rm -rf "$work"' EXIT
 trap 'exit 130' INT TERM
-[ $# -gt 0 ] || set -- clients apicurio oracles
+[ $# -gt 0 ] || set -- clients validation apicurio oracles
 for step; do
     case $step in
         clients) step_clients ;;
+        validation) step_validation ;;
         apicurio) step_apicurio ;;
         oracles) scripts/schema-oracles/run.sh || fail "an oracle disagrees" ;;
-        *) fail "there is no step $step; expected clients, apicurio or oracles" ;;
+        *) fail "there is no step $step; expected clients, validation, apicurio or oracles" ;;
     esac
     stop_servers
 done

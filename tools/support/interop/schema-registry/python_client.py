@@ -76,4 +76,35 @@ def read() -> None:
     consumer.close()
 
 
-{"write": write, "read": read}[STEP]()
+def serialized(request: Any, headers: list[Any]) -> Any:
+    if "hex" in request:
+        return bytes.fromhex(request["hex"])
+    in_header = request["in_header"]
+    conf = {"schema.id.serializer": schemas.header_schema_id_serializer} if in_header else {}
+    encode = avro.AvroSerializer(registry, request["schema"], conf=conf)
+    return encode({"id": request["id"]}, context(headers))
+
+
+def report(error: Any, _: Any) -> None:
+    if error is None:
+        print("stored", flush=True)
+    else:
+        print("invalid" if error.name() == "INVALID_RECORD" else f"failed: {error}", flush=True)
+
+
+def answer() -> None:
+    """kills.py describes the requests and the answers."""
+    settings = {"bootstrap.servers": BROKER, "enable.idempotence": True, "log_level": 2}
+    producer = kafka.Producer(settings)
+    for request in map(json.loads, sys.stdin):
+        headers: list[Any] = []
+        try:
+            value = serialized(request, headers)
+        except Exception as error:
+            print(f"unregistered: {error!r}", flush=True)
+            continue
+        producer.produce(TOPIC, value, request["key"], headers=headers, on_delivery=report)
+        producer.flush()
+
+
+{"write": write, "read": read, "answer": answer}[STEP]()

@@ -6,15 +6,19 @@ package main
 import (
 	"bufio"
 	"context"
+	"encoding/hex"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"log"
 	"os"
 	"path/filepath"
 	"strconv"
+	"strings"
 
 	"github.com/bufbuild/protocompile"
 	"github.com/hamba/avro/v2"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sr"
 	"google.golang.org/protobuf/encoding/protojson"
@@ -145,12 +149,55 @@ func read(registry *sr.Client, broker, format, topic string, count int) {
 	}
 }
 
+// request asks for one record; ../kills.py describes the requests and the answers.
+type request struct {
+	Key, Schema, Hex string
+	ID               int `avro:"id"`
+}
+
+func (request request) value(registry *sr.Client, topic string) ([]byte, error) {
+	if request.Schema == "" {
+		return append([]byte{}, must(hex.DecodeString(request.Hex))...), nil
+	}
+	id, err := registry.RegisterSchema(ctx, topic+"-value", sr.Schema{Schema: request.Schema}, -1, -1)
+	if err != nil {
+		return nil, err
+	}
+	payload := must(avro.Marshal(must(avro.Parse(request.Schema)), request))
+	return append(must(header.AppendEncode(nil, id, nil)), payload...), nil
+}
+
+func answer(registry *sr.Client, brokers, topic string) {
+	client := must(kgo.NewClient(kgo.SeedBrokers(strings.Split(brokers, ",")...)))
+	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
+		var request request
+		check(json.Unmarshal(lines.Bytes(), &request))
+		value, err := request.value(registry, topic)
+		if err != nil {
+			fmt.Printf("unregistered: %q\n", err)
+			continue
+		}
+		err = client.ProduceSync(ctx, &kgo.Record{Topic: topic, Key: []byte(request.Key), Value: value}).FirstErr()
+		switch {
+		case err == nil:
+			fmt.Println("stored")
+		case errors.Is(err, kerr.InvalidRecord):
+			fmt.Println("invalid")
+		default:
+			fmt.Printf("failed: %q\n", err)
+		}
+	}
+}
+
 func main() {
 	step, url, broker, folder, format, topic := os.Args[1], os.Args[2], os.Args[3], os.Args[4], os.Args[5], os.Args[6]
-	registry := must(sr.NewClient(sr.URLs(url)))
-	if step == "write" {
+	registry := must(sr.NewClient(sr.URLs(strings.Split(url, ",")...)))
+	switch step {
+	case "write":
 		write(registry, broker, folder, format, topic)
-	} else {
+	case "answer":
+		answer(registry, broker, topic)
+	default:
 		read(registry, broker, format, topic, must(strconv.Atoi(os.Args[7])))
 	}
 }

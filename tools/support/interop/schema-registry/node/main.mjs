@@ -1,6 +1,7 @@
 // The two registry clients of npm, over KafkaJS. The first argument is `confluent` or `kafkajs`; ../clients.py describes the others.
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
+import { createInterface } from "node:readline";
 
 // The type checker runs without these packages.
 const load = createRequire(import.meta.url);
@@ -70,10 +71,41 @@ function confluent() {
   };
 }
 
-const kafka = new Kafka({ brokers: [broker], logLevel: logLevel.NOTHING });
+/** ../kills.py describes the requests and the answers. */
+async function answer() {
+  const sr = load("@confluentinc/schemaregistry");
+  const registry = new sr.SchemaRegistryClient({ baseURLs: url.split(",") });
+  const producer = kafka.producer({ retry: { retries: 100, maxRetryTime: 1000 } });
+  const serialized = async (/** @type {any} */ request) => {
+    if ("hex" in request) return { value: Buffer.from(request.hex, "hex") };
+    const useSchemaId = await registry.register(`${topic}-value`, { schemaType: type, schema: request.schema });
+    const config = request.in_header ? { useSchemaId, schemaIdSerializer: sr.HeaderSchemaIdSerializer } : { useSchemaId };
+    const headers = {};
+    const serializer = new sr.AvroSerializer(registry, sr.SerdeType.VALUE, config);
+    return { value: await serializer.serialize(topic, { id: request.id }, headers), headers };
+  };
+  const send = (/** @type {object} */ message) =>
+    producer.send({ topic, messages: [message] }).then(
+      () => "stored",
+      (/** @type {any} */ error) => ((error.cause ?? error).type === "INVALID_RECORD" ? "invalid" : `failed: ${error}`),
+    );
+  await producer.connect();
+  for await (const line of createInterface({ input: process.stdin })) {
+    const request = JSON.parse(line);
+    const outcome = await serialized(request).then(
+      (message) => send({ ...message, key: request.key }),
+      (error) => `unregistered: ${error}`,
+    );
+    console.log(outcome.replaceAll("\n", " "));
+  }
+}
+
+const kafka = new Kafka({ brokers: broker.split(","), logLevel: logLevel.NOTHING });
 const client = library === "confluent" ? confluent() : kafkajs();
 
-if (step === "write") {
+if (step === "answer") {
+  await answer();
+} else if (step === "write") {
   const [encode, producer, messages] = [await client.encoder(), kafka.producer(), /** @type {Message[]} */ ([])];
   for (const line of readFileSync(0, "utf8").trim().split("\n")) messages.push(await encode(JSON.parse(line)));
   await producer.connect();
