@@ -229,7 +229,7 @@ bench-partitions: ## synced writes to 1,000 partitions against 8: latency, peak 
 bench-search: ## a key against a full scan of 10 GiB (SIZE) with a cold cache, and what the index costs a producer; three minutes
 	@benches/search.sh
 
-bench-registry: ## the schema registry's reads by id, registrations, and the load of 50,000 versions; one minute
+bench-registry: ## the schema registry's reads by id, registrations, the load of 50,000 versions, and the cost of validation; three minutes
 	@benches/registry.sh
 
 bench-http: ## JSON lines by HTTP against thalweg produce, and the console's pages with 10,000 partitions; one minute
@@ -273,7 +273,7 @@ migrate: ## thalweg migrate moves topics, groups and Kafka Streams from Kafka 2.
 mirror-maker: ## MirrorMaker 2 moves topics with unusual settings from Kafka 3.9 and 4.3 to a broker of ours; needs Java and Maven
 	@tools/support/interop/mirror-maker.sh
 
-schema-registry: ## four clients with our schema registry, an import from Apicurio, and the oracles; needs Java, Maven, Python, Node and Go; STEPS=clients selects one
+schema-registry: ## four clients with our schema registry, validation through kills, an import from Apicurio, and the oracles; needs Java, Maven, Python, Node and Go; STEPS=clients selects one
 	@$(BUILD)
 	@tools/support/interop/schema-registry.sh $(STEPS)
 

@@ -1,7 +1,8 @@
 """The measurements of benches/registry.sh.
 
-measure.py THALWEG FOLDER VERSIONS ROUNDS
+measure.py THALWEG FOLDER VERSIONS ROUNDS MEGABYTES BEFORE
 
+MEGABYTES is the size of one pass of publishing. BEFORE is an earlier binary, or empty.
 Prints each round of each row as the arguments of `compare` in benches/shared/figures.sh.
 """
 
@@ -17,11 +18,14 @@ from contextlib import ExitStack, contextmanager
 from typing import Any
 
 THALWEG, FOLDER = sys.argv[1:3]
-VERSIONS, ROUNDS = map(int, sys.argv[3:])
+VERSIONS, ROUNDS, MEGABYTES = map(int, sys.argv[3:6])
+BEFORE = sys.argv[6]
 VERSIONS_PER_SUBJECT = 5
 CONNECTIONS = 16
 READ_SECONDS = 2
 REGISTRATIONS = 200
+PASSES = 4
+CODECS = {1024: ["none", "gzip", "snappy", "lz4", "zstd"], 100: ["none", "lz4"]}
 
 
 class Connection:
@@ -56,12 +60,12 @@ class Connection:
 
 
 @contextmanager
-def broker() -> Iterator[Any]:
-    """Yields the addresses that the broker has printed."""
+def broker(data: str = "data", binary: str = THALWEG) -> Iterator[Any]:
+    """Yields the addresses that the broker has printed, and its process id."""
     addresses = ["--listen", "127.0.0.1:0", "--http", "127.0.0.1:0", "--output", "json"]
-    command = [THALWEG, "serve", "--data-dir", f"{FOLDER}/data", *addresses]
+    command = [binary, "serve", "--data-dir", f"{FOLDER}/{data}", *addresses]
     with (
-        open(f"{FOLDER}/broker.txt", "w+") as log,
+        open(f"{FOLDER}/{data}.txt", "w+") as log,
         subprocess.Popen(command, stdout=subprocess.PIPE, stderr=log) as process,
     ):
         try:
@@ -69,7 +73,7 @@ def broker() -> Iterator[Any]:
             if not (line := process.stdout.readline()):
                 log.seek(0)
                 sys.exit(f"the broker does not start: {log.read()}")
-            yield json.loads(line)
+            yield {**json.loads(line), "pid": process.pid}
         finally:
             process.terminate()
 
@@ -165,10 +169,56 @@ def measure(round: int) -> None:
     compare(f"loading {VERSIONS:,} versions after a start, ms", "`thalweg consume`", loaded)
 
 
+def write_records(size: int) -> None:
+    """Lines with the schema id 1, which compress to about half."""
+    with open(f"{FOLDER}/records-{size}", "wb") as file:
+        for _ in range(MEGABYTES * 1_000_000 // size):
+            file.write(b"\0\0\0\0\1" + random.randbytes(size).hex()[: size - 5].encode() + b"\n")
+
+
+def cpu_milliseconds(pid: int) -> float:
+    """Reads the clock that `clock_getcpuclockid` names on Linux, because ticks are too coarse."""
+    return time.clock_gettime(~pid << 3 | 2) * 1000
+
+
+def publishing_costs(sides: list[tuple[Any, str]], size: int, codec: str) -> tuple[float, float]:
+    """Each side is a broker and the options of its topic. The sides take turns in going first."""
+    costs = [0.0, 0.0]
+    for side, (ready, options) in enumerate(sides):
+        thalweg(ready, f"topic create side{side} -p 1 {options}")
+        thalweg(ready, f"schema add side{side}-value - --format avro", '"bytes"')
+    for turn in range(PASSES):
+        for side in turn % 2, 1 - turn % 2:
+            ready = sides[side][0]
+            began = cpu_milliseconds(ready["pid"])
+            options = f"--format bytes --compression {codec} --file {FOLDER}/records-{size}"
+            thalweg(ready, f"produce side{side} {options}")
+            costs[side] += cpu_milliseconds(ready["pid"]) - began
+    for side, (ready, _) in enumerate(sides):
+        thalweg(ready, f"topic delete side{side} --yes --purge")
+    return costs[0], costs[1]
+
+
+def measure_validation() -> None:
+    with broker("validating") as ready:
+        sides = [(ready, "-c confluent.value.schema.validation=true"), (ready, "")]
+        for size, codecs in CODECS.items():
+            for codec in codecs:
+                name = f"validating records of {size:,} bytes with `{codec}`, CPU ms"
+                compare(name, "no validation", publishing_costs(sides, size, codec))
+        if BEFORE:
+            with broker("before", BEFORE) as earlier:
+                costs = publishing_costs([(ready, ""), (earlier, "")], 100, "none")
+            compare("records of 100 bytes without validation, CPU ms", "the build before", costs)
+
+
 def main() -> None:
     fill()
+    for size in CODECS:
+        write_records(size)
     for round in range(ROUNDS):
         measure(round)
+        measure_validation()
 
 
 main()

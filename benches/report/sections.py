@@ -60,7 +60,7 @@ SECTIONS = [
     workloads("queues", "queues", 1),
     workloads("transactions", "transactions", 1),
     Section("tiering", "tiering.sh", 5, trial="MIB=20 ROUND_MS=300"),
-    Section("registry", "registry.sh", 1, trial="VERSIONS=500"),
+    Section("registry", "registry.sh", 3, trial="VERSIONS=500 MEGABYTES=1"),
     Section("migration", "migration.sh", 3, trial="MIB=200 LENGTH=1"),
     Section("search", "search.sh", 2, trial="SIZE=128MiB"),
     Section("http", "http.sh", 1, trial="MB=1 PARTITIONS=20"),
