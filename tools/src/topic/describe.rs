@@ -1,5 +1,5 @@
 //! `thalweg topic describe`: shows partitions with offsets and sizes, and settings with their
-//! source.
+//! source. For a topic that demands schemas, it also lists the clients with invalid records.
 
 use clap::Args;
 use clap_complete::ArgValueCandidates;
@@ -7,8 +7,8 @@ use thalweg_client::{BrokerId, ConfigSource, DescribedTopic, PartitionIndex};
 use thalweg_operations::failure::Failure;
 use thalweg_operations::remote::{Tiers, is_tiered};
 use thalweg_operations::topics::{
-    MINIMUM, SettingSources, TopicDescription, damage_warnings, insync_replicas_min, lagging,
-    placement, trouble,
+    MINIMUM, SettingSources, TopicDescription, Validation, damage_warnings, insync_replicas_min,
+    lagging, placement, trouble,
 };
 use thalweg_operations::values;
 
@@ -37,6 +37,7 @@ impl DescribeArgs {
         let insync_replicas_min = insync_replicas_min(&topic);
         let sources = SettingSources::find(&admin, &topic).await;
         let tiers = Tiers::find(&admin, &topic).await;
+        let validation = Validation::find(&admin, &topic).await;
         if !self.all && !console.is_json() {
             // These decide when a write is acknowledged, so show their defaults, too.
             let is_replicated = topic.replication_factor() > 1;
@@ -46,10 +47,13 @@ impl DescribeArgs {
                 .retain(|config| config.source != ConfigSource::Default || is_vital(&config.key));
         }
         if console.is_json() {
-            console.json(&TopicDescription::of(topic, &sources, &tiers))
+            console.json(&TopicDescription::of(topic, &sources, &tiers, validation))
         } else {
             let lagging = lagging(&admin, &topic).await;
             describe_table(topic, &sources, &tiers, insync_replicas_min, &lagging, console)?;
+            if let Some(validation) = &validation {
+                describe_validation(validation, console)?;
+            }
             console.flush()?;
             for warning in damage_warnings(&admin, &self.name).await {
                 console.note(&warning);
@@ -118,6 +122,33 @@ fn describe_table(
         console.table(&table)?;
     }
     Ok(())
+}
+
+fn describe_validation(validation: &Validation, console: &mut Console) -> std::io::Result<()> {
+    console.line(&format!("\n{}", validation.demands.sentence()))?;
+    if let Some(error) = &validation.error {
+        console.flush()?;
+        console.note(&format!("warning: {error}"));
+        return Ok(());
+    }
+    if validation.clients.is_empty() {
+        return console.line("the brokers remember no invalid record");
+    }
+    let heads = ["client", "user", "?host", "#records", "outcome", "last", "~reason"];
+    let mut table = Table::new(&heads);
+    for client in &validation.clients {
+        table.row([
+            client.client_id.clone(),
+            client.user.clone(),
+            client.host.clone(),
+            values::grouped(client.records),
+            client.outcome().to_owned(),
+            client.last(),
+            client.problem(),
+        ]);
+    }
+    console.line("")?;
+    console.table(&table)
 }
 
 fn tier_table(topic: &DescribedTopic, tiers: &Tiers) -> Table {

@@ -8,6 +8,7 @@ use thalweg_base::config::Defaults;
 use thalweg_client::{Admin, ConfigSource, DescribedConfig, DescribedPartition, DescribedTopic};
 
 use super::list::TopicNames;
+use super::validation::Validation;
 use crate::remote::Tiers;
 use crate::values;
 
@@ -23,6 +24,9 @@ pub struct TopicDescription {
     pub automatic_factor: bool,
     pub partitions: Vec<PartitionDescription>,
     pub configs: Vec<TopicSetting>,
+    /// Absent unless the topic demands schemas.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub validation: Option<Validation>,
 }
 
 #[derive(Clone, Debug, Serialize, JsonSchema)]
@@ -69,7 +73,12 @@ pub struct TopicSetting {
 }
 
 impl TopicDescription {
-    pub fn of(topic: DescribedTopic, sources: &SettingSources, tiers: &Tiers) -> Self {
+    pub fn of(
+        topic: DescribedTopic,
+        sources: &SettingSources,
+        tiers: &Tiers,
+        validation: Option<Validation>,
+    ) -> Self {
         let partition = |described: DescribedPartition| PartitionDescription {
             partition: described.partition.get(),
             leader: described.leader.get(),
@@ -103,6 +112,7 @@ impl TopicDescription {
             automatic_factor: topic.factor.is_some_and(|factor| factor.is_automatic),
             partitions: topic.partitions.into_iter().map(partition).collect(),
             configs: configs.collect(),
+            validation,
         }
     }
 }

@@ -14,6 +14,7 @@ mod loss;
 mod protection;
 pub(crate) mod settings;
 mod units;
+mod validation;
 
 pub use alter::{Factor, TopicChange, TopicDone, alter};
 pub use count::RecordCount;
@@ -31,3 +32,4 @@ pub use loss::{losses, losses_by_defaults};
 pub use protection::{refuse_protected, retention_to_keep};
 pub use settings::{MINIMUM, insync_replicas_min, seconds_warnings};
 pub use units::{Quantity, readable_value, typed_value};
+pub use validation::{Demands, InvalidClient, Validation};

@@ -9,6 +9,7 @@ mod import;
 mod neighbours;
 mod readable;
 mod records;
+mod validation;
 
 use std::path::PathBuf;
 

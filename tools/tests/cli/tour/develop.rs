@@ -40,6 +40,11 @@ fn every_line_for_schemas_works() {
 }
 
 #[test]
+fn every_line_for_validation_works() {
+    check("validation", &["docs/develop/schema-validation.md"]);
+}
+
+#[test]
 fn every_line_for_finding_records_works() {
     check("finding", &["docs/develop/finding-records.md"]);
 }

@@ -69,7 +69,8 @@ async fn describe(
     let topic = admin.describe_topic(&topic).await?;
     let sources = SettingSources::find(&admin, &topic).await;
     let tiers = Tiers::find(&admin, &topic).await;
-    Ok(Json(TopicDescription::of(topic, &sources, &tiers)))
+    let validation = topics::Validation::find(&admin, &topic).await;
+    Ok(Json(TopicDescription::of(topic, &sources, &tiers, validation)))
 }
 
 async fn alter(

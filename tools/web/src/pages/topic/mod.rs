@@ -16,5 +16,6 @@ mod search;
 mod settings;
 mod tail;
 mod update;
+mod validation;
 
 pub(super) use page::routes;

@@ -9,6 +9,7 @@ use super::frame::{Tab, frame};
 use super::search::Search;
 use super::{
     create, listing, mirror, partitions, publish, readers, republish, search, settings, tail,
+    validation,
 };
 use crate::error::HttpError;
 use crate::extract::{Path, Query};
@@ -68,7 +69,7 @@ async fn page(
         Tab::Records => {
             let search = Search { q, by, from, until, partition, columns, ..Search::default() };
             let records = listing::tab(&viewer, &topic, &search, &cursor).await;
-            html! { (subjects(&viewer, &name).await) (records) }
+            html! { (subjects(&viewer, &name).await) (validation::summary(&topic)) (records) }
         }
         Tab::Partitions => partitions::tab(&viewer, &topic, page).await,
         Tab::Groups => readers::tab(&viewer, &name, page),

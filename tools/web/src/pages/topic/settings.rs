@@ -10,6 +10,7 @@ use thalweg_operations::sorting::sort_by_key;
 use thalweg_operations::topics::{self, DeletionOptions, RecordCount, SettingSources, TopicChange};
 
 use super::frame::{Tab, frame};
+use super::validation;
 use crate::error::HttpError;
 use crate::extract::{Form, Path};
 use crate::pages::command_line::CommandLine;
@@ -96,6 +97,7 @@ async fn body(
     report: Option<&Report>,
 ) -> Markup {
     let sources = SettingSources::find(&viewer.client.admin(), topic).await;
+    let validation = validation::section(viewer, topic).await;
     let rows = topic.configs.iter().map(|config| SettingRow {
         key: &config.key,
         value: topics::readable_value(&config.key, &config.value),
@@ -114,6 +116,7 @@ async fn body(
     };
     let action = format!("{}/delete", links::topic(&topic.name));
     html! {
+        (validation)
         div.stack {
             (form::report(report))
             @if may_change { (setting.form(viewer, topic)) }
