@@ -7,7 +7,7 @@
 //! heartbeat: asks for a join if the group has changed, or a partition of the target is free
 //! join:      releases the partitions outside the target that the subscription no longer claims,
 //!            and assigns the free partitions of the target
-//! sync:      returns that assignment
+//! sync:      returns that assignment, unless the group can become classic again
 //! ```
 //! An *eager* client stops reading before it joins, and claims nothing. A *cooperative* client
 //! reads on, learns from its assignment what it must release, and then joins a second time.
@@ -145,6 +145,10 @@ pub(crate) fn sync_guest(
     context: &GroupContext<'_>,
 ) -> Result<Answer, GroupError> {
     let (name, id) = enter_generation(groups, sync.into(), context)?;
+    // Otherwise the guest would begin to read, only to stop at its next heartbeat.
+    if try_make_classic(groups, &name, context) {
+        return Err(rebalancing(&name));
+    }
     let member = groups.member(&name, &id).ok_or_else(|| rebalancing(&name))?;
     Ok(Answer::Synced(Synced {
         protocol_type: CONSUMER.to_owned(),

@@ -31,10 +31,11 @@ pub(crate) fn sync_group(
     let (name, id) = enter_generation(groups, sync.into(), context)?;
     let rebalancing = || GroupError::Rebalancing { group: sync.group.clone() };
     let group = groups.table.get_mut(&name).ok_or_else(rebalancing)?;
-    group.check_protocol(sync)?;
+    // Check this first, because each former guest knows its own assignor as the group's protocol.
     if group.classic.is_rebalancing() {
         return Err(rebalancing());
     }
+    group.check_protocol(sync)?;
     let leads = group.classic.leader() == &*id;
     if let Some(synced) = group.synced(&id) {
         return Ok(Answer::Synced(synced));

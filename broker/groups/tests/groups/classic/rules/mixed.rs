@@ -267,9 +267,43 @@ fn static_member_returns_with_the_other_protocol() {
     let Ok(Answer::Heartbeat(answer)) = answer else { panic!("{answer:?}") };
     assert_eq!(target(&answer).unwrap().len(), 4);
     assert_eq!(tester.beat(&old).unwrap_err().code(), ErrorCode::UnknownMember);
-    let back = tester.join(static_join("back", "i"));
-    assert_eq!(read_partition_list(&tester.sync(&back, Vec::new()).assignment[2..]).len(), 4);
-    assert_eq!(tester.describe().members.len(), 1);
+    tester.join(static_join("back", "i"));
+    let members = tester.describe().members;
+    assert_eq!(members.len(), 1);
+    assert_eq!((members[0].member.as_str(), members[0].owned[0].partitions.len()), ("back", 4));
+}
+
+#[test]
+fn group_is_classic_before_its_last_guest_reads_again() {
+    let (mut tester, mut clients) = settled(&[Style::Eager, Style::Newer]);
+    clients.remove(1).stop(&mut tester);
+    let reads_all = (0..10).any(|_| {
+        clients[0].step(&mut tester);
+        clients[0].reads.len() == usize::from(PARTITIONS)
+    });
+    assert!(reads_all, "{clients:#?}");
+    assert_eq!(tester.describe().kind, GroupKind::Classic);
+}
+
+#[test]
+fn guests_with_different_assignors_survive_the_way_back() {
+    let (mut tester, mut clients) = settled(&[Style::Newer]);
+    let joins = [("a", ["range", "roundrobin"]), ("b", ["roundrobin", "range"])];
+    let joins = joins.map(|(id, names)| JoinGroup {
+        protocols: names.iter().map(|name| protocol(name, &["t"])).collect(),
+        ..join(id)
+    });
+    for first in &joins {
+        tester.join(first.clone());
+    }
+    clients.remove(0).stop(&mut tester);
+    let guests =
+        joins.map(|first| tester.join(JoinGroup { member: first.new_member.clone(), ..first }));
+    for guest in guests.iter().rev() {
+        let refused = tester.ask(sync(guest, Vec::new())).unwrap_err();
+        assert!(matches!(refused, GroupError::Rebalancing { .. }), "{refused}");
+    }
+    assert_eq!(tester.describe().kind, GroupKind::Classic);
 }
 
 #[test]
