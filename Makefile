@@ -127,7 +127,7 @@ OPTIMISED := $(shell test 0$(N) -ge 1000 && echo --release)
 sim-cluster: export CARGO_PROFILE_RELEASE_DEBUG_ASSERTIONS = true
 sim-cluster: export CARGO_PROFILE_RELEASE_LTO = off
 sim-cluster: export CARGO_PROFILE_RELEASE_CODEGEN_UNITS = 4
-sim-cluster: ## three to five simulated brokers under every kind of fault: make sim-cluster N=1000 SEED=7; MOVES=1, TRANSACTIONS=1, QUEUES=1, TIERING=1 and MIRRORS=1 add those, and MIXED=1 all of them
+sim-cluster: ## three to five simulated brokers under every kind of fault: make sim-cluster N=1000 SEED=7; MOVES=1, TRANSACTIONS=1, QUEUES=1, TIERING=1 and MIRRORS=1 add those, and MIXED=1 all of them; VALIDATION=1 validates schemas
 	$(TEST) $(OPTIMISED) --test sim -- --include-ignored --nocapture --exact random::histories
 
 sim-seed: ## find a simulated history that reveals a planted defect: make sim-seed DEFECT=KeepSessions

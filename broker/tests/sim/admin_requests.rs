@@ -91,6 +91,9 @@ impl World {
             if self.is_kept_for_queue(partition.at()) || self.is_kept_for_mirror(partition.at()) {
                 continue;
             }
+            if self.is_kept_for_validation(partition.at()) {
+                continue;
+            }
             let end = self.deletable_end(partition.at()).unwrap_or(partition.high_watermark());
             let before = choose_start(&mut self.rng, end);
             if partition.settings().tiering.is_some() || partition.head().is_some() {

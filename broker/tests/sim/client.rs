@@ -14,6 +14,7 @@ use crate::producer::Producer;
 use crate::queues::Worker;
 use crate::schemas::Registrar;
 use crate::transactions::{CommittedReader, Copier};
+use crate::validation::Writer;
 
 /// Time without an answer after which another broker is asked.
 const ANSWER_TIMEOUT: Duration = Duration::from_millis(500);
@@ -111,6 +112,7 @@ pub enum Role {
     CommittedReader(CommittedReader),
     Worker(Box<Worker>),
     Registrar(Registrar),
+    Writer(Writer),
     /// A copier of a mirror, or a client that has moved with it.
     Tasks(Tasks),
     /// Keeps the responses to the requests that a script sends.
@@ -137,6 +139,7 @@ impl Client {
             Role::CommittedReader(reader) => reader.run(now, &mut self.leaders, rng),
             Role::Worker(worker) => worker.run(now, &mut self.leaders, rng),
             Role::Registrar(registrar) => registrar.run(now, &mut self.leaders, rng),
+            Role::Writer(writer) => writer.run(now, &mut self.leaders, rng),
             Role::Tasks(tasks) => tasks.run(now, &mut self.leaders),
             Role::Scripted(_) => Vec::new(),
         };
@@ -158,6 +161,7 @@ impl Client {
                     Role::CommittedReader(it) => it.served(number, &served, leaders),
                     Role::Worker(it) => it.served(number, &served, now, leaders, rng),
                     Role::Registrar(it) => it.served(number, &served, leaders),
+                    Role::Writer(it) => it.served(number, &served, leaders),
                     Role::Tasks(it) => it.served(number, &served),
                     Role::Scripted(responses) => return responses.push((number, served)),
                 };
@@ -176,6 +180,7 @@ impl Client {
                         Role::CommittedReader(reader) => reader.disconnected(),
                         Role::Worker(worker) => worker.disconnected(),
                         Role::Registrar(registrar) => registrar.disconnected(),
+                        Role::Writer(writer) => writer.disconnected(),
                         Role::Tasks(tasks) => tasks.disconnected(),
                         Role::Scripted(_) => {}
                     }

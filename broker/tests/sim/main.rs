@@ -11,7 +11,7 @@
 //! run coordinators (`transactions`), run a queue (`queues`), have tiered topics (`tiering`), copy
 //! another cluster (`mirrors`), or combine some of these. `mixed` histories have all of them, and a
 //! schema registry (`schemas`). In any history, an operator may delete and restore topics
-//! (`trash`).
+//! (`trash`). Other histories have a topic that demands registered schemas (`validation`).
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,
@@ -65,5 +65,6 @@ mod topic;
 mod totals;
 mod transactions;
 mod trash;
+mod validation;
 mod voting;
 mod world;

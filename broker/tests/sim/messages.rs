@@ -11,6 +11,7 @@ use thalweg_broker::replication::{
 use thalweg_migration::plan::{TargetAnswer, TargetRequest};
 use thalweg_protocol::{BrokerId, ErrorCode, LeaderEpoch, Offset, TopicPartition};
 use thalweg_queues::{self as queues, Letters};
+use thalweg_registry::validation::{Listings, Question};
 
 use crate::schemas::RegistryCall;
 use crate::transactions::{Body, Call, Reply};
@@ -97,6 +98,8 @@ pub enum ClientRequest {
         request: TargetRequest,
     },
     Registry(RegistryCall),
+    /// From a broker with a validated topic to the leader of `_schemas`.
+    ListSchemas(Vec<Question>),
 }
 
 impl ClientRequest {
@@ -130,6 +133,7 @@ pub enum ClientResponse {
     Mirror(TargetAnswer),
     /// With the end of the log that the registry had replayed.
     Registry(thalweg_registry::Response, Offset),
+    Schemas(Listings),
     Failed(ErrorCode),
 }
 

@@ -18,7 +18,7 @@ use thalweg_protocol::{TopicId, TopicPartition};
 
 use crate::client::Role;
 use crate::producer::{Producer, Workload};
-use crate::schemas::Registrar;
+use crate::schemas::{EVENT_SUBJECTS, Registrar, SubjectPair};
 use crate::topic::TopicPlan;
 use crate::totals::Occurrence;
 use crate::world::World;
@@ -46,18 +46,23 @@ impl World {
         let mut roles = self.transaction_roles();
         roles.extend(self.begin_mirror(mirror.clone())?);
         let single = TopicPlan { partitions: 1, ..mirror };
-        roles.extend(self.begin_registry(single.clone())?);
+        roles.extend(self.begin_registry(single.clone(), EVENT_SUBJECTS)?);
         if self.theme.may_lose() {
             roles.push(self.begin_lossy(&single)?);
         }
         Ok(roles)
     }
 
-    fn begin_registry(&mut self, plan: TopicPlan) -> Result<[Role; 2], String> {
+    /// Creates `_schemas`, and returns two clients that change these subjects.
+    pub fn begin_registry(
+        &mut self,
+        plan: TopicPlan,
+        subjects: SubjectPair,
+    ) -> Result<[Role; 2], String> {
         let mut topic = plan.compacted().request(SCHEMAS_TOPIC);
         topic.configs.push((SCHEMA_REGISTRY.to_owned(), "true".to_owned()));
         let at = self.add_topic(topic)?;
-        Ok([at; 2].map(|at| Role::Registrar(Registrar::new(at))))
+        Ok([at; 2].map(|at| Role::Registrar(Registrar::new(at, subjects))))
     }
 
     fn begin_lossy(&mut self, plan: &TopicPlan) -> Result<Role, String> {

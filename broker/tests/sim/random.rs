@@ -130,6 +130,11 @@ fn assert_not_vacuous(totals: &Totals, setup: Setup) {
     if setup.has_trash {
         totals.assert_trash(count >= ALL_PURGES);
     }
+    if setup.has_validation {
+        use Occurrence::{KnownSchemaInOutage, UncheckedBatch, UnknownSchema, ValidBatch};
+        let expected = [ValidBatch, UnknownSchema, UncheckedBatch, KnownSchemaInOutage];
+        return totals.assert_occurred(&expected);
+    }
     if setup.is_mixed {
         return totals.assert_mixed(count >= ALL_MIXED);
     }
@@ -200,6 +205,18 @@ fn mirror_follows_a_log_start_inside_a_batch() {
     for seed in [1267, 2416] {
         run(seed..seed + 1, Setup::default().with_mirror());
     }
+}
+
+#[test]
+fn few_histories_with_validation() {
+    run(0..3, Setup::validating())
+        .assert_occurred(&[Occurrence::ValidBatch, Occurrence::UnknownSchema]);
+}
+
+#[test]
+#[ignore = "slow: tries many cases"]
+fn histories_with_validation() {
+    run(ROUND..2 * ROUND, Setup::validating());
 }
 
 #[test]

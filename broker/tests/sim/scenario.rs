@@ -82,6 +82,9 @@ impl World {
         if setup.has_tiering {
             roles.extend(self.begin_tiering(&roles)?);
         }
+        if setup.has_validation {
+            roles.extend(self.begin_validation()?);
+        }
         if setup.has_trash {
             roles.push(self.begin_trash()?);
         }
@@ -180,6 +183,7 @@ impl World {
                 Role::Copier(copier) => copier.calm_from = self.now,
                 Role::Worker(worker) => worker.calm_down(self.now),
                 Role::Registrar(registrar) => registrar.until = self.now,
+                Role::Writer(writer) => writer.until = self.now,
                 _ => {}
             }
         }
@@ -203,6 +207,7 @@ impl World {
         self.judge_transactions()?;
         self.judge_migration()?;
         self.judge_queue()?;
+        self.check_stored_schemas()?;
         self.judge_tiering()
     }
 
@@ -222,7 +227,7 @@ impl World {
             Role::Registrar(Registrar { at, listed_end, .. }) => {
                 listed_end.is_some_and(|end| read_to(*at, u64::try_from(end.get()).unwrap()))
             }
-            Role::Worker(_) | Role::Tasks(_) | Role::Scripted(_) => true,
+            Role::Worker(_) | Role::Writer(_) | Role::Tasks(_) | Role::Scripted(_) => true,
         };
         image.live_brokers().count() == self.members().count()
             && self.machines.iter().all(|it| it.presence != Presence::Awaited)

@@ -25,6 +25,8 @@ pub struct Setup {
     pub is_mixed: bool,
     /// Whether an operator deletes, restores and purges topics.
     pub has_trash: bool,
+    /// Whether a further topic demands the schemas of a registry. Combines with no other feature.
+    pub has_validation: bool,
     pub driver_defect: Option<DriverDefect>,
 }
 
@@ -44,6 +46,10 @@ impl Setup {
         setup.with_moves().with_transactions().with_queue().with_tiering().with_mirror()
     }
 
+    pub fn validating() -> Self {
+        Self { has_validation: true, ..Self::default() }
+    }
+
     /// Each feature with the environment variable that switches it on.
     fn flags(&mut self) -> [(&'static str, &mut bool); 5] {
         [
@@ -59,6 +65,9 @@ impl Setup {
     pub fn from_environment() -> Self {
         let is_set = |variable| std::env::var_os(variable).is_some_and(|it| !it.is_empty());
         let has_trash = !is_set("NO_TRASH");
+        if is_set("VALIDATION") {
+            return Self::validating();
+        }
         if is_set("MIXED") {
             return Self { has_trash, ..Self::mixed() };
         }
@@ -116,7 +125,8 @@ impl Setup {
 
     pub fn theme_of(self, seed: u64) -> Theme {
         let theme = Theme::of_seed(seed);
-        let is_limited = (self.has_transactions || self.has_mirror) && !self.is_mixed;
+        let needs_records = self.has_transactions || self.has_mirror || self.has_validation;
+        let is_limited = needs_records && !self.is_mixed;
         self.theme.unwrap_or(if is_limited { theme.for_transactions() } else { theme })
     }
 
@@ -126,6 +136,8 @@ impl Setup {
         words.extend(self.theme.map(|theme| format!("THEME={theme:?}")));
         if self.is_mixed {
             words.push("MIXED=1".to_owned());
+        } else if self.has_validation {
+            words.push("VALIDATION=1".to_owned());
         } else {
             let set = self.flags().into_iter().filter(|(_, flag)| **flag);
             words.extend(set.map(|(variable, _)| format!("{variable}=1")));

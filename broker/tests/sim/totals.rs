@@ -157,6 +157,14 @@ pub enum Occurrence {
     MovedCompactedLog,
     MovedShard,
     MovedRegistry,
+    /// A validated topic has acknowledged a batch.
+    ValidBatch,
+    /// A validated topic has refused a batch whose schema its subject lacks.
+    UnknownSchema,
+    /// A batch was refused for now, because the registry did not answer.
+    UncheckedBatch,
+    /// A batch has passed while the registry did not answer.
+    KnownSchemaInOutage,
     TrashedTopic,
     RestoredTopic,
     /// A restore has renamed a newer topic of the same name.

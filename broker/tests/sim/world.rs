@@ -179,6 +179,7 @@ impl World {
         let may_lose = (is_asked || rng.u8(..8) == 0 || setup.has_tiering && rng.u8(..4) == 0)
             && !theme.needs_spare_copies()
             && !setup.has_transactions
+            && !setup.has_validation
             && !setup.has_mirror;
         // With moves, brokers without a vote take the places of voters that leave.
         let voters = if count == 5 && moves.is_none() && rng.bool() { 5 } else { 3 };
@@ -420,6 +421,7 @@ impl World {
                 outbox = client.run(now, brokers, &mut self.rng);
                 self.note_polls(index);
                 self.check_registrar(index)?;
+                self.check_writer(index)?;
             }
             Node::Broker(index) => {
                 let ports = self.ports(node);

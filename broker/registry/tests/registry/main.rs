@@ -27,3 +27,4 @@ mod routes;
 mod shares;
 mod site;
 mod takeovers;
+mod validation;

@@ -20,7 +20,8 @@
 //! | `tiering`, `remote_reads` | `tiering/driver/`, `tiering/remote_reads.rs` and the cache; only in histories with tiered topics | `Uploads`, `LogStarts`, `CatalogWriter`, `sweep`, `Objects` |
 //! | `mirroring` | `api/mirrors/`, and the handler of deletions; only in histories with a mirror | `Partition` |
 //! | `purging` | `Purger`; only in histories that use the trash | `measure_trash`, `due_purges` |
-//! | `registry` | `coordinator/registry/` and `api/registry/`; only in mixed histories | `Registry`, `handle`, `Partition::append_at` |
+//! | `registry` | `coordinator/registry/` and `api/registry/`; only in mixed histories, and with a validated topic | `Registry`, `handle`, `Partition::append_at` |
+//! | `validation` | `api/validation/` and `api/registry/listing.rs`; only in histories with a validated topic | `Survey`, `KnownSchemas`, `Listings` |
 //!
 //! These are substitutes, so the histories prove nothing about the product's code for them:
 //!
@@ -70,6 +71,7 @@ mod shard;
 mod stale_reply;
 mod submissions;
 mod tiering;
+mod validation;
 
 pub use balancing::BALANCER;
 pub use coordinator::commit_of;

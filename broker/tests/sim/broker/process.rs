@@ -17,6 +17,7 @@ use thalweg_broker::config::BrokerConfig;
 use thalweg_broker::metrics::Metrics;
 use thalweg_broker::partition::Follower;
 use thalweg_broker::replication::{AfterRestart, directory_trouble, isr_changes, measure_usage};
+use thalweg_protocol::native::SCHEMAS_TOPIC;
 use thalweg_protocol::{
     BrokerEpoch, BrokerId, ClusterId, ErrorCode, TimestampMs, TopicId, TopicPartition,
 };
@@ -317,7 +318,7 @@ impl Process {
     fn surroundings(&self) -> Option<Surroundings> {
         let image = self.core.image();
         let now = self.clock.now();
-        image.topic_named(OFFSETS_TOPIC)?;
+        image.topic_named(OFFSETS_TOPIC).or_else(|| image.topic_named(SCHEMAS_TOPIC))?;
         Some(Surroundings {
             table: Arc::clone(&self.replicas.as_ref()?.table),
             metadata_confirmed: self.membership.lease.confirmed(image.index()),
@@ -343,8 +344,25 @@ impl Process {
         {
             let refusal = ClientResponse::Failed(ErrorCode::UnknownTopic);
             context.send(Outgoing::Response(from, Message::ClientResponse(*number, refusal)));
-        } else {
+        } else if let Some(message) = self.pass_validation(from, message, context) {
             self.handle(from, message, context);
+        }
+    }
+
+    /// Returns the message, unless the validation of schemas handles it.
+    fn pass_validation(
+        &mut self,
+        from: Address,
+        message: Message,
+        context: &mut ProcessContext<'_>,
+    ) -> Option<Message> {
+        match self.surroundings().zip(self.replicas.as_mut()) {
+            Some((broker, it)) => it.receive_for_validation(from, message, &broker, context),
+            // This broker does not know `_schemas` yet, or has no logs.
+            None if matches!(message, Message::ClientRequest(_, ClientRequest::ListSchemas(_))) => {
+                None
+            }
+            None => Some(message),
         }
     }
 
@@ -572,6 +590,7 @@ impl Process {
             replicas.coordinator.run(&broker, context);
             replicas.queue.run(&broker, context);
             replicas.registry.run(&broker, context);
+            replicas.run_validation(&broker, &self.clock, context);
             let raises = replicas.mirroring.run(&broker, &replicas.serving.sessions, context);
             // The flusher must see the records that the coordinator has appended.
             replicas.sync(now, context.speed, context.rng);

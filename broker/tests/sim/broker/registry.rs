@@ -9,6 +9,7 @@ use thalweg_broker::partition::Partition;
 use thalweg_protocol::batch::{BatchBuilder, BatchHeader, BatchReader, Compression};
 use thalweg_protocol::native::SCHEMAS_TOPIC;
 use thalweg_protocol::{ErrorCode, LeaderEpoch};
+use thalweg_registry::validation::{Listings, Question};
 use thalweg_registry::{Call, Caller, Change, Facts, Need, Registry, Response, Step, handle};
 use thalweg_storage::CheckedBatch;
 
@@ -65,6 +66,23 @@ pub struct RegistryDriver {
 impl RegistryDriver {
     pub fn receive(&mut self, from: Requester, call: RegistryCall, now: Monotonic) {
         self.pending.push(Pending { from, call, until: now.plus(WAIT_MAX), appended: None });
+    }
+
+    /// `None` unless this broker leads `_schemas`, and has replayed all its committed records.
+    pub fn list(
+        &mut self,
+        questions: &[Question],
+        broker: &Surroundings,
+        totals: &mut Totals,
+    ) -> Option<Listings> {
+        self.led.take_if(|led| led.partition.check_leads(led.epoch).is_err());
+        if self.led.is_none() {
+            self.led = Led::new(broker);
+        }
+        let led = self.led.as_mut()?;
+        let topic = led.partition.at().topic;
+        let is_loaded = led.catch_up(totals);
+        is_loaded.then(|| Listings::of(&led.registry, topic, led.epoch, false, questions))
     }
 
     /// Advances each call as far as it can.

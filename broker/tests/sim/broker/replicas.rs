@@ -25,6 +25,7 @@ use super::mirroring::Mirroring;
 use super::queue::QueueDriver;
 use super::registry::RegistryDriver;
 use super::serving::Serving;
+use super::validation::ValidationDriver;
 use crate::machine::DiskSpeed;
 
 const TICK: Duration = Duration::from_millis(100);
@@ -91,6 +92,7 @@ pub struct Replicas {
     pub queue: QueueDriver,
     pub mirroring: Mirroring,
     pub registry: RegistryDriver,
+    pub validation: ValidationDriver,
     /// The number of attempts to repair each damaged log.
     pub repair_attempts: BTreeMap<TopicPartition, u32>,
     /// The shards that were led here at the last check. The next check reads the last high
@@ -153,6 +155,7 @@ impl Replicas {
             queue: QueueDriver::default(),
             mirroring: Mirroring::default(),
             registry: RegistryDriver::default(),
+            validation: ValidationDriver::default(),
             table,
             proposals,
             repair_attempts: BTreeMap::new(),

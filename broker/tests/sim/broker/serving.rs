@@ -139,6 +139,7 @@ impl Serving {
             | ClientRequest::Receive(_)
             | ClientRequest::AppendLetters { .. }
             | ClientRequest::Mirror { .. }
+            | ClientRequest::ListSchemas(_)
             | ClientRequest::Registry(_) => {
                 unreachable!("other parts serve these calls")
             }

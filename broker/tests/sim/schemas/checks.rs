@@ -29,6 +29,7 @@ impl World {
                     format!("{version:?} is confirmed, but not committed")
                 })?;
                 self.totals.note(Occurrence::RegisteredSchema, 1);
+                self.tell_writers(version, end);
             }
             (RegistryCall::DeleteLatest { is_permanent, .. }, 200) => {
                 self.totals.note(Occurrence::RemovedSchema, is_permanent.into());

@@ -7,7 +7,7 @@ use serde_json::json;
 use thalweg_protocol::{Offset, TopicPartition};
 use thalweg_registry::Response;
 
-use super::version::SUBJECTS;
+use super::version::SubjectPair;
 use crate::client::{AddressedRequest, Leaders};
 use crate::messages::{ClientRequest, ClientResponse};
 
@@ -28,8 +28,8 @@ pub enum RegistryCall {
 }
 
 impl RegistryCall {
-    fn choose(rng: &mut Rng) -> Self {
-        let subject = rng.choice(SUBJECTS).unwrap();
+    fn choose(subjects: SubjectPair, rng: &mut Rng) -> Self {
+        let subject = rng.choice(subjects).unwrap();
         match rng.u8(..8) {
             0..4 => Self::Register { subject, schema: rng.u8(..SCHEMAS) },
             4..7 => Self::DeleteLatest { subject, is_permanent: rng.bool() },
@@ -58,6 +58,7 @@ impl RegistryCall {
 #[derive(Debug)]
 pub struct Registrar {
     pub at: TopicPartition,
+    subjects: SubjectPair,
     /// The client only lists versions after this time.
     pub until: Duration,
     /// The end of the log that the last list has shown.
@@ -72,9 +73,10 @@ pub struct Registrar {
 }
 
 impl Registrar {
-    pub fn new(at: TopicPartition) -> Self {
+    pub fn new(at: TopicPartition, subjects: SubjectPair) -> Self {
         Self {
             at,
+            subjects,
             until: Duration::MAX,
             listed_end: None,
             answered: None,
@@ -100,7 +102,11 @@ impl Registrar {
         self.calls += 1;
         let pause_ms_max = if self.calls < SLOW_AFTER_CALLS { 800 } else { 3_000 };
         self.next = now + Duration::from_millis(rng.u64(..pause_ms_max));
-        let call = if now < self.until { RegistryCall::choose(rng) } else { RegistryCall::List };
+        let call = if now < self.until {
+            RegistryCall::choose(self.subjects, rng)
+        } else {
+            RegistryCall::List
+        };
         let number = leaders.next_number();
         self.sent = Some((number, now + ANSWER_TIMEOUT, call));
         vec![(leader, number, ClientRequest::Registry(call))]

@@ -2,7 +2,15 @@
 
 use serde_json::Value;
 
-pub const SUBJECTS: [&str; 2] = ["events-key", "events-value"];
+/// The subjects of a topic's keys and values.
+pub type SubjectPair = [&'static str; 2];
+
+pub const EVENT_SUBJECTS: SubjectPair = ["events-key", "events-value"];
+pub const ORDER_SUBJECTS: SubjectPair = ["orders-key", "orders-value"];
+
+/// In the order in which the registry lists them.
+const SUBJECTS: [&str; 4] =
+    [EVENT_SUBJECTS[0], EVENT_SUBJECTS[1], ORDER_SUBJECTS[0], ORDER_SUBJECTS[1]];
 
 /// The index of a subject, and the number of a version.
 pub type Slot = (usize, i64);
@@ -23,6 +31,10 @@ pub struct Content {
 }
 
 impl Version {
+    pub const fn subject(self) -> &'static str {
+        SUBJECTS[self.slot.0]
+    }
+
     /// `None` if the record of `_schemas` is about something else.
     pub fn of_record(key: &[u8], value: Option<&[u8]>) -> Option<Self> {
         let parse = |bytes| serde_json::from_slice::<Value>(bytes).unwrap();
