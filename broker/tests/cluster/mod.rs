@@ -26,4 +26,5 @@ mod removal;
 mod slow;
 mod transactions;
 mod upgrade;
+mod validation;
 mod voters;

@@ -41,3 +41,4 @@ mod topic_ids;
 mod transactions;
 mod unusual_groups;
 mod usage;
+mod validation;

@@ -33,4 +33,5 @@ mod topics;
 mod transactions;
 mod trash;
 mod upkeep;
+mod validation;
 mod waiting_fetch;

@@ -2,4 +2,5 @@
 
 pub mod copier;
 pub mod metadata;
+pub mod schemas;
 pub mod trash;

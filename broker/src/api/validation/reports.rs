@@ -143,3 +143,55 @@ impl Reports {
 fn shortened(name: &str) -> &str {
     &name[..name.floor_char_boundary(NAME_BYTES_MAX)]
 }
+
+#[cfg(test)]
+mod tests {
+    use thalweg_protocol::batch::{HeadersRef, RecordVisitor};
+    use thalweg_registry::validation::{KnownSchemas, Subjects, Survey};
+
+    use super::*;
+    use crate::auth::Principal;
+    use crate::base::ManualClock;
+
+    fn finding() -> Finding {
+        let mut survey = Survey::new(None, Some(Subjects::All));
+        survey.visit(0, None, Some(b"text"), HeadersRef::default());
+        survey.finish(1);
+        let mut known = KnownSchemas::default();
+        known.judge(&survey, known.arrival()).findings.remove(0)
+    }
+
+    fn note(reports: &Reports, client_id: &str) {
+        let client = &Identity::new(Principal::Anonymous, [127, 0, 0, 1].into(), client_id);
+        let finding = &finding();
+        reports.note(&Report {
+            topic: TopicId::NONE,
+            client,
+            finding,
+            is_refused: true,
+            message: "",
+        });
+    }
+
+    fn clients(reports: &Reports) -> BTreeMap<String, u64> {
+        let entries = reports.list(|_| Some("orders".to_owned())).into_iter();
+        entries.map(|entry| (entry.client_name, entry.records)).collect()
+    }
+
+    #[test]
+    fn silent_clients_make_room_and_expire() {
+        let clock = Arc::new(ManualClock::new(TimestampMs::new(0)));
+        let reports = Reports::new(Arc::<ManualClock>::clone(&clock));
+        note(&reports, "steady");
+        note(&reports, "silent");
+        clock.advance(Duration::from_secs(1));
+        note(&reports, "steady");
+        (1..ENTRIES_MAX).for_each(|number| note(&reports, &format!("client-{number}")));
+        let kept = clients(&reports);
+        assert_eq!((kept.len(), kept.get("steady"), kept.get("silent")), (1_000, Some(&2), None));
+
+        clock.advance(KEPT_FOR);
+        note(&reports, "steady");
+        assert_eq!(clients(&reports), [("steady".to_owned(), 1)].into());
+    }
+}
