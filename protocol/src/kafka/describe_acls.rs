@@ -43,4 +43,6 @@ message! {
 impl Request for DescribeAclsRequest {
     const API: ApiKey = ApiKey::DescribeAcls;
     type Response = DescribeAclsResponse;
+    // kafka-go sends the empty list of tagged fields twice, which Kafka ignores.
+    const EXTRA_BYTES_MAX: usize = 1;
 }

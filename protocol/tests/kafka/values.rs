@@ -4,6 +4,7 @@ use bytes::Bytes;
 use thalweg_protocol::codec::{DecodeError, Reader, Writer};
 use thalweg_protocol::kafka::alter_user_scram_credentials::AlterUserScramCredentialsRequest;
 use thalweg_protocol::kafka::api_versions::{ApiVersionsRequest, ApiVersionsResponse};
+use thalweg_protocol::kafka::describe_acls::DescribeAclsRequest;
 use thalweg_protocol::kafka::describe_share_group_offsets::{
     DescribeShareGroupOffsetsRequest, DescribedSharePartition,
 };
@@ -224,4 +225,12 @@ fn change_of_users_may_end_with_the_byte_of_librdkafka() {
     let reader = Reader::new(body).in_version(0).in_flexible(true);
     let request: AlterUserScramCredentialsRequest = decode_request(reader).unwrap();
     assert_eq!(request.deletions[0].name, "u");
+}
+
+#[test]
+fn filter_of_acls_may_end_with_the_byte_of_kafka_go() {
+    let body = Bytes::from_static(&[2, 2, b't', 3, 0, 0, 3, 3, 0, 0]);
+    let reader = Reader::new(body).in_version(3).in_flexible(true);
+    let request: DescribeAclsRequest = decode_request(reader).unwrap();
+    assert_eq!(request.resource_name_filter.as_deref(), Some("t"));
 }
