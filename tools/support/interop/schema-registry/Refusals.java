@@ -49,7 +49,10 @@ public class Refusals {
     private static void send(KafkaProducer<String, byte[]> producer, int... numbers) throws InterruptedException {
         Map<Integer, Future<RecordMetadata>> results = new LinkedHashMap<>();
         for (int number : numbers) {
-            results.put(number, producer.send(record(number)));
+            var record = record(number);
+            // Even with `batch.size=0`, a batch has room for a second record of a few bytes.
+            record.headers().add("padding", new byte[200]);
+            results.put(number, producer.send(record));
         }
         producer.flush();
         for (var result : results.entrySet()) {

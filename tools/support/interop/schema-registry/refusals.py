@@ -4,7 +4,7 @@ refusals.py THALWEG BROKERS JAVA_COMMAND...
 
 Each producer is a program with the arguments `BROKERS TOPIC`, which prints the outcome of each of
 its numbered records. An invalid record has neither a schema nor a key, so Kafka refuses it in a
-compacted topic, with INVALID_RECORD. A validated topic must give the same outcomes as such a topic.
+compacted topic, with INVALID_RECORD. A validated topic must give the same outcomes.
 """
 
 import json
@@ -17,9 +17,12 @@ PROGRAMS = {
     "java": [*JAVA, str(Path(__file__).with_name("Refusals.java"))],
     "librdkafka": [sys.executable, str(Path(__file__).with_name("refused_producer.py"))],
 }
-SETTINGS = {
-    "validated": "confluent.value.schema.validation=true",
-    "compacted": "cleanup.policy=compact",
+# The lines other than `NUMBER stored` that the programs print with Kafka 4.3.1.
+OF_KAFKA = {
+    "java": "1 KafkaException, 2 InvalidRecordException, 3 KafkaException, "
+    "10 InvalidRecordException, 21 InvalidRecordException, aborted, committed",
+    "librdkafka": "1 INVALID_RECORD, 2 INVALID_RECORD, 3 INVALID_RECORD, 10 INVALID_RECORD, "
+    "21 INVALID_RECORD, aborted, 22 _PURGE_QUEUE, aborted, committed",
 }
 # Records 2, 10 and 21 are invalid. 1 and 3 share the batch of 2, and 20 the transaction of 21.
 COMMITTED = [0, *range(4, 10), *range(11, 20), 22]
@@ -36,21 +39,21 @@ def thalweg(words: str, input: str = "") -> str:
     return run([THALWEG, *words.split(), "--broker", BROKERS, "--output", "json"], input)
 
 
-def outcomes(client: str, kind: str) -> list[str]:
-    topic = f"{client}-{kind}"
-    thalweg(f"topic create {topic} -p 1 -c {SETTINGS[kind]}")
+def check(client: str) -> None:
+    topic = client
+    thalweg(f"topic create {topic} -p 1 -c confluent.value.schema.validation=true")
     if json.loads(thalweg(f"schema add {topic}-value - --format avro", '"int"'))["id"] != 1:
         sys.exit('the producers need the id 1 for the schema "int"')
     lines = run([*PROGRAMS[client], BROKERS, topic]).splitlines()
+    outcomes = ", ".join(line for line in lines if not line.endswith(" stored"))
+    if outcomes != OF_KAFKA[client]:
+        sys.exit(f"{client}: expected {OF_KAFKA[client]}; found {outcomes}")
     read = thalweg(f"consume {topic} --follow --count {len(COMMITTED)} --deadline 1m")
     keys = [json.loads(line)["key"] for line in read.splitlines()]
     if keys != [str(number) for number in COMMITTED]:
-        sys.exit(f"{topic} has the keys {keys}, after these outcomes: {lines}")
-    return lines
+        sys.exit(f"{client}: expected the keys {COMMITTED}; found {keys}")
+    print(f"{client} continues as on Kafka: {outcomes}")
 
 
 for client in PROGRAMS:
-    validated, compacted = (outcomes(client, kind) for kind in SETTINGS)
-    if validated != compacted:
-        sys.exit(f"{client}: the outcomes differ:\n{validated}\n{compacted}")
-    print(f"{client}: {', '.join(line for line in validated if not line.endswith(' stored'))}")
+    check(client)

@@ -37,18 +37,21 @@ def send(producer: Any, numbers: Iterable[int]) -> None:
         print(number, outcome)
 
 
-def transact(producer: Any, numbers: list[int]) -> None:
+def transact(producer: Any, numbers: list[int]) -> bool:
+    """Returns whether the transaction is committed."""
     producer.begin_transaction()
     for number in numbers:
         send(producer, [number])
     try:
         producer.commit_transaction(60)
-        print("committed")
     except kafka.KafkaException as exception:
         if not exception.args[0].txn_requires_abort():
             raise
         producer.abort_transaction(60)
         print("aborted")
+        return False
+    print("committed")
+    return True
 
 
 batching = producer({"linger.ms": 10_000})
@@ -59,4 +62,6 @@ send(producer({"batch.num.messages": 1}), range(5, 20))
 transactional = producer({"transactional.id": TOPIC})
 transactional.init_transactions(60)
 transact(transactional, [20, 21])
-transact(transactional, [22])
+# As on Kafka, the next transaction fails, too, because librdkafka has skipped a sequence number.
+if not transact(transactional, [22]):
+    transact(transactional, [22])
