@@ -6,7 +6,8 @@ use futures_util::future::BoxFuture;
 use schemars::JsonSchema;
 use serde::Serialize;
 use thalweg_client::{
-    Admin, AssignedTopic, DescribedGroup, DescribedMember, DescribedOffset, ErrorCode,
+    Admin, AssignedTopic, DescribedGroup, DescribedMember, DescribedOffset, DescribedTopicOffsets,
+    ErrorCode,
 };
 use tokio::time::timeout;
 
@@ -41,7 +42,7 @@ impl Inspected {
             let is_former = self.diagnosed.former_topics.contains(&topic.name);
             for offset in &topic.partitions {
                 let figures = if is_former { None } else { followed.next() };
-                partitions.push(shown_partition(&topic.name, offset, figures));
+                partitions.push(shown_partition(topic, offset, figures));
             }
         }
         partitions
@@ -230,13 +231,13 @@ fn shown_topic(topic: AssignedTopic) -> TopicPartitions {
 
 /// `followed` is `None` in a former topic.
 fn shown_partition(
-    topic: &str,
+    topic: &DescribedTopicOffsets,
     it: &DescribedOffset,
     followed: Option<&Followed>,
 ) -> GroupPartition {
     let known = |number: i64| (number >= 0).then_some(number);
     GroupPartition {
-        topic: topic.to_owned(),
+        topic: topic.name.clone(),
         is_former: followed.is_none(),
         partition: it.partition.get(),
         committed: known(it.committed.get()),
@@ -247,7 +248,10 @@ fn shown_partition(
         lag_ms: known(it.lag_ms),
         queue: followed.and_then(|followed| followed.queue),
         queue_findings: followed.and_then(|followed| followed.queue_findings),
-        findings: followed.map(|followed| followed.findings.clone()).unwrap_or_default(),
+        findings: match followed {
+            Some(followed) => followed.findings.clone(),
+            None => Findings::of_former_topic(topic, it),
+        },
         owner: (!it.owner.is_empty()).then(|| it.owner.clone()),
         committed_at: known(it.commit_time.get()),
         metadata: it.metadata.clone(),

@@ -300,6 +300,11 @@ fn behind_transaction(queue: &QueuePartition, offset: &DescribedOffset, holds: &
 }
 
 impl Findings {
+    /// The findings that the offsets alone show. No transaction holds up a topic that nobody reads.
+    pub(crate) fn of_former_topic(topic: &DescribedTopicOffsets, offset: &DescribedOffset) -> Self {
+        Self::of(topic, offset, None, &Holds::default(), false)
+    }
+
     fn of(
         topic: &DescribedTopicOffsets,
         it: &DescribedOffset,

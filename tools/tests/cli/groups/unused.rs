@@ -63,6 +63,7 @@ fn former_topic_is_shown_but_is_no_lag() {
         assert_eq!(group["lag_records"], 0);
     }
     assert_eq!(described["partitions"][0]["is_former"], true);
+    assert_eq!(described["partitions"][0]["deleted_records"], 1);
     assert_eq!(described["partitions"][1]["is_former"], false);
     assert!(run(&broker, "group describe app").good().stdout.contains("The lag leaves out v1"));
     assert!(run(&broker, "group describe app --export -").good().stdout.contains("v1,0,0"));
