@@ -116,7 +116,7 @@ impl Partition {
 
     /// Counts keys or values that have not passed the [validation](Self::validation).
     pub fn count_invalid(&self, reason: &str, records: u64) {
-        self.traffic.invalid_records.get(&[reason]).increment(records);
+        self.naming.load().traffic.invalid_records.get(&[reason]).increment(records);
     }
 
     /// Validates a producer's batch. Takes no lock; the bytes are still in the CPU's cache.
