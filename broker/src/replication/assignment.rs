@@ -481,7 +481,7 @@ impl Assignment {
 
     fn naming(&self, topic: &Topic, at: TopicPartition) -> Naming {
         if topic.is_trashed() {
-            return Naming::without_series(&topic.name);
+            return Naming::in_trash(&topic.name, topic.public_name());
         }
         Naming::new(&topic.name, at.partition, &self.options.metrics)
     }

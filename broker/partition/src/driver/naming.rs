@@ -9,6 +9,8 @@ use thalweg_protocol::{PartitionIndex, TopicName};
 #[derive(Debug)]
 pub struct Naming {
     pub(crate) topic: TopicName,
+    /// The same name, or the former name of a topic in the trash.
+    pub(crate) public_name: TopicName,
     pub(crate) traffic: TopicSeries,
     pub(crate) figures: Option<PartitionMetrics>,
 }
@@ -17,13 +19,19 @@ impl Naming {
     pub fn new(topic: &TopicName, partition: PartitionIndex, metrics: &Metrics) -> Self {
         Self {
             topic: topic.clone(),
+            public_name: topic.clone(),
             traffic: metrics.topic(topic),
             figures: Some(metrics.partition(topic, partition)),
         }
     }
 
-    /// For a topic in the trash. The number of series is limited, and live topics need them.
-    pub fn without_series(topic: &TopicName) -> Self {
-        Self { topic: topic.clone(), traffic: TopicSeries::unlisted(), figures: None }
+    /// A topic in the trash has no series: their number is limited, and live topics need them.
+    pub fn in_trash(topic: &TopicName, former_name: &TopicName) -> Self {
+        Self {
+            topic: topic.clone(),
+            public_name: former_name.clone(),
+            traffic: TopicSeries::unlisted(),
+            figures: None,
+        }
     }
 }

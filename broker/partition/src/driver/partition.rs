@@ -175,6 +175,12 @@ impl Partition {
         self.naming.load().topic.clone()
     }
 
+    /// The name by which clients know its topic. They may use a restored topic before the replica
+    /// is renamed.
+    pub fn public_name(&self) -> TopicName {
+        self.naming.load().public_name.clone()
+    }
+
     /// Whether its topic has this name.
     pub fn is_of(&self, topic: &str) -> bool {
         self.naming.load().topic.as_str() == topic

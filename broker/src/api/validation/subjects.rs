@@ -25,7 +25,7 @@ fn subjects(topic: &TopicName, validation: SchemaValidation) -> [Option<Subjects
 /// An empty survey for a batch; `None` unless the topic is validated.
 pub(in crate::api) fn survey_for(partition: &Partition) -> Option<Survey> {
     let validation = partition.validation()?;
-    let [of_keys, of_values] = subjects(&partition.topic(), validation);
+    let [of_keys, of_values] = subjects(&partition.public_name(), validation);
     Some(Survey::new(of_keys, of_values))
 }
 

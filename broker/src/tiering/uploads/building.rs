@@ -94,7 +94,7 @@ impl BuildOrder {
     pub fn rebuild(&self, partition: &Partition) -> Result<BuiltObject, String> {
         let Range { start, end } = self.offsets;
         let reader = partition.reader();
-        let topic = partition.topic();
+        let topic = partition.public_name();
         let built = match reader.rebuild_object(&self.request(&topic, end)) {
             Ok(Some(built)) => Ok(built),
             Ok(None) => Err(format!("the disk has no batch for the missing offset {start}")),
@@ -132,7 +132,7 @@ impl BuildOrder {
     fn read(&self, partition: &Partition) -> Result<BuiltObject, String> {
         let reader = partition.reader();
         let Range { start, end } = self.offsets;
-        let topic = partition.topic();
+        let topic = partition.public_name();
         let request = |end| self.request(&topic, end);
         let local_start = reader.local_start();
         if partition.head().is_some_and(|head| start < head.log_start) {

@@ -54,7 +54,7 @@ impl ValidationDriver {
         batch: Bytes,
         broker: &Surroundings,
     ) {
-        let mut survey = Survey::new(None, Some(Subjects::OfValues(partition.topic())));
+        let mut survey = Survey::new(None, Some(Subjects::OfValues(partition.public_name())));
         let scratch = &mut Scratch::new();
         let check = partition.check_briefly(&batch, broker.wall, scratch, Some(&mut survey));
         assert!(matches!(check, Ok(BriefCheck::Valid(_))), "{check:?}");
@@ -92,7 +92,7 @@ impl ValidationDriver {
         if self.followed.replace(image.index()) == Some(image.index()) {
             return;
         }
-        let here = image.topics().filter(|topic| {
+        let here = image.live_topics().filter(|topic| {
             SchemaValidation::of(&topic.configs).is_some()
                 && topic.partitions.iter().any(|partition| partition.replica(me).is_some())
         });
