@@ -165,7 +165,7 @@ pub fn restore<'a>(
             ),
             _ => error.into(),
         })?;
-        let warnings = displaced.iter().map(|name| displacement_note(name)).collect();
+        let warnings = displaced.iter().map(|name| displacement_note(topic, name)).collect();
         let result =
             RestoredTopic { topic: topic.clone(), topic_id: entry.topic_id.clone(), displaced };
         Ok(Warned { result, warnings })
@@ -178,9 +178,11 @@ pub async fn is_taken(admin: &Admin, name: &str) -> bool {
     !described.is_err_and(|error| error.code() == Some(ErrorCode::UnknownTopic))
 }
 
-fn displacement_note(displaced: &str) -> String {
+/// Java's producer keeps the id of the newer topic for minutes, and librdkafka's and franz-go's
+/// producers fail for good.
+fn displacement_note(topic: &str, displaced: &str) -> String {
     format!(
-        "note: restart the producers of the newer topic, because they may go on writing to {displaced}"
+        "note: restart the producers of topic {topic} now. Until then they fail, or go on writing to {displaced}"
     )
 }
 

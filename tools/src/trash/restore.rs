@@ -13,7 +13,7 @@ use crate::console::Console;
 /// Options of `thalweg trash restore`.
 #[derive(Debug, Args)]
 #[command(
-    after_help = "If a newer topic has the name, choose --as or --displace. Before --displace, stop the consumers of the newer topic."
+    after_help = "If a newer topic has the name, choose --as or --displace. Before --displace, stop the producers and consumers of the newer topic."
 )]
 pub(crate) struct RestoreArgs {
     /// The topic's former name, or its id; 'payments.*' stands for all topics with this prefix

@@ -197,7 +197,7 @@ impl Names {
                         label.field {
                             span { "Or rename the newer topic to" }
                             input #restore-displace name="displace" value=(self.displace) autocomplete="off";
-                            small { "It keeps its records. Stop its consumers first" }
+                            small { "It keeps its records. Stop its producers and consumers first" }
                         }
                     }
                 }
