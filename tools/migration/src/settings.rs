@@ -1,8 +1,8 @@
 //! Decides which settings of a source's topic its mirror gets.
 //!
 //! A mirror gets the source's effective values, where ours differ. The mirror of a tiered topic is
-//! tiered, and gets its `local.retention.*` once. `preallocate` is copied only if the topic sets
-//! it.
+//! tiered, and gets its `local.retention.*` once. `preallocate` and `trash.ms` are copied only if
+//! the topic sets them.
 //!
 //! These are left out: unknown names, `mirror.*`, other `remote.*` and `local.*`, `flush.*`,
 //! `unclean.*`, throttles, `min.insync.replicas` and the replication factor. A warning lists those
@@ -16,7 +16,7 @@ use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
 use thalweg_base::config::{
-    REGISTRY_TOPIC_SETTINGS, REMOTE_STORAGE_ENABLE, TopicOverrides, TopicSources,
+    REGISTRY_TOPIC_SETTINGS, REMOTE_STORAGE_ENABLE, TRASH_MS, TopicOverrides, TopicSources,
 };
 use thalweg_client::{AdminError, DescribedTopic, ErrorCode};
 use thalweg_protocol::mirror::MIRROR_SETTINGS;
@@ -131,8 +131,9 @@ impl Settings {
                 continue;
             }
             let copies_default = match name.as_str() {
-                // Kafka's default has another reason, and would only slow our syncs down.
-                "preallocate" => false,
+                // Kafka's default for preallocation has another reason, and would only slow our
+                // syncs down. The trash is a choice of each cluster, and release 0.4.0 has none.
+                "preallocate" | TRASH_MS => false,
                 TIMESTAMP_DIFFERENCE => value(TIMESTAMP_AFTER).is_none(),
                 name => BUILT_IN.contains_key(name),
             };
@@ -352,6 +353,12 @@ mod tests {
         assert_eq!(created(&settings), expected);
         assert_eq!(settings.tombstone_retention_ms, Some(5));
         assert_eq!(settings.warnings("orders"), [""; 0]);
+    }
+
+    #[test]
+    fn time_in_the_trash_is_copied_only_if_the_topic_sets_it() {
+        assert!(settings("orders", &["trash.ms=0"], &[]).copied.is_empty());
+        assert_eq!(created(&settings("orders", &["!trash.ms=0"], &[])), ["trash.ms=0"]);
     }
 
     #[test]
