@@ -5,16 +5,24 @@ use std::collections::BTreeMap;
 use futures_util::future::BoxFuture;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use thalweg_base::config::TRASH_MS;
 use thalweg_base::timestamp;
 use thalweg_client::{
-    Admin, DeleteTopic, DescribedPartition, ErrorCode, Offset, OffsetQuery, TimestampMs,
+    Admin, DeleteTopic, DescribedPartition, DescribedTopic, ErrorCode, Offset, OffsetQuery,
+    TimestampMs,
 };
 
 use super::count::RecordCount;
+use super::units::readable_value;
 use crate::cluster::FullDisks;
 use crate::failure::Failure;
 use crate::failure_kind::FailureKind;
 use crate::values;
+
+/// The first metadata version with the trash.
+const TRASH_SINCE: u16 = 7;
+
+const FINAL: &str = "The deletion is final.";
 
 const NOTHING_FREED: &str = "note: nothing was freed. Deleted records take space until their whole \
                              segment is deleted, or the disk is full";
@@ -64,9 +72,25 @@ impl TopicDeletion {
             None if self.space_needed => {
                 "The deletion is final, because a disk needs the space.".to_owned()
             }
-            None => "The deletion is final.".to_owned(),
+            None => FINAL.to_owned(),
         }
     }
+}
+
+/// Says by the topic's settings whether its deletion could be undone; `None` if that is unknown.
+/// Unlike the trial of a deletion, this leaves no request to delete in the audit log.
+pub async fn deletion_outlook(admin: &Admin, topic: &DescribedTopic) -> Option<String> {
+    if admin.describe_cluster().await.ok()?.metadata_version < TRASH_SINCE {
+        return Some(FINAL.to_owned());
+    }
+    let setting = topic.configs.iter().find(|config| config.key == TRASH_MS)?;
+    if setting.value == "0" {
+        return Some(FINAL.to_owned());
+    }
+    Some(format!(
+        "The deletion can be undone for at most {}. A younger topic, or a disk that fills up, shortens that time.",
+        readable_value(TRASH_MS, &setting.value)
+    ))
 }
 
 pub async fn delete(

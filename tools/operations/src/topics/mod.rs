@@ -21,7 +21,7 @@ pub use count::RecordCount;
 pub use create::{TopicCreation, TopicRequest, create};
 pub use delete::{
     DeletedRange, DeletionOptions, DeletionPreview, NewStart, TopicDeletion, before, delete,
-    delete_records, plan_deletion, space_warnings,
+    delete_records, deletion_outlook, plan_deletion, space_warnings,
 };
 pub use describe::{PartitionDescription, SettingSources, TopicDescription, TopicSetting};
 pub use health::{damage_warnings, lagging, out_of_sync, placement, trouble};

@@ -1,6 +1,7 @@
 //! The pages of the trash restore and purge deleted topics.
 
 use thalweg_harness::http::Http;
+use thalweg_harness::until_blocking;
 
 use super::html::{attributes, element, input, text};
 use super::{line, publish_numbers, run_shown, started};
@@ -16,8 +17,11 @@ fn deleted_topic_is_restored_in_place_of_a_newer_topic() {
     let (_folder, broker, http) = started();
     publish_numbers(&broker, 2);
     assert!(http.get("/topics").good().text().contains("href=\"/trash\""));
-    let settings = http.get("/topics/events?tab=settings").good().text();
-    assert!(text(&settings, "delete-form").contains("can be undone until"), "{settings}");
+    // The page does not wait for a slow broker.
+    until_blocking("the form says that the deletion can be undone", || {
+        let settings = http.get("/topics/events?tab=settings").good().text();
+        text(&settings, "delete-form").contains("can be undone for at most")
+    });
     let path = delete(&http);
     assert!(!http.get(&path).good().text().contains("restore-displace"));
 

@@ -22,7 +22,7 @@ use crate::route::Route;
 /// The settings that people look for most. They follow those that the topic sets itself.
 const COMMON: [&str; 4] = ["retention.ms", "retention.bytes", "cleanup.policy", topics::MINIMUM];
 
-/// The settings are shown without a controller, too.
+/// The settings are shown even if the cluster's description is slow.
 const OUTLOOK_WAIT_MAX: Duration = Duration::from_secs(3);
 
 pub(super) fn routes() -> Vec<Route> {
@@ -109,7 +109,7 @@ async fn body(
     let rank = |key| COMMON.iter().position(|it| *it == key).unwrap_or(COMMON.len());
     sort_by_key(&mut rows, |row| (!row.is_changed, rank(row.key)));
     let may_change = viewer.may_change && !topic.internal;
-    let outlook = if may_change { deletion_outlook(viewer, &topic.name).await } else { None };
+    let outlook = if may_change { deletion_outlook(viewer, topic).await } else { None };
     let effect = html! {
         p { "This deletes the topic with " (RecordCount::of(topic)) ". " (outlook.unwrap_or_default()) }
         (CommandLine::new("topic delete", &topic.name).markup(viewer))
@@ -128,12 +128,13 @@ async fn body(
     }
 }
 
-/// Says whether a deletion could be undone. `None` if the controller refuses it, or is slow.
-async fn deletion_outlook(viewer: &Viewer, topic: &str) -> Option<String> {
+/// Says whether a deletion could be undone. `None` if the viewer may not describe the cluster.
+async fn deletion_outlook(viewer: &Viewer, topic: &DescribedTopic) -> Option<String> {
+    if viewer.snapshot.refusal.is_some() {
+        return None;
+    }
     let admin = viewer.client.admin();
-    let trial = topics::delete(&admin, topic, DeletionOptions { purge: false, validate: true });
-    let deletion = tokio::time::timeout(OUTLOOK_WAIT_MAX, trial).await.ok()?.ok()?;
-    Some(deletion.outlook())
+    tokio::time::timeout(OUTLOOK_WAIT_MAX, topics::deletion_outlook(&admin, topic)).await.ok()?
 }
 
 impl Setting {
