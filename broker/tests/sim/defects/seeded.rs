@@ -89,7 +89,7 @@ fn defects_of_replication_are_caught() {
             (Product(Defect::ForgetAbsentReplicas), Theme::Absence, 0, "and still has"),
             (Product(Defect::KeepHighWatermark), Theme::Absence, 0, "is outside the log"),
             // The follower never catches up. The deadline is in simulated time.
-            (Product(Defect::SendMergedBatchAsIs), Theme::Absence, 19, "all replicas are in sync"),
+            (Product(Defect::SendMergedBatchAsIs), Theme::Absence, 20, "all replicas are in sync"),
             (Product(Defect::LagByPresentEnd), Theme::Load, 0, "is removed for lag"),
         ],
     );
@@ -121,7 +121,7 @@ fn defects_of_transactions_are_caught() {
             (Product(Defect::CompactByAbortedRecord), Theme::Absence, 0, "has removed Record"),
             (Product(Defect::CompactMarkerBeforeData), Theme::Absence, 0, "removed the marker"),
             (Product(Defect::CompactMarkerByKey), Theme::Absence, 0, "removed the marker"),
-            (Product(Defect::CompactMarkerOfAbsentReplica), Theme::Absence, 0, "a reader gets"),
+            (Product(Defect::CompactMarkerOfAbsentReplica), Theme::Absence, 4, "a reader gets"),
             (Product(Defect::SearchAbortsInOneSegment), Theme::Absence, 1, "has removed Record"),
             (Product(Defect::CompactOpenTransaction), Theme::Absence, 0, "has removed Record"),
             (Product(Defect::StartOverWithoutMarkers), Theme::Deletions, 28, "a replay ends with"),
