@@ -19,7 +19,7 @@ import time
 from contextlib import closing, suppress
 from typing import BinaryIO
 
-from confluent_kafka import (  # type: ignore[import-not-found]
+from confluent_kafka import (
     Consumer,
     KafkaException,
     Producer,
@@ -83,7 +83,7 @@ class Broker:
             partition = TopicPartition(TOPIC, 0, 0)
             _, end = consumer.get_watermark_offsets(partition, DEADLINE_S)
             consumer.assign([partition])
-            return [record.value() for record in consumer.consume(end, DEADLINE_S)]
+            return [record.value() or b"" for record in consumer.consume(end, DEADLINE_S)]
 
 
 class Proxy:
