@@ -659,3 +659,19 @@ async fn wait_until_led_ends_with_leadership_of_epoch() {
     node.lead(2, &[1]);
     assert!((&mut led).now_or_never().is_some());
 }
+
+#[test]
+fn partition_that_is_being_added_is_not_reported_as_unusable() {
+    let node = Node::new(1, Durability::Replicated);
+    node.lead(1, &[1]);
+    let at = node.partition.at();
+    let unusable = |error: &PartitionError| panic!("reported as unusable: {error}");
+    for _ in 0..200 {
+        let table = Table::new(node.me.broker, Vec::new());
+        std::thread::scope(|scope| {
+            scope.spawn(|| table.insert(Arc::clone(&node.partition)));
+            let wait = || table.wait_until_led(at, LeaderEpoch::new(1), unusable);
+            while wait().now_or_never().is_none() {}
+        });
+    }
+}

@@ -206,7 +206,12 @@ impl Table {
             let partition = match self.get(at) {
                 Ok(partition) => partition,
                 Err(error) => {
-                    if self.contains(at) {
+                    // A second lookup could find a partition that was added after the error.
+                    let is_here = matches!(
+                        error,
+                        PartitionError::Offline { .. } | PartitionError::NoSpace { .. }
+                    );
+                    if is_here {
                         unusable(&error);
                     }
                     inserted.changed().await.expect("the table has the sender");
