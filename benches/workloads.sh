@@ -56,16 +56,18 @@ row_latency() {
 }
 
 row_queues() {
-    local write ordered stuck
+    local write paused="a synced write after a pause" ordered stuck
     stuck="a stuck key of $(grouped $((records * 10))) records"
     embedded queue --only latency,keys,stuck-key --duration "${round_ms}ms" --records $((records / 2)) \
         --stuck-records $((records * 10))
     write=$(field "control: a single synced write, p50" value)
+    # Release 0.4.0 has no control with a pause.
+    grep -q "control: $paused" "$work/report.json" || paused="a single synced write"
     ordered=$(field "1,000 jobs, 100,000 keys in order" value)
     comparison_with_controls
     compare "a record of one ordered key: p50, µs" "$(field "a record of one key, p50" value)" "a synced write" "$write"
     compare "from the producer to an idle worker: p50, µs" "$(field "from the producer to an idle worker, p50" value)" \
-        "a synced write" "$write"
+        "$paused" "$(field "control: $paused, p50" value)"
     compare "1,000 jobs and 100,000 keys in order, records/s" "$ordered" "without order" "$(field "control: without order" value)"
     compare "the same beside $stuck" "$(field "keys in order beside $stuck" value)" "without that key" "$ordered"
     table figure result

@@ -58,7 +58,7 @@ pub(crate) struct QueueArgs {
     #[arg(long, value_name = "SIZE", default_value = "16", value_parser = values::bytes)]
     pub(super) small_record_size: usize,
 
-    /// The time for each of the three parts of latency, and the longest time for workers
+    /// The time for each of the four parts of latency, and the longest time for workers
     #[arg(short, long, value_name = "TIME", default_value = "3s", value_parser = crate::wait::parse)]
     pub(super) duration: Duration,
 

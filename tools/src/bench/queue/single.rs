@@ -29,6 +29,8 @@ fn summarize(samples: &[Duration]) -> Latencies {
 
 /// Measures single synced writes for comparison, then the same records as jobs of one key, then the
 /// time from sending a record until an idle worker has it.
+///
+/// A write takes longer after a pause. So the control of the idle worker has the worker's pause.
 pub(super) async fn latency(site: &Site<'_>) -> Result<Vec<Figure>, Failure> {
     let producer = site.client.producer().build().await?;
     let value = value(site.args.record_size)?;
@@ -43,10 +45,20 @@ pub(super) async fn latency(site: &Site<'_>) -> Result<Vec<Figure>, Failure> {
         writes.push(begun.elapsed());
     }
 
+    site.progress.phase("writing single records after pauses");
+    let started = Started::now();
+    let mut paused_writes = Vec::new();
+    while paused_writes.is_empty() || started.elapsed() < site.args.duration {
+        tokio::time::sleep(IDLE_PAUSE).await;
+        let begun = Started::now();
+        producer.send(record()).await?.await?;
+        paused_writes.push(begun.elapsed());
+    }
+
     site.progress.phase("working on one key");
     let mut worker = site.worker(1).await?;
     let mut one_key = Vec::new();
-    for _ in &writes {
+    for _ in 0..writes.len() + paused_writes.len() {
         let begun = Started::now();
         next(&mut worker).await?.accept().await?;
         one_key.push(begun.elapsed());
@@ -68,13 +80,15 @@ pub(super) async fn latency(site: &Site<'_>) -> Result<Vec<Figure>, Failure> {
 
     let median = |latencies: &Latencies| latencies.percentiles().map_or(0.0, |it| it.p50);
     let writes = summarize(&writes);
+    let paused_writes = summarize(&paused_writes);
     let mut figures = Figure::latencies("control: a single synced write", &writes);
-    for (what, samples, aim) in [
-        ("a record of one key", one_key, ONE_KEY_WRITES_MAX),
-        ("from the producer to an idle worker", wakes, IDLE_WORKER_WRITES_MAX),
+    figures.extend(Figure::latencies("control: a synced write after a pause", &paused_writes));
+    for (what, samples, control, aim) in [
+        ("a record of one key", one_key, &writes, ONE_KEY_WRITES_MAX),
+        ("from the producer to an idle worker", wakes, &paused_writes, IDLE_WORKER_WRITES_MAX),
     ] {
         let latencies = summarize(&samples);
-        let ratio = share(median(&latencies), median(&writes));
+        let ratio = share(median(&latencies), median(control));
         figures.extend(Figure::latencies(what, &latencies));
         figures
             .push(Figure::new(format!("{what}, in single writes"), ratio, "writes").at_most(aim));

@@ -22,6 +22,8 @@ fn queue_report_has_every_measurement() {
     {
         assert!(value(what) > 0.0, "{what}");
     }
+    let writes = value("idle worker, p50") / value("after a pause, p50");
+    assert!((value("idle worker, in single") - writes).abs() < 0.01, "{report}");
     assert!(value("rescanned").abs() < f64::EPSILON, "this backlog fits into the cache");
     for list in ["topic", "group"] {
         let left = broker.run(&[list, "list"]).good().stdout;
