@@ -1,5 +1,10 @@
 //! A record: its fields, borrowed or shared, and its headers in order.
 
+#![expect(
+    clippy::inline_always,
+    reason = "the compiler otherwise leaves several calls in the loop over the records of a batch"
+)]
+
 use std::borrow::Cow;
 
 use bytes::Bytes;
@@ -248,7 +253,7 @@ pub(super) struct Fields<'a> {
 }
 
 /// Takes one record from the start of `data`: its length, then the fields.
-#[inline]
+#[inline(always)]
 pub(super) fn take_record<'a>(data: &mut &'a [u8]) -> Result<Fields<'a>, RecordFault> {
     let length = take_i32(data, "record length")?;
     let mut record = take_bytes(data, length, "record length")?;
@@ -266,7 +271,7 @@ pub(super) fn take_record<'a>(data: &mut &'a [u8]) -> Result<Fields<'a>, RecordF
     Ok(Fields { timestamp_delta, offset_delta, key, value, headers })
 }
 
-#[inline]
+#[inline(always)]
 fn take_headers<'a>(record: &mut &'a [u8]) -> Result<HeadersRef<'a>, RecordFault> {
     const WHAT: &str = "header count";
     let found = take_i32(record, WHAT)?;
@@ -279,11 +284,13 @@ fn take_headers<'a>(record: &mut &'a [u8]) -> Result<HeadersRef<'a>, RecordFault
     if count > left / HEADER_BYTES_MIN {
         return Err(fault);
     }
-    let start = *record;
+    // A copy for the call, so that `record` can stay in registers.
+    let mut ahead = *record;
     for _ in 0..count {
-        take_header(record)?;
+        take_header(&mut ahead)?;
     }
-    let (bytes, _) = start.split_at(start.len() - record.len());
+    let (bytes, rest) = record.split_at(left - ahead.len());
+    *record = rest;
     Ok(HeadersRef { count, bytes })
 }
 
@@ -294,7 +301,7 @@ fn take_header<'a>(bytes: &mut &'a [u8]) -> Result<HeaderRef<'a>, RecordFault> {
     Ok(HeaderRef { key, value })
 }
 
-#[inline]
+#[inline(always)]
 fn take_nullable<'a>(
     bytes: &mut &'a [u8],
     what: &'static str,
@@ -305,7 +312,7 @@ fn take_nullable<'a>(
     }
 }
 
-#[inline]
+#[inline(always)]
 fn take_bytes<'a>(
     bytes: &mut &'a [u8],
     length: i32,
@@ -321,7 +328,7 @@ fn take_bytes<'a>(
     }
 }
 
-#[inline]
+#[inline(always)]
 fn take_i32(bytes: &mut &[u8], what: &'static str) -> Result<i32, RecordFault> {
     varint::take_i32(bytes).ok_or(RecordFault::Number { what })
 }

@@ -4,47 +4,42 @@
 //! Decoding takes the value from the start of a slice. If the value is incomplete or out of range,
 //! it returns `None` and leaves the slice unchanged.
 
+#![expect(clippy::inline_always, reason = "a call costs more than decoding a short integer")]
+
 /// The maximum size of a 32-bit integer, in bytes.
 pub const I32_BYTES_MAX: usize = 5;
 /// The maximum size of a 64-bit integer, in bytes.
 pub const I64_BYTES_MAX: usize = 10;
 
 /// Decodes an unsigned 64-bit integer.
-#[inline]
+#[inline(always)]
 pub fn take_u64(bytes: &mut &[u8]) -> Option<u64> {
-    match take_short(bytes) {
-        None => take_long(bytes),
-        short => short,
-    }
+    let (value, rest) = split(bytes, I64_BYTES_MAX)?;
+    *bytes = rest;
+    Some(value)
 }
 
 /// Decodes a zigzag-encoded 64-bit integer.
-#[inline]
+#[inline(always)]
 pub fn take_i64(bytes: &mut &[u8]) -> Option<i64> {
     take_u64(bytes).map(unzigzag)
 }
 
 /// Decodes a zigzag-encoded 32-bit integer. `None` if it is incomplete, or has more than five bytes
 /// or 32 bits.
-#[inline]
+#[inline(always)]
 pub fn take_i32(bytes: &mut &[u8]) -> Option<i32> {
-    let value = match take_short(bytes) {
-        None => take_long_i32(bytes)?,
-        Some(short) => unzigzag(short),
-    };
-    i32::try_from(value).ok()
+    let value = take_u32(bytes)?;
+    Some((value >> 1).cast_signed() ^ (value & 1).cast_signed().wrapping_neg())
 }
 
 /// Decodes an unsigned 32-bit integer. `None` if it is incomplete, or has more than five bytes or
 /// 32 bits.
-#[inline]
+#[inline(always)]
 pub fn take_u32(bytes: &mut &[u8]) -> Option<u32> {
-    let mut ahead = *bytes;
-    let value = u32::try_from(take_u64(&mut ahead)?).ok()?;
-    if bytes.len() - ahead.len() > I32_BYTES_MAX {
-        return None;
-    }
-    *bytes = ahead;
+    let (value, rest) = split(bytes, I32_BYTES_MAX)?;
+    let value = u32::try_from(value).ok()?;
+    *bytes = rest;
     Some(value)
 }
 
@@ -101,46 +96,33 @@ fn low_seven(value: u64) -> u8 {
     value.to_le_bytes()[0] & 0x7f
 }
 
-/// Decodes an integer of one or two bytes. Nearly all are that short, so this is inlined.
-#[inline]
-fn take_short(bytes: &mut &[u8]) -> Option<u64> {
-    match **bytes {
-        [first, ref rest @ ..] if first < 0x80 => {
-            *bytes = rest;
-            Some(u64::from(first))
-        }
+/// The first integer, of at most `bytes_max` bytes, and the bytes after it. Nearly all integers
+/// have one or two bytes, so only those cases are inlined.
+#[inline(always)]
+fn split(bytes: &[u8], bytes_max: usize) -> Option<(u64, &[u8])> {
+    match *bytes {
+        [first, ref rest @ ..] if first < 0x80 => Some((u64::from(first), rest)),
         [first, second, ref rest @ ..] if second < 0x80 => {
-            *bytes = rest;
-            Some(u64::from(first & 0x7f) | u64::from(second) << 7)
+            Some((u64::from(first & 0x7f) | u64::from(second) << 7, rest))
         }
-        _ => None,
+        _ => split_long(bytes, bytes_max),
     }
 }
 
-fn take_long_i32(bytes: &mut &[u8]) -> Option<i64> {
-    let mut ahead = *bytes;
-    let value = unzigzag(take_long(&mut ahead)?);
-    if bytes.len() - ahead.len() > I32_BYTES_MAX || i32::try_from(value).is_err() {
-        return None;
-    }
-    *bytes = ahead;
-    Some(value)
-}
-
-fn take_long(bytes: &mut &[u8]) -> Option<u64> {
-    let mut ahead = *bytes;
+/// Takes the slice by value, so that the slice of the caller can stay in registers.
+#[inline(never)]
+fn split_long(mut bytes: &[u8], bytes_max: usize) -> Option<(u64, &[u8])> {
     let mut value: u64 = 0;
-    for shift in (0..64).step_by(7) {
-        let (&byte, rest) = ahead.split_first()?;
-        ahead = rest;
+    for index in 0..bytes_max {
+        let (&byte, rest) = bytes.split_first()?;
+        bytes = rest;
         // The tenth byte holds one bit only.
-        if shift == 63 && byte > 1 {
+        if index == I64_BYTES_MAX - 1 && byte > 1 {
             return None;
         }
-        value |= u64::from(byte & 0x7f) << shift;
+        value |= u64::from(byte & 0x7f) << (7 * index);
         if byte < 0x80 {
-            *bytes = ahead;
-            return Some(value);
+            return Some((value, rest));
         }
     }
     None
