@@ -18,7 +18,7 @@
 
 mod spare;
 
-use bytes::{Bytes, BytesMut};
+use bytes::{Buf, Bytes, BytesMut};
 
 use self::spare::Spares;
 use crate::codec::{Chunks, DecodeError, Reader, Writer};
@@ -196,8 +196,8 @@ impl FrameReader {
             return Ok(None);
         }
         self.follows_large = length > READ_BYTES;
-        let mut frame = self.buffer.split_to(LENGTH_BYTES + length);
-        Ok(Some(frame.split_off(LENGTH_BYTES).freeze()))
+        self.buffer.advance(LENGTH_BYTES);
+        Ok(Some(self.buffer.split_to(length).freeze()))
     }
 
     /// Drops the next `count` bytes, such as a preface, which must have been received.

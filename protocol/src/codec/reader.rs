@@ -133,10 +133,12 @@ impl Reader {
     }
 
     /// The next `N` bytes, copied.
+    #[inline]
     pub fn array<const N: usize>(&mut self, what: &'static str) -> Result<[u8; N], DecodeError> {
-        self.need(N, what)?;
-        let mut array = [0; N];
-        self.bytes.copy_to_slice(&mut array);
+        let Some(&array) = self.bytes.first_chunk::<N>() else {
+            return Err(DecodeError::Short { what, needed: N, left: self.remaining() });
+        };
+        self.bytes.advance(N);
         Ok(array)
     }
 

@@ -1,6 +1,6 @@
 //! Encodes values one after another. Large byte ranges are shared, not copied.
 
-use bytes::{BufMut, Bytes, BytesMut};
+use bytes::{Bytes, BytesMut};
 
 use super::varint;
 
@@ -60,7 +60,8 @@ impl Writer {
 
     /// A writer whose output starts with the length of the rest, as a `u32`.
     pub fn framed() -> Self {
-        let mut writer = Self { framed: true, ..Self::with_capacity(FRAME_BYTES) };
+        let mut writer = Self::with_capacity(FRAME_BYTES);
+        writer.framed = true;
         writer.u32(0);
         writer
     }
@@ -97,28 +98,30 @@ impl Writer {
     }
 
     /// Copies `bytes`.
+    #[inline]
     pub fn put(&mut self, bytes: &[u8]) {
-        self.tail.put_slice(bytes);
+        // Unlike `put_slice`, this is inlined, so a field of a fixed size needs no call.
+        self.tail.extend_from_slice(bytes);
     }
 
     /// Writes a `u8`.
     pub fn u8(&mut self, value: u8) {
-        self.tail.put_u8(value);
+        self.put(&[value]);
     }
 
     /// Writes a big-endian `u16`.
     pub fn u16(&mut self, value: u16) {
-        self.tail.put_u16(value);
+        self.put(&value.to_be_bytes());
     }
 
     /// Writes a big-endian `u32`.
     pub fn u32(&mut self, value: u32) {
-        self.tail.put_u32(value);
+        self.put(&value.to_be_bytes());
     }
 
     /// Writes a big-endian `u64`.
     pub fn u64(&mut self, value: u64) {
-        self.tail.put_u64(value);
+        self.put(&value.to_be_bytes());
     }
 
     /// Writes an unsigned variable-length integer.
