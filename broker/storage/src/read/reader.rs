@@ -237,9 +237,19 @@ impl LogReader {
         self.segments().bytes()
     }
 
-    /// Bytes that were written but not yet synced in place.
+    /// Bytes that were written but not yet synced in place. Appends ask for them, so the segments
+    /// below the recovery point are not visited.
     pub fn unsynced_bytes(&self) -> u64 {
-        self.segments().as_slice().iter().map(|segment| segment.unsynced_bytes()).sum()
+        let recovery_point = self.recovery_point();
+        let segments = self.segments();
+        let mut bytes = 0;
+        for segment in segments.as_slice().iter().rev() {
+            bytes += segment.unsynced_bytes();
+            if segment.base_offset() <= recovery_point {
+                break;
+            }
+        }
+        bytes
     }
 
     /// The number of segments, at least 1.
