@@ -466,7 +466,7 @@ impl Partition {
                 Effect::AdvanceHighWatermark { to } => {
                     if planted(Defect::AckByOldHighWatermark) {
                         let answered = self.waiters.committed(&AtomicI64::new(to.get()));
-                        self.naming.load().traffic.acknowledged_batches.increment(answered);
+                        self.count_acknowledged(answered);
                         self.waiters.wake_readers();
                         continue;
                     }
@@ -474,7 +474,7 @@ impl Partition {
                     // notification.
                     self.waiters.wake_readers();
                     let answered = self.waiters.committed(&self.high_watermark);
-                    self.naming.load().traffic.acknowledged_batches.increment(answered);
+                    self.count_acknowledged(answered);
                     if self.has_redirected() {
                         self.waiters.wake_replicas();
                     }
@@ -493,6 +493,12 @@ impl Partition {
                     self.follower_events.synced(self.at(), epoch, synced_end);
                 }
             }
+        }
+    }
+
+    fn count_acknowledged(&self, batches: u64) {
+        if batches > 0 {
+            self.naming.load().traffic.acknowledged_batches.increment(batches);
         }
     }
 
@@ -674,10 +680,11 @@ impl SyncTarget for Partition {
     }
 
     fn urgency(&self) -> Urgency {
-        if self.is_awaited() || self.role.joins_after_sync() {
+        let settings = self.settings.load();
+        if settings.durability == Durability::Synced || self.role.joins_after_sync() {
             Urgency::Now
         } else {
-            Urgency::Within(self.settings.load().sync_within)
+            Urgency::Within(settings.sync_within)
         }
     }
 

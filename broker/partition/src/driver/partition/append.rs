@@ -707,9 +707,7 @@ impl Partition {
         if unprepared_appends > 0 {
             self.directory.metrics().made_in_append.increment(unprepared_appends);
         }
-        if committed > 0 {
-            self.naming.load().traffic.acknowledged_batches.increment(committed);
-        }
+        self.count_acknowledged(committed);
         Ok(())
     }
 
