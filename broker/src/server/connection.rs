@@ -210,18 +210,21 @@ impl Connection {
         // Reset only after it has elapsed, or for an earlier deadline. A reset for every request
         // would each time wake the thread that waits for the next timer.
         let mut alarm = std::pin::pin!(sleep_until(self.deadline()));
+        // Kept for the whole loop, because all connections share the list in which it waits.
+        let mut stopped = std::pin::pin!(stop.cancelled());
         loop {
             let begun = self.begin_received(stop).await;
             self.flush_appends();
             begun?;
+            let is_stopping = stop.is_cancelled();
             let writes = !self.unsent.is_empty() || self.stream.split().1.needs_flush();
             if !self.is_busy()
                 && !writes
-                && let Some(closed) = self.reason_to_close(stop)
+                && let Some(closed) = self.reason_to_close(is_stopping)
             {
                 return Err(closed);
             }
-            let reads = self.may_begin() && !stop.is_cancelled();
+            let reads = self.may_begin() && !is_stopping;
             let has_memory = self.memory.covers(self.frames.announced_bytes());
             let is_frame_awaited = reads && has_memory && self.frames.buffered_bytes() > 0;
             self.inactivity.watch_frame(is_frame_awaited);
@@ -272,7 +275,7 @@ impl Connection {
                 }
                 // The loop then begins no more requests, and ends when all responses have been
                 // sent.
-                () = stop.cancelled(), if !stop.is_cancelled() => {}
+                () = stopped.as_mut(), if !is_stopping => {}
                 // Closes the connection of a client that is idle, or that keeps memory or disk
                 // space by reading too slowly.
                 () = alarm.as_mut() => self.check_deadlines()?,
@@ -281,9 +284,9 @@ impl Connection {
     }
 
     /// The reason to close a connection that has sent all its responses.
-    fn reason_to_close(&mut self, stop: &CancellationToken) -> Option<Closed> {
+    fn reason_to_close(&mut self, is_stopping: bool) -> Option<Closed> {
         let by_login = self.login.as_deref_mut().and_then(Login::take_closing);
-        by_login.or_else(|| stop.is_cancelled().then_some(Closed::Stopping))
+        by_login.or_else(|| is_stopping.then_some(Closed::Stopping))
     }
 
     /// Avoids a wake-up for each packet of an incomplete frame: with TLS, librdkafka sends each

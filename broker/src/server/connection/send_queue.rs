@@ -55,7 +55,8 @@ pub(super) struct SendQueue {
     copied_bytes: usize,
     /// How many segments are pinned.
     pins: usize,
-    /// When bytes were last written, or began to wait.
+    /// When bytes were last written, or the first segment was pinned. Kept only while there are
+    /// pins, which saves most responses two readings of the clock.
     progressed: Instant,
     /// When the pins were last checked.
     checked: Instant,
@@ -114,7 +115,7 @@ impl SendQueue {
         let UnsentResponse { response, timer, memory } = response;
         let EncodedResponse { chunks, bytes, copied_bytes, mut pinned, .. } = response;
         pinned.sort_unstable_by_key(|pin| pin.addresses().start);
-        if self.is_empty() {
+        if self.pins == 0 && !pinned.is_empty() {
             self.progressed = Instant::now();
         }
         self.pushed += bytes as u64;
@@ -220,7 +221,9 @@ impl SendQueue {
             chunk.advance(left);
         }
         self.written += written as u64;
-        self.progressed = Instant::now();
+        if self.pins > 0 {
+            self.progressed = Instant::now();
+        }
         if self.responses.front().is_none_or(|next| next.end > self.written) {
             return;
         }
@@ -234,8 +237,7 @@ impl SendQueue {
 
     /// When to call [`SendQueue::pins_needed_space`]; `None` while no segment is pinned.
     pub(super) fn pin_check_at(&self) -> Option<Instant> {
-        let next = (self.progressed + PINNED_MAX).max(self.checked + PIN_CHECK_PERIOD);
-        (self.pins > 0).then_some(next)
+        (self.pins > 0).then(|| (self.progressed + PINNED_MAX).max(self.checked + PIN_CHECK_PERIOD))
     }
 
     /// Whether the client has read nothing for [`PINNED_MAX`] while its responses pin deleted
