@@ -6,14 +6,18 @@ use std::sync::Arc;
 use bytes::Bytes;
 use thalweg_base::{TimeOfDelivery, time_of_delivery};
 use thalweg_protocol::batch::{
-    AbortFilter, Batch, BatchError, BatchHeader, BatchReader, HEADER_BYTES, RecordRef, Scratch,
-    excerpt,
+    AbortFilter, Batch, BatchError, BatchHeader, HEADER_BYTES, RecordRef, Scratch, excerpt,
 };
 use thalweg_protocol::{AbortedTransaction, DELIVER_AT_HEADER, LeaderEpoch, Offset, TimestampMs};
+
+use crate::read_batches::{LARGE_BYTES_MIN, ReadBatches};
 
 /// The decoded size from which a chunk takes no further batch. A read of compressed batches may
 /// hold a thousand times its size.
 const DECODED_BYTES_MAX: usize = 4 * 1024 * 1024;
+
+/// The size of an encoded record without a key, a value or a header.
+const RECORD_BYTES_MIN: usize = 7;
 
 /// The due time of a record whose header is no moment. That record is due at once, because refusing
 /// it would stop its key.
@@ -33,7 +37,7 @@ pub struct Chunk {
 #[derive(Debug)]
 pub(crate) struct DecodedBatch {
     header: BatchHeader,
-    /// Empty in an excerpt.
+    /// The whole of a buffer, which responses may share. Empty in an excerpt.
     stored: Bytes,
     /// The uncompressed records.
     encoded: Bytes,
@@ -71,7 +75,7 @@ impl Chunk {
     /// the first batch.
     pub fn decode(
         from: Offset,
-        batches: Bytes,
+        batches: ReadBatches,
         aborted: &[AbortedTransaction],
         uncompressed_bytes_max: usize,
     ) -> Result<Self, BatchError> {
@@ -80,7 +84,7 @@ impl Chunk {
         let mut filter = AbortFilter::new(aborted.iter().copied());
         let mut scratch = Scratch::new();
         let mut decoded_bytes = 0;
-        for batch in BatchReader::new(batches) {
+        for batch in batches.into_separate() {
             let decoded = batch.and_then(|batch| {
                 let is_wanted = filter.admits(&batch.header) && batch.header.record_count > 0;
                 let decode = || DecodedBatch::new(&batch, uncompressed_bytes_max, &mut scratch);
@@ -115,11 +119,11 @@ impl Chunk {
 
 impl DecodedBatch {
     fn new(batch: &Batch, bytes_max: usize, scratch: &mut Scratch) -> Result<Self, BatchError> {
-        // A cached batch must not keep the whole read in memory.
-        let batch = Batch::decode(&Bytes::copy_from_slice(batch.bytes()))?;
         let decoded = batch.records_within(bytes_max, scratch)?;
         let mut walk = decoded.iter();
-        let mut records = Vec::new();
+        let announced = usize::try_from(batch.header.record_count).unwrap_or(0);
+        let possible = decoded.encoded().len() / RECORD_BYTES_MIN;
+        let mut records = Vec::with_capacity(announced.min(possible));
         while let Some(record) = walk.next() {
             let record = record?;
             let hash = record.key.map(key_hash);
@@ -174,7 +178,16 @@ impl DecodedBatch {
         self.header.leader_epoch
     }
 
+    pub(crate) const fn is_large(&self) -> bool {
+        self.stored.len() >= LARGE_BYTES_MIN
+    }
+
     pub(crate) fn index_of(&self, offset: Offset) -> Option<usize> {
+        // Most batches have no gaps.
+        let distance = usize::try_from(offset.since(self.records.first()?.offset)).ok()?;
+        if self.records.get(distance).is_some_and(|record| record.offset == offset) {
+            return Some(distance);
+        }
         self.records.binary_search_by_key(&offset, |record| record.offset).ok()
     }
 
@@ -188,11 +201,22 @@ impl DecodedBatch {
         &self.encoded[start..self.records[index].end]
     }
 
+    /// The batch as it is stored, if these ascending indexes name all its records.
+    pub(crate) fn whole(&self, indexes: &[usize]) -> Option<&Bytes> {
+        (indexes.len() == self.records.len() && !self.stored.is_empty()).then_some(&self.stored)
+    }
+
+    /// The number of bytes that [`Self::write`] appends.
+    pub(crate) fn written_bytes(&self, indexes: &[usize]) -> usize {
+        let records = indexes.iter().map(|index| self.encoded(*index).len());
+        self.whole(indexes).map_or_else(|| HEADER_BYTES + records.sum::<usize>(), Bytes::len)
+    }
+
     /// Appends a batch with the records that have these ascending indexes. A whole batch stays as
     /// it is stored.
     pub(crate) fn write(&self, indexes: &[usize], target: &mut Vec<u8>) {
-        if indexes.len() == self.records.len() && !self.stored.is_empty() {
-            target.extend_from_slice(&self.stored);
+        if let Some(stored) = self.whole(indexes) {
+            target.extend_from_slice(stored);
         } else {
             self.write_uncompressed(indexes, target);
         }

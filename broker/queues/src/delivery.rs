@@ -3,9 +3,12 @@
 //! A response has at least one record, and at most 4 MiB and an eighth of the free
 //! `limits.answer_memory_bytes_max` when the request arrives. A response that still does not fit is
 //! dropped, and its records are available again.
+//!
+//! A delivery of one whole batch shares that batch with the cache. Any other delivery is a copy.
 
 use std::sync::Arc;
 
+use bytes::Bytes;
 use thalweg_protocol::batch::HEADER_BYTES;
 use thalweg_protocol::native::AcquiredRange;
 use thalweg_protocol::{LeaderEpoch, Offset};
@@ -19,6 +22,8 @@ const RESPONSE_BYTES_MAX: usize = 4 * 1024 * 1024;
 /// The remaining room in a response.
 #[derive(Debug)]
 pub(crate) struct Room {
+    /// The room for records in the empty response.
+    records_max: usize,
     records: usize,
     bytes: usize,
     is_empty: bool,
@@ -28,7 +33,8 @@ impl Room {
     /// `window` is the number of further records that the worker may get.
     pub(crate) fn of(fetch: &Fetch, window: usize) -> Self {
         let bytes = fetch.bytes_max.min(RESPONSE_BYTES_MAX);
-        Self { records: fetch.records_max.min(window), bytes, is_empty: true }
+        let records = fetch.records_max.min(window);
+        Self { records_max: records, records, bytes, is_empty: true }
     }
 
     pub(crate) const fn records(&self) -> usize {
@@ -37,6 +43,14 @@ impl Room {
 
     pub(crate) const fn is_empty(&self) -> bool {
         self.is_empty
+    }
+
+    /// Whether a large batch no longer fits, and would fill at least three quarters of the next
+    /// response. Splitting that batch would also split the following batches, and copy them all.
+    pub(crate) fn would_split(&self, batch: &DecodedBatch) -> bool {
+        let count = batch.records.len();
+        let filling = self.records_max - self.records_max / 4..=self.records_max;
+        batch.is_large() && count > self.records && filling.contains(&count)
     }
 
     /// Takes room for a record, unless it does not fit. A record that `is_alone` fits only as the
@@ -57,7 +71,6 @@ impl Room {
 pub(crate) struct DeliveryBuilder {
     batches: Vec<Selection>,
     acquired: Vec<AcquiredRange>,
-    bytes: usize,
 }
 
 /// The acquired records of one batch.
@@ -82,7 +95,6 @@ impl DeliveryBuilder {
         attempt: u16,
         epoch: impl FnOnce() -> LeaderEpoch,
     ) {
-        self.bytes += self.cost(batch, index);
         if !self.ends_with(batch) {
             self.batches.push(Selection {
                 batch: Arc::clone(batch),
@@ -111,15 +123,23 @@ impl DeliveryBuilder {
     }
 
     pub(crate) fn build(self, generation: Option<Generation>) -> Option<Delivery> {
-        let mut records = Vec::with_capacity(self.bytes);
+        let records = self.records();
+        (!records.is_empty()).then_some(Delivery { records, acquired: self.acquired, generation })
+    }
+
+    /// Occupies only its length, by which the memory for responses counts it.
+    fn records(&self) -> Bytes {
+        if let [Selection { batch, indexes, .. }] = self.batches.as_slice()
+            && let Some(stored) = batch.whole(indexes)
+        {
+            return stored.clone();
+        }
+        let bytes = self.batches.iter().map(|it| it.batch.written_bytes(&it.indexes)).sum();
+        let mut records = Vec::with_capacity(bytes);
         for Selection { batch, indexes, .. } in &self.batches {
             batch.write(indexes, &mut records);
         }
-        (!records.is_empty()).then(|| Delivery {
-            records: records.into(),
-            acquired: self.acquired,
-            generation,
-        })
+        records.into()
     }
 
     fn ends_with(&self, batch: &Arc<DecodedBatch>) -> bool {

@@ -32,6 +32,7 @@ mod memory;
 mod queue;
 mod queue_partition;
 mod read_ahead;
+mod read_batches;
 mod request;
 mod requests;
 mod saver;
@@ -47,6 +48,7 @@ pub use export::{ExportSummary, UnfinishedJobs, export_saves, import_save, trunc
 pub use letter::{Letter, Letters};
 pub use memory::Memory;
 pub use queue::Queue;
+pub use read_batches::ReadBatches;
 pub use request::{
     Acknowledgement, Decision, Delivery, Fetch, Generation, JobFilter, Member, OffsetRange,
     QueueError, Receipt, Report, Request, RequestId, Response,

@@ -5,7 +5,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
 use thalweg_groups::{QueueCall, QueueReply};
 use thalweg_protocol::batch::UNCOMPRESSED_BYTES_MAX;
 use thalweg_protocol::native::ApiError;
@@ -13,7 +12,7 @@ use thalweg_protocol::{
     AbortedTransaction, BrokerId, ErrorCode, Isolation, Offset, TimestampMs, TopicName,
     TopicPartition,
 };
-use thalweg_queues::{Chunk, Letter, Letters, QueuePartitionId, Read};
+use thalweg_queues::{Chunk, Letter, Letters, QueuePartitionId, Read, ReadBatches};
 use thalweg_tiering::{Cache, Purpose};
 use tokio::runtime::Handle;
 use tokio::sync::Semaphore;
@@ -40,7 +39,7 @@ const SMALL_BYTES_MAX: usize = 2 * 1024 * 1024;
 
 /// The batches that a read has found.
 struct Undecoded {
-    batches: Bytes,
+    batches: ReadBatches,
     aborted: Vec<AbortedTransaction>,
 }
 

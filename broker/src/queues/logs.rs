@@ -3,12 +3,11 @@
 
 use std::sync::Arc;
 
-use bytes::Bytes;
 use thalweg_protocol::native::ApiError;
 use thalweg_protocol::{
     AbortedTransaction, ErrorCode, Isolation, LeaderEpoch, Offset, TopicPartition,
 };
-use thalweg_queues::{LogFacts, Logs, QueuePartitionId, Read};
+use thalweg_queues::{LogFacts, Logs, QueuePartitionId, Read, ReadBatches};
 
 use crate::cluster::Image;
 use crate::partition::{Fetched, Partition, PartitionError, ReadFrom, ReadRequest, Table};
@@ -83,7 +82,7 @@ impl Logs for LedLogs<'_> {
 #[derive(Debug)]
 pub enum QueueRead {
     /// The batches, with their aborted transactions.
-    Local(Bytes, Vec<AbortedTransaction>),
+    Local(ReadBatches, Vec<AbortedTransaction>),
     /// A result that the store must [fill](Fetched::fill).
     Remote(Fetched),
 }
@@ -109,11 +108,13 @@ pub fn read_for_queue(
 pub(super) fn batches_of(
     partition: &Partition,
     mut fetched: Fetched,
-) -> Result<(Bytes, Vec<AbortedTransaction>), PartitionError> {
+) -> Result<(ReadBatches, Vec<AbortedTransaction>), PartitionError> {
     let aborted = std::mem::take(&mut fetched.aborted);
     // Local records lie in a map, which only the kernel may touch.
     let failed = |error| PartitionError::Read { name: partition.to_string(), error };
-    Ok((fetched.into_records().to_bytes().map_err(failed)?, aborted))
+    let records = fetched.into_records();
+    let batches = ReadBatches::read(records.len(), |range| records.copy_to_vec(range));
+    Ok((batches.map_err(failed)?, aborted))
 }
 
 /// A request without bytes reads nothing, and so never waits for the disk.

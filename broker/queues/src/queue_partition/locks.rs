@@ -162,6 +162,12 @@ impl QueuePartition {
                 self.backlog.entries.set_state(offset, State::Delayed(due));
                 continue;
             }
+            // Our own workers get the number of jobs that they ask for. With key order or after a
+            // failure, the other records of the batch may not be available.
+            let begins_batch = index == 0 && entry.attempts == 0 && entry.hash.is_none();
+            if begins_batch && member.is_some() && room.would_split(batch) {
+                break;
+            }
             // A record that crashes its worker must not use up the last attempt of its neighbours.
             let is_alone =
                 entry.is_suspect || entry.has_last_attempt_left(context.settings.attempts_max);

@@ -127,7 +127,7 @@ impl Log {
             }
             bytes.extend_from_slice(batch);
         }
-        Ok(Chunk::decode(from, bytes.into(), &[], 1 << 20).unwrap())
+        Ok(Chunk::decode(from, Bytes::from(bytes).into(), &[], 1 << 20).unwrap())
     }
 }
 

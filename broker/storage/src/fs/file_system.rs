@@ -190,6 +190,13 @@ pub trait Map: Debug + Send + Sync + 'static {
     /// a signal.
     fn read(&self, position: usize, buffer: &mut [u8]) -> io::Result<()>;
 
+    /// Like [`Map::read`], into a new buffer of `bytes` bytes.
+    fn read_to_vec(&self, position: usize, bytes: usize) -> io::Result<Vec<u8>> {
+        let mut buffer = vec![0; bytes];
+        self.read(position, &mut buffer)?;
+        Ok(buffer)
+    }
+
     /// The addresses of the map in memory; empty if its slices are copies.
     fn addresses(&self) -> Range<usize>;
 }

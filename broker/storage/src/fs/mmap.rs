@@ -21,6 +21,8 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use memmap2::{MmapOptions, MmapRaw};
+use rustix::buffer::spare_capacity;
+use rustix::io::{pread, retry_on_intr};
 
 use super::file_system::Map;
 use super::system::system;
@@ -121,6 +123,20 @@ impl Map for FileMap {
         self.file.read_exact_at(buffer, u64::try_from(position).map_err(io::Error::other)?)
     }
 
+    /// Does not zero the buffer first.
+    fn read_to_vec(&self, position: usize, bytes: usize) -> io::Result<Vec<u8>> {
+        let mut buffer = Vec::<u8>::with_capacity(bytes);
+        while buffer.len() < bytes {
+            let next = u64::try_from(position + buffer.len()).map_err(io::Error::other)?;
+            let count = retry_on_intr(|| pread(&*self.file, spare_capacity(&mut buffer), next))?;
+            if count == 0 {
+                return Err(io::ErrorKind::UnexpectedEof.into());
+            }
+        }
+        buffer.truncate(bytes);
+        Ok(buffer)
+    }
+
     fn addresses(&self) -> Range<usize> {
         let start = self.memory.as_ptr().addr();
         start..start + self.memory.len()
@@ -175,6 +191,15 @@ mod tests {
         assert!(is_evicted);
         map.populate(0, 400_000).unwrap();
         assert!(map.is_resident(0, 400_000));
+    }
+
+    #[test]
+    fn new_buffer_is_filled_or_refused() {
+        let (file, map) = mapped(10);
+        file.write_all_at(&[1, 2, 3], 4).unwrap();
+        assert_eq!(map.read_to_vec(3, 5).unwrap(), [7, 1, 2, 3, 7]);
+        assert!(map.read_to_vec(10, 0).unwrap().is_empty());
+        assert_eq!(map.read_to_vec(3, 8).unwrap_err().kind(), io::ErrorKind::UnexpectedEof);
     }
 
     #[test]

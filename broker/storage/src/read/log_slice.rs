@@ -43,15 +43,23 @@ impl LogSlice {
 
     /// Like [`to_bytes`](Self::to_bytes), for the part of `range` that the slice has.
     pub fn copy(&self, range: Range<usize>) -> Result<Bytes, ReadError> {
+        if self.pin.as_ref().is_some_and(|pin| pin.contains(&self.bytes)) {
+            return self.copy_to_vec(range).map(Bytes::from);
+        }
+        Ok(self.part(range))
+    }
+
+    /// Like [`copy`](Self::copy), but always copies, so that the result keeps no other bytes in
+    /// memory.
+    pub fn copy_to_vec(&self, range: Range<usize>) -> Result<Vec<u8>, ReadError> {
+        let source = self.part(range);
+        let Some(pin) = &self.pin else { return Ok(source.to_vec()) };
+        pin.copy_to_vec(&source).map_err(|error| ReadError::io("read", &pin.path(), error))
+    }
+
+    fn part(&self, range: Range<usize>) -> Bytes {
         let end = range.end.min(self.len());
-        let source = self.bytes.slice(range.start.min(end)..end);
-        let Some(pin) = self.pin.as_ref().filter(|pin| pin.contains(&source)) else {
-            return Ok(source);
-        };
-        let mut target = vec![0; source.len()];
-        pin.copy(&source, &mut target)
-            .map_err(|error| ReadError::io("read", &pin.path(), error))?;
-        Ok(target.into())
+        self.bytes.slice(range.start.min(end)..end)
     }
 
     /// The bytes for the message of a response. Only the kernel and the pin may read them, so

@@ -57,6 +57,15 @@ impl SegmentPin {
         Ok(())
     }
 
+    /// Like [`copy`](Self::copy), into a new buffer.
+    pub(super) fn copy_to_vec(&self, source: &[u8]) -> io::Result<Vec<u8>> {
+        if self.contains(source) {
+            let position = source.as_ptr().addr() - self.addresses().start;
+            return self.map.read_to_vec(position, source.len());
+        }
+        Ok(source.to_vec())
+    }
+
     /// Whether the file is deleted while its directory has too little space for writes.
     pub fn pins_needed_space(&self) -> bool {
         self.segment.is_retired() && self.dir.is_full()

@@ -334,7 +334,7 @@ fn read_chunk(
             let mut fetched = fetched.map_err(|it| ApiError::new(it.code(), it.to_string()))?;
             context.totals.note(Occurrence::RemoteReadOfQueue, 1);
             let aborted = std::mem::take(&mut fetched.aborted);
-            (fetched.into_records().to_bytes().unwrap(), aborted)
+            (fetched.into_records().to_bytes().unwrap().into(), aborted)
         }
     };
     Ok(Chunk::decode(read.from, batches, &aborted, BYTES_MAX).unwrap())
