@@ -328,7 +328,7 @@ impl Backlog {
 
     fn first_ready(&self) -> Option<Offset> {
         let index = self.entries.index();
-        index.available.first().into_iter().chain(index.suspects.first()).min().copied()
+        index.available.first().into_iter().chain(index.suspects.first().copied()).min()
     }
 
     /// Finishes the removed records in a range, except those that a worker has or that need a

@@ -26,7 +26,7 @@
 //! ```
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
-use std::ops::RangeBounds;
+use std::ops::{RangeBounds, RangeInclusive};
 use std::sync::Arc;
 
 use thalweg_base::Monotonic;
@@ -34,6 +34,7 @@ use thalweg_foundation::invariant;
 use thalweg_foundation::invariants::Violation;
 use thalweg_protocol::{Offset, TimestampMs};
 
+use crate::offset_set::OffsetSet;
 use crate::request::Member;
 
 /// Kafka's protocol has a signed number of 16 bits for the attempts.
@@ -161,7 +162,7 @@ pub(crate) struct Entries {
     by_offset: BTreeMap<Offset, Entry>,
     index: Index,
     /// The offsets whose entries have changed or gone since the last save.
-    changed: BTreeSet<Offset>,
+    changed: OffsetSet,
     /// The keys with redriven records in which an entry has changed, so that another entry may have
     /// the turn.
     unsettled: BTreeSet<u64>,
@@ -171,12 +172,12 @@ pub(crate) struct Entries {
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct Index {
     /// The available entries that are not suspect.
-    pub(crate) available: BTreeSet<Offset>,
+    pub(crate) available: OffsetSet,
     pub(crate) suspects: BTreeSet<Offset>,
     pub(crate) held: usize,
     pub(crate) delayed: BTreeSet<(TimestampMs, Offset)>,
     /// The locks that are not pending.
-    pub(crate) expiring: BTreeSet<(Monotonic, Offset)>,
+    pub(crate) expiring: OffsetSet<(Monotonic, Offset)>,
     pub(crate) locked: usize,
     /// The number of locks of each member.
     pub(crate) members: HashMap<Member, usize>,
@@ -245,6 +246,31 @@ impl Entries {
         self.index.add(offset, entry);
     }
 
+    /// Lets the locks of one attempt run until at least `expires`. Returns whether each of the
+    /// offsets has such a lock.
+    pub(crate) fn start_locks(
+        &mut self,
+        offsets: RangeInclusive<Offset>,
+        attempt: u16,
+        expires: Monotonic,
+    ) -> bool {
+        let mut missing = offsets.end().since(*offsets.start()) + 1;
+        for (offset, entry) in self.by_offset.range_mut(offsets) {
+            if let State::Locked(lock) = &mut entry.state
+                && entry.attempts == attempt
+            {
+                if !lock.is_pending {
+                    self.index.expiring.remove((lock.expires, *offset));
+                }
+                lock.expires = lock.expires.max(expires);
+                lock.is_pending = false;
+                self.index.expiring.insert((lock.expires, *offset));
+                missing -= 1;
+            }
+        }
+        missing == 0
+    }
+
     pub(crate) fn take_unsettled(&mut self) -> BTreeSet<u64> {
         std::mem::take(&mut self.unsettled)
     }
@@ -267,7 +293,7 @@ impl Entries {
         !self.changed.is_empty()
     }
 
-    pub(crate) fn take_changes(&mut self) -> BTreeSet<Offset> {
+    pub(crate) fn take_changes(&mut self) -> OffsetSet {
         std::mem::take(&mut self.changed)
     }
 
@@ -313,7 +339,7 @@ impl Index {
         }
         match &entry.state {
             State::Available if entry.is_suspect => _ = self.suspects.insert(offset),
-            State::Available => _ = self.available.insert(offset),
+            State::Available => self.available.insert(offset),
             State::Held => self.held += 1,
             State::Delayed(due) => _ = self.delayed.insert((*due, offset)),
             State::Dead(_) => _ = self.dead.insert(offset),
@@ -325,9 +351,7 @@ impl Index {
                 }
                 match &lock.holder {
                     Holder::Receipt => {}
-                    Holder::Member(member) => {
-                        *self.members.entry(Arc::clone(member)).or_default() += 1;
-                    }
+                    Holder::Member(member) => self.add_lock_of(member),
                     Holder::Former(hash) => _ = self.former.insert((*hash, offset)),
                 }
             }
@@ -342,7 +366,7 @@ impl Index {
         }
         match &entry.state {
             State::Available if entry.is_suspect => _ = self.suspects.remove(&offset),
-            State::Available => _ = self.available.remove(&offset),
+            State::Available => self.available.remove(offset),
             State::Held => self.held -= 1,
             State::Delayed(due) => _ = self.delayed.remove(&(*due, offset)),
             State::Dead(_) => _ = self.dead.remove(&offset),
@@ -350,7 +374,7 @@ impl Index {
             State::Locked(lock) => {
                 self.locked -= 1;
                 if !lock.is_pending {
-                    self.expiring.remove(&(lock.expires, offset));
+                    self.expiring.remove((lock.expires, offset));
                 }
                 match &lock.holder {
                     Holder::Receipt => {}
@@ -358,6 +382,14 @@ impl Index {
                     Holder::Former(hash) => _ = self.former.remove(&(*hash, offset)),
                 }
             }
+        }
+    }
+
+    fn add_lock_of(&mut self, member: &Member) {
+        if let Some(count) = self.members.get_mut(member) {
+            *count += 1;
+        } else {
+            self.members.insert(Arc::clone(member), 1);
         }
     }
 

@@ -29,6 +29,7 @@ mod history;
 mod keys;
 mod letter;
 mod memory;
+mod offset_set;
 mod queue;
 mod queue_partition;
 mod read_ahead;

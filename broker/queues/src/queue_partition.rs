@@ -331,7 +331,7 @@ impl QueuePartition {
         let delay = |ms: i64| context.now.plus(Duration::from_millis(ms.max(0).unsigned_abs()));
         let timers = [
             index.delayed.first().map(|(due, _)| delay(due.since(context.wall))),
-            index.expiring.first().map(|(expires, _)| *expires),
+            index.expiring.first().map(|(expires, _)| expires),
             (self.promised > 0).then_some(self.promise_end),
             (!index.suspects.is_empty()).then_some(self.idle_call.next),
             self.has_changes().then(|| self.confirmed_at.plus(SAVE_INTERVAL)),

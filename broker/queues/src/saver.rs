@@ -116,8 +116,8 @@ impl Saver {
         let mut entries = begin_entries(preamble, &history.take_unsaved());
         let mut epochs = Vec::new();
         if slot > 0 {
-            for offset in changed.range(start..) {
-                put_entry(&mut entries, *offset, backlog.entries.get(*offset), format);
+            for offset in changed.iter_from(start) {
+                put_entry(&mut entries, offset, backlog.entries.get(offset), format);
             }
             self.deltas_bytes += entries.len();
             if self.deltas_bytes > self.snapshot_bytes.max(DELTAS_BYTES_MIN) {

@@ -107,8 +107,8 @@ impl QueuePartition {
             return;
         }
         self.summarized_at = context.now;
-        let ready = index.available.iter().chain(&index.suspects);
-        let ready = ready.filter_map(|offset| entries.get(*offset)).map(|entry| entry.since);
+        let ready = index.available.iter().chain(index.suspects.iter().copied());
+        let ready = ready.filter_map(|offset| entries.get(offset)).map(|entry| entry.since);
         let unscanned =
             self.ahead.first().and_then(|batch| batch.records_from(self.backlog.end()).first());
         let unscanned =

@@ -19,6 +19,7 @@
 //! The end of a Kafka client's session makes its records available at once. After its last attempt
 //! a record is dead instead, because clients also close after an exception.
 
+use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use thalweg_base::Monotonic;
@@ -79,7 +80,7 @@ impl QueuePartition {
     pub(super) fn first_available(&self) -> Option<Offset> {
         let available = &self.backlog.entries.index().available;
         let from = if self.awaits_store() { self.log.local_start } else { Offset::ZERO };
-        available.range(from..).next().copied().filter(|offset| *offset < self.log.readable_end)
+        available.iter_from(from).next().filter(|offset| *offset < self.log.readable_end)
     }
 
     /// The same among the records that must run alone.
@@ -111,9 +112,8 @@ impl QueuePartition {
 
     /// Whether the lowest available record must come from a store that is late.
     fn awaits_store(&self) -> bool {
-        let is_remote = |offset: &Offset| {
-            *offset < self.log.local_start && self.cache.epoch_at(*offset).is_none()
-        };
+        let is_remote =
+            |offset: Offset| offset < self.log.local_start && self.cache.epoch_at(offset).is_none();
         self.store_resumes.is_some()
             && self.backlog.entries.index().available.first().is_some_and(is_remote)
     }
@@ -121,7 +121,8 @@ impl QueuePartition {
     /// The number of available records that wait for the store.
     pub(super) fn held_by_store(&self) -> usize {
         let available = &self.backlog.entries.index().available;
-        if self.awaits_store() { available.range(..self.log.local_start).count() } else { 0 }
+        let remote = available.iter().take_while(|offset| *offset < self.log.local_start);
+        if self.awaits_store() { remote.count() } else { 0 }
     }
 
     /// Whether a fetch may find a record without a read.
@@ -420,7 +421,7 @@ impl QueuePartition {
     }
 
     pub(super) fn expire_locks(&mut self, context: &QueueContext<'_>) {
-        while let Some(&(expires, offset)) = self.backlog.entries.index().expiring.first()
+        while let Some((expires, offset)) = self.backlog.entries.index().expiring.first()
             && expires <= context.now
         {
             self.tally.expired += 1;
@@ -494,7 +495,7 @@ impl QueuePartition {
         let expires = term.sent.plus(term.duration);
         let mut granted = Ok(expires);
         for &(offset, attempt) in locks {
-            if !self.start_lock(offset, attempt, expires) || expires <= now {
+            if !self.start_locks(offset..=offset, attempt, expires) || expires <= now {
                 granted = Err(QueueError::LockLost { offset });
             }
         }
@@ -513,8 +514,8 @@ impl QueuePartition {
     ) -> Option<Monotonic> {
         let expires = term.sent.plus(term.duration);
         let mut is_granted = is_awaited && now.since(term.sent) < term.duration / 2;
-        for (offset, attempt) in delivery.attempts() {
-            is_granted &= self.start_lock(offset, attempt, expires);
+        for range in &delivery.acquired {
+            is_granted &= self.start_locks(range.first..=range.last, range.attempt, expires);
         }
         if !is_granted {
             self.take_back(delivery);
@@ -535,7 +536,7 @@ impl QueuePartition {
     /// Lets locks expire at their old time, because no worker learns of their renewal.
     pub(super) fn cancel_renewal(&mut self, locks: &[(Offset, u16)]) {
         for &(offset, attempt) in locks {
-            self.start_lock(offset, attempt, Monotonic::ZERO);
+            self.start_locks(offset..=offset, attempt, Monotonic::ZERO);
         }
     }
 
@@ -544,19 +545,14 @@ impl QueuePartition {
         entry.is_some_and(|entry| entry.attempts == attempt && entry.lock().is_some())
     }
 
-    fn start_lock(&mut self, offset: Offset, attempt: u16, expires: Monotonic) -> bool {
-        let mut is_started = false;
-        self.backlog.entries.note(offset, |entry| {
-            if let State::Locked(lock) = &mut entry.state
-                && entry.attempts == attempt
-            {
-                lock.expires = lock.expires.max(expires);
-                lock.is_pending = false;
-                is_started = true;
-            }
-        });
+    fn start_locks(
+        &mut self,
+        offsets: RangeInclusive<Offset>,
+        attempt: u16,
+        expires: Monotonic,
+    ) -> bool {
         self.locks_end = self.locks_end.max(expires);
-        is_started
+        self.backlog.entries.start_locks(offsets, attempt, expires)
     }
 }
 

@@ -227,7 +227,7 @@ impl QueuePartition {
         let suspect = self.first_suspect().or(index.suspects.first().copied());
         let next = [
             suspect.filter(|_| demand.loads_suspects),
-            index.available.first().copied(),
+            index.available.first(),
             self.first_available(),
         ];
         next.map(|next| next.filter(|offset| is_wanted && self.cache.find(*offset).is_none()))
