@@ -77,6 +77,8 @@ pub struct Limits {
     pub letter_bytes_max: usize,
     /// The number of deltas after a snapshot.
     pub deltas_max: u8,
+    /// The smallest window of a member, which counts its locks in all partitions of the queue.
+    pub window_min: usize,
 }
 
 impl Limits {
@@ -88,5 +90,6 @@ impl Limits {
         // A frame between brokers has 64 MiB, and other letters may share it.
         letter_bytes_max: 63 * MIB,
         deltas_max: u8::MAX,
+        window_min: 1,
     };
 }

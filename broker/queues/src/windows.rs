@@ -18,6 +18,8 @@
 //! its jobs in parallel, and only a larger window can show that. Otherwise the next round takes up
 //! to three quarters of a lock, and is long.
 //!
+//! A member may always hold `groups.share_window_min` jobs, even if its window is smaller.
+//!
 //! Windows are not saved, so a member begins anew at another leader. Our own workers have no
 //! window: they choose their number of jobs, and renew their locks.
 
@@ -78,8 +80,9 @@ struct Pace {
 
 impl Windows {
     /// The number of further jobs for a member that holds `locks` locks.
-    pub(crate) fn room(&self, member: &Member, locks: usize) -> usize {
-        self.by_member.get(member).map_or(1, |window| window.size).saturating_sub(locks)
+    pub(crate) fn room(&self, member: &Member, locks: usize, window_min: usize) -> usize {
+        let size = self.by_member.get(member).map_or(1, |window| window.size);
+        size.max(window_min).saturating_sub(locks)
     }
 
     pub(crate) fn on_delivery(&mut self, member: &Member, now: Monotonic) {

@@ -185,6 +185,7 @@ impl Worker {
             self.settings_index = Some(image.index());
         }
         let settings = Arc::clone(&self.settings);
+        let window_min = options.config.groups.share_window_min as usize;
         let context = QueueContext {
             now,
             wall: options.clock.wall(),
@@ -193,7 +194,7 @@ impl Worker {
             settings_confirmed: if image.brokers().len() == 1 { Some(now) } else { confirmed },
             has_summaries: image.metadata_version() >= WITNESSES_SINCE,
             has_generations: image.metadata_version() >= UPKEEP_SINCE,
-            limits: Limits::DEFAULT,
+            limits: Limits { window_min, ..Limits::DEFAULT },
             logs: &LedLogs {
                 table: &options.table,
                 image: &image,

@@ -65,6 +65,10 @@ settings! {
         /// commit, or as if it had none. Otherwise the groups of that partition cannot be used. One
         /// start with this setting is enough: the broker replaces the lost part.
         skip_damage: bool = false, Allowed::Form("true or false");
+        /// The jobs that each of Kafka's share consumers may always hold at this broker. It gets
+        /// more as it finishes them in time. With at least `max.poll.records`, the first poll is
+        /// full, as on Kafka, but slow jobs may outlast their locks and run again.
+        share_window_min: u32 = 1, Allowed::Count(1, 1_000_000);
         /// How often the lag of groups is updated for the metrics.
         lag_interval_ms: Millis = Millis::seconds(5),
             Allowed::Time(Millis::new(10), Millis::hours(1));

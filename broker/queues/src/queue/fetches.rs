@@ -156,8 +156,8 @@ impl Queue {
     }
 
     /// The number of further records that a member may get.
-    fn window_room(&self, member: &Member) -> usize {
-        self.windows.room(member, self.count_locks_of(member))
+    fn window_room(&self, member: &Member, context: &QueueContext<'_>) -> usize {
+        self.windows.room(member, self.count_locks_of(member), context.limits.window_min)
     }
 
     /// Serves one fetch from the partitions in `offering`, and removes those that have nothing
@@ -172,7 +172,7 @@ impl Queue {
         let member = self.requests.get(id).and_then(|pending| pending.member.clone());
         let window = member.as_ref().map_or(usize::MAX, |member| {
             self.update_window(member, context);
-            self.window_room(member)
+            self.window_room(member, context)
         });
         let Some(Pending { fetch: Some(fetch), parts, response, .. }) = self.requests.get_mut(id)
         else {
@@ -280,7 +280,7 @@ impl Queue {
             _ => false,
         };
         let needs_acknowledgements =
-            self.window_room(member) == 0 || pending.partitions().iter().any(waits);
+            self.window_room(member, context) == 0 || pending.partitions().iter().any(waits);
         needs_acknowledgements.then(|| pending.arrived.plus(WAIT_WITH_LOCKS))
     }
 

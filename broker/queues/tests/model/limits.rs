@@ -23,6 +23,27 @@ fn response_keeps_its_size_but_has_a_record() {
     }
 }
 
+/// A response that shares memory with the cache has exactly one batch, and so keeps no other bytes.
+#[test]
+fn members_get_large_batches_whole_and_shared() {
+    for (is_member, counts, shared) in
+        [(true, [100, 5_000, 5_000], [true; 3]), (false, [5_000, 5_000, 100], [false; 3])]
+    {
+        let mut script = Script::new();
+        script.settings.locks_max = 20_000;
+        script.limits.window_min = 5_000;
+        for count in [100, 5_000, 5_000] {
+            script.append(count);
+        }
+        for (index, name) in ["a", "b", "c"].into_iter().enumerate() {
+            script.fetch(is_member.then(|| name.into()), 5_000, 1 << 20);
+            script.run(true);
+            assert_eq!(!script.deliveries[0].records.is_unique(), shared[index], "fetch {name}");
+            assert_eq!(script.take_receipts().len(), counts[index], "fetch {name}");
+        }
+    }
+}
+
 /// The next read shows from which offset on the batches were dropped.
 #[test]
 fn batches_beyond_the_limit_are_read_again() {

@@ -107,6 +107,15 @@ fn fast_member_soon_gets_what_it_asks_for() {
 }
 
 #[test]
+fn smallest_window_holds_for_new_and_slow_members() {
+    let mut consumer = Consumer::with_backlog(700);
+    consumer.script.limits.window_min = 100;
+    consumer.drain(|jobs| if jobs[0].offset.get() < 200 { LOCK * 9 / 10 } else { Duration::ZERO });
+    assert_eq!(consumer.batches[..3], [100; 3]);
+    assert_eq!(consumer.runs(), 700);
+}
+
+#[test]
 fn member_with_parallel_jobs_gets_many_long_jobs() {
     for seed in 0..10 {
         let mut random = fastrand::Rng::with_seed(seed);

@@ -165,6 +165,7 @@ impl World {
             read_bytes_max: random.choice([1, 300, 1 << 20]).unwrap(),
             letter_bytes_max: 1 << 20,
             deltas_max: random.choice([1, 3, 8]).unwrap(),
+            window_min: 1,
         };
         Self {
             now: Monotonic::ZERO,

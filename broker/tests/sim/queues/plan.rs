@@ -42,6 +42,7 @@ impl QueuePlan {
                 read_bytes_max: rng.choice([1, 500, 1 << 20]).unwrap(),
                 letter_bytes_max: 1 << 20,
                 deltas_max: rng.choice([1, 3, 20]).unwrap(),
+                window_min: 1,
             },
         }
     }

@@ -41,6 +41,7 @@ const PLAN: QueuePlan = QueuePlan {
         read_bytes_max: 1 << 20,
         letter_bytes_max: 1 << 20,
         deltas_max: 20,
+        window_min: 1,
     },
 };
 /// All records have the same key, and no delay.
