@@ -1,6 +1,7 @@
 //! Reads record batches, and waits until there are enough or no more fit into the response.
 
 mod attempt;
+mod session;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,7 +10,9 @@ use thalweg_protocol::{BrokerId, Isolation, LeaderEpoch, Offset, TopicPartition}
 use tokio_util::sync::CancellationToken;
 
 use self::attempt::Attempt;
+pub(crate) use self::session::{Resting, Session};
 use super::read_replica::{Location, Routing, route};
+use super::standing_fetch::StandingFetch;
 use super::{Call, Checked, Failure, Guard, Operation, Services, Started, Verdict, Wait};
 use crate::partition::{Fetched, ReadFrom};
 
@@ -32,6 +35,7 @@ pub(crate) struct Request {
     /// never get past it.
     pub(crate) at_least_one: bool,
     pub(crate) items: Vec<Item>,
+    pub(crate) session: Option<Session>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -41,14 +45,20 @@ pub(crate) struct Item {
     pub(crate) last_epoch: LeaderEpoch,
     pub(crate) offset: Offset,
     pub(crate) bytes_max: usize,
+    /// Items with lower turns have the first claim on the bytes of the response, and among equal
+    /// turns earlier items have. The partitions of a session have different turns.
+    pub(crate) turn: u64,
     /// The follower to which the consumer is sent. The handler sets it.
     pub(crate) preferred_replica: Option<BrokerId>,
 }
 
-/// The records of each partition, in the order of the request.
+/// The records of each partition, in the order of the request. The woken partitions of its
+/// [session](Session) follow.
 #[derive(Debug)]
 pub(crate) struct Response {
     pub(crate) items: Vec<(TopicPartition, Result<Fetched, Failure>)>,
+    /// For the next fetch of the session.
+    pub(crate) resting: Option<Box<Resting>>,
 }
 
 impl Call for Request {
@@ -79,11 +89,10 @@ impl Call for Request {
             self.limit_to(allowance);
         }
         self.apply_rack(&services, &context.listener);
-        let mut attempt =
-            Attempt::new(&self, context.standing_fetch.take()).with_cache(services.cache.clone());
+        let mut attempt = self.attempt(&context.standing_fetch).with_cache(services.cache.clone());
         let is_read = attempt.update_now(&services.table, &self);
         if is_read && attempt.is_final(&self) {
-            return Started::Ready(Ok(attempt.into_response(&context.standing_fetch)));
+            return Started::Ready(Ok(attempt.into_response(&self, &context.standing_fetch)));
         }
         Started::pending(async move {
             let request = Arc::new(self);
@@ -95,12 +104,22 @@ impl Call for Request {
                 wait_max = wait_max.max(LOAD_WAIT.min(context.timeout / 2));
             }
             attempt = wait(&services, &request, attempt, wait_max, context.early_end.take()).await;
-            Ok(attempt.into_late_response(&services, &context))
+            Ok(attempt.into_late_response(&request, &services, &context))
         })
     }
 }
 
 impl Request {
+    /// Whether the fetch waits if there are no records.
+    const fn waits(&self) -> bool {
+        !self.wait_max.is_zero() && self.bytes_min > 0
+    }
+
+    fn attempt(&mut self, standing: &StandingFetch) -> Attempt {
+        let resumed = self.session.as_mut().and_then(Session::take_resumed);
+        Attempt::new(self, resumed.unwrap_or_else(|| standing.take()))
+    }
+
     /// Applies a quota. The fetch must not wait for more bytes than it may read, and batches rarely
     /// fill a limit exactly.
     fn limit_to(&mut self, allowance: usize) {
@@ -172,4 +191,29 @@ async fn wait(
         }
     }
     attempt
+}
+
+#[cfg(test)]
+impl Request {
+    /// Handles the fetch without rights, racks or a timer. If the fetch has to wait, calls
+    /// `meanwhile`, and reads again only if that has woken the fetch.
+    pub(crate) fn read_around(
+        mut self,
+        table: &crate::partition::Table,
+        standing: &StandingFetch,
+        meanwhile: impl FnOnce(),
+    ) -> Response {
+        use futures_util::FutureExt;
+        let mut attempt = self.attempt(standing);
+        // An earlier wake-up must not stand in for a missing one.
+        attempt.changed().now_or_never();
+        attempt.update_blocking(table, &self);
+        if !attempt.is_final(&self) {
+            meanwhile();
+            if attempt.changed().now_or_never().is_some() {
+                attempt.update_blocking(table, &self);
+            }
+        }
+        attempt.into_response(&self, standing)
+    }
 }

@@ -7,6 +7,9 @@
 //!
 //! ```text
 //!     unknown -> idle:    a read finds no records
+//!     idle    -> resting: a fetch of a session ends; the next fetch need not name the partition
+//!     resting -> idle:    a fetch names or forgets the partition, or does not resume the session
+//!     resting -> unknown: the partition reports a change, and joins the present fetch
 //!     idle    -> unknown: the partition reports a change, or five seconds have passed
 //!     any     -> gone:    no fetch has named the partition for long, or the connection has no
 //!                         memory left
@@ -14,8 +17,8 @@
 //!
 //! A *place* is the index of a partition's entry in the fetch request.
 //!
-//! Knows nothing of rights, which each fetch checks anew. Invariant: an idle result equals the
-//! result of another read.
+//! Knows nothing of rights. Invariants: an idle result equals the result of another read, and a
+//! resting partition has an idle result.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex};
@@ -28,7 +31,7 @@ use tokio::time::Instant;
 
 use crate::partition::{Changes, Fetched, Partition, Watch, Watched};
 
-/// A partition is forgotten if this many fetches in a row have not named it.
+/// A partition is forgotten if this many fetches in a row have not named it, unless it rests.
 const UNNAMED_FETCHES_MAX: u64 = 256;
 
 /// All partitions are read again after this time, so that a change without a notification would
@@ -54,7 +57,16 @@ impl StandingFetch {
             watched.trusted_until = Some(now + IDLE_MAX);
             watched.slots.iter_mut().for_each(|slot| slot.idle = None);
         }
+        if std::mem::take(&mut watched.resting) > 0 {
+            watched.slots.iter_mut().for_each(|slot| slot.claim = None);
+        }
         watched
+    }
+
+    /// Marks the state with which a fetch ends. Call it before [`keep`](Self::keep).
+    pub(super) fn bookmark(&self, watched: &WatchedPartitions) -> Bookmark {
+        let changes = Arc::clone(&watched.changes);
+        Bookmark { standing: self.clone(), changes, fetches: watched.fetches }
     }
 
     /// Keeps the state of a fetch that has ended.
@@ -73,6 +85,53 @@ impl StandingFetch {
     pub(crate) fn clear(&self) {
         *self.0.locked() = None;
     }
+}
+
+/// The state of a standing fetch after one particular fetch.
+#[derive(Debug)]
+pub(super) struct Bookmark {
+    standing: StandingFetch,
+    /// Tells the states of overlapping fetches apart.
+    changes: Arc<Changes>,
+    fetches: u64,
+}
+
+impl Bookmark {
+    /// Takes the state for one fetch, with its resting partitions. `None` if another fetch has used
+    /// or replaced the state, if it was cleared, or if its idle results have expired.
+    pub(super) fn resume(self) -> Option<Box<WatchedPartitions>> {
+        let now = Instant::now();
+        let mut watched = self.standing.0.locked().take_if(|watched| {
+            Arc::ptr_eq(&watched.changes, &self.changes)
+                && watched.fetches == self.fetches
+                && watched.trusted_until.is_some_and(|until| now < until)
+        })?;
+        watched.fetches += 1;
+        Some(watched)
+    }
+}
+
+/// The claim of a resting partition on the bytes of a response, once it has records.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Claim {
+    pub(super) turn: u64,
+    pub(super) bytes_max: usize,
+}
+
+/// A partition whose rest has ended, with its last idle result.
+pub(super) struct Woken {
+    pub(super) at: TopicPartition,
+    pub(super) position: Position,
+    pub(super) claim: Claim,
+    pub(super) fetched: Fetched,
+}
+
+/// The partitions of the present fetch that have changed.
+#[derive(Default)]
+pub(super) struct Changed {
+    /// The last place of each partition that the fetch names.
+    pub(super) places: Vec<usize>,
+    pub(super) woken: Vec<Woken>,
 }
 
 /// The parts of a request that decide the result for a partition without records.
@@ -96,6 +155,8 @@ pub(super) struct WatchedPartitions {
     fetches: u64,
     /// The end of all idle results.
     trusted_until: Option<Instant>,
+    /// The number of resting partitions.
+    resting: usize,
 }
 
 /// One partition on this broker.
@@ -104,6 +165,8 @@ pub(super) struct Slot {
     at: TopicPartition,
     watch: Watch,
     idle: Option<(Position, Fetched)>,
+    /// Present while the partition rests.
+    claim: Option<Claim>,
     /// The last fetch that has named the partition, and the last place in that fetch.
     named: (u64, usize),
 }
@@ -122,6 +185,13 @@ impl Slot {
 
     pub(super) fn set_idle(&mut self, position: Position, fetched: &Fetched) {
         self.idle = Some((position, fetched.without_records()));
+    }
+
+    /// Ends the rest of the partition, if it rests.
+    fn wake(&mut self) -> Option<Woken> {
+        let claim = self.claim.take()?;
+        let (position, fetched) = self.idle.as_ref().expect("a resting partition is idle");
+        Some(Woken { at: self.at, position: *position, claim, fetched: fetched.without_records() })
     }
 
     /// Returns the place at which the same fetch has named the partition before.
@@ -144,10 +214,38 @@ impl WatchedPartitions {
         at: TopicPartition,
         place: usize,
     ) -> Option<(&Slot, Option<usize>)> {
-        let fetch = self.fetches;
-        let slot = self.find(at)?;
-        let earlier = slot.name(fetch, place);
+        let index = self.find(at)?;
+        let slot = &mut self.slots[index];
+        self.resting -= usize::from(slot.claim.take().is_some());
+        let earlier = slot.name(self.fetches, place);
         Some((slot, earlier))
+    }
+
+    /// Lets a partition rest if it is idle at `position`. Returns whether it rests.
+    pub(super) fn rest(&mut self, at: TopicPartition, position: Position, claim: Claim) -> bool {
+        let Some(index) = self.find(at) else { return false };
+        let slot = &mut self.slots[index];
+        let is_idle = slot.idle.as_ref().is_some_and(|(known, _)| *known == position);
+        if is_idle {
+            self.resting += usize::from(slot.claim.replace(claim).is_none());
+        }
+        is_idle
+    }
+
+    /// Leaves a resting partition out of the present fetch.
+    pub(super) fn end_rest(&mut self, at: TopicPartition) {
+        if let Some(index) = self.find(at) {
+            self.resting -= usize::from(self.slots[index].claim.take().is_some());
+        }
+    }
+
+    pub(super) const fn has_resting(&self) -> bool {
+        self.resting > 0
+    }
+
+    pub(super) fn wake_all(&mut self) -> Vec<Woken> {
+        self.resting = 0;
+        self.slots.iter_mut().filter_map(Slot::wake).collect()
     }
 
     /// Has the next change of the partition reported. Call this before each read.
@@ -155,7 +253,7 @@ impl WatchedPartitions {
         let at = partition.at();
         let watch = || Watch::new(partition, Watched::Commits, &self.changes);
         let index = *self.index.entry(at).or_insert_with(|| {
-            self.slots.push(Slot { at, watch: watch(), idle: None, named: (0, 0) });
+            self.slots.push(Slot { at, watch: watch(), idle: None, claim: None, named: (0, 0) });
             self.slots.len() - 1
         });
         let slot = &mut self.slots[index];
@@ -168,33 +266,36 @@ impl WatchedPartitions {
     }
 
     /// Ends the idleness of the partitions that have changed, and of the `doubted` partitions,
-    /// which another broker may lead by now. Returns the last place of each in the present fetch.
+    /// which another broker may lead by now.
     pub(super) fn take_changed(
         &mut self,
         doubted: impl Iterator<Item = TopicPartition>,
-    ) -> Vec<usize> {
-        let fetch = self.fetches;
-        let mut places = Vec::new();
+    ) -> Changed {
+        let mut changed = Changed::default();
         for at in self.changes.take().into_iter().chain(doubted) {
-            let Some(slot) = self.find(at) else { continue };
+            let Some(index) = self.find(at) else { continue };
+            let slot = &mut self.slots[index];
+            changed.woken.extend(slot.wake());
             slot.idle = None;
-            places.extend((slot.named.0 == fetch).then_some(slot.named.1));
+            changed.places.extend((slot.named.0 == self.fetches).then_some(slot.named.1));
         }
-        places
+        self.resting -= changed.woken.len();
+        changed
     }
 
-    /// Clients keep the order of their partitions, or rotate it. So the next slot is tried before
-    /// the index.
-    fn find(&mut self, at: TopicPartition) -> Option<&mut Slot> {
+    /// The index of a partition's slot. Clients keep the order of their partitions, or rotate it.
+    /// So the next slot is tried first.
+    fn find(&mut self, at: TopicPartition) -> Option<usize> {
         let is_next = self.slots.get(self.cursor + 1).is_some_and(|next| next.at == at);
         self.cursor = if is_next { self.cursor + 1 } else { *self.index.get(&at)? };
-        self.slots.get_mut(self.cursor)
+        Some(self.cursor)
     }
 
     fn forget_unnamed(&mut self) {
         let count = self.slots.len();
         let fetch = self.fetches;
-        self.slots.retain(|slot| fetch - slot.named.0 < UNNAMED_FETCHES_MAX);
+        self.slots
+            .retain(|slot| slot.claim.is_some() || fetch - slot.named.0 < UNNAMED_FETCHES_MAX);
         if self.slots.len() < count {
             self.slots.shrink_to_fit();
             self.index = self.slots.iter().zip(0..).map(|(slot, index)| (slot.at, index)).collect();

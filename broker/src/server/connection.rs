@@ -349,7 +349,7 @@ impl Connection {
                 break;
             };
             self.inactivity.frame_ended();
-            // A fetch in a session has a short frame, but causes work for all partitions of the
+            // A fetch in a session has a short frame, but may cause work for all partitions of the
             // session.
             begun_bytes += frame.len() + self.standing.session_bytes();
             if self.login.as_ref().is_none_or(|login| login.lets_pass(&frame, self.arrived)) {

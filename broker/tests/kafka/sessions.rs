@@ -1,9 +1,11 @@
 //! Fetch sessions of the Java consumer, franz-go and kafka-python.
 
 use thalweg_broker::base::ByteSize;
+use thalweg_client::RestoreTopic;
+use thalweg_harness::until_async;
 use thalweg_protocol::PartitionIndex;
 use thalweg_protocol::kafka::ErrorCode;
-use thalweg_protocol::kafka::fetch::{FetchPartition, FetchRequest, FetchResponse};
+use thalweg_protocol::kafka::fetch::{FetchPartition, FetchRequest, FetchResponse, ForgottenTopic};
 use thalweg_test::internal::one_broker::{Fixture, create, values};
 
 use crate::kafka::client::KafkaClient;
@@ -87,6 +89,79 @@ pub async fn client_out_of_step_learns_why() {
             .len(),
         4
     );
+}
+
+/// A session for the topics `a` and `b`, which are empty.
+struct Consumer {
+    client: KafkaClient,
+    session_id: i32,
+    epoch: i32,
+}
+
+impl Consumer {
+    /// Fetches until the broker no longer visits the partitions.
+    async fn resting(fixture: &Fixture) -> Self {
+        let mut request = FetchRequest { session_epoch: 0, ..fetch("a", 0, 1) };
+        request.topics.extend(fetch("b", 0, 1).topics);
+        for name in ["a", "b"] {
+            create(&fixture.client(), name, 1, &[("trash.ms", "86400000")]).await;
+        }
+        let mut client = KafkaClient::connect(fixture).await;
+        let session_id = client.call(12, &request).await.session_id;
+        let mut consumer = Self { client, session_id, epoch: 0 };
+        for _ in 0..2 {
+            assert!(consumer.poll().await.responses.is_empty());
+        }
+        consumer
+    }
+
+    fn next(&mut self, max_wait_ms: i32) -> FetchRequest {
+        self.epoch += 1;
+        FetchRequest { max_wait_ms, ..next(self.session_id, self.epoch) }
+    }
+
+    async fn poll(&mut self) -> FetchResponse {
+        let request = self.next(1);
+        self.client.call(12, &request).await
+    }
+}
+
+#[tokio::test]
+async fn resting_partition_wakes_unless_it_is_forgotten() {
+    let fixture = Fixture::start();
+    let mut consumer = Consumer::resting(&fixture).await;
+    let partitions = vec![PartitionIndex::new(0)];
+    let forgotten = ForgottenTopic { topic: "a".to_owned(), partitions, ..Default::default() };
+    let request = FetchRequest { forgotten_topics_data: vec![forgotten], ..consumer.next(600_000) };
+    consumer.client.send(12, &request).await;
+    let mut writer = KafkaClient::connect(&fixture).await;
+    for name in ["a", "b"] {
+        writer.produce(7, name, batch(&[name])).await;
+    }
+    let (_, response) = consumer.client.receive::<FetchRequest>(12).await;
+    assert_eq!(response.responses[0].topic, "b");
+    assert_eq!(all_values(&response), ["b"]);
+}
+
+#[tokio::test]
+async fn resting_partition_follows_the_name_of_its_topic() {
+    let fixture = Fixture::start();
+    let admin = fixture.client().admin();
+    let mut consumer = Consumer::resting(&fixture).await;
+    let mut writer = KafkaClient::connect(&fixture).await;
+    let id = writer.topic(12, "b").await.topic_id;
+    admin.delete_topic("b").await.unwrap();
+    let deleted = consumer.poll().await.responses.remove(0);
+    assert_eq!(deleted.topic, "b");
+    assert_eq!(deleted.partitions[0].error_code, ErrorCode::UNKNOWN_TOPIC_OR_PARTITION);
+
+    // The former `b` takes the name of `a`, whose partition does not change.
+    admin.restore_topic(RestoreTopic::new(id).name("a").displace("former")).await.unwrap();
+    until_async("the restored topic accepts records", async || {
+        writer.produce(7, "a", batch(&["restored"])).await.error_code == ErrorCode::NONE
+    })
+    .await;
+    assert_eq!(all_values(&consumer.poll().await), ["restored"]);
 }
 
 /// Opens a session for this many partitions, whether they exist or not.

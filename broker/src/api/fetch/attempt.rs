@@ -1,9 +1,10 @@
 //! Reads the partitions of a fetch. Most partitions of a large fetch are idle, so a partition
 //! without records is read again only after it has changed.
 //!
-//! An *item* is one partition entry of the request, and its *place* is its index there. An item is
-//! *idle* if its offset is at the readable end. The *store* is the object store of tiered topics,
-//! from which records are *loaded* into a cache in the background.
+//! An *item* is one partition entry of the request, and its *place* is its index there. The woken
+//! partitions of a session become items, too, with the places behind those of the request. An item
+//! is *idle* if its offset is at the readable end. The *store* is the object store of tiered
+//! topics, from which records are *loaded* into a cache in the background.
 
 use std::cell::Cell;
 
@@ -12,7 +13,7 @@ use thalweg_tiering::{Cache, Purpose};
 
 use super::{Item, Request, Response};
 use crate::api::in_pool::ITEMS_AT_ONCE;
-use crate::api::standing_fetch::{Position, StandingFetch, WatchedPartitions};
+use crate::api::standing_fetch::{Claim, Position, StandingFetch, WatchedPartitions, Woken};
 use crate::api::superseded::refuse_doubted;
 use crate::api::{Context, Failure, Guard, Operation, Services};
 use crate::partition::{Fetched, Partition, PartitionError, ReadRequest, Table};
@@ -26,6 +27,8 @@ pub(super) struct Attempt {
     watched: Box<WatchedPartitions>,
     items: Vec<(TopicPartition, Result<Fetched, Failure>)>,
     links: Vec<Link>,
+    /// The items that the request does not name.
+    woken: Vec<Item>,
     /// The places of the items that the next update reads: all that are not known to be idle.
     active: Vec<usize>,
     bytes: usize,
@@ -67,7 +70,7 @@ impl Attempt {
         let mut active = Vec::new();
         // A notification comes a moment after its change, so a fetch that does not wait reads
         // everything.
-        let waits = !request.wait_max.is_zero() && request.bytes_min > 0;
+        let waits = request.waits();
         for (place, item) in request.items.iter().enumerate() {
             let named = watched.name(item.partition, place);
             links.push(named.map_or(Link::Missing, |(_, earlier)| Link::after(earlier)));
@@ -80,7 +83,8 @@ impl Attempt {
         }
         let cache = None;
         let remote = Remote::Unused;
-        Self { watched, items, links, active, bytes: 0, failed: false, cache, remote }
+        let woken = Vec::new();
+        Self { watched, items, links, woken, active, bytes: 0, failed: false, cache, remote }
     }
 
     /// Lets the attempt read records that only the store has.
@@ -92,30 +96,51 @@ impl Attempt {
     /// connections for long. Then the attempt is incomplete until
     /// [`update_blocking`](Self::update_blocking).
     pub(super) fn update_now(&mut self, table: &Table, request: &Request) -> bool {
-        self.add_changed(table);
+        self.add_changed(table, request);
         self.active.len() <= ITEMS_AT_ONCE && self.update(table, request, Partition::fetch_now)
     }
 
     pub(super) fn update_blocking(&mut self, table: &Table, request: &Request) {
-        self.add_changed(table);
+        self.add_changed(table, request);
         let is_read =
             self.update(table, request, |partition, wanted| partition.fetch(wanted).map(Some));
         assert!(is_read, "a read that may block covers every partition");
     }
 
-    fn add_changed(&mut self, table: &Table) {
+    fn add_changed(&mut self, table: &Table, request: &Request) {
         // Partitions that another broker may lead by now are read again, so that they are refused.
         let doubted = table.doubts().get();
-        for mut place in self.watched.take_changed(doubted.partitions.iter().copied()) {
+        let changed = self.watched.take_changed(doubted.partitions.iter().copied());
+        for woken in changed.woken {
+            self.active.push(self.items.len());
+            self.add_woken(woken);
+        }
+        for mut place in changed.places {
             self.active.push(place);
             while let Link::After(earlier) = self.links[place] {
                 self.active.push(earlier);
                 place = earlier;
             }
         }
-        // Earlier partitions have the first claim on the bytes of the response.
-        self.active.sort_unstable();
+        self.active
+            .sort_unstable_by_key(|&place| (item_at(request, &self.woken, place).turn, place));
         self.active.dedup();
+    }
+
+    fn add_woken(&mut self, woken: Woken) {
+        let Woken { at, position, claim, fetched } = woken;
+        self.watched.name(at, self.items.len());
+        self.links.push(Link::First);
+        self.items.push((at, Ok(fetched)));
+        self.woken.push(Item {
+            partition: at,
+            leader_epoch: position.leader_epoch,
+            last_epoch: position.last_epoch,
+            offset: position.offset,
+            bytes_max: claim.bytes_max,
+            turn: claim.turn,
+            preferred_replica: position.preferred_replica,
+        });
     }
 
     /// Returns false if `reading` returns `None` for a partition.
@@ -135,10 +160,8 @@ impl Attempt {
             self.items[place].1 = outcome;
         }
         self.active.retain(|&place| {
-            !self.items[place]
-                .1
-                .as_ref()
-                .is_ok_and(|fetched| is_idle(&request.items[place], fetched))
+            let item = item_at(request, &self.woken, place);
+            !self.items[place].1.as_ref().is_ok_and(|fetched| is_idle(&item, fetched))
         });
         true
     }
@@ -150,7 +173,7 @@ impl Attempt {
         place: usize,
         reading: Reading,
     ) -> Result<Option<Fetched>, Failure> {
-        let item = &request.items[place];
+        let item = &item_at(request, &self.woken, place);
         let wanted = self.wanted(request, item);
         let remote = Cell::new(self.remote);
         let fetched = table.ask(item.partition, |partition| {
@@ -244,14 +267,15 @@ impl Attempt {
         }
         let mut full_items = 0;
         for &place in &self.active {
-            let item = &request.items[place];
+            let item = item_at(request, &self.woken, place);
             let Ok(fetched) = &self.items[place].1 else { continue };
             if fetched.is_partial(item.offset) {
                 return true;
             }
             full_items += usize::from(fetched.bytes() >= item.bytes_max);
         }
-        full_items == self.items.len() || self.bytes >= request.bytes_max
+        let are_all_full = full_items == self.items.len() && !self.watched.has_resting();
+        are_all_full || self.bytes >= request.bytes_max
     }
 
     /// Whether the fetch has no records, but will have after a load from the store.
@@ -259,27 +283,61 @@ impl Attempt {
         self.bytes == 0 && matches!(self.remote, Remote::Loading)
     }
 
-    pub(super) fn into_response(self, standing: &StandingFetch) -> Response {
+    pub(super) fn into_response(mut self, request: &Request, standing: &StandingFetch) -> Response {
+        let resting = request.session.as_ref().map(|session| {
+            let turns = self.rest_idle_items(request);
+            let bookmark = standing.bookmark(&self.watched);
+            Box::new(session.resting(turns, request.isolation, bookmark))
+        });
         standing.keep(self.watched);
-        Response { items: self.items }
+        Response { items: self.items, resting }
+    }
+
+    /// Returns the turns of the items that rest now. A failed item never rests.
+    fn rest_idle_items(&mut self, request: &Request) -> Vec<u64> {
+        let mut turns = Vec::new();
+        for (item, (at, result)) in request.items.iter().chain(&self.woken).zip(&self.items) {
+            let claim = Claim { turn: item.turn, bytes_max: item.bytes_max };
+            if result.is_ok() && self.watched.rest(*at, position(request, item), claim) {
+                turns.push(item.turn);
+            }
+        }
+        turns
     }
 
     /// Checks the rights again, because records may have arrived after a revocation.
-    pub(super) fn into_late_response(mut self, services: &Services, context: &Context) -> Response {
+    pub(super) fn into_late_response(
+        mut self,
+        request: &Request,
+        services: &Services,
+        context: &Context,
+    ) -> Response {
         if let Some(view) = Guard::new(services, context).view_to_check_again() {
+            if request.session.as_ref().is_some_and(|session| !session.began_with(&view)) {
+                for woken in self.watched.wake_all() {
+                    self.add_woken(woken);
+                }
+            }
             for (at, result) in &mut self.items {
                 if let Err(failure) = view.require_by_id(Operation::Read, at.topic) {
                     *result = Err(failure);
                 }
             }
         }
-        self.into_response(&context.standing_fetch)
+        self.into_response(request, &context.standing_fetch)
     }
 }
 
 impl Link {
     fn after(earlier: Option<usize>) -> Self {
         earlier.map_or(Self::First, Self::After)
+    }
+}
+
+fn item_at(request: &Request, woken: &[Item], place: usize) -> Item {
+    match place.checked_sub(request.items.len()) {
+        Some(index) => woken[index],
+        None => request.items[place],
     }
 }
 

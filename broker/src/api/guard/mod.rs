@@ -14,6 +14,6 @@ mod view;
 pub(crate) use checks::Guard;
 pub(crate) use permit::{Permit, Verdict};
 pub(crate) use thalweg_protocol::access::Operation;
-pub(crate) use view::View;
+pub(crate) use view::{View, ViewMark};
 
 pub(crate) use crate::auth::Resource;

@@ -1,6 +1,6 @@
 //! The metadata as one caller may see it.
 
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use thalweg_protocol::access::Operation;
 use thalweg_protocol::{BrokerId, ClusterId, ErrorCode, TopicId};
@@ -19,9 +19,28 @@ pub(crate) struct View {
     request: &'static str,
 }
 
+/// Recognises the image and the caller of a view, without keeping that image in memory.
+#[derive(Clone, Debug)]
+pub(crate) struct ViewMark {
+    image: Weak<Image>,
+    rights: Weak<Rights>,
+}
+
+impl ViewMark {
+    /// Whether `view` resolves all names and decides all rights as the marked view does.
+    pub(in crate::api) fn is_of(&self, view: &View) -> bool {
+        std::ptr::eq(self.image.as_ptr(), Arc::as_ptr(&view.image))
+            && std::ptr::eq(self.rights.as_ptr(), Arc::as_ptr(&view.rights))
+    }
+}
+
 impl View {
     pub(crate) const fn new(image: Arc<Image>, rights: Arc<Rights>, request: &'static str) -> Self {
         Self { image, rights, request }
+    }
+
+    pub(in crate::api) fn mark(&self) -> ViewMark {
+        ViewMark { image: Arc::downgrade(&self.image), rights: Arc::downgrade(&self.rights) }
     }
 
     pub(in crate::api) fn user_name(&self) -> &str {
@@ -86,6 +105,18 @@ impl View {
             self.require(operation, Resource::Topic(name))?;
         }
         Ok(self.image.topic_named(name))
+    }
+
+    /// The id of a topic on which the caller may carry out the operation. Audits nothing.
+    pub(crate) fn id_for(&self, operation: Operation, name: &str) -> Option<TopicId> {
+        let topic = self.image.topic_named(name)?;
+        self.allows(operation, Resource::Topic(name)).then_some(topic.id)
+    }
+
+    /// The name of a topic on which the caller may carry out the operation. Audits nothing.
+    pub(crate) fn name_for(&self, operation: Operation, id: TopicId) -> Option<&str> {
+        let name = self.image.live_topic(id)?.name.as_str();
+        self.allows(operation, Resource::Topic(name)).then_some(name)
     }
 
     /// Whether the caller may describe a topic with this name.

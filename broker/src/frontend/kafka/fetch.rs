@@ -1,5 +1,6 @@
 //! Translates Kafka's Fetch to the request of `api/fetch.rs`, and its result back. The connection's
-//! fetch session adds the unchanged partitions to the request, and removes them from the response.
+//! fetch session adds its active partitions to the request, and removes the unchanged partitions
+//! from the response.
 //!
 //! A follower never answers `OFFSET_OUT_OF_RANGE`, but `NOT_LEADER_OR_FOLLOWER`. Apart from the
 //! consumers of its rack, it answers only `DescribeProducers`, and Fetch and `ListOffsets` with the
@@ -27,15 +28,15 @@ use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::kafka::fetch::{
     AbortedTransaction, DivergingEpoch, FetchRequest, FetchResponse, FetchedPartition, FetchedTopic,
 };
-use thalweg_protocol::{BrokerId, ErrorCode, Isolation, Offset};
+use thalweg_protocol::{BrokerId, ErrorCode, Isolation, Offset, TopicId, TopicPartition};
 
 use super::asked::{AskedTopic, Entries, Refused, RequestedPartitions, Results};
 use super::cluster::{Leaders, isolation, read_from};
 use super::damage_log::DamageLog;
 use super::request::{RequestContext, Translate};
 use super::session::SessionRequest;
-use crate::api::fetch::{Item, Request, Response};
-use crate::api::{Failure, Hint, Operation};
+use crate::api::fetch::{Item, Request, Response, Session};
+use crate::api::{Failure, Hint, Operation, View};
 use crate::frontend::{IncomingRequest, LogSlices, Reply};
 use crate::partition::Fetched;
 
@@ -64,49 +65,46 @@ impl Translate for FetchRequest {
 
 /// The request for `api`, and the function that makes the response from its result.
 fn translate_begun(
-    message: FetchRequest,
+    mut message: FetchRequest,
     begun: SessionRequest,
     context: &RequestContext<'_, FetchRequest>,
 ) -> (Request, impl FnOnce(Result<Response, Failure>) -> Reply<FetchResponse> + use<>) {
+    let mut request = request_without_items(&mut message);
+    let turns =
+        begun.is_incremental().then(|| continue_session(&mut message, &mut request, context));
+    let mut turns = turns.into_iter().flatten();
     let mut asked = RequestedPartitions::new(context, Operation::Read).hiding_internal_topics();
     let count = message.topics.iter().map(|topic| topic.partitions.len()).sum();
-    let mut items = Vec::with_capacity(count);
+    request.items.reserve_exact(count);
     for topic in message.topics {
         let id = asked.topic(&context.view, topic.topic, topic.topic_id);
-        items.extend(topic.partitions.into_iter().map(|partition| Item {
+        request.items.extend(topic.partitions.into_iter().map(|partition| Item {
             partition: asked.partition(id, partition.partition),
             leader_epoch: partition.current_leader_epoch,
             last_epoch: partition.last_fetched_epoch,
             offset: partition.fetch_offset,
             bytes_max: size(partition.partition_max_bytes),
+            turn: turns.next().unwrap_or_default(),
             preferred_replica: None,
         }));
     }
-    // Each version has only one of the two fields. The other one is -1.
-    let from = read_from(message.replica_id.min(message.replica_state.replica_id));
-    let isolation = isolation(message.isolation_level);
-    let request = Request {
-        from,
-        isolation,
-        rack: Some(message.rack_id).filter(|rack| !rack.is_empty()),
-        accepts_gaps: true,
-        at_least_one: true,
-        wait_max: Duration::from_millis(u64::try_from(message.max_wait_ms).unwrap_or_default()),
-        bytes_min: size(message.min_bytes),
-        bytes_max: size(message.max_bytes),
-        items,
-    };
+    let isolation = request.isolation;
+    let has_ids = context.version >= FIRST_WITH_IDS;
     let view = context.view.clone();
     let listener = Arc::clone(context.listener);
     let session = Arc::clone(context.fetch_session);
     let damage_log = Arc::clone(context.damage_log);
-    let respond = move |result: Result<Response, Failure>| {
+    let respond = move |mut result: Result<Response, Failure>| {
+        let resting = result.as_mut().ok().and_then(|response| response.resting.take());
         let results = result.map(|response| response.items);
+        for (at, _) in results.iter().flatten().skip(count) {
+            add_woken(&mut asked, &view, *at, has_ids);
+        }
         log_damage(&results, &damage_log);
         let mut leaders = Leaders::default();
         let mut slices = LogSlices::default();
         let mut entries = entries(asked, results, isolation, &mut leaders, &mut slices);
-        session.locked().finish(begun, &mut entries.topics);
+        session.locked().finish(begun, &mut entries.topics, resting.map(|boxed| *boxed));
         let is_overload = |code| matches!(code, ErrorCode::Overloaded | ErrorCode::TimedOut);
         let is_overloaded = entries.error_codes.iter().copied().any(is_overload);
         let response = FetchResponse {
@@ -119,6 +117,56 @@ fn translate_begun(
         Reply::new(entries.error_codes, response).with_slices(slices)
     };
     (request, respond)
+}
+
+fn request_without_items(message: &mut FetchRequest) -> Request {
+    Request {
+        // Each version has only one of the two fields. The other one is -1.
+        from: read_from(message.replica_id.min(message.replica_state.replica_id)),
+        isolation: isolation(message.isolation_level),
+        rack: Some(std::mem::take(&mut message.rack_id)).filter(|rack| !rack.is_empty()),
+        accepts_gaps: true,
+        at_least_one: true,
+        wait_max: Duration::from_millis(u64::try_from(message.max_wait_ms).unwrap_or_default()),
+        bytes_min: size(message.min_bytes),
+        bytes_max: size(message.max_bytes),
+        items: Vec::new(),
+        session: None,
+    }
+}
+
+/// Has `request` cover the resting partitions of the session, or else adds them to `message`.
+/// Returns the turn of each partition in `message`.
+fn continue_session(
+    message: &mut FetchRequest,
+    request: &mut Request,
+    context: &RequestContext<'_, FetchRequest>,
+) -> Vec<u64> {
+    let view = &context.view;
+    let mut fetch_session = context.fetch_session.locked();
+    request.session = Session::of(request, view, fetch_session.take_resumable());
+    if let Some(session) = request.session.as_mut().filter(|session| session.is_resumed()) {
+        for topic in &message.forgotten_topics_data {
+            let id = view.id_for(Operation::Read, &topic.topic).unwrap_or(topic.topic_id);
+            for index in &topic.partitions {
+                session.forget(TopicPartition::new(id, *index));
+            }
+        }
+    } else {
+        fetch_session.name_all(message);
+    }
+    fetch_session.turns()
+}
+
+/// Adds a woken partition as the client has named it, which it did under the same view.
+fn add_woken(asked: &mut RequestedPartitions, view: &View, at: TopicPartition, has_ids: bool) {
+    if has_ids {
+        asked.topic(view, String::new(), at.topic);
+    } else {
+        let name = view.name_for(Operation::Read, at.topic).unwrap_or_default();
+        asked.topic(view, name.to_owned(), TopicId::NONE);
+    }
+    asked.partition(at.topic, at.partition);
 }
 
 fn log_damage(results: &Results<Fetched>, log: &DamageLog) {
@@ -197,82 +245,4 @@ fn size(bytes: i32) -> usize {
 }
 
 #[cfg(test)]
-mod tests {
-    use std::marker::PhantomData;
-
-    use thalweg_protocol::kafka::fetch::{FetchPartition, FetchTopic};
-    use thalweg_protocol::kafka::{self, ApiKey, decode_response};
-    use thalweg_protocol::{PartitionIndex, TopicId, TopicPartition};
-
-    use super::*;
-    use crate::api::View;
-    use crate::base::SystemClock;
-    use crate::frontend::Work;
-    use crate::frontend::kafka::share_sessions::{SessionHolder, ShareSessions};
-
-    /// The response to a fetch from partitions 0 and 1, as the client decodes it, if the handler
-    /// returns `result`.
-    fn respond(version: i16, result: Result<Response, Failure>) -> FetchResponse {
-        let partition =
-            |index| FetchPartition { partition: PartitionIndex::new(index), ..Default::default() };
-        let partitions = vec![partition(0), partition(1)];
-        let topic = FetchTopic { topic: "events".to_owned(), partitions, ..Default::default() };
-        let context = RequestContext {
-            version,
-            correlation_id: 1,
-            view: View::empty(),
-            listener: &Arc::from("listener-0"),
-            fetch_session: &Arc::default(),
-            damage_log: &Arc::default(),
-            share_sessions: &SessionHolder::new(ShareSessions::new(Arc::new(SystemClock::new()))),
-            message: PhantomData,
-        };
-        let mut request = FetchRequest { topics: vec![topic], ..Default::default() };
-        let begun = context.fetch_session.locked().begin(&mut request, false, 1).unwrap();
-        let (_, respond) = translate_begun(request, begun, &context);
-        let Work::Respond(response) = context.respond(respond(result)).work else {
-            unreachable!("a reply needs no handler")
-        };
-        let frame = Bytes::from(response.chunks.concat());
-        decode_response::<FetchRequest>(version, frame.slice(4..)).unwrap().1
-    }
-
-    /// A result in which partitions 0 and 1 fail with these codes.
-    fn failed(codes: [ErrorCode; 2]) -> Response {
-        let item = |(index, code)| {
-            let at = TopicPartition::new(TopicId::NONE, PartitionIndex::new(index));
-            (at, Err(Failure::new(code, "details")))
-        };
-        Response { items: (0..).zip(codes).map(item).collect() }
-    }
-
-    #[track_caller]
-    fn check(result: impl Fn() -> Result<Response, Failure>, throttle_ms: i32, codes: [i16; 2]) {
-        for version in ApiKey::Fetch.versions() {
-            let response = respond(version, result());
-            assert_eq!(response.error_code, kafka::ErrorCode::NONE, "version {version}");
-            assert_eq!(response.throttle_time_ms, throttle_ms, "version {version}");
-            let entries: Vec<_> = response.responses[0]
-                .partitions
-                .iter()
-                .map(|entry| (entry.error_code.get(), entry.high_watermark, entry.records.clone()))
-                .collect();
-            let expected = codes.map(|code| (code, Offset::NONE, Some(Bytes::new())));
-            assert_eq!(entries, expected, "version {version}");
-        }
-    }
-
-    /// The Java consumer throws on errors 7 and 9.
-    #[test]
-    fn overloaded_fetch_is_empty_and_throttled() {
-        for code in [ErrorCode::Overloaded, ErrorCode::TimedOut] {
-            check(|| Err(Failure::new(code, "details")), 100, [0, 0]);
-            check(|| Ok(failed([ErrorCode::NotLeader, code])), 100, [6, 0]);
-        }
-    }
-
-    #[test]
-    fn other_failures_are_not_throttled() {
-        check(|| Ok(failed([ErrorCode::NotLeader, ErrorCode::OffsetOutOfRange])), 0, [6, 1]);
-    }
-}
+mod tests;

@@ -86,6 +86,7 @@ impl Translate for native::FetchRequest {
                 last_epoch: partition.last_epoch,
                 offset: partition.offset,
                 bytes_max: size(partition.bytes_max),
+                turn: 0,
                 preferred_replica: None,
             }));
         }
@@ -99,6 +100,7 @@ impl Translate for native::FetchRequest {
             bytes_min: size(self.bytes_min),
             bytes_max: size(self.bytes_max),
             items,
+            session: None,
         };
         let respond = if context.header.version < 2 { fetched_without_aborted } else { fetched };
         let encoder = context.encoder(Effect::Read, respond);

@@ -95,6 +95,13 @@ impl Broker {
         Self::with_settings(id, partitions, &Settings { durability, ..settings }, clock)
     }
 
+    /// A broker that leads `count` partitions alone, so that each append is committed at once.
+    pub(crate) fn leading_alone(count: i32) -> Self {
+        let broker = Self::new(1, count, Durability::Replicated, &Arc::new(ManualClock::new(NOW)));
+        (0..count).for_each(|index| broker.lead_alone(partition(index), 1));
+        broker
+    }
+
     /// Like [`new`](Self::new), for a topic with these settings.
     pub(crate) fn with_settings(
         id: i32,
@@ -164,6 +171,13 @@ impl Broker {
         let leadership = both_in_sync(LeaderEpoch::new(epoch));
         self.replica(at).lead(&leadership, self.now()).unwrap();
         self.fetches.forget(at);
+    }
+
+    pub(crate) fn lead_alone(&self, at: TopicPartition, epoch: i32) {
+        let alone = vec![self.me.broker];
+        let both = both_in_sync(LeaderEpoch::new(epoch));
+        let leadership = Leadership { replicas: alone.clone(), isr: alone, ..both };
+        self.replica(at).lead(&leadership, self.now()).unwrap();
     }
 
     pub(crate) fn follow(&mut self, at: TopicPartition, leader: BrokerId, epoch: i32) {

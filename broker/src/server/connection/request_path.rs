@@ -55,7 +55,7 @@ impl Connection {
             self.flush_appends();
         }
         self.throttling.begun(kind, bytes);
-        // A short fetch takes memory for each partition of its session while it waits.
+        // A short fetch may take memory for each partition of its session while it waits.
         let bytes = bytes + self.charge_session(kind);
         let metrics = kind.map(|kind| Arc::clone(self.requests.of(kind)));
         let in_flight = self.metrics.request();

@@ -4,7 +4,7 @@
 use thalweg_broker::cluster::OFFSETS_TOPIC;
 use thalweg_broker::config::AccessMode;
 use thalweg_harness::raw::{Connection, kafka_frame, native_frame, native_response};
-use thalweg_harness::until_async;
+use thalweg_harness::{until_async, within};
 use thalweg_protocol::access::Operation::{All, Create, Describe, DescribeConfigs, Read, Write};
 use thalweg_protocol::access::ResourceKind::{Group, Topic};
 use thalweg_protocol::access::{Acl, Pattern};
@@ -12,10 +12,11 @@ use thalweg_protocol::kafka::consumer_group_describe::ConsumerGroupDescribeReque
 use thalweg_protocol::kafka::create_topics::{CreatableTopic, CreateTopicsRequest};
 use thalweg_protocol::kafka::describe_groups::DescribeGroupsRequest;
 use thalweg_protocol::kafka::describe_log_dirs::DescribeLogDirsRequest;
+use thalweg_protocol::kafka::fetch::{FetchPartition, FetchRequest, FetchTopic};
 use thalweg_protocol::kafka::metadata::{MetadataRequest, MetadataTopic};
 use thalweg_protocol::kafka::produce::{ProducePartition, ProduceRequest, ProduceTopic};
 use thalweg_protocol::native::{self, ApiError};
-use thalweg_protocol::{ErrorCode, MemberEpoch, TopicId, kafka};
+use thalweg_protocol::{ErrorCode, MemberEpoch, Offset, TopicId, kafka};
 
 use super::setup::{PASSWORD, Setup, USER, allow, batch, create, fetch, find, join, produce};
 
@@ -95,6 +96,44 @@ async fn revocation_applies_to_a_waiting_fetch() {
     let partition = &fetched.topics[0].partitions[0];
     assert_eq!(code(partition.error.as_ref()), Some(ErrorCode::NotAuthorized));
     assert!(partition.records.is_empty());
+}
+
+/// The partition has no change that would make the broker look at it.
+#[tokio::test]
+async fn revocation_applies_to_an_idle_fetch_session() {
+    let mut setup = Setup::start(AccessMode::Enforce).await;
+    setup.topic("orders").await;
+    for is_waiting in [false, true] {
+        setup.set_acls([allow(Read, Topic, "orders")]).await;
+        let partitions =
+            vec![FetchPartition { fetch_offset: Offset::new(1), ..Default::default() }];
+        let topics =
+            vec![FetchTopic { topic: "orders".to_owned(), partitions, ..Default::default() }];
+        let open = FetchRequest { session_epoch: 0, topics, ..Default::default() };
+        let session_id = setup.kafka.kafka(12, &open).await.session_id;
+        let next = |session_epoch, max_wait_ms| FetchRequest {
+            session_id,
+            session_epoch,
+            max_wait_ms,
+            min_bytes: 1,
+            ..Default::default()
+        };
+        assert!(setup.kafka.kafka(12, &next(1, 1)).await.responses.is_empty());
+        if !is_waiting {
+            setup.set_acls([]).await;
+        }
+        setup.kafka.send(&kafka_frame(12, &next(2, 60_000))).await;
+        if is_waiting {
+            setup.set_acls([]).await;
+        }
+        // The response to a later request ends the wait.
+        setup.kafka.send(&kafka_frame(12, &metadata("orders"))).await;
+        let response = within(setup.kafka.receive_kafka::<FetchRequest>(12)).await.unwrap();
+        let refused = &response.responses[0];
+        assert_eq!(refused.topic, "orders");
+        assert_eq!(refused.partitions[0].error_code, FORBIDDEN_TOPIC);
+        setup.kafka.receive().await.unwrap();
+    }
 }
 
 #[tokio::test]

@@ -1,29 +1,12 @@
-use std::sync::Arc;
 use std::time::Duration;
 
 use fastrand::Rng;
 use futures_util::FutureExt;
-use thalweg_protocol::{BrokerId, Isolation, Offset, TimestampMs};
+use thalweg_protocol::{BrokerId, Isolation, Offset};
 
 use super::*;
-use crate::base::ManualClock;
-use crate::partition::{Doubted, Durability, Leadership, ReadFrom};
-use crate::replication::tests::broker::{Broker, both_in_sync, partition};
-
-/// A broker that leads `count` partitions alone, so that each append is committed at once.
-fn broker(count: i32) -> Broker {
-    let clock = Arc::new(ManualClock::new(TimestampMs::new(1_000_000)));
-    let broker = Broker::new(1, count, Durability::Replicated, &clock);
-    (0..count).for_each(|index| lead(&broker, partition(index), 1));
-    broker
-}
-
-fn lead(broker: &Broker, at: TopicPartition, epoch: i32) {
-    let alone = vec![broker.me.broker];
-    let leadership =
-        Leadership { replicas: alone.clone(), isr: alone, ..both_in_sync(LeaderEpoch::new(epoch)) };
-    broker.replica(at).lead(&leadership, broker.now()).unwrap();
-}
+use crate::partition::{Doubted, ReadFrom};
+use crate::replication::tests::broker::{Broker, partition};
 
 fn request(positions: impl IntoIterator<Item = (i32, i64)>) -> Request {
     let item = |(index, offset)| Item {
@@ -32,6 +15,7 @@ fn request(positions: impl IntoIterator<Item = (i32, i64)>) -> Request {
         last_epoch: LeaderEpoch::UNCHECKED,
         offset: Offset::new(offset),
         bytes_max: 1_000,
+        turn: 0,
         preferred_replica: None,
     };
     Request {
@@ -44,22 +28,23 @@ fn request(positions: impl IntoIterator<Item = (i32, i64)>) -> Request {
         bytes_max: 2_000,
         at_least_one: true,
         items: positions.into_iter().map(item).collect(),
+        session: None,
     }
 }
 
 /// Returns the number of partitions that a fetch reads.
 fn reads(broker: &Broker, standing: &StandingFetch, request: &Request) -> usize {
     let mut attempt = Attempt::new(request, standing.take());
-    attempt.add_changed(&broker.table);
+    attempt.add_changed(&broker.table, request);
     let reads = attempt.active.len();
     attempt.update_blocking(&broker.table, request);
-    attempt.into_response(standing);
+    attempt.into_response(request, standing);
     reads
 }
 
 #[tokio::test(start_paused = true)]
 async fn only_changed_partitions_are_read() {
-    let broker = broker(50);
+    let broker = Broker::leading_alone(50);
     let standing = StandingFetch::default();
     let rotated = |first| request((first..first + 50).map(|index| (index % 50, 0)));
     assert_eq!(reads(&broker, &standing, &rotated(0)), 50);
@@ -74,7 +59,7 @@ async fn only_changed_partitions_are_read() {
 
 #[tokio::test(start_paused = true)]
 async fn unnamed_partitions_are_forgotten() {
-    let broker = broker(50);
+    let broker = Broker::leading_alone(50);
     let standing = StandingFetch::default();
     reads(&broker, &standing, &request((0..50).map(|index| (index, 0))));
     let bytes = standing.memory_bytes().unwrap();
@@ -98,7 +83,7 @@ fn change(broker: &mut Broker, random: &mut Rng, epoch: &mut i32) {
     match random.u8(0..12) {
         0 => broker.follow(at, BrokerId::new(2), *epoch),
         1 => broker.replica(at).resign(),
-        2..=4 => lead(broker, at, *epoch),
+        2..=4 => broker.lead_alone(at, *epoch),
         5 => drop(broker.replica(at).delete_below(None)),
         6 => {
             let partitions = random.bool().then_some(at).into_iter().collect();
@@ -112,7 +97,7 @@ fn change(broker: &mut Broker, random: &mut Rng, epoch: &mut i32) {
 async fn standing_fetch_equals_a_first_fetch() {
     let mut spared_reads = 0;
     for seed in 0..40 {
-        let mut broker = broker(4);
+        let mut broker = Broker::leading_alone(4);
         let standing = StandingFetch::default();
         let mut random = Rng::with_seed(seed);
         let mut epoch = 1;
@@ -136,7 +121,7 @@ async fn standing_fetch_equals_a_first_fetch() {
                 first.update_blocking(&broker.table, &request);
                 assert_eq!(results(&attempt), results(&first), "seed {seed}");
             }
-            attempt.into_response(&standing);
+            attempt.into_response(&request, &standing);
         }
     }
     assert!(spared_reads > 1_000, "{spared_reads}");
@@ -144,7 +129,7 @@ async fn standing_fetch_equals_a_first_fetch() {
 
 #[test]
 fn commit_wakes_a_later_fetch() {
-    let broker = broker(2);
+    let broker = Broker::leading_alone(2);
     let standing = StandingFetch::default();
     for offset in 0..3 {
         let request = request([(0, 0), (1, offset)]);
@@ -155,13 +140,13 @@ fn commit_wakes_a_later_fetch() {
         assert!(attempt.changed().now_or_never().is_some());
         attempt.update_blocking(&broker.table, &request);
         assert!(attempt.is_final(&request));
-        attempt.into_response(&standing);
+        attempt.into_response(&request, &standing);
     }
 }
 
 #[test]
 fn fetch_waits_only_for_records_that_fit() {
-    let broker = broker(3);
+    let broker = Broker::leading_alone(3);
     (0..4).for_each(|_| broker.append(partition(0), &[7; 300]));
     broker.append(partition(1), &[7; 1_200]);
     let waits = |request: Request| {

@@ -47,7 +47,7 @@ fn exchange(
         ..Default::default()
     };
     let mut topics: Vec<FetchedTopic> = request.topics.iter().map(topic).collect();
-    session.finish(begun, &mut topics);
+    session.finish(begun, &mut topics, None);
     let returned = topics.iter().flat_map(|topic| &topic.partitions);
     let returned = returned.map(|partition| partition.partition_index.get()).collect();
     (session.id_after(begun), read, returned)
@@ -80,7 +80,7 @@ fn failed_partition_is_reported_each_time() {
         let error_code = ErrorCode::NOT_LEADER_OR_FOLLOWER;
         let failed = FetchedPartition { error_code, ..Default::default() };
         let mut topics = vec![FetchedTopic { partitions: vec![failed], ..Default::default() }];
-        session.finish(begun, &mut topics);
+        session.finish(begun, &mut topics, None);
         assert_eq!(topics.len(), 1, "epoch {epoch}");
     }
 }
@@ -137,7 +137,7 @@ fn long_names_are_not_remembered() {
     assert_eq!(exchange(&mut session, named(249, request(0, 0, &[0])), &[]).0, 7);
     let refused = session.begin(&mut named(250, request(7, 1, &[0])), false, 7);
     assert_eq!(refused, Err(ErrorCode::FETCH_SESSION_ID_NOT_FOUND));
-    assert!(session.partitions.is_empty());
+    assert_eq!(session.size(), SessionSize::default());
 }
 
 #[test]
@@ -147,7 +147,7 @@ fn preferred_read_replica_is_reported_at_the_same_offsets() {
         let begun = session.begin(&mut request(id, epoch, &[0]), false, 7).unwrap();
         let fetched = FetchedPartition { preferred_read_replica, ..Default::default() };
         let mut topics = vec![FetchedTopic { partitions: vec![fetched], ..Default::default() }];
-        session.finish(begun, &mut topics);
+        session.finish(begun, &mut topics, None);
         assert_eq!(topics.len(), 1, "epoch {epoch}");
     }
 }
@@ -164,7 +164,7 @@ fn end_of_a_transaction_is_a_change() {
             ..Default::default()
         }];
         let mut topics = vec![FetchedTopic { partitions, ..Default::default() }];
-        session.finish(begun, &mut topics);
+        session.finish(begun, &mut topics, None);
         !topics.is_empty()
     };
     assert_eq!([is_reported(0, 2), is_reported(1, 2), is_reported(2, 5)], [true, false, true]);
