@@ -113,6 +113,7 @@ impl BatchBuilder {
     }
 
     /// The size of the current batch before compression, header included, in bytes.
+    #[inline]
     pub fn bytes(&self) -> usize {
         self.buffer.len().max(HEADER_BYTES)
     }
@@ -164,22 +165,13 @@ impl BatchBuilder {
             self.start(timestamp, after);
         }
         self.buffer.reserve(total);
-        // Collect the numbers before the first bytes of the record, to copy them at once.
-        let mut head = [0; 5 * varint::I64_BYTES_MAX];
-        let mut at = put_next(&mut head, 0, signed(length));
-        at += 1; // the record's attributes: none are defined
-        at = put_next(&mut head, at, timestamp_delta);
-        at = put_next(&mut head, at, i64::from(offset_delta));
-        at = put_next(&mut head, at, nullable_length(key));
-        if let Some(key) = key {
-            self.buffer.extend_from_slice(head.get(..at).unwrap_or_default());
-            self.buffer.extend_from_slice(key);
-            at = 0;
-        }
-        at = put_next(&mut head, at, nullable_length(value));
-        self.buffer.extend_from_slice(head.get(..at).unwrap_or_default());
-        self.buffer.extend_from_slice(value.unwrap_or_default());
-        put_number(&mut self.buffer, signed(headers.len()));
+        varint::append_i64(&mut self.buffer, signed(length));
+        self.buffer.extend_from_slice(&[0]); // the record's attributes: none are defined
+        varint::append_i64(&mut self.buffer, timestamp_delta);
+        varint::append_i64(&mut self.buffer, i64::from(offset_delta));
+        put_nullable(&mut self.buffer, key);
+        put_nullable(&mut self.buffer, value);
+        varint::append_i64(&mut self.buffer, signed(headers.len()));
         for header in headers {
             put_nullable(&mut self.buffer, Some(header.key().as_bytes()));
             put_nullable(&mut self.buffer, header.value());
@@ -266,6 +258,7 @@ impl BatchBuilder {
         self.max_timestamp = TimestampMs::NONE;
     }
 
+    #[cold]
     fn start(&mut self, timestamp: TimestampMs, bytes: usize) {
         let expected = self.last_bytes.min(self.bytes_max).max(bytes);
         // Reuses the last batch's memory if all references to it are gone.
@@ -302,15 +295,12 @@ impl BatchBuilder {
 }
 
 /// A length as a signed number, as in the record format.
+#[inline]
 fn signed(length: usize) -> i64 {
     i64::try_from(length).expect("lengths are bounded by memory")
 }
 
-/// The length field of a key or value; -1 for none.
-fn nullable_length(field: Option<&[u8]>) -> i64 {
-    field.map_or(-1, |bytes| signed(bytes.len()))
-}
-
+#[inline]
 fn nullable_bytes(field: Option<&[u8]>) -> usize {
     field.map_or(1, |bytes| varint::i64_bytes(signed(bytes.len())) + bytes.len())
 }
@@ -322,21 +312,15 @@ fn headers_bytes<H: RecordHeader>(headers: &[H]) -> usize {
     count + headers.iter().map(bytes).sum::<usize>()
 }
 
-/// Writes a number into `head` at `at`; returns the position after it.
-#[inline]
-fn put_next(head: &mut [u8], at: usize, value: i64) -> usize {
-    at + varint::put_i64(head.get_mut(at..).unwrap_or_default(), value)
-}
-
-#[inline]
-fn put_number(buffer: &mut BytesMut, value: i64) {
-    let mut bytes = [0; varint::I64_BYTES_MAX];
-    let end = varint::put_i64(&mut bytes, value);
-    buffer.extend_from_slice(bytes.get(..end).unwrap_or_default());
-}
-
-#[inline]
+/// Writes a key or value after its length, which is -1 for none.
+#[expect(clippy::inline_always, reason = "a call costs as much as writing the length")]
+#[inline(always)]
 fn put_nullable(buffer: &mut BytesMut, field: Option<&[u8]>) {
-    put_number(buffer, nullable_length(field));
-    buffer.extend_from_slice(field.unwrap_or_default());
+    match field {
+        Some(bytes) => {
+            varint::append_i64(buffer, signed(bytes.len()));
+            buffer.extend_from_slice(bytes);
+        }
+        None => varint::append_i64(buffer, -1),
+    }
 }

@@ -4,7 +4,12 @@
 //! Decoding takes the value from the start of a slice. If the value is incomplete or out of range,
 //! it returns `None` and leaves the slice unchanged.
 
-#![expect(clippy::inline_always, reason = "a call costs more than decoding a short integer")]
+#![expect(
+    clippy::inline_always,
+    reason = "a call costs more than encoding or decoding a short integer"
+)]
+
+use bytes::BytesMut;
 
 /// The maximum size of a 32-bit integer, in bytes.
 pub const I32_BYTES_MAX: usize = 5;
@@ -91,6 +96,27 @@ pub fn put_u64(out: &mut [u8], mut value: u64) -> usize {
     at + 1
 }
 
+/// Appends the zigzag-encoded `value`. Nearly all integers have one or two bytes, and a copy of a
+/// constant size is a single store instead of a call.
+#[inline(always)]
+pub(crate) fn append_i64(buffer: &mut BytesMut, value: i64) {
+    let value = zigzag(value);
+    if value < 0x80 {
+        buffer.extend_from_slice(&[low_seven(value)]);
+    } else if value < 0x4000 {
+        buffer.extend_from_slice(&[low_seven(value) | 0x80, low_seven(value >> 7)]);
+    } else {
+        append_long(buffer, value);
+    }
+}
+
+#[inline(never)]
+fn append_long(buffer: &mut BytesMut, value: u64) {
+    let mut encoded = [0; I64_BYTES_MAX];
+    let length = put_u64(&mut encoded, value);
+    buffer.extend_from_slice(encoded.split_at(length).0);
+}
+
 #[inline]
 fn low_seven(value: u64) -> u8 {
     value.to_le_bytes()[0] & 0x7f
@@ -146,6 +172,9 @@ mod tests {
         let mut out = [0; I64_BYTES_MAX];
         let length = put_i64(&mut out, value);
         assert_eq!(length, i64_bytes(value), "{value}");
+        let mut appended = BytesMut::new();
+        append_i64(&mut appended, value);
+        assert_eq!(appended[..], out[..length], "{value}");
         out[..length].to_vec()
     }
 
