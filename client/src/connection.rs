@@ -5,6 +5,9 @@
 //! flight, and their deadlines. One task reads and writes; it ends with the last handle. Never
 //! retries: that is up to callers.
 //!
+//! Requests above the broker's limit wait in a queue, in the order of their arrival. Their time
+//! counts from when they leave that queue.
+//!
 //! Invariants: every request gets exactly one outcome, at the latest at its deadline; after a
 //! missed deadline the connection is closed, so that a late response cannot be taken for another
 //! one; a response above the size limit is refused before memory is allocated for it.
@@ -23,6 +26,7 @@ use std::time::Duration;
 
 use thalweg_protocol::codec::{Chunks, Reader};
 use thalweg_protocol::native::{Api, HandshakeResponse, RequestHeader, Tags};
+use tokio::sync::mpsc::error::TrySendError;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 
 pub(crate) use handshake::open;
@@ -45,8 +49,8 @@ struct Outgoing {
     answered: bool,
     answer: oneshot::Sender<Answer>,
     watcher: Option<Box<dyn Watcher>>,
-    /// Held until the request is complete: limits the requests in flight.
-    permit: OwnedSemaphorePermit,
+    /// Held by a call until it is complete: limits the calls in flight.
+    permit: Option<OwnedSemaphorePermit>,
 }
 
 /// Reads a response while it arrives in pieces.
@@ -75,31 +79,32 @@ pub(crate) struct Connection {
 impl Connection {
     /// Queues a request and returns its pending response. Requests reach the broker in the
     /// order of these calls.
+    ///
+    /// The request waits for its turn if the broker's limit is reached, so the caller must limit
+    /// its own requests. All producers of a client share the connection: if it refused their
+    /// requests, those with responses would take every free place, and the others would starve.
     pub(crate) fn begin(
         &self,
         request: &dyn AnyRequest,
         timeout: Duration,
         answered: bool,
     ) -> Result<Pending, CallError> {
-        self.begin_watched(request, timeout, answered, None)
+        self.enqueue(request, timeout, answered, None, None)
     }
 
-    fn begin_watched(
+    fn enqueue(
         &self,
         request: &dyn AnyRequest,
         timeout: Duration,
         answered: bool,
         mut watcher: Option<Box<dyn Watcher>>,
+        permit: Option<OwnedSemaphorePermit>,
     ) -> Result<Pending, CallError> {
         let api = request.api().name();
         let version = self.version(request.api(), request.version_min())?;
         if let Some(watcher) = &mut watcher {
             watcher.begin(version);
         }
-        let permit = self.permits.clone().try_acquire_owned().map_err(|_| CallError::Busy {
-            address: self.address.to_string(),
-            in_flight: self.in_flight_max,
-        })?;
         // The ids stay odd when they wrap around, so that none is that of a login.
         let correlation = self.correlation.fetch_add(2, Ordering::Relaxed);
         let header = RequestHeader {
@@ -124,22 +129,31 @@ impl Connection {
             watcher,
             permit,
         };
-        // The channel has as much capacity as there are permits.
-        self.outgoing.try_send(outgoing).map_err(|_| {
-            lost(&self.address, api, "it was closed before the request was written", false)
+        self.outgoing.try_send(outgoing).map_err(|error| match error {
+            TrySendError::Full(_) => self.busy(),
+            TrySendError::Closed(_) => {
+                lost(&self.address, api, "it was closed before the request was written", false)
+            }
         })?;
         let address = self.address.clone();
         Ok(Pending { receiver, address, api, version, answered })
     }
 
-    /// Sends a request and waits for its response, at most `timeout` plus a short grace period.
+    /// Sends a request and waits for its response. Once the request has left the queue, that takes
+    /// at most `timeout` plus a short grace period. Fails at once if the calls in flight alone
+    /// reach the broker's limit of requests.
     pub(crate) async fn call(
         &self,
         request: &dyn AnyRequest,
         timeout: Duration,
         watcher: Option<Box<dyn Watcher>>,
     ) -> Result<Body, CallError> {
-        self.begin_watched(request, timeout, true, watcher)?.body().await
+        let permit = self.permits.clone().try_acquire_owned().map_err(|_| self.busy())?;
+        self.enqueue(request, timeout, true, watcher, Some(permit))?.body().await
+    }
+
+    fn busy(&self) -> CallError {
+        CallError::Busy { address: self.address.to_string(), in_flight: self.in_flight_max }
     }
 
     pub(crate) fn is_live(&self) -> bool {

@@ -140,13 +140,14 @@ fn start(
     let in_flight_max = usize::try_from(hello.requests_in_flight_max)
         .unwrap_or(usize::MAX)
         .clamp(1, REQUESTS_IN_FLIGHT_MAX);
-    let (sender, receiver) = mpsc::channel(in_flight_max);
+    let (sender, receiver) = mpsc::channel(QUEUED_MAX);
     let ended = Arc::new(AtomicBool::new(false));
     let task = Task::new(
         opening.frames,
         renewal,
         address.clone(),
         receiver,
+        in_flight_max,
         ended.clone(),
         events.clone(),
     );
@@ -164,6 +165,10 @@ fn start(
 
 /// More requests in flight would only queue in the broker.
 const REQUESTS_IN_FLIGHT_MAX: usize = 1024;
+
+/// The limit of requests that wait for their turn: enough for 128 busy producers in one client.
+/// Further requests fail as busy.
+const QUEUED_MAX: usize = 4096;
 
 #[cfg(test)]
 mod tests {

@@ -41,7 +41,7 @@ struct InflightRequest {
     deadline: Instant,
     answer: oneshot::Sender<Answer>,
     watcher: Option<Box<dyn Watcher>>,
-    _permit: OwnedSemaphorePermit,
+    _permit: Option<OwnedSemaphorePermit>,
 }
 
 /// The reason why the task ended.
@@ -58,6 +58,8 @@ enum End {
 pub(super) struct Task {
     state: State,
     outgoing: mpsc::Receiver<Outgoing>,
+    /// With this number of requests in flight, further requests stay in the queue.
+    in_flight_max: usize,
     ended: Arc<AtomicBool>,
 }
 
@@ -80,6 +82,7 @@ impl Task {
         renewal: Option<Renewal>,
         address: Arc<str>,
         outgoing: mpsc::Receiver<Outgoing>,
+        in_flight_max: usize,
         ended: Arc<AtomicBool>,
         events: ConnectionEvents,
     ) -> Self {
@@ -93,7 +96,7 @@ impl Task {
             renewal,
             events,
         };
-        Self { state, outgoing, ended }
+        Self { state, outgoing, in_flight_max, ended }
     }
 
     pub(super) async fn run(mut self, mut stream: Stream) {
@@ -109,7 +112,9 @@ impl Task {
         let state = &mut self.state;
         let mut timer = Box::pin(sleep_until(now() + IDLE));
         loop {
-            let takes_more = state.send_queue.bytes < SEND_QUEUE_BYTES_MAX && !state.is_throttled;
+            let takes_more = state.send_queue.bytes < SEND_QUEUE_BYTES_MAX
+                && state.inflight.len() < self.in_flight_max
+                && !state.is_throttled;
             let has_output = !state.send_queue.is_empty() || writer.needs_flush();
             tokio::select! {
                 read = reader.read_buf(state.frames.buffer()) => match read {
@@ -205,11 +210,12 @@ fn renewed_session(header: ResponseHeader) -> Result<LoggedIn, String> {
 impl State {
     fn enqueue(&mut self, outgoing: Outgoing) {
         self.send_queue.push(outgoing.chunks, outgoing.correlation, outgoing.answered);
-        let throttled = self.throttled_until.saturating_duration_since(outgoing.started_at);
+        // A wait behind other requests, or for the end of throttling, is no fault of the broker.
+        let waited = now() - outgoing.started_at;
         let request = InflightRequest {
             api: outgoing.api,
             started_at: outgoing.started_at,
-            deadline: outgoing.deadline + throttled,
+            deadline: outgoing.deadline + waited,
             answer: outgoing.answer,
             watcher: outgoing.watcher,
             _permit: outgoing.permit,
@@ -375,7 +381,6 @@ impl SendQueue {
 #[cfg(test)]
 mod tests {
     use futures_util::future::join;
-    use tokio::sync::Semaphore;
 
     use super::*;
 
@@ -392,7 +397,7 @@ mod tests {
             answered: true,
             answer: oneshot::channel().0,
             watcher: None,
-            permit: Arc::new(Semaphore::new(1)).try_acquire_owned().unwrap(),
+            permit: None,
         }
     }
 
@@ -402,7 +407,7 @@ mod tests {
         let requests = mpsc::channel(1).1;
         let events = ConnectionEvents::default();
         let mut state =
-            Task::new(frames, None, "a:1".into(), requests, Arc::default(), events).state;
+            Task::new(frames, None, "a:1".into(), requests, 1, Arc::default(), events).state;
         let started_at = now();
         state.enqueue(request(1));
         state.throttle(8 * SECOND);
@@ -422,7 +427,7 @@ mod tests {
         let (queue, requests) = mpsc::channel(1);
         let frames = FrameReader::new(64);
         let events = ConnectionEvents::default();
-        let task = Task::new(frames, None, "a:1".into(), requests, Arc::default(), events);
+        let task = Task::new(frames, None, "a:1".into(), requests, 1, Arc::default(), events);
         let reserved = queue.try_reserve().unwrap();
         let (answer, mut outcome) = oneshot::channel();
         let add = async { reserved.send(Outgoing { answer, ..request(1) }) };

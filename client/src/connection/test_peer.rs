@@ -29,8 +29,8 @@ pub(crate) struct Reply {
     /// The version of the request.
     pub(crate) version: u16,
     answer: oneshot::Sender<Answer>,
-    /// Keeps the request in flight until it is dropped.
-    _permit: OwnedSemaphorePermit,
+    /// Keeps a call in flight until it is dropped.
+    _permit: Option<OwnedSemaphorePermit>,
 }
 
 /// The handshake response of an ordinary broker.

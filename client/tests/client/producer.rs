@@ -216,6 +216,37 @@ async fn at_most_five_batches_of_partition_are_in_flight() {
     assert_eq!(cluster.values("events", 0).len(), 100);
 }
 
+/// Regression: the connection refused requests above the broker's limit. The refused producers
+/// paused while the others took every free place, until their records failed without an attempt.
+#[tokio::test]
+async fn producers_of_one_client_take_turns() {
+    let cluster = Cluster::start_with_events().await;
+    cluster.state().requests_in_flight_max = 8;
+    let gate = hold(&cluster);
+    let client = cluster.client();
+    let mut producers = Vec::new();
+    for number in 0..4 {
+        let producer = client.producer().batch_bytes(1024).build().await.unwrap();
+        for _ in 0..4 {
+            drop(producer.send(Record::to("events").value(&[number; 600])).await.unwrap());
+        }
+        until("four requests of the producer", || producer.stats().in_flight == 4).await;
+        producers.push(producer);
+    }
+    for limit in 8..=16 {
+        until("the next request", || requests(&cluster) >= limit).await;
+        assert_eq!(requests(&cluster), limit, "the broker's limit is kept");
+        gate.add_permits(1);
+    }
+    gate.add_permits(16);
+    for producer in &producers {
+        producer.flush().await.unwrap();
+        assert_eq!(producer.stats().retries, 0);
+    }
+    let senders: Vec<u8> = cluster.values("events", 0).iter().map(|value| value[0]).collect();
+    assert_eq!(senders, [[0_u8; 4], [1; 4], [2; 4], [3; 4]].concat());
+}
+
 #[tokio::test]
 async fn send_waits_at_memory_limit() {
     let cluster = Cluster::start_with_events().await;
