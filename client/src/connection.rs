@@ -68,6 +68,8 @@ pub(crate) trait Watcher: Send {
 pub(crate) struct Connection {
     address: Arc<str>,
     hello: HandshakeResponse,
+    /// The duration of the handshake. No disk is involved, so it shows the distance to the broker.
+    round_trip: Duration,
     outgoing: mpsc::Sender<Outgoing>,
     permits: Arc<Semaphore>,
     in_flight_max: usize,
@@ -162,6 +164,10 @@ impl Connection {
 
     pub(crate) const fn hello(&self) -> &HandshakeResponse {
         &self.hello
+    }
+
+    pub(crate) const fn round_trip(&self) -> Duration {
+        self.round_trip
     }
 
     /// The highest version that both sides support, if it is at least `needed`.

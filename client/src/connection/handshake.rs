@@ -4,6 +4,7 @@ use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32};
+use std::time::Duration;
 
 use thalweg_protocol::ErrorCode;
 use thalweg_protocol::native::{HandshakeRequest, HandshakeResponse, PREFACE, Purpose};
@@ -99,10 +100,12 @@ async fn open_on(
     let is_loopback = socket.peer_addr().is_ok_and(|peer| peer.ip().to_canonical().is_loopback());
     let is_private = stream.is_encrypted() || is_loopback;
     let mut opening = Opening::new(address, stream);
+    let asked_at = now();
     let hello = shake_hands(&mut opening, purpose, options).await?;
+    let round_trip = now() - asked_at;
     let renewal = log_in(&mut opening, &hello, is_private, options).await?;
     opening.frames.set_bytes_max(options.response_bytes_max);
-    Ok(start(opening, renewal, address, hello, &options.events))
+    Ok(start(opening, renewal, address, hello, round_trip, &options.events))
 }
 
 fn refused(address: &Arc<str>, error: &io::Error) -> CallError {
@@ -134,6 +137,7 @@ fn start(
     renewal: Option<Renewal>,
     address: &Arc<str>,
     hello: HandshakeResponse,
+    round_trip: Duration,
     events: &ConnectionEvents,
 ) -> Connection {
     // A broker that reports a limit of zero must not block the client.
@@ -155,6 +159,7 @@ fn start(
     Connection {
         address: address.clone(),
         hello,
+        round_trip,
         outgoing: sender,
         permits: Arc::new(Semaphore::new(in_flight_max)),
         in_flight_max,

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
+use std::time::Duration;
 
 use bytes::Bytes;
 use thalweg_protocol::codec::Chunks;
@@ -58,6 +59,7 @@ impl Connection {
         let connection = Self {
             address: address.clone(),
             hello,
+            round_trip: Duration::ZERO,
             outgoing,
             permits: Arc::new(Semaphore::new(IN_FLIGHT_MAX)),
             in_flight_max: IN_FLIGHT_MAX,
@@ -65,6 +67,11 @@ impl Connection {
             ended: ended.clone(),
         };
         (connection, TestPeer { requests, ended })
+    }
+
+    /// The same connection, as if its handshake had taken `round_trip`.
+    pub(crate) fn with_round_trip(self, round_trip: Duration) -> Self {
+        Self { round_trip, ..self }
     }
 
     /// A connection that has closed, but whose end was not noticed yet.

@@ -67,6 +67,10 @@ impl ProducerBuilder {
     /// With a linger time set, every batch that is not full waits that long. With zero, none waits,
     /// except while many slow requests are in flight: then up to 5 ms pass between two requests, so
     /// that each carries more records.
+    ///
+    /// Under a backlog, a batch that is not full also waits for the earlier batches of its
+    /// partition, whatever the linger time. A backlog means that a quarter of
+    /// [`Self::memory_bytes_max`] is used, and that responses take more than two round trips.
     pub const fn linger(mut self, linger: Duration) -> Self {
         self.options.linger = Some(linger);
         self

@@ -34,6 +34,11 @@ impl Memory {
         self.used.load(Ordering::Acquire)
     }
 
+    /// Whether undelivered records take at least a quarter of the limit.
+    pub(crate) fn is_filling(&self) -> bool {
+        self.used() >= self.bytes_max / 4
+    }
+
     /// Reserves `bytes` if the limit allows it. If nothing is reserved, any amount is allowed, so
     /// that one batch always fits.
     pub(crate) fn try_take(&self, bytes: usize) -> bool {

@@ -23,6 +23,10 @@ pub(super) struct Broker {
     /// leaders.
     pub(super) sent: Vec<InflightRequest>,
     pub(super) latency: Latency,
+    /// The round trip of the last connection, without any work of the broker.
+    pub(super) round_trip: Duration,
+    /// Whether records come faster than the broker stores them; see [`Self::judge_backlog`].
+    pub(super) has_backlog: bool,
     pub(super) last_request: Option<Instant>,
     pub(super) connecting: bool,
     /// The start of the last attempt to connect.
@@ -41,6 +45,8 @@ pub(super) struct Broker {
     pub(super) served: usize,
     /// Partitions whose open batch waits for more records, and until when.
     pub(super) lingering: BTreeSet<(Instant, usize)>,
+    /// Partitions whose open batch waits for more records because of the backlog.
+    pub(super) growing: BTreeSet<usize>,
 }
 
 impl Broker {
@@ -50,6 +56,8 @@ impl Broker {
             bytes_in_flight: 0,
             sent: Vec::new(),
             latency: Latency::new(),
+            round_trip: Duration::ZERO,
+            has_backlog: false,
             last_request: None,
             connecting: false,
             connect_begun: None,
@@ -60,6 +68,7 @@ impl Broker {
             ready: BTreeSet::new(),
             served: 0,
             lingering: BTreeSet::new(),
+            growing: BTreeSet::new(),
         }
     }
 
@@ -90,6 +99,18 @@ impl Broker {
         };
         let over = std::mem::replace(&mut self.lingering, later);
         self.ready.extend(over.into_iter().map(|(_, index)| index));
+    }
+
+    /// Decides whether there is a backlog, and makes the growing partitions ready if there is none.
+    ///
+    /// A backlog needs two signs: the producer's memory fills, and requests spend more time at the
+    /// broker than on the way. A distant broker shows only the first sign, and a slow disk under a
+    /// light load only the second. In both cases, holding batches back would only add latency.
+    pub(super) fn judge_backlog(&mut self, is_memory_filling: bool) {
+        self.has_backlog = is_memory_filling && self.latency.mean() > 2 * self.round_trip;
+        if !self.has_backlog {
+            self.ready.append(&mut self.growing);
+        }
     }
 
     /// The earliest time of the next request; `None` for at once.

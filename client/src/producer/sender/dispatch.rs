@@ -3,6 +3,10 @@
 //! A batch is due when it is full, or has *lingered* long enough for more records; until then it is
 //! *open*. A *round* takes at most one batch from each ready partition of a broker. Rounds repeat
 //! until nothing is due, or the limits of requests and bytes in flight are reached.
+//!
+//! While a broker has a *backlog*, an open batch *grows* until its partition has no batch in
+//! flight. Sent earlier, its records would wait just as long at the broker, but in many small
+//! batches, each of which costs the broker a write.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -40,6 +44,8 @@ enum NextStep {
     Send(SelectedBatch),
     /// Waits until then for more records.
     Linger(Instant),
+    /// Waits for more records until its batches in flight have responses, or the backlog ends.
+    Grow,
     /// Has nothing to send until it changes.
     Wait,
 }
@@ -84,6 +90,7 @@ impl Sender {
         let Some(broker) = self.brokers.get_mut(address) else {
             return;
         };
+        broker.judge_backlog(self.accumulator.memory.is_filling());
         if broker.ready.is_empty() && broker.lingering.is_empty() {
             return;
         }
@@ -102,6 +109,7 @@ impl Sender {
             }
             return;
         };
+        broker.round_trip = connection.round_trip();
         let requests_max = requests_max(&connection);
         let is_memory_awaited = self.accumulator.memory.has_waiters();
         if let Some(at) =
@@ -184,6 +192,8 @@ impl Sender {
         }
         let mut ready = std::mem::take(&mut broker.ready);
         let mut lingering = std::mem::take(&mut broker.lingering);
+        let mut growing = std::mem::take(&mut broker.growing);
+        let has_backlog = broker.has_backlog;
         let mut served = broker.served;
         let first = served;
         // Returns whether the partition stays ready.
@@ -191,7 +201,7 @@ impl Sender {
             if bytes >= bytes_max {
                 return true;
             }
-            match self.next_step(*index, sends_open, now) {
+            match self.next_step(*index, sends_open, has_backlog, now) {
                 NextStep::Send(selected) => {
                     bytes += selected.bytes.len();
                     round.push(selected);
@@ -208,6 +218,10 @@ impl Sender {
                     lingering.insert((due_at, *index));
                     false
                 }
+                NextStep::Grow => {
+                    growing.insert(*index);
+                    false
+                }
                 NextStep::Wait => false,
             }
         };
@@ -221,12 +235,19 @@ impl Sender {
             broker.ready = ready;
             broker.served = served;
             broker.lingering = lingering;
+            broker.growing = growing;
         }
         round
     }
 
     /// The partition's next batch, if it is due: one to send again, or a new one.
-    fn next_step(&mut self, index: usize, sends_open: bool, now: Instant) -> NextStep {
+    fn next_step(
+        &mut self,
+        index: usize,
+        sends_open: bool,
+        has_backlog: bool,
+        now: Instant,
+    ) -> NextStep {
         let linger = self.options.linger;
         let is_memory_awaited = self.accumulator.memory.has_waiters();
         let counters = &self.accumulator.counters;
@@ -255,6 +276,10 @@ impl Sender {
             match queue.buffer.ready() {
                 Ready::Nothing => return NextStep::Wait,
                 Ready::Full => {}
+                // Also while a task waits for memory: the batch in flight will release some.
+                Ready::Open(_) if has_backlog && queue.inflight.in_flight() > 0 => {
+                    return NextStep::Grow;
+                }
                 Ready::Open(since) => {
                     let due_at = match linger {
                         _ if is_memory_awaited => since,

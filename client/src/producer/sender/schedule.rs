@@ -4,9 +4,9 @@
 //! partitions: with a thousand partitions in flight, a record for one of them does not touch the
 //! others.
 //!
-//! Invariant: a partition that could send something is marked, ready at its leader, lingering
-//! there, or paused. A partition that only waits for a response, for the producer's identity or for
-//! a leader is in none of these sets, and is marked when that arrives.
+//! Invariant: a partition that could send something is marked, ready at its leader, lingering or
+//! growing there, or paused. A partition that only waits for a response, for the producer's
+//! identity or for a leader is in none of these sets, and is marked when that arrives.
 
 use std::sync::Arc;
 
@@ -37,6 +37,7 @@ impl Sender {
             for broker in self.brokers.values_mut() {
                 broker.ready.clear();
                 broker.lingering.clear();
+                broker.growing.clear();
             }
             self.mark_all();
             self.leaders_from = Arc::clone(&image);

@@ -1,3 +1,4 @@
+mod backlog;
 mod brokers;
 mod checks;
 mod journal;

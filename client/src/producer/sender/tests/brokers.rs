@@ -120,6 +120,8 @@ pub(super) struct Brokers {
     /// The limit of requests in flight from one producer.
     pub(super) requests_max: u32,
     pub(super) bytes_max: u32,
+    /// The duration of a handshake.
+    pub(super) round_trip: Duration,
     /// The topic's limit for a batch, in bytes.
     pub(super) batch_bytes_max: usize,
     /// The current id of the topic.
@@ -141,6 +143,7 @@ impl Brokers {
             is_faulty: false,
             requests_max: 32,
             bytes_max: 1 << 20,
+            round_trip: Duration::ZERO,
             batch_bytes_max: 1 << 20,
             topic: 1,
             is_missing: false,
@@ -193,7 +196,7 @@ impl Brokers {
         };
         let (connection, held) = Connection::with_test_peer(&address(broker), hello);
         self.connections.insert(broker, held);
-        connection
+        connection.with_round_trip(self.round_trip)
     }
 
     /// Ends a connection with all its requests; false if there is none.

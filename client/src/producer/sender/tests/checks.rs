@@ -65,6 +65,7 @@ impl World {
             let partitions: BTreeSet<_> = broker.lingering.iter().map(|(_, queue)| queue).collect();
             let lingering = broker.lingering.len();
             assert_eq!(partitions.len(), lingering, "{address}: {:?}", broker.lingering);
+            assert!(broker.has_backlog || broker.growing.is_empty(), "{:?}", broker.growing);
         }
         let ever = PARTITIONS * usize::from(self.brokers.topic);
         assert!(sender.paused.len() <= ever, "{:?}", sender.paused);
@@ -104,6 +105,7 @@ impl World {
         match queue.buffer.ready() {
             Ready::Nothing => None,
             Ready::Full => Some(now),
+            Ready::Open(_) if broker.has_backlog && queue.inflight.in_flight() > 0 => None,
             Ready::Open(_) if sender.accumulator.memory.has_waiters() => Some(now),
             Ready::Open(since) => match sender.options.linger {
                 Some(linger) => Some(since + linger),

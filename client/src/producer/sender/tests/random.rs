@@ -24,6 +24,7 @@ const MUST_HAPPEN: &[&str] = &[
     "batch too large",
     "batch limit changed",
     "batch split",
+    "batch grows",
     "fenced producer epoch",
     "out of order sequence",
     "not stored, and nobody knows",

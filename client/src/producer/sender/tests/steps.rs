@@ -157,7 +157,7 @@ impl World {
     }
 
     /// Starts or stops a task that waits for memory.
-    fn want_memory(&mut self) -> bool {
+    pub(super) fn want_memory(&mut self) -> bool {
         if self.waiting.take().is_none() {
             let accumulator = self.sender.accumulator.clone();
             let deadline = now() + IDLE * 1000;

@@ -148,6 +148,9 @@ impl World {
             turns += 1;
             assert!(turns < TURNS_MAX, "busy loop");
         }
+        if self.sender.brokers.values().any(|broker| !broker.growing.is_empty()) {
+            self.brokers.journal.note("batch grows", "");
+        }
         // Some unanswered requests are not awaited any more.
         let waiting: usize = self.sender.brokers.values().map(|broker| broker.sent.len()).sum();
         if waiting < self.brokers.asked.len() {
