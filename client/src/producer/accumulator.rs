@@ -8,7 +8,6 @@
 //! of their records; records for a topic are never sent to a later topic of the same name.
 
 use std::collections::VecDeque;
-use std::iter::Peekable;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
 
@@ -25,13 +24,19 @@ use super::receipt::{Outcome, Receipt, Receipts};
 use super::sequence::Identity;
 use super::stats::Counters;
 use super::topics::{Target, TopicBuffers, Topics};
-use crate::clock::{now, wall_clock};
+use crate::clock::{SharedTimestamps, now, wall_clock};
 use crate::error::SendError;
 use crate::metadata::Topic;
 use crate::record::Record;
 
 /// A partition's buffer, locked for appending.
-type Locked<'q> = (&'q Arc<PartitionBuffer>, MutexGuard<'q, BufferedBatches>);
+struct Locked<'q> {
+    topic: &'q TopicBuffers,
+    /// The target for which the partition was chosen.
+    target: Target,
+    buffer: &'q Arc<PartitionBuffer>,
+    batches: MutexGuard<'q, BufferedBatches>,
+}
 
 /// The reason why a record could not be appended at once.
 #[derive(Debug)]
@@ -179,6 +184,7 @@ impl Accumulator {
 
     /// An upper bound of the record's size in a batch, in bytes. An error if no batch can hold it,
     /// or if this client does not know the topic's rule for partitioning keys.
+    #[inline]
     fn check(&self, buffers: &TopicBuffers, record: &Record<'_>) -> Result<usize, SendError> {
         if let KeyPartitioning::Unknown(rule) = buffers.partitioning
             && record.key.is_some()
@@ -201,47 +207,65 @@ impl Accumulator {
         Ok(bytes)
     }
 
-    /// Appends records in order until one would have to wait; that one stays the next of `records`.
-    /// Consecutive records for one partition are appended under one lock.
+    /// Appends records in order until one would have to wait, and returns that record. Consecutive
+    /// records for one partition are appended under one lock.
+    ///
+    /// Not generic, so that the loop is compiled with this package and can inline its steps.
     pub(crate) fn try_append_all<'r>(
         &self,
-        records: &mut Peekable<impl Iterator<Item = Record<'r>>>,
+        records: &mut dyn Iterator<Item = Record<'r>>,
         receipts: &mut Receipts,
-    ) -> Result<Option<Blocked>, SendError> {
+    ) -> Result<Option<Record<'r>>, SendError> {
         if self.closed.load(Ordering::Acquire) {
             return Err(SendError::Closed);
         }
         let topics = self.topics.read().unwrap_or_else(PoisonError::into_inner);
-        while let Some(first) = records.peek() {
-            let topic = first.topic;
-            let Some(buffers) = topics.get(topic) else {
-                return Ok(Some(Blocked::TopicUnknown));
+        let mut timestamps = SharedTimestamps::new();
+        let mut name = "";
+        let mut topic = None;
+        let mut locked: Option<Locked<'_>> = None;
+        for record in records {
+            // Records usually borrow the same text, which saves comparing names.
+            if !std::ptr::eq(name, record.topic) {
+                name = record.topic;
+                topic = topics.get(name);
+            }
+            let Some(buffers) = topic else {
+                return Ok(Some(record));
             };
-            let mut bytes = self.check(buffers, first)?;
-            let target = buffers.target(first);
-            let Some((buffer, mut batches)) = self.lock_target(buffers, target, bytes)? else {
-                return Ok(Some(Blocked::TopicUnknown));
+            let bytes = self.check(buffers, &record)?;
+            let target = buffers.target(&record);
+            if !locked.as_ref().is_some_and(|locked| self.stays(locked, buffers, target, bytes)) {
+                // Unlock first: the next partition may be the same.
+                drop(locked.take());
+                locked = self.lock_target(buffers, target, bytes)?;
+            }
+            let Some(Locked { buffer, batches, .. }) = &mut locked else {
+                return Ok(Some(record));
             };
-            while let Some(record) = records.peek() {
-                if let Err(blocked) = self.append_to(buffer, &mut batches, record, bytes) {
-                    return Ok(Some(blocked));
-                }
-                if let Some((outcome, delta)) = batches.last_record() {
-                    receipts.add(outcome, delta);
-                }
-                records.next();
-                let Some(next) = records.peek() else { break };
-                if next.topic != topic {
-                    break;
-                }
-                bytes = self.check(buffers, next)?;
-                let stays = buffers.target(next) == target;
-                if !stays || (target.moves_on(buffers) && !self.has_room(buffer, &batches, bytes)) {
-                    break;
-                }
+            let timestamp = record.timestamp.unwrap_or_else(|| timestamps.take(wall_clock));
+            if self.append_to(buffer, batches, &record, bytes, timestamp).is_err() {
+                return Ok(Some(record));
+            }
+            if let Some((outcome, delta)) = batches.last_record() {
+                receipts.add(outcome, delta);
             }
         }
         Ok(None)
+    }
+
+    /// Whether a record of `bytes` for this topic and target goes to the locked partition.
+    #[inline]
+    fn stays(
+        &self,
+        locked: &Locked<'_>,
+        topic: &TopicBuffers,
+        target: Target,
+        bytes: usize,
+    ) -> bool {
+        std::ptr::eq(locked.topic, topic)
+            && locked.target == target
+            && (!target.moves_on(topic) || self.has_room(locked.buffer, &locked.batches, bytes))
     }
 
     fn append(
@@ -251,10 +275,12 @@ impl Accumulator {
         bytes: usize,
     ) -> Result<Result<Receipt, Blocked>, SendError> {
         let target = buffers.target(record);
-        let Some((buffer, mut batches)) = self.lock_target(buffers, target, bytes)? else {
+        let Some(Locked { buffer, mut batches, .. }) = self.lock_target(buffers, target, bytes)?
+        else {
             return Ok(Err(Blocked::TopicUnknown));
         };
-        if let Err(blocked) = self.append_to(buffer, &mut batches, record, bytes) {
+        let timestamp = record.timestamp.unwrap_or_else(wall_clock);
+        if let Err(blocked) = self.append_to(buffer, &mut batches, record, bytes, timestamp) {
             return Ok(Err(blocked));
         }
         Ok(Ok(batches.receipt().expect("the appended record is the last of the open batch")))
@@ -294,10 +320,11 @@ impl Accumulator {
         if batches.closed {
             return Err(SendError::Closed);
         }
-        Ok(Some((buffer, batches)))
+        Ok(Some(Locked { topic: buffers, target, buffer, batches }))
     }
 
     /// Whether the open batch can take `bytes` more.
+    #[inline]
     fn has_room(&self, buffer: &PartitionBuffer, batches: &BufferedBatches, bytes: usize) -> bool {
         let bytes_max = self.batch_bytes.min(buffer.batch_limit.bytes());
         let open = batches.open.as_ref();
@@ -305,18 +332,20 @@ impl Accumulator {
     }
 
     /// Appends a record to the open batch, where it is the last one afterwards.
+    #[inline]
     fn append_to(
         &self,
         buffer: &Arc<PartitionBuffer>,
         batches: &mut BufferedBatches,
         record: &Record<'_>,
         bytes: usize,
+        timestamp: TimestampMs,
     ) -> Result<(), Blocked> {
-        let timestamp = record.timestamp.unwrap_or_else(wall_clock);
         if self.has_room(buffer, batches, bytes)
             && let Some(open) = &mut batches.open
         {
-            if !self.reserve(open, bytes) {
+            let needed = open.builder.bytes() + bytes;
+            if needed > open.reserved_bytes && !self.reserve(open, needed) {
                 return Err(Blocked::MemoryFull);
             }
             let taken =
@@ -373,12 +402,9 @@ impl Accumulator {
         }
     }
 
-    /// Reserves memory as the batch grows, in steps that grow with it.
-    fn reserve(&self, open: &mut OpenBatch, bytes: usize) -> bool {
-        let needed = open.builder.bytes() + bytes;
-        if needed <= open.reserved_bytes {
-            return true;
-        }
+    /// Raises the batch's reservation to at least `needed` bytes, in steps that grow with it.
+    #[cold]
+    fn reserve(&self, open: &mut OpenBatch, needed: usize) -> bool {
         let step = open.reserved_bytes.clamp(*RESERVE_BYTES.start(), *RESERVE_BYTES.end());
         let left = self.batch_bytes.saturating_sub(open.reserved_bytes);
         let step = step.min(left).max(needed - open.reserved_bytes);

@@ -107,7 +107,7 @@ impl Producer {
 
     /// Appends many records in order, like repeated calls of [`Self::send`] but faster: consecutive
     /// records for one partition share one lock. Records of concurrent callers may be stored in
-    /// between.
+    /// between. Up to 32 consecutive records without a timestamp get the same time.
     ///
     /// An error concerns the first record that was not accepted. The records before it will be
     /// delivered.
@@ -115,15 +115,16 @@ impl Producer {
         &self,
         records: impl IntoIterator<Item = Record<'r>>,
     ) -> Result<Receipts, SendError> {
-        let mut records = records.into_iter().peekable();
+        let mut records = records.into_iter();
         let mut receipts = Receipts::default();
-        while self.shared.accumulator.try_append_all(&mut records, &mut receipts)?.is_some() {
-            if let Some(record) = records.next() {
-                let receipt = self.shared.send_slowly(&record).await?;
-                receipts.add(&receipt.outcome, receipt.delta);
-            }
+        loop {
+            let waiting = self.shared.accumulator.try_append_all(&mut records, &mut receipts)?;
+            let Some(record) = waiting else {
+                return Ok(receipts);
+            };
+            let receipt = self.shared.send_slowly(&record).await?;
+            receipts.add(&receipt.outcome, receipt.delta);
         }
-        Ok(receipts)
     }
 
     /// Appends a record without waiting. `None` means that the record was not accepted and

@@ -233,6 +233,7 @@ impl Receipts {
     }
 
     /// Adds the record at `delta` in the batch with this outcome.
+    #[inline]
     pub(crate) fn add(&mut self, outcome: &Arc<Outcome>, delta: u32) {
         self.records += 1;
         match self.spans.last_mut() {

@@ -27,8 +27,7 @@ impl Topics {
         if self.list.len() <= SCANNED_MAX {
             return self.list.iter().find(|topic| topic.name.as_str() == name);
         }
-        let name = TopicName::new(name).ok()?;
-        self.list.get(*self.by_name.get(&name)?)
+        self.list.get(*self.by_name.get(name)?)
     }
 
     pub(super) fn get_or_add(
@@ -98,6 +97,7 @@ impl Target {
 }
 
 impl TopicBuffers {
+    #[inline]
     pub(super) fn target(&self, record: &Record<'_>) -> Target {
         let count = self.partitions.len();
         match (record.partition, record.key) {

@@ -65,7 +65,7 @@ fn unknown_partitioning_refuses_only_keyed_records() {
     let keyed = Record::to(TOPIC).key("k").value("v");
     append(&accumulator, &keyed);
     accumulator.update_topic(&topic(KeyPartitioning::Unknown(3)));
-    let mut records = [Record::to(TOPIC).value("v"), keyed.clone()].into_iter().peekable();
+    let mut records = [Record::to(TOPIC).value("v"), keyed.clone()].into_iter();
     let mut receipts = Receipts::default();
     let refusals = [
         accumulator.try_append(&keyed).unwrap_err(),
@@ -77,4 +77,24 @@ fn unknown_partitioning_refuses_only_keyed_records() {
     }
     assert_eq!(receipts.records(), 1, "records without a key need no rule");
     append(&accumulator, &keyed.partition(1));
+}
+
+#[test]
+fn many_records_reach_their_topics_until_one_waits() {
+    let accumulator = accumulator();
+    let name = TopicName::new("other").unwrap();
+    let id = TopicId::from_bytes([8; 16]);
+    accumulator.update_topic(&Topic { name, id, ..topic(KeyPartitioning::Murmur2Modulo) });
+    let copy = TOPIC.to_owned();
+    let names = [TOPIC, copy.as_str(), "other", TOPIC, "unknown", "other"];
+    let mut records = names.into_iter().map(|name| Record::to(name).partition(1).value("v"));
+    let mut receipts = Receipts::default();
+    let waiting = accumulator.try_append_all(&mut records, &mut receipts).unwrap();
+    assert_eq!(waiting.unwrap().topic, "unknown");
+    assert_eq!((receipts.records(), records.count()), (4, 1));
+    let buffers = accumulator.take_changed();
+    let counts = buffers
+        .iter()
+        .map(|buffer| (buffer.topic.as_str(), buffer.take().unwrap().builder.record_count()));
+    assert_eq!(counts.collect::<Vec<_>>(), [(TOPIC, 3), ("other", 1)]);
 }
