@@ -18,6 +18,7 @@ mod responses;
 mod schedule;
 
 use std::collections::{BTreeSet, HashMap, VecDeque};
+use std::pin::pin;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
@@ -170,10 +171,17 @@ impl Sender {
     pub(super) async fn run(mut self) {
         let accumulator = self.accumulator.clone();
         let stop = self.stop.clone();
+        let mut stopped = pin!(stop.cancelled());
+        let mut timer = pin!(sleep_until(self.wake_at));
         loop {
             self.work();
+            // Setting a timer takes a lock and may wake another thread. A timer that is too early
+            // costs only a needless turn, so it is kept.
+            if self.wake_at < timer.deadline() || timer.deadline() <= self.turn_began {
+                timer.as_mut().reset(self.wake_at);
+            }
             tokio::select! {
-                () = stop.cancelled() => break,
+                () = stopped.as_mut() => break,
                 () = accumulator.wake.notified() => {}
                 () = accumulator.opened.notified(), if self.awaits_open_batches() => {}
                 Some(event) = self.events.next(), if !self.events.is_empty() => {
@@ -184,7 +192,7 @@ impl Sender {
                     }
                 }
                 Some(command) = self.commands.recv() => self.handle_command(command),
-                () = sleep_until(self.wake_at) => {}
+                () = timer.as_mut() => {}
             }
         }
         self.abandon();
