@@ -35,6 +35,8 @@ defects! {
     /// After an unclean stop, trust the page cache above the recovery point: neither rewrite nor
     /// sync it.
     TrustCachedTail = "trust-cached-tail",
+    /// Sync a tail that was inherited from a killed process without rewriting it first.
+    SkipLateRewrite = "skip-late-rewrite",
     /// Truncate at a damaged batch below the recovery point, as for a torn tail.
     CutBelowRecoveryPoint = "cut-below-recovery-point",
     /// Keep batches with wrong checksums when recovery truncates the tail.

@@ -7,7 +7,7 @@ use thalweg_base::config::{
     self, BrokerConfig, MirrorSettings, SchemaValidation, StoredCompression, TopicConfig,
 };
 use thalweg_protocol::batch::{Compression, TimestampType};
-use thalweg_storage::{CompactionOptions, LogOptions, RetentionLimits};
+use thalweg_storage::{CompactionOptions, LogOptions, RetentionLimits, TailRewrite};
 
 use crate::state::high_watermark::Durability;
 
@@ -194,6 +194,10 @@ fn log_options(broker: &BrokerConfig, topic: &TopicConfig) -> LogOptions {
             .unwrap_or(usize::MAX),
         producer_expiration_ms: topic.producer_id_expiration_ms,
         tracks_origin: topic.mirror.first_epoch.is_some(),
+        tail_rewrite: match topic.durability {
+            config::Durability::Synced => TailRewrite::AtOnce,
+            config::Durability::Replicated => TailRewrite::Late,
+        },
         ..LogOptions::default()
     }
 }

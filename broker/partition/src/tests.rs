@@ -121,6 +121,27 @@ fn topic_limits_the_time_to_the_next_sync() {
 }
 
 #[test]
+fn replicated_log_leads_before_its_tail_is_synced() {
+    for (durability, synced_end) in [("synced", 1), ("replicated", 0)] {
+        let killed = Node::new(1, Durability::Replicated);
+        killed.lead(1, &[1]);
+        drop(killed.append(0).unwrap());
+        let disk = killed.disk.clone();
+        drop(killed);
+        disk.kill();
+        let own = [("durability", durability), ("flush.ms", "0")];
+        let own = own.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned()));
+        let broker = thalweg_base::config::BrokerConfig::default();
+        let node = Node::start(disk, 1, &Settings::of_topic(&broker, &own.collect())).unwrap();
+        node.lead(2, &[1]);
+        assert_eq!(node.partition.high_watermark(), Offset::new(1));
+        assert_eq!(node.partition.reader().synced_end(), Offset::new(synced_end));
+        node.sync();
+        assert_eq!(node.partition.reader().recovery_point(), Offset::new(1));
+    }
+}
+
+#[test]
 fn log_is_synced_at_once_outside_the_isr() {
     let (leader, follower) = pair(Durability::Replicated);
     drop(leader.append(0).unwrap());

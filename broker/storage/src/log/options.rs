@@ -40,6 +40,18 @@ pub struct LogOptions {
     /// Whether the producers have an [origin](crate::ProducerTable::origin). Only for topics that
     /// began as mirrors, because releases without mirrors cannot read such snapshots.
     pub tracks_origin: bool,
+    /// Counts only when the log is opened.
+    pub tail_rewrite: TailRewrite,
+}
+
+/// When the batches above the recovery point are written again and synced after a kill.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum TailRewrite {
+    /// Before the log is open, for a topic that commits only synced records.
+    AtOnce,
+    /// With the log's first sync, if the start finds nothing unusual. Until then the log has the
+    /// synced end and the recovery point of its checkpoints.
+    Late,
 }
 
 impl LogOptions {
@@ -73,6 +85,7 @@ impl Default for LogOptions {
             producers_max: 10_000,
             producer_expiration_ms: DAY_MS,
             tracks_origin: false,
+            tail_rewrite: TailRewrite::AtOnce,
         }
     }
 }

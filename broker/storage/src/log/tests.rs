@@ -21,6 +21,7 @@ mod foreign;
 mod full_disk;
 mod half_done;
 mod idle;
+mod inherited;
 mod lost_range;
 mod map_limits;
 mod mapped;

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!     Clean     everything was synced: there is a clean mark
-//!     Killed    the machine kept running and no sync had failed:
+//!     Killed    the machine kept running and no failed sync was recorded:
 //!               the page cache still has everything written
 //!     Unclean   anything else: any log may have lost its end, without a trace in the log itself
 //! ```

@@ -44,7 +44,8 @@ impl Log {
     }
 
     /// Opens an existing log, according to its directory's checkpoints. After a crash this
-    /// truncates a torn tail, and rewrites and syncs what it keeps above the recovery point.
+    /// truncates a torn tail, and rewrites and syncs what it keeps above the recovery point, unless
+    /// [`TailRewrite::Late`](crate::TailRewrite::Late) leaves that to the first sync.
     pub fn open(
         dir: &Arc<LogDir>,
         partition: TopicPartition,

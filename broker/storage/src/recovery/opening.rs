@@ -18,11 +18,11 @@ use super::checkpointed_state::CheckpointedState;
 use super::epochs::StoredEpochs;
 use super::inventory::Inventory;
 use super::recover::{DataFile, Recovery, RecoveryReport};
-use super::start::missing_segment;
+use super::start::{StoredStart, missing_segment};
 use crate::error::LogError;
 use crate::fs::{Syncs, is_full};
-use crate::log::{ActiveSegment, Log, LogOptions};
-use crate::log_dir::LogDir;
+use crate::log::{ActiveSegment, Log, LogOptions, TailRewrite};
+use crate::log_dir::{LastStop, LogDir};
 use crate::read::{Shared, SkippedMarks, Unstable};
 use crate::segment::{PartitionDir, Preallocation, RecentBatches, Segment, Segments};
 use crate::state::{
@@ -83,14 +83,15 @@ impl Opening {
         let start = inventory.start;
         let stored = StoredEpochs::read(&partition_dir, checkpointed, start.saved_epochs_end());
         let recovered =
-            recover(&partition_dir, found, &inventory, &stored, options, checkpointed, syncs);
-        let Recovered { segments, log_start, log_end, epochs, suspects, names_synced, mut report } =
+            recover(&partition_dir, found, &inventory, &stored, wanted, checkpointed, syncs);
+        let Recovered { segments, log_start, ends, epochs, suspects, names_synced, mut report } =
             recovered.map_err(failed)?;
+        let log_end = ends.log_end();
         let tag = partition_dir.tag(Offset::ZERO);
         let compaction_progress =
             CompactionProgress::load(&*partition_dir.fs, &partition_dir.path, tag, log_end)
                 .map_err(failed)?;
-        let shared = share(dir, partition, &partition_dir, segments, log_start, log_end, epochs);
+        let shared = share(dir, partition, &partition_dir, segments, log_start, ends, epochs);
         restore_ages(&shared, checkpointed, now);
         shared.set_compaction_progress(compaction_progress);
         if !names_synced {
@@ -149,7 +150,10 @@ impl Opening {
     pub(super) fn finish(mut self) -> Result<(Log, RecoveryReport), LogError> {
         let reader = self.log.reader();
         let failed = |error| not_recovered(reader.dir(), reader.folder(), error);
-        reader.save_epochs().map_err(failed)?;
+        // The epochs of an inherited tail are saved by the sync that raises the recovery point.
+        if reader.recovery_point() == reader.log_end() {
+            reader.save_epochs().map_err(failed)?;
+        }
         if !reader.shared.has_unexplained_gap.load(Ordering::Acquire) {
             self.log.folder.mark_start(reader.local_start()).map_err(failed)?;
         }
@@ -198,7 +202,7 @@ fn check_identity(dir: &LogDir, folder: &Path, partition: TopicPartition) -> Res
 struct Recovered {
     segments: Segments,
     log_start: Offset,
-    log_end: Offset,
+    ends: LogEnds,
     epochs: EpochTable,
     /// Batches that have another epoch than the file.
     suspects: Vec<Offset>,
@@ -207,22 +211,43 @@ struct Recovered {
     report: RecoveryReport,
 }
 
+/// Whether the log may be used before its tail is rewritten and synced.
+fn may_inherit_tail(
+    wanted: &WantedLog,
+    checkpointed: &CheckpointedState,
+    start: StoredStart,
+) -> bool {
+    let dir = &wanted.dir;
+    let was_killed =
+        dir.last_stop() == LastStop::Killed && !dir.was_restored_stray(wanted.partition);
+    // Otherwise the marks of the log start would rely on epochs that are not saved yet.
+    let has_synced_start =
+        start.reset.is_none() && checkpointed.log_start <= checkpointed.recovery_point;
+    // The file stays pinned, and on some file systems its rewrite needs space.
+    let has_resources = !dir.open_files().has_too_many_pinned() && dir.refusal().is_none();
+    let is_allowed = wanted.options.tail_rewrite == TailRewrite::Late;
+    is_allowed && was_killed && has_synced_start && has_resources
+}
+
 fn recover(
     partition_dir: &Arc<PartitionDir>,
     files: Vec<DataFile>,
     inventory: &Inventory,
     stored: &StoredEpochs,
-    options: &LogOptions,
+    wanted: &WantedLog,
     checkpointed: &CheckpointedState,
     syncs: &Syncs,
 ) -> io::Result<Recovered> {
-    let map_bytes = u64::from(options.segment_bytes);
+    let map_bytes = u64::from(wanted.options.segment_bytes);
     let start = inventory.start;
     let checkpointed_start = checkpointed.log_start;
     let log_start = checkpointed_start.max(start.recorded());
     let checkpointed = &CheckpointedState { log_start, ..checkpointed.clone() };
-    let mut walk = Recovery::new(partition_dir, files, &stored.table, checkpointed, map_bytes);
+    let may_inherit = may_inherit_tail(wanted, checkpointed, start);
+    let mut walk =
+        Recovery::new(partition_dir, files, &stored.table, checkpointed, map_bytes, may_inherit);
     walk.run(syncs)?;
+    let ends = walk.ends();
     let Recovery { mut segments, log_end, tail_epochs, suspects, mut report, resumes, .. } = walk;
     let first = segments.first().map_or(log_end, |first| first.base_offset());
     // The last deletion may be only in the page cache, so a power loss could restore its records.
@@ -239,17 +264,20 @@ fn recover(
     if inventory.marked_end > Some(active_base) {
         partition_dir.withdraw_rewrite_marks(active_base..Offset::new(i64::MAX))?;
     }
-    let goes_further = log_end > checkpointed.recovery_point || report.truncated_bytes > 0;
+    let goes_further =
+        ends.recovery_point() > checkpointed.recovery_point || report.truncated_bytes > 0;
     let syncs_folder =
         needs_new_segment || (!checkpointed.clean && (goes_further || is_interrupted_deletion));
     if syncs_folder {
         syncs.run_or_defer(|| partition_dir.fs.sync_folder(&partition_dir.path))?;
     }
     // The recovery point covers the names of segments that begin below it. A segment that begins at
-    // the recovery point is empty, so its name can wait for its first sync.
+    // the recovery point is empty, so its name can wait for its first sync. So can the names of a
+    // log with an inherited tail.
     let begins_above =
         segments.last().is_some_and(|last| last.base_offset() >= checkpointed.recovery_point);
-    let names_synced = checkpointed.clean || syncs_folder || !begins_above;
+    let names_wait = begins_above || ends.recovery_point() < log_end;
+    let names_synced = checkpointed.clean || syncs_folder || !names_wait;
     report.missing_start = start.gap(log_start, first);
     let log_start = if let Some(gap) = report.missing_start {
         segments.insert(0, missing_segment(partition_dir, gap, map_bytes)?);
@@ -265,7 +293,7 @@ fn recover(
         // not the last.
         epochs = EpochTable::new();
     }
-    Ok(Recovered { segments, log_start, log_end, epochs, suspects, names_synced, report })
+    Ok(Recovered { segments, log_start, ends, epochs, suspects, names_synced, report })
 }
 
 /// Builds the state that the writer shares with the readers.
@@ -275,7 +303,7 @@ fn share(
     partition_dir: &Arc<PartitionDir>,
     segments: Segments,
     log_start: Offset,
-    log_end: Offset,
+    ends: LogEnds,
     epochs: EpochTable,
 ) -> Arc<Shared> {
     let periods = Periods::shortest(partition);
@@ -285,7 +313,7 @@ fn share(
         partition_dir: Arc::clone(partition_dir),
         segments: ArcSwap::from_pointee(segments),
         log_start: AtomicI64::new(log_start.get()),
-        ends: LogEnds::of_synced(log_end),
+        ends,
         has_changed: AtomicBool::new(false),
         folder_names: FolderNames::default(),
         preallocation: Preallocation::default(),

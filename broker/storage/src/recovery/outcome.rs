@@ -13,7 +13,11 @@ use super::decision::{Decision, Stop};
 use super::recover::{Progress, Recovery, SegmentOutcome, Stopped};
 use super::tail::{copy_aside, remove_old_tails, rewrite, set_aside};
 use crate::fs::{File, Syncs};
-use crate::segment::Segment;
+use crate::segment::{InheritedTail, Segment};
+
+/// A smaller tail is rewritten at once if it can share its sync with many logs. That costs less
+/// than a sync of each log later.
+const INHERITED_BYTES_MIN: u64 = 512 * 1024;
 
 impl Recovery<'_> {
     pub(super) fn carry_out(
@@ -79,8 +83,11 @@ impl Recovery<'_> {
         // Only the sync of the last segment may be deferred, because nothing is written that relies
         // on it.
         let syncs = if closed || self.resumes { &Syncs::at_once() } else { syncs };
-        if let Some(from) = at.above_from {
-            rewrite(at.file, from, position, syncs)?;
+        if let Some(tail) = self.tail_to_inherit(&at, stopped, syncs) {
+            at.segment.inherit(tail);
+            self.has_inherited_tail = true;
+        } else if let Some(first) = at.above_from {
+            rewrite(at.file, first.position, position, syncs)?;
         }
         at.builder.add_time();
         let newest = at.builder.newest();
@@ -92,6 +99,23 @@ impl Recovery<'_> {
         at.segment.record_times(largest, TimestampMs::NONE);
         self.segments.push(Arc::clone(at.segment));
         Ok(ended)
+    }
+
+    /// The kept batches above the recovery point, if their rewrite can wait for the first sync:
+    /// they end the log, and their segment has no damage.
+    fn tail_to_inherit(
+        &self,
+        at: &Progress<'_>,
+        stopped: Stopped,
+        syncs: &Syncs,
+    ) -> Option<InheritedTail> {
+        let first = at.above_from.filter(|_| self.may_inherit_tail)?;
+        let base_offset = first.header.base_offset;
+        let tail = InheritedTail { base_offset, position: first.position, end: stopped.position };
+        let is_whole =
+            stopped.decision == Decision::Finish && !at.has_gap && !at.file.has_bad_pages();
+        let saves_time = !syncs.are_shared() || tail.end - tail.position >= INHERITED_BYTES_MIN;
+        (is_whole && saves_time).then_some(tail)
     }
 
     /// Adds the kept batches above the recovery point to the segment's list of checksums. A start
@@ -107,7 +131,7 @@ impl Recovery<'_> {
         let end = if is_active { self.log_end } else { Offset::new(i64::MAX) };
         let listed_end = segment.checksums().resume(end)?;
         self.report.may_have_lost_suffix |= !is_closed && listed_end > self.log_end;
-        if !syncs.are_shared() {
+        if !syncs.are_shared() && !self.has_inherited_tail {
             segment.checksums().save(end);
         }
         Ok(())

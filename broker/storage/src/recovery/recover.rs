@@ -4,7 +4,8 @@
 //! the size of the log. In older segments it checks only the first header and the last batches.
 //! After a crash, the batches above the recovery point are rewritten byte for byte and synced,
 //! because a sync that failed before the crash can leave pages that look clean but are not on the
-//! disk.
+//! disk. After a kill, the last segment may leave that to its first sync
+//! (`segment/inherited_tail.rs`).
 
 use std::io;
 use std::sync::Arc;
@@ -23,6 +24,7 @@ use crate::segment::{
     is_intact, next_good, next_intact, total_bytes,
 };
 use crate::state::{EpochTable, FileKind, FileName};
+use crate::sync::LogEnds;
 
 /// The findings and actions of a recovery.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -90,6 +92,10 @@ pub(crate) struct Recovery<'a> {
     pub(crate) suspects: Vec<Offset>,
     /// The log continues in a new segment at its end.
     pub(crate) resumes: bool,
+    /// Whether the last segment may leave the rewrite of its tail to its first sync.
+    pub(super) may_inherit_tail: bool,
+    /// Whether the last segment has done so.
+    pub(super) has_inherited_tail: bool,
     pub(crate) report: RecoveryReport,
 }
 
@@ -111,9 +117,10 @@ pub(super) struct Progress<'a> {
     pub(super) next: Option<Offset>,
     walk: Walk<'a>,
     pub(super) builder: IndexBuilder,
-    /// The position of the first batch above the recovery point.
-    pub(super) above_from: Option<u64>,
-    buffer: Vec<u8>,
+    /// The first batch above the recovery point.
+    pub(super) above_from: Option<LocatedBatch>,
+    /// Whether the walk has continued after damage.
+    pub(super) has_gap: bool,
 }
 
 impl Progress<'_> {
@@ -121,7 +128,7 @@ impl Progress<'_> {
         if planted(Defect::IgnoreCrcOnRecovery) {
             return Ok(true);
         }
-        is_intact(self.file, found, &mut self.buffer)
+        Ok(self.walk.intact_bytes(found)?.is_some())
     }
 }
 
@@ -132,6 +139,7 @@ impl<'a> Recovery<'a> {
         stored_epochs: &'a EpochTable,
         checkpointed: &CheckpointedState,
         map_bytes: u64,
+        may_inherit_tail: bool,
     ) -> Self {
         let CheckpointedState { recovery_point, log_start, clean, .. } = *checkpointed;
         let synced_end = checkpointed.synced_end.max(recovery_point);
@@ -150,6 +158,8 @@ impl<'a> Recovery<'a> {
             epoch_min: LeaderEpoch::UNCHECKED,
             suspects: Vec::new(),
             resumes: false,
+            may_inherit_tail,
+            has_inherited_tail: false,
             report: RecoveryReport::default(),
         }
     }
@@ -158,6 +168,15 @@ impl<'a> Recovery<'a> {
     /// seen its offsets.
     pub(super) fn point(&self) -> Offset {
         self.synced_end.max(self.log_start)
+    }
+
+    /// The ends of the log after [`run`](Self::run). An inherited tail raises no checkpoint.
+    pub(super) fn ends(&self) -> LogEnds {
+        if self.has_inherited_tail {
+            LogEnds::new(self.point, self.synced_end, self.log_end)
+        } else {
+            LogEnds::of_synced(self.log_end)
+        }
     }
 
     pub(crate) fn run(&mut self, syncs: &Syncs) -> io::Result<()> {
@@ -195,7 +214,7 @@ impl<'a> Recovery<'a> {
             walk,
             builder: IndexBuilder::new(4096),
             above_from: None,
-            buffer: Vec::new(),
+            has_gap: false,
         };
         let decision = self.walk_segment(file_index, &mut progress)?;
         // An unreadable first page must not keep the log closed. The scrub reports it.
@@ -221,6 +240,7 @@ impl<'a> Recovery<'a> {
                 self.quarantine(at.segment, expected, good.header.base_offset);
                 let base = good.header.base_offset;
                 at.walk = Walk::new(at.file, good.position, at.bytes, base);
+                at.has_gap = true;
                 continue;
             }
             return Ok(Stopped { decision, position, expected });
@@ -277,7 +297,7 @@ impl<'a> Recovery<'a> {
                 return Ok(false);
             }
             self.epoch_min = epoch;
-            at.above_from.get_or_insert(found.position);
+            at.above_from.get_or_insert(*found);
             if listing == Listing::Unlisted {
                 at.segment.checksums().add(ListedBatch::of(header));
             }

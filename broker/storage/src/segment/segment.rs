@@ -16,15 +16,16 @@
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
-use std::sync::{Arc, RwLock, RwLockReadGuard, RwLockWriteGuard};
+use std::sync::{Arc, Mutex, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
-use thalweg_foundation::RwLockExt;
+use thalweg_foundation::{MutexExt, RwLockExt};
 use thalweg_protocol::{Offset, TimestampMs};
 
 use super::aborted::AbortedSlot;
 use super::extent::Extent;
 use super::freshness::Freshness;
 use super::given_times::GivenTimes;
+use super::inherited_tail::InheritedTail;
 use super::key_progress::KeyProgressSlot;
 use super::partition_dir::PartitionDir;
 use super::quarantine::{BadRange, Quarantine};
@@ -52,6 +53,8 @@ pub(crate) struct Segment {
     /// Whether the file exists on stable storage. On some file systems a sync of its folder stores
     /// only its name.
     was_synced: AtomicBool,
+    /// The batches that the next sync has to rewrite first.
+    inherited_tail: Mutex<Option<InheritedTail>>,
     freshness: Freshness,
     pub(super) reserved: ReservedBlocks,
     /// The largest timestamp; [`TimestampMs::NONE`] without any.
@@ -148,6 +151,7 @@ impl Segment {
             aborted: AbortedSlot::new(extent.visible()),
             copied: AtomicU64::new(0),
             was_synced: AtomicBool::new(extent.synced() > 0),
+            inherited_tail: Mutex::new(None),
             extent,
             reserved: ReservedBlocks::new(0),
             newest: AtomicI64::new(TimestampMs::NONE.get()),
@@ -229,6 +233,16 @@ impl Segment {
         self.aborted.set(None);
     }
 
+    /// Makes the last batches that recovery has published count as unsynced, until a sync has
+    /// rewritten them. The journal takes no bytes of the segment before that sync.
+    pub(crate) fn inherit(&self, tail: InheritedTail) {
+        *self.inherited_tail.locked() = Some(tail);
+        self.was_synced.store(false, Ordering::Release);
+        self.extent.recovered(tail.position);
+        self.mark_dirty(tail.end);
+        self.publish(tail.end);
+    }
+
     /// Whether the bytes from `position` on may be sent without verifying them; see `freshness.rs`.
     pub(crate) fn is_fresh(&self, position: u64) -> bool {
         self.freshness.covers(position)
@@ -252,6 +266,8 @@ impl Segment {
         let extent = self.extent.sealed(bytes);
         let segment = Self::from_parts(&self.partition_dir, self.base_offset, slot, extent);
         segment.reserved.close();
+        let inherited_tail = *self.inherited_tail.locked();
+        *segment.inherited_tail.locked() = inherited_tail.and_then(|tail| tail.truncated(bytes));
         segment.record_times(self.newest(), self.last_append());
         segment.has_complete_times.store(self.has_complete_times(), Ordering::Release);
         segment.record_reported_damage(self.bad.all());
@@ -318,8 +334,17 @@ impl Segment {
     /// The segment counts as synced at once, so its log must not be used before `syncs` are
     /// complete.
     pub(crate) fn sync_by(&self, syncs: &Syncs) -> io::Result<()> {
+        self.rewrite_inherited_tail()?;
         self.extent.sync(|| syncs.run_or_defer(|| self.file()?.sync()), || self.slot.unpin())?;
         self.was_synced.store(true, Ordering::Release);
+        Ok(())
+    }
+
+    fn rewrite_inherited_tail(&self) -> io::Result<()> {
+        let Some(tail) = *self.inherited_tail.locked() else { return Ok(()) };
+        tail.rewrite(&*self.file_to_read()?)?;
+        // Not earlier: a truncation meanwhile has to pass the tail on to the sealed segment.
+        *self.inherited_tail.locked() = None;
         Ok(())
     }
 

@@ -15,6 +15,9 @@ use crate::fs::File;
 /// one.
 const PIECE_BYTES: usize = 4096;
 
+/// The smallest read of whole batches. The bytes stay in the CPU's cache until they are verified.
+const READ_AHEAD_BYTES: usize = 128 * 1024;
+
 /// The bytes before those that the length field counts.
 const PREFIX_BYTES: u32 = 12;
 
@@ -73,7 +76,8 @@ pub(crate) struct Walk<'a> {
     gapless: bool,
     /// The batch before the current position, if the walk has visited it.
     previous: Option<LocatedBatch>,
-    piece: Box<[u8; PIECE_BYTES]>,
+    /// Never shrinks, so that no byte of it is zeroed twice.
+    piece: Vec<u8>,
     piece_at: u64,
     piece_bytes: usize,
 }
@@ -89,7 +93,7 @@ impl<'a> Walk<'a> {
             expected,
             gapless: true,
             previous: None,
-            piece: Box::new([0; PIECE_BYTES]),
+            piece: vec![0; PIECE_BYTES],
             piece_at: 0,
             piece_bytes: 0,
         }
@@ -154,11 +158,43 @@ impl<'a> Walk<'a> {
         Ok(WalkStep::Batch(found))
     }
 
+    /// The bytes of a visited batch; `None` if its checksum does not match. Reads ahead, so that a
+    /// walk that verifies every batch reads the file once.
+    pub(crate) fn intact_bytes(&mut self, found: &LocatedBatch) -> io::Result<Option<&[u8]>> {
+        let bytes = usize::try_from(total_bytes(&found.header)).map_err(io::Error::other)?;
+        let start = self.load(found.position, bytes)?;
+        let filled = self.piece.get(..self.piece_bytes).unwrap_or_default();
+        let batch = filled.get(start..start + bytes);
+        Ok(batch.filter(|batch| verify_checksum(&found.header, batch).is_ok()))
+    }
+
+    /// Completes the piece to `bytes` from `position` on, unless the file ends before. Returns the
+    /// index of `position` in the piece.
+    fn load(&mut self, position: u64, bytes: usize) -> io::Result<usize> {
+        let start = self.index_of(position).unwrap_or(usize::MAX).min(self.piece_bytes);
+        let known = self.piece_bytes - start;
+        if known >= bytes {
+            return Ok(start);
+        }
+        self.piece.copy_within(start..self.piece_bytes, 0);
+        self.piece_at = position;
+        self.piece_bytes = known;
+        let left = usize::try_from(self.end - position).unwrap_or(usize::MAX);
+        let wanted = (bytes + HEADER_BYTES).max(READ_AHEAD_BYTES).min(left);
+        self.piece.resize(wanted.max(self.piece.len()), 0);
+        let missing = self.piece.get_mut(known..wanted).unwrap_or_default();
+        self.piece_bytes += self.file.read_at(position + known as u64, missing)?;
+        Ok(0)
+    }
+
+    /// The distance of `position` from the start of the piece, unless it lies before the piece.
+    fn index_of(&self, position: u64) -> Option<usize> {
+        usize::try_from(position.checked_sub(self.piece_at)?).ok()
+    }
+
     /// The header bytes at the current position; `None` if the file ends before that.
     fn header_bytes(&mut self) -> io::Result<Option<&[u8]>> {
-        let within =
-            self.position.checked_sub(self.piece_at).and_then(|at| usize::try_from(at).ok());
-        let at = match within {
+        let at = match self.index_of(self.position) {
             Some(at) if at + HEADER_BYTES <= self.piece_bytes => at,
             _ => {
                 let left = usize::try_from(self.end - self.position).unwrap_or(PIECE_BYTES);

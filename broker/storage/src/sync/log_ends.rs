@@ -46,10 +46,15 @@ pub(crate) struct PendingSync {
 impl LogEnds {
     /// The ends of a log that is completely synced.
     pub(crate) fn of_synced(end: Offset) -> Self {
+        Self::new(end, end, end)
+    }
+
+    /// The arguments must not fall.
+    pub(crate) fn new(recovery_point: Offset, synced_end: Offset, log_end: Offset) -> Self {
         Self {
-            log_end: AtomicI64::new(end.get()),
-            synced_end: AtomicI64::new(end.get()),
-            recovery_point: AtomicI64::new(end.get()),
+            log_end: AtomicI64::new(log_end.get()),
+            synced_end: AtomicI64::new(synced_end.get()),
+            recovery_point: AtomicI64::new(recovery_point.get()),
             truncations: Mutex::new(Truncations { steps: 0, is_truncating: false }),
         }
     }

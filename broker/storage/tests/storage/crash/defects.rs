@@ -2,8 +2,8 @@
 
 use thalweg_foundation::defects::Defect;
 
-use super::damage;
 use super::world::World;
+use super::{damage, inherited};
 use crate::lives::{assert_breaks, lives};
 
 /// The log ends below its synced end.
@@ -25,6 +25,12 @@ fn publish_end_after_sync() {
 #[test]
 fn trust_cached_tail() {
     assert_breaks(Defect::TrustCachedTail, LOST, lives::<World>);
+}
+
+#[test]
+fn skip_late_rewrite() {
+    let run = |world: &mut World| inherited::live_through(world, &[]).map(drop);
+    assert_breaks::<World>(Defect::SkipLateRewrite, TORN, run);
 }
 
 #[test]

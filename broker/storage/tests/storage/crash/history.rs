@@ -98,7 +98,8 @@ impl History {
         bases.filter(|base| *base >= from).collect()
     }
 
-    /// Adopts the result of a restart, if it is one of the allowed ones.
+    /// Adopts the result of a restart, if it is one of the allowed ones. The caller adds what the
+    /// restart has synced.
     pub(crate) fn recovered(&mut self, start: i64, end: i64) -> Verdict {
         if let Some(batch) = self.open_append.take()
             && end == batch.end()
@@ -128,7 +129,6 @@ impl History {
             "log end is {end}, where no batch ends"
         );
         self.truncate(end);
-        self.synced = end;
         self.start = start;
         self.start_max = start;
         if end == start {

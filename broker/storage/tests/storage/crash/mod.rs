@@ -13,6 +13,7 @@ mod actions;
 mod damage;
 mod defects;
 mod history;
+mod inherited;
 mod part;
 mod schedule;
 mod seen;
@@ -63,8 +64,8 @@ fn random_crashes_keep_synced_records() {
 
 #[test]
 fn crash_at_every_sync_keeps_synced_records() {
-    let never =
-        ["crashed_in_a_write", "offline", "restarts_after_kill", "kills_known", "segments_expired"];
+    let of_kills = ["restarts_after_kill", "kills_known", "tails_inherited", "failures_hidden"];
+    let never = [&["crashed_in_a_write", "offline", "segments_expired"][..], &of_kills].concat();
     assert_not_vacuous(&a_crash_at_every_sync::<World>(), &never);
 }
 

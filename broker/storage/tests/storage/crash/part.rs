@@ -29,6 +29,8 @@ pub(crate) struct Part {
     pub(crate) is_damaged: bool,
     /// The number of batches that are no longer readable as written.
     pub(crate) spoiled: usize,
+    /// The recovery point after the last start, if that start has inherited a tail.
+    pub(crate) inherited_from: Option<Offset>,
     writers: Vec<Writer>,
     /// Producers whose state was discarded at least once.
     discarded: BTreeSet<i64>,
@@ -63,6 +65,7 @@ impl Part {
             leader_epoch: 0,
             is_damaged: false,
             spoiled: 0,
+            inherited_from: None,
             writers: (0..WRITERS).map(writer).collect(),
             discarded: BTreeSet::new(),
         }
@@ -70,6 +73,12 @@ impl Part {
 
     pub(crate) fn log(&mut self) -> &mut Log {
         self.log.as_mut().expect("the log is open")
+    }
+
+    /// Whether the log has not been synced in place since it inherited a tail.
+    pub(crate) fn has_inherited_tail(&self) -> bool {
+        let recovery_point = self.log.as_ref().map(|log| log.reader().recovery_point());
+        self.inherited_from.is_some() && self.inherited_from == recovery_point
     }
 
     /// Appends a random batch, with or without an idempotent producer.

@@ -6,12 +6,15 @@
 use std::fmt::Display;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard};
+use std::time::Duration;
 
 use thalweg_foundation::MutexExt;
 use thalweg_protocol::{Offset, TopicPartition};
 use thalweg_storage::fs::FileSystem;
 use thalweg_storage::fs::sim::{Crash, Survivors};
-use thalweg_storage::{DirState, FlushLimits, GroupCommit, LastStop, Log, LogDir, LogOptions};
+use thalweg_storage::{
+    DirState, FlushLimits, GroupCommit, LastStop, Log, LogDir, LogOptions, TailRewrite, Urgency,
+};
 
 use super::part::Part;
 use super::seen::Seen;
@@ -37,16 +40,20 @@ pub(crate) struct World {
     pub(crate) group: GroupCommit<TopicPartition>,
     last_stop: Stop,
     pub(crate) is_damaged: bool,
+    pub(crate) tail_rewrite: TailRewrite,
+    /// A write-back has failed unnoticed, so a kill that loses pages may pass for a harmless kill.
+    has_hidden_failure: bool,
 }
 
 impl World {
-    fn options() -> LogOptions {
+    fn options(&self) -> LogOptions {
         LogOptions {
             segment_bytes: 8192,
             index_interval_bytes: 512,
             batch_bytes_max: 8192,
             retention_bytes: Some(3 * 8192),
             retention_ms: None,
+            tail_rewrite: self.tail_rewrite,
             ..LogOptions::default()
         }
     }
@@ -70,7 +77,7 @@ impl World {
 
     fn create(&self, dir: &Arc<LogDir>, at: usize) -> Verdict<bool> {
         let mut part = self.part(at);
-        let created = self.machine.create_log(dir, part.id, &Self::options());
+        let created = self.machine.create_log(dir, part.id, &self.options());
         let Some(log) = self.settle("creating a log", created)? else { return Ok(false) };
         ensure!(log.log_end() == Offset::ZERO, "a new log ends at {}", log.log_end());
         part.log = Some(log);
@@ -89,7 +96,7 @@ impl World {
             let start = dir.log_start(part.id);
             eprintln!("opening {}: {point:?}, {start:?}, {files:#?}", part.id);
         }
-        let opened = Log::open(dir, part.id, Self::options(), self.machine.clock());
+        let opened = Log::open(dir, part.id, self.options(), self.machine.clock());
         let Some((log, report)) = self.settle("opening a log", opened)? else { return Ok(false) };
         let start = log.local_start();
         let end = log.log_end();
@@ -111,7 +118,21 @@ impl World {
             ensure!(epoch.get() >= written, "the last epoch is {epoch}, not {written}");
         }
         part.history.recovered(start.get(), end.get())?;
-        ensure!(log.reader().synced_end() == end, "the tail that was kept is not synced again");
+        part.history.synced_to(log.reader().synced_end());
+        let recovery_point = log.reader().recovery_point();
+        part.inherited_from = (recovery_point < end).then_some(recovery_point);
+        if part.inherited_from.is_some() {
+            let may_wait =
+                self.tail_rewrite == TailRewrite::Late && dir.last_stop() == LastStop::Killed;
+            ensure!(may_wait, "the tail that was kept is not synced again");
+            let stored = dir.recovery_point(part.id).unwrap_or(Offset::ZERO);
+            ensure!(
+                recovery_point == stored,
+                "the recovery point {stored} is {recovery_point} now"
+            );
+            self.group.appended(part.id, end, 1, Urgency::Now, Duration::ZERO);
+            self.machine.seen.tails_inherited += 1;
+        }
         ensure!(
             self.is_damaged || report.bad_ranges.is_empty(),
             "damage was found where there is none: {report:?}"
@@ -123,6 +144,27 @@ impl World {
         self.machine.seen.torn_tails_truncated += u64::from(report.truncated_bytes > 0);
         self.machine.seen.bad_ranges += u64::from(!report.bad_ranges.is_empty());
         Ok(true)
+    }
+
+    /// Fails the write-back of each inherited tail, as if the killed process had not lived to see
+    /// the error. The pages look clean afterwards, but only the page cache has them.
+    fn hide_failed_write_backs(&mut self) {
+        let disk = self.machine.disk.clone();
+        for at in 0..self.parts.len() {
+            let has_tail = self.part(at).has_inherited_tail();
+            if !has_tail || self.machine.rng.u8(0..4) == 0 {
+                continue;
+            }
+            let paths = disk.list(&self.folder(at)).unwrap_or_default();
+            let last = paths.iter().rfind(|path| path.extension().is_some_and(|it| it == "log"));
+            let Some(file) = last.and_then(|path| disk.open(path).ok()) else { continue };
+            let lost = disk.stats().sectors_lost_by_failed_sync;
+            disk.fail_sync(1);
+            assert!(file.sync().is_err(), "the planned failure happens");
+            self.has_hidden_failure = true;
+            self.machine.seen.failures_hidden +=
+                u64::from(disk.stats().sectors_lost_by_failed_sync > lost);
+        }
     }
 
     /// Restarts after one bit of a log was flipped below its recovery point.
@@ -169,6 +211,8 @@ impl Life for World {
             group: GroupCommit::new(FlushLimits::default()),
             last_stop: Stop::PowerCut,
             is_damaged: false,
+            tail_rewrite: if seed % 4 == 2 { TailRewrite::Late } else { TailRewrite::AtOnce },
+            has_hidden_failure: false,
         }
     }
 
@@ -226,8 +270,8 @@ impl Life for World {
         let clean = dir.was_clean();
         let stop = dir.last_stop();
         ensure!((clean || dir.is_new()) == (stop == LastStop::Clean), "the last stop was {stop:?}");
-        let is_intact = self.last_stop != Stop::PowerCut;
-        ensure!(is_intact || stop != LastStop::Killed, "a power failure passed for a kill");
+        let may_be_kill = self.last_stop != Stop::PowerCut || self.has_hidden_failure;
+        ensure!(may_be_kill || stop != LastStop::Killed, "a power failure passed for a kill");
         self.machine.seen.kills_known += u64::from(stop == LastStop::Killed);
         // As after the registration of a broker.
         if self.machine.rng.bool() && self.settle("keeping a mark", dir.keep_mark(7))?.is_none() {
@@ -244,6 +288,7 @@ impl Life for World {
                 return Ok(false);
             }
         }
+        self.hide_failed_write_backs();
         self.machine.seen.restarts_after_clean_stop += u64::from(clean);
         self.last_stop = Stop::PowerCut;
         Ok(true)
