@@ -1,8 +1,8 @@
 //! A read-only map of one file.
 //!
-//! Owns the only unsafe code of the project: making a slice of a range of the map. Never writes to
-//! a map, and touches only requested bytes: a map may be longer than the file, and touching a page
-//! after the file's end raises `SIGBUS`.
+//! Owns the only unsafe code of the project: making a slice of a range of the map, and asking which
+//! of its pages are in memory. Never writes to a map, and touches only requested bytes: a map may
+//! be longer than the file, and touching a page after the file's end raises `SIGBUS`.
 //!
 //! Invariants: when a slice is made, its bytes are below the file's written length. They do not
 //! change afterwards, because the log only appends. The file is not truncated below them while they
@@ -27,9 +27,8 @@ use rustix::io::{pread, retry_on_intr};
 use super::file_system::Map;
 use super::system::system;
 
-/// The distance between the bytes that [`Map::is_resident`] checks. The kernel reads ahead and
-/// reclaims pages in pieces of about this size; checking each page of 1 MiB would need 256 system
-/// calls.
+/// The distance between the bytes that [`Map::is_resident`] reads if a filter of system calls
+/// refuses `mincore`. The kernel reads ahead and reclaims pages in pieces of about this size.
 const PROBE_BYTES: usize = 64 * 1024;
 
 /// The smallest size of a page.
@@ -62,17 +61,36 @@ impl FileMap {
         );
     }
 
-    /// Whether the byte at `position` is in the page cache. Returns true if the system cannot tell:
-    /// file systems in memory never block, and on overlayfs or macOS every read would otherwise go
-    /// through the read pool.
-    fn is_byte_resident(&self, position: usize) -> bool {
-        let Ok(position) = u64::try_from(position) else {
-            return false;
-        };
-        match system().read_cached(&self.file, position, &mut [0]) {
-            Ok(bytes) => bytes == 1,
-            Err(error) => error.kind() == io::ErrorKind::Unsupported,
+    /// Whether the byte at `position` is in the file and in the page cache; `None` if the system
+    /// cannot tell.
+    fn is_byte_resident(&self, position: usize) -> Option<bool> {
+        match system().read_cached(&self.file, position as u64, &mut [0]) {
+            Err(error) if error.kind() == io::ErrorKind::Unsupported => None,
+            read => Some(read.is_ok_and(|bytes| bytes == 1)),
         }
+    }
+
+    /// Whether each page of the range is in the page cache. Loads no page.
+    fn resident_pages(&self, position: usize, bytes: usize) -> io::Result<Vec<bool>> {
+        self.assert_within(position, bytes);
+        let page_bytes = page_bytes()?;
+        let start = position - position % page_bytes;
+        let length = position + bytes - start;
+        let mut states = vec![0_u8; length.div_ceil(page_bytes)];
+        let address = self.memory.as_mut_ptr().wrapping_add(start);
+        // SAFETY: the call writes one byte for each page of the range, and `states` has that many.
+        // The range begins at a page and is within the map (asserted), whose bytes are not touched.
+        let result = unsafe { libc::mincore(address.cast(), length, states.as_mut_ptr().cast()) };
+        if result != 0 {
+            return Err(io::Error::last_os_error());
+        }
+        Ok(states.into_iter().map(|state| state & 1 == 1).collect())
+    }
+
+    /// Like [`resident_pages`](Self::resident_pages), but for a sample of the pages.
+    fn are_probes_resident(&self, position: usize, bytes: usize) -> bool {
+        let mut probes = (position..position + bytes).step_by(PROBE_BYTES);
+        probes.all(|probe| self.is_byte_resident(probe) != Some(false))
     }
 
     /// Loads the range through the page cache, where the system cannot populate a map.
@@ -100,10 +118,23 @@ impl Map for FileMap {
 
     fn is_resident(&self, position: usize, bytes: usize) -> bool {
         self.assert_within(position, bytes);
-        let end = position + bytes;
+        if bytes == 0 {
+            return true;
+        }
+        // Only a read shows that the file was not shortened within the last page of the range.
+        let Some(has_last_byte) = self.is_byte_resident(position + bytes - 1) else {
+            // File systems in memory never block, and on overlayfs or macOS every read would
+            // otherwise go through the read pool.
+            return true;
+        };
         let is_one_page = position % PAGE_BYTES_MIN + bytes <= PAGE_BYTES_MIN;
-        (position..end).step_by(PROBE_BYTES).all(|at| self.is_byte_resident(at))
-            && (is_one_page || self.is_byte_resident(end - 1))
+        if !has_last_byte || is_one_page {
+            return has_last_byte;
+        }
+        match self.resident_pages(position, bytes) {
+            Ok(pages) => !pages.contains(&false),
+            Err(_) => self.are_probes_resident(position, bytes),
+        }
     }
 
     fn populate(&self, position: usize, bytes: usize) -> io::Result<()> {
@@ -141,6 +172,13 @@ impl Map for FileMap {
         let start = self.memory.as_ptr().addr();
         start..start + self.memory.len()
     }
+}
+
+/// The size of this system's pages.
+fn page_bytes() -> io::Result<usize> {
+    // SAFETY: the call takes a number and returns a number.
+    let bytes = unsafe { libc::sysconf(libc::_SC_PAGESIZE) };
+    usize::try_from(bytes).map_err(io::Error::other)
 }
 
 /// Owns a slice and keeps its map alive.
@@ -200,6 +238,38 @@ mod tests {
         assert_eq!(map.read_to_vec(3, 5).unwrap(), [7, 1, 2, 3, 7]);
         assert!(map.read_to_vec(10, 0).unwrap().is_empty());
         assert_eq!(map.read_to_vec(3, 8).unwrap_err().kind(), io::ErrorKind::UnexpectedEof);
+    }
+
+    #[test]
+    fn one_missing_page_is_seen() {
+        let page = page_bytes().unwrap();
+        let file = Arc::new(tempfile::tempfile().expect("a temporary file"));
+        if !system().knows_residency(&file) {
+            return report_missing("reads from the page cache only");
+        }
+        // The kernel may keep the pages of one write together, and evict only all of them.
+        for number in 0..8 {
+            file.write_all_at(&vec![7; page], (number * page) as u64).unwrap();
+        }
+        file.sync_all().unwrap();
+        let map = FileMap::new(Arc::clone(&file), 8 * page).unwrap();
+        let is_evicted = (0..EVICTIONS_MAX).any(|_| {
+            system().forget(&file, 2 * page as u64, page as u64);
+            !map.is_resident(100, 7 * page)
+        });
+        assert!(is_evicted);
+        assert!(!map.resident_pages(page + 1, page).unwrap()[1]);
+    }
+
+    #[test]
+    fn range_of_a_shortened_file_is_not_resident() {
+        let (file, map) = mapped(400_000);
+        if !system().knows_residency(&file) {
+            return report_missing("reads from the page cache only");
+        }
+        file.set_len(399_999).unwrap();
+        assert!(!map.is_resident(0, 400_000));
+        assert!(!map.are_probes_resident(0, 500_000));
     }
 
     #[test]
