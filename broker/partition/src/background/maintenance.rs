@@ -14,7 +14,7 @@ use crate::driver::table::Table;
 /// How often free space and the lag of followers are checked.
 const TICK: Duration = Duration::from_millis(500);
 
-/// Reads skip the checksums of freshly written records. A record stays fresh for between one and
+/// Fetches skip the checksums of records that were just written or verified, for between one and
 /// two of these intervals.
 const FRESH_FOR: Duration = Duration::from_secs(30);
 

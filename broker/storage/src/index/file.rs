@@ -1,6 +1,6 @@
 //! The file of one index: entries of equal size, and the binary search among them.
 //!
-//! The file is opened for each search and each write, so that quiet partitions keep no index open.
+//! The file is opened for each read and each write, so that quiet partitions keep no index open.
 
 use std::fmt::Debug;
 use std::io;
@@ -50,35 +50,63 @@ impl IndexFile<'_> {
     }
 }
 
-/// The last of the first `count` entries for which `holds` is true. In a damaged file the result
-/// can be any entry or none.
+/// Searches one index file several times. Opens the file once, and keeps the entries around the
+/// last result, because the searches of one read lie close together.
+#[derive(Debug)]
+pub(crate) struct IndexReader<E> {
+    may_block: bool,
+    file: Option<Arc<dyn File>>,
+    /// Consecutive entries of the file.
+    block: Vec<E>,
+}
+
+impl<E: Entry> IndexReader<E> {
+    /// Without `may_block`, a search fails with [`io::ErrorKind::WouldBlock`] instead of blocking.
+    pub(crate) const fn new(may_block: bool) -> Self {
+        Self { may_block, file: None, block: Vec::new() }
+    }
+
+    /// The last of the first `count` entries for which `holds` is true. In a damaged or unreadable
+    /// file the result can be any entry or none.
+    pub(crate) fn search(
+        &mut self,
+        file: &IndexFile<'_>,
+        count: u64,
+        holds: impl Fn(&E) -> bool,
+    ) -> io::Result<Option<E>> {
+        let is_in_block = self.block.first().is_some_and(&holds)
+            && self.block.last().is_some_and(|last| !holds(last));
+        if !is_in_block && count > 0 {
+            let block = self.open(file).and_then(|open| block_around(&*open, count, &holds));
+            self.block = match block {
+                Ok((_, entries)) => entries,
+                Err(error) if error.kind() == io::ErrorKind::WouldBlock => return Err(error),
+                Err(_) => Vec::new(),
+            };
+        }
+        Ok(self.block.iter().copied().take_while(holds).last())
+    }
+
+    fn open(&mut self, file: &IndexFile<'_>) -> io::Result<Arc<dyn File>> {
+        if let Some(open) = &self.file {
+            return Ok(Arc::clone(open));
+        }
+        let mut open = file.open()?;
+        if !self.may_block {
+            open = Arc::new(Resident::of(open));
+        }
+        self.file = Some(Arc::clone(&open));
+        Ok(open)
+    }
+}
+
+/// A single [search](IndexReader::search) that may block.
 pub(crate) fn search<E: Entry>(
     file: &IndexFile<'_>,
     count: u64,
     holds: impl Fn(&E) -> bool,
 ) -> Option<E> {
-    search_in(&*file.open().ok()?, count, holds).ok()?
-}
-
-/// Like [`search`], but never blocks on the disk: fails with [`io::ErrorKind::WouldBlock`] instead.
-pub(crate) fn search_nonblocking<E: Entry>(
-    file: &IndexFile<'_>,
-    count: u64,
-    holds: impl Fn(&E) -> bool,
-) -> io::Result<Option<E>> {
-    match file.open().and_then(|open| search_in(&Resident::of(open), count, holds)) {
-        Err(error) if error.kind() != io::ErrorKind::WouldBlock => Ok(None),
-        other => other,
-    }
-}
-
-fn search_in<E: Entry>(
-    file: &dyn File,
-    count: u64,
-    holds: impl Fn(&E) -> bool,
-) -> io::Result<Option<E>> {
-    let at = count_in_file(file, count, &holds)?.checked_sub(1);
-    at.map(|at| read_entry(file, at)).transpose()
+    IndexReader::<E>::new(true).search(file, count, holds).ok()?
 }
 
 /// The number of entries, among the first `count`, for which `holds` is true.
@@ -90,12 +118,24 @@ pub(super) fn count_in_file<E: Entry>(
     if count == 0 {
         return Ok(0);
     }
+    let (before, entries) = block_around(file, count, holds)?;
+    let within = entries.into_iter().take_while(holds).count();
+    Ok(before + u64::try_from(within).map_err(io::Error::other)?)
+}
+
+/// Consecutive entries that include the last entry for which `holds` is true, and the number of
+/// entries before them.
+fn block_around<E: Entry>(
+    file: &dyn File,
+    count: u64,
+    holds: &impl Fn(&E) -> bool,
+) -> io::Result<(u64, Vec<E>)> {
     let mut low = 0;
     let mut high = count;
     while (high - low) * size::<E>() > BLOCK_BYTES {
         let middle = low + (high - low) / 2;
         if holds(&read_entry(file, middle)?) {
-            low = middle + 1;
+            low = middle;
         } else {
             high = middle;
         }
@@ -104,8 +144,7 @@ pub(super) fn count_in_file<E: Entry>(
     let mut block = vec![0; left * E::BYTES];
     let read = file.read_at(low * size::<E>(), &mut block)?;
     let entries = block.get(..read).unwrap_or_default().chunks_exact(E::BYTES);
-    let within = entries.map_while(E::decode).take_while(holds).count();
-    Ok(low + u64::try_from(within).map_err(io::Error::other)?)
+    Ok((low, entries.map_while(E::decode).collect()))
 }
 
 pub(super) fn size<E: Entry>() -> u64 {

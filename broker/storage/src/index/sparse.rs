@@ -169,7 +169,7 @@ mod tests {
     use super::*;
     use crate::fs::FileSystem;
     use crate::fs::sim::SimDisk;
-    use crate::index::{OffsetEntry, search};
+    use crate::index::{IndexReader, OffsetEntry, search};
     use crate::state::{FileKind, FileName};
 
     fn entry(number: u32) -> OffsetEntry {
@@ -215,6 +215,23 @@ mod tests {
     #[test]
     fn entries_are_found_in_memory_and_file() {
         with_tables(|table, file, count| check_all(table, file, count));
+    }
+
+    #[test]
+    fn reader_opens_the_file_once() {
+        with_tables(|table, file, count| {
+            table.flush(file);
+            let mut reader = IndexReader::<OffsetEntry>::new(true);
+            let mut last_up_to = |number: u32| {
+                let holds = |entry: &OffsetEntry| entry.position <= number * 100;
+                reader.search(file, u64::from(count), holds).unwrap()
+            };
+            assert_eq!(last_up_to(count), count.checked_sub(1).map(entry));
+            file.fs.remove(&file.path()).unwrap();
+            for number in (0..count).chain((0..count).rev()).step_by(7) {
+                assert_eq!(last_up_to(number), Some(entry(number)));
+            }
+        });
     }
 
     #[test]

@@ -40,6 +40,7 @@ mod truncate_many;
 mod truncation;
 mod unreadable;
 mod verification;
+mod verified;
 
 const NOW: TimestampMs = TimestampMs::new(1_700_000_000_000);
 

@@ -7,9 +7,10 @@
 //! at or above the log end that it saw.
 //!
 //! The bytes of a read are in memory, and were just verified or are *fresh*: written by this
-//! process, and in the page cache ever since (`segment/freshness.rs`). Threads that must not block
-//! use [`LogReader::read_nonblocking`], and leave the read to another thread if it needs the disk
-//! or a long verification.
+//! process, and in the page cache ever since (`segment/freshness.rs`). Slices share their
+//! verification with other readers (`segment/verified.rs`); a copy is cheap to verify again.
+//! Threads that must not block use [`LogReader::read_nonblocking`], and leave the read to another
+//! thread if it needs the disk or a long verification.
 //!
 //! All variants lead to `read_by`, which checks the range. `read_within` then picks the segment,
 //! and `SegmentRead` finds, loads and verifies the batches.
@@ -25,9 +26,10 @@ use thalweg_protocol::{AbortedTransaction, Offset};
 use super::log_slice::LogSlice;
 use super::reader::LogReader;
 use super::segment_pin::SegmentPin;
-use super::verify::{BatchChecks, first_damage_in_pieces, has_right_epoch};
+use super::verify::{BatchChecks, Verification, has_right_epoch, verify_once};
 use crate::error::ReadError;
 use crate::fs::{self, File, Resident, would_block};
+use crate::index::{IndexReader, OffsetEntry};
 use crate::log_dir::LogDir;
 use crate::segment::{
     BadRange, Damage, LocatedBatch, Lookup, RecentRead, Segment, Segments, Walk, WalkStep,
@@ -36,6 +38,10 @@ use crate::state::EpochTable;
 
 /// The most bytes that a read verifies on a thread that must not block: a matter of microseconds.
 const VERIFIED_AT_ONCE_BYTES: u64 = 256 * 1024;
+
+/// The same limit for the first read of a response, so that the usual fetch of one partition needs
+/// no other thread. This takes less time than the append of a large batch.
+const FIRST_VERIFIED_AT_ONCE_BYTES: u64 = 2 * 1024 * 1024;
 
 /// Reads below this size return a copy. The encoder of a response would copy them from the map,
 /// where a failing disk raises `SIGBUS`.
@@ -486,7 +492,8 @@ impl SegmentRead<'_> {
 
     fn read(&self, file: &dyn File) -> io::Result<InSegment> {
         let Self { segment, visible, end_offset, from, bounds, .. } = *self;
-        let (first, walk) = match segment.find(file, from, visible, end_offset)? {
+        let mut index = IndexReader::new(file.may_block());
+        let (first, walk) = match segment.find_by(&mut index, file, from, visible, end_offset)? {
             Lookup::Batch(first, walk) => (first, walk),
             Lookup::End => return Ok(InSegment::Nothing),
             Lookup::Bad(range) => return Ok(InSegment::Bad(range)),
@@ -509,7 +516,8 @@ impl SegmentRead<'_> {
             || (exceeds_bound && !segment.is_fresh(first.position))
             || !has_right_epoch(header, self.epochs);
         if needs_verification {
-            if self.is_too_long(first.end() - first.position) {
+            let bytes = first.end() - first.position;
+            if self.verified_bytes_max().is_some_and(|bytes_max| bytes > bytes_max) {
                 return Ok(InSegment::TooLong);
             }
             if !BatchChecks::new(segment, file, self.epochs).is_good(&first, &mut Vec::new())? {
@@ -530,7 +538,7 @@ impl SegmentRead<'_> {
         // End the read before the next range that is known to be damaged.
         let bad = segment.bad().next_from(from);
         let below = bad.map_or(bounds.below, |bad| bounds.below.min(bad));
-        let (last, damaged) = last_within(segment, first, walk, limit, below)?;
+        let (last, damaged) = last_within(segment, &mut index, first, walk, limit, below)?;
         if let Some(walk) = damaged {
             // New damage. Record it and read again: the read then ends before it or reports it.
             segment.quarantine_at(&walk, end_offset)?;
@@ -540,7 +548,7 @@ impl SegmentRead<'_> {
     }
 
     /// Brings the batches from `first` to `last` into memory, and verifies them unless they are
-    /// fresh.
+    /// fresh or were verified lately.
     fn load(
         &self,
         file: &dyn File,
@@ -569,23 +577,28 @@ impl SegmentRead<'_> {
         } else if !is_newest && !map.is_resident(at, count) {
             return Err(would_block());
         }
-        if !is_fresh && self.is_too_long(length) {
-            return Ok(InSegment::TooLong);
-        }
-        let (bytes, damage) = if self.bounds.copies || count < MAPPED_BYTES_MIN {
+        let mut verification = Verification::Good;
+        let bytes = if self.bounds.copies || count < MAPPED_BYTES_MIN {
             let mut copy = vec![0; count];
             map.read(at, &mut copy)?;
-            let damage = if is_fresh { None } else { checks.first_damage(&copy, first)? };
-            (Bytes::from(copy).into(), damage)
+            if !is_fresh {
+                verification = checks.first_damage(&copy, first)?.into();
+            }
+            Bytes::from(copy).into()
         } else {
-            let mut verify = || first_damage_in_pieces(&mut checks, first, last.end());
-            let damage = if is_fresh { None } else { verify()? };
-            (LogSlice::mapped(SegmentPin::new(self.segment, self.dir, map), at, count), damage)
+            if !is_fresh {
+                let bytes_max = self.verified_bytes_max();
+                verification = verify_once(self.segment, &mut checks, first, last, bytes_max)?;
+            }
+            LogSlice::mapped(SegmentPin::new(self.segment, self.dir, map), at, count)
         };
-        if let Some(damage) = damage {
-            return self.read_around(file, damage);
+        match verification {
+            Verification::Good => {
+                Ok(InSegment::Read(Read::of_segment(bytes, first, last, was_cold)))
+            }
+            Verification::Damaged(damage) => self.read_around(file, damage),
+            Verification::TooLong => Ok(InSegment::TooLong),
         }
-        Ok(InSegment::Read(Read::of_segment(bytes, first, last, was_cold)))
     }
 
     /// Copies and verifies the batches, for a process that cannot map their file. Blocks on the
@@ -606,8 +619,14 @@ impl SegmentRead<'_> {
         Ok(InSegment::Read(Read::of_segment(Bytes::from(copy).into(), first, last, true)))
     }
 
-    fn is_too_long(&self, bytes_to_verify: u64) -> bool {
-        self.blocking == Blocking::Forbidden && bytes_to_verify > VERIFIED_AT_ONCE_BYTES
+    /// The most bytes that the calling thread may verify; `None` if it may block.
+    fn verified_bytes_max(&self) -> Option<u64> {
+        match self.blocking {
+            Blocking::Allowed => None,
+            // Only the first records of a response may exceed its limits.
+            Blocking::Forbidden if self.bounds.at_least_one => Some(FIRST_VERIFIED_AT_ONCE_BYTES),
+            Blocking::Forbidden => Some(VERIFIED_AT_ONCE_BYTES),
+        }
     }
 
     /// Records a damaged batch and reads again: the read then ends before the batch, begins after
@@ -628,6 +647,7 @@ fn is_empty_batch(header: &BatchHeader) -> bool {
 /// returns the walk if it stopped at damage.
 fn last_within<'a>(
     segment: &Segment,
+    index: &mut IndexReader<OffsetEntry>,
     first: LocatedBatch,
     walk: Walk<'a>,
     limit: u64,
@@ -635,7 +655,7 @@ fn last_within<'a>(
 ) -> io::Result<(LocatedBatch, Option<Walk<'a>>)> {
     let mut last = first;
     let mut walk = walk;
-    if let Some((found, further)) = jump(segment, &walk, limit, below)? {
+    if let Some((found, further)) = jump(segment, index, &walk, limit, below)? {
         last = found;
         walk = further;
     }
@@ -659,6 +679,7 @@ fn last_within<'a>(
 /// Skips ahead to the last batch within the bounds that the index knows.
 fn jump<'a>(
     segment: &Segment,
+    index: &mut IndexReader<OffsetEntry>,
     walk: &Walk<'a>,
     limit: u64,
     below: Offset,
@@ -666,7 +687,7 @@ fn jump<'a>(
     let mut limit_position = limit;
     // The last batch may begin below the limit and end above it. Then the entry before it is used.
     for _ in 0..2 {
-        let entry = segment.last_entry_for(walk.file(), |entry| {
+        let entry = segment.last_entry_by(index, |entry| {
             u64::from(entry.position) <= limit_position && segment.absolute(entry.relative) < below
         })?;
         let Some(entry) = entry.filter(|entry| u64::from(entry.position) > walk.position()) else {

@@ -389,8 +389,8 @@ impl LogReader {
         found
     }
 
-    /// Has reads verify the records that were appended before the previous call, and frees large
-    /// aborted indexes. Call it at regular intervals.
+    /// Has reads verify the records that were appended or verified before the previous call, and
+    /// frees large aborted indexes. Call it at regular intervals.
     pub fn expire_freshness(&self) {
         let segments = self.segments();
         for segment in segments.as_slice() {

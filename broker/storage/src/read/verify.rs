@@ -9,7 +9,8 @@
 //! | checksum | the segment's checksum list has no other batch at this offset |
 //! | all others, and the records | the checksum |
 //!
-//! Batches that will be sent from a map are read in pieces, so that the map is not touched.
+//! Batches that will be sent from a map are read in pieces, so that the map is not touched. The
+//! segment remembers them for other readers (`segment/verified.rs`).
 
 use std::cell::RefCell;
 use std::io;
@@ -23,6 +24,10 @@ use crate::state::EpochTable;
 
 /// The size of one read, unless a batch is larger. The piece stays in the processor's cache.
 const PIECE_BYTES: usize = 128 * 1024;
+
+/// From this size on, a verification takes longer than a change of threads. So it waits for another
+/// verification in its segment, which is often that of the same batches.
+const LONG_BYTES: u64 = 256 * 1024;
 
 /// A thread keeps no larger buffer.
 const KEPT_BYTES_MAX: usize = 2 * 1024 * 1024;
@@ -114,14 +119,68 @@ impl<'a> BatchChecks<'a> {
     }
 }
 
-/// Reads the batches from `first` up to the byte `end` in pieces. Returns the first damaged batch.
-pub(super) fn first_damage_in_pieces(
+/// The result of verifying the batches of a read.
+pub(super) enum Verification {
+    Good,
+    Damaged(Damage),
+    /// The calling thread would have to work or wait for longer than it may.
+    TooLong,
+}
+
+impl From<Option<Damage>> for Verification {
+    fn from(damage: Option<Damage>) -> Self {
+        damage.map_or(Self::Good, Self::Damaged)
+    }
+}
+
+/// Verifies the batches from `first` to `last`, which are in memory, except for a beginning that
+/// was verified lately. A thread that must not block passes its limit as `bytes_max`.
+pub(super) fn verify_once(
+    segment: &Segment,
     checks: &mut BatchChecks<'_>,
     first: &LocatedBatch,
+    last: &LocatedBatch,
+    bytes_max: Option<u64>,
+) -> io::Result<Verification> {
+    let verified = segment.verified();
+    let start = Damage { from: first.header.base_offset, position: first.position };
+    let end = Damage { from: last.header.next_offset(), position: last.end() };
+    // A cold read has loaded its bytes, possibly after another reader verified them.
+    let is_cold = checks.file.may_block();
+    let unverified = || {
+        if is_cold {
+            return Some(start);
+        }
+        let next = verified.first_unverified(start);
+        (next.position < end.position && !segment.is_fresh(next.position)).then_some(next)
+    };
+    let Some(next) = unverified() else { return Ok(Verification::Good) };
+    let bytes = end.position - next.position;
+    if bytes_max.is_some_and(|bytes_max| bytes > bytes_max) {
+        return Ok(Verification::TooLong);
+    }
+    let takes_turn = !is_cold && bytes >= LONG_BYTES;
+    let turn = takes_turn.then(|| verified.turn(bytes_max.is_none()));
+    if matches!(turn, Some(None)) {
+        return Ok(Verification::TooLong);
+    }
+    let generation = verified.generation();
+    let Some(next) = unverified() else { return Ok(Verification::Good) };
+    let damage = first_damage_in_pieces(checks, next, end.position)?;
+    if damage.is_none() {
+        verified.add(generation, next.position, end);
+    }
+    Ok(damage.into())
+}
+
+/// Reads the batches from `start` up to the byte `end` in pieces. Returns the first damaged batch.
+fn first_damage_in_pieces(
+    checks: &mut BatchChecks<'_>,
+    start: Damage,
     end: u64,
 ) -> io::Result<Option<Damage>> {
     let mut buffer = BUFFER.take();
-    let found = verify_pieces(checks, first, end, &mut buffer);
+    let found = verify_pieces(checks, start, end, &mut buffer);
     if buffer.len() <= KEPT_BYTES_MAX {
         BUFFER.set(buffer);
     }
@@ -130,11 +189,10 @@ pub(super) fn first_damage_in_pieces(
 
 fn verify_pieces(
     checks: &mut BatchChecks<'_>,
-    first: &LocatedBatch,
+    mut next: Damage,
     end: u64,
     buffer: &mut Vec<u8>,
 ) -> io::Result<Option<Damage>> {
-    let mut next = Damage { from: first.header.base_offset, position: first.position };
     // The buffer begins with this many bytes from `next` on, which the last piece has left over.
     let mut held = 0;
     while next.position < end {

@@ -16,7 +16,7 @@ use super::quarantine::BadRange;
 use super::segment::Segment;
 use super::walk::{Damage, LocatedBatch, Walk, WalkStep, damage_at, is_intact, total_bytes};
 use crate::fs::{File, would_block};
-use crate::index::{OffsetEntry, TimeEntry};
+use crate::index::{IndexReader, OffsetEntry, TimeEntry};
 
 /// The result of a lookup by offset.
 #[derive(Debug)]
@@ -40,12 +40,24 @@ impl Segment {
         end: u64,
         end_offset: Offset,
     ) -> io::Result<Lookup<'a>> {
+        self.find_by(&mut IndexReader::new(file.may_block()), file, offset, end, end_offset)
+    }
+
+    /// Like [`find`](Self::find), for a caller that searches the index again.
+    pub(crate) fn find_by<'a>(
+        &self,
+        index: &mut IndexReader<OffsetEntry>,
+        file: &'a dyn File,
+        offset: Offset,
+        end: u64,
+        end_offset: Offset,
+    ) -> io::Result<Lookup<'a>> {
         let known = self.bad().all();
         let range_at = |offset| known.iter().find(|range| range.contains(offset));
         if let Some(range) = range_at(offset) {
             return Ok(Lookup::Bad(*range));
         }
-        let mut walk = self.walk_near(file, offset, end)?;
+        let mut walk = self.walk_near(index, file, offset, end)?;
         loop {
             match walk.step()? {
                 WalkStep::Batch(found) if found.header.last_offset() < offset => {}
@@ -110,21 +122,27 @@ impl Segment {
     }
 
     /// A walk that begins at or before the batch that contains `offset`.
-    fn walk_near<'a>(&self, file: &'a dyn File, offset: Offset, end: u64) -> io::Result<Walk<'a>> {
+    fn walk_near<'a>(
+        &self,
+        index: &mut IndexReader<OffsetEntry>,
+        file: &'a dyn File,
+        offset: Offset,
+        end: u64,
+    ) -> io::Result<Walk<'a>> {
         let wanted = self.relative(offset).unwrap_or(i32::MAX.cast_unsigned());
-        let from_start = || Walk::new(file, 0, end, self.base_offset());
-        let Some(entry) = self.last_entry_for(file, |entry| entry.relative <= wanted)? else {
-            if self.lacks_index(end) {
-                self.rebuild_index(file, end)?;
-            }
-            return Ok(from_start());
-        };
-        if let Some((found, mut walk)) = self.batch_of_entry(file, entry, end)? {
+        let entry = self.last_entry_by(index, |entry| entry.relative <= wanted)?;
+        if let Some(entry) = entry
+            && let Some((found, mut walk)) = self.batch_of_entry(file, entry, end)?
+        {
             walk.back_to(&found);
             return Ok(walk);
         }
-        self.rebuild_index(file, end)?;
-        Ok(from_start())
+        if entry.is_some() || self.lacks_index(end) {
+            self.rebuild_index(file, end)?;
+            // The rebuilt index is in a new file.
+            *index = IndexReader::new(file.may_block());
+        }
+        Ok(Walk::new(file, 0, end, self.base_offset()))
     }
 
     /// The batch at an index entry, if the entry matches it. The walk continues after it.

@@ -10,6 +10,8 @@
 //! reads ahead, and later reads find pages from the disk. So one miss ends the freshness of all
 //! bytes written so far. Freshness also expires, because other programs load pages too, and some
 //! file systems never report a miss.
+//!
+//! `verified.rs` applies the same rule to older bytes that a fetch has verified.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 

@@ -8,8 +8,8 @@ use super::segment::Segment;
 use super::walk::{LocatedBatch, Walk, WalkStep};
 use crate::fs::File;
 use crate::index::{
-    AbortedFile, ChecksumReader, IndexFile, IndexSearch, ListedBatch, OffsetEntry, TimeEntry,
-    search, search_nonblocking,
+    AbortedFile, ChecksumReader, IndexFile, IndexReader, IndexSearch, ListedBatch, OffsetEntry,
+    TimeEntry, search,
 };
 use crate::state::checkpoint::aside;
 use crate::state::{FileKind, FileName, FileTag};
@@ -75,21 +75,16 @@ impl Segment {
         }
     }
 
-    /// Like [`last_entry_where`](Self::last_entry_where), but blocks on the disk only if `file` may
-    /// do so.
-    pub(crate) fn last_entry_for(
+    /// Like [`last_entry_where`](Self::last_entry_where), for one of the searches of a read.
+    pub(crate) fn last_entry_by(
         &self,
-        file: &dyn File,
+        index: &mut IndexReader<OffsetEntry>,
         holds: impl Fn(&OffsetEntry) -> bool,
     ) -> io::Result<Option<OffsetEntry>> {
-        if file.may_block() {
-            return Ok(self.last_entry_where(holds));
-        }
         let looked = self.offsets().search_memory(&holds);
         match looked {
             IndexSearch::Found(entry) => Ok(Some(entry)),
-            IndexSearch::InFile(0) => Ok(None),
-            IndexSearch::InFile(count) => search_nonblocking(&self.offset_file(), count, holds),
+            IndexSearch::InFile(count) => index.search(&self.offset_file(), count, holds),
         }
     }
 

@@ -21,6 +21,7 @@ mod reserved;
 mod segment;
 mod tombstones;
 mod troubled;
+mod verified;
 mod walk;
 
 // `extent.rs` takes its locks and atomics from `super`, so that a test can compile the same text

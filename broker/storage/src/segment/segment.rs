@@ -31,6 +31,7 @@ use super::partition_dir::PartitionDir;
 use super::quarantine::{BadRange, Quarantine};
 use super::reserved::{PreparedFile, ReservedBlocks};
 use super::tombstones::Tombstones;
+use super::verified::VerifiedRanges;
 use crate::fs::{File, FileSystem, Map, Salvaging, Syncs, is_full, would_block};
 use crate::index::{ChecksumFormat, ChecksumList, OffsetEntry, Sparse, TimeEntry};
 use crate::open_files::Slot;
@@ -56,6 +57,7 @@ pub(crate) struct Segment {
     /// The batches that the next sync has to rewrite first.
     inherited_tail: Mutex<Option<InheritedTail>>,
     freshness: Freshness,
+    verified: VerifiedRanges,
     pub(super) reserved: ReservedBlocks,
     /// The largest timestamp; [`TimestampMs::NONE`] without any.
     newest: AtomicI64,
@@ -148,6 +150,7 @@ impl Segment {
             identity: NEXT_IDENTITY.fetch_add(1, Ordering::Relaxed),
             slot,
             freshness: Freshness::after(extent.visible()),
+            verified: VerifiedRanges::default(),
             aborted: AbortedSlot::new(extent.visible()),
             copied: AtomicU64::new(0),
             was_synced: AtomicBool::new(extent.synced() > 0),
@@ -230,6 +233,7 @@ impl Segment {
     pub(crate) fn publish_recovered(&self, bytes: u64) {
         self.extent.recovered(bytes);
         self.freshness.recovered(bytes);
+        self.verified.clear();
         self.aborted.set(None);
     }
 
@@ -248,14 +252,21 @@ impl Segment {
         self.freshness.covers(position)
     }
 
+    /// The bytes that are not fresh, but that fetches have verified lately.
+    pub(crate) const fn verified(&self) -> &VerifiedRanges {
+        &self.verified
+    }
+
     /// Has reads verify all bytes written so far, because some of them may come from the disk.
     pub(crate) fn end_freshness(&self) {
         self.freshness.end_below(self.visible());
+        self.verified.clear();
     }
 
-    /// Has reads verify the bytes that were written before the previous call.
+    /// Has reads verify the bytes that were written or verified before the previous call.
     pub(crate) fn expire_freshness(&self) {
         self.freshness.expire(self.visible());
+        self.verified.expire();
     }
 
     /// The same segment, truncated to `bytes`. The file keeps the bytes after that, because readers

@@ -97,8 +97,10 @@ fn verification_outlives_the_pages_of_its_file() {
         let (log, file) = real_log(folder.path(), 40, 100_000);
         let reader = log.reader();
         let has_read = AtomicBool::new(false);
-        (0..2).for_each(|_| reader.expire_freshness());
-        let fetch = || reader.slice(offset(0), usize::MAX, offset(40), true);
+        let fetch = || {
+            (0..2).for_each(|_| reader.expire_freshness());
+            reader.slice(offset(0), usize::MAX, offset(40), true)
+        };
         assert_eq!(fetch().unwrap().next(), offset(40));
         std::thread::scope(|scope| {
             scope.spawn(|| {
@@ -125,9 +127,10 @@ fn slice_ends_before_a_damaged_batch_of_any_size() {
             let (log, file) = real_log(folder.path(), batches.into(), value_bytes);
             let reader = log.reader();
             let batch_bytes = second_batch(&log).len() as u64;
-            (0..2).for_each(|_| reader.expire_freshness());
-            let end =
-                || reader.slice(offset(0), usize::MAX, reader.log_end(), true).unwrap().next();
+            let end = || {
+                (0..2).for_each(|_| reader.expire_freshness());
+                reader.slice(offset(0), usize::MAX, reader.log_end(), true).unwrap().next()
+            };
             assert_eq!(end(), reader.log_end());
             file.write_all_at(b"wrong", (u64::from(damaged) + 1) * batch_bytes - 9).unwrap();
             assert_eq!(end(), offset(damaged.into()), "{value_bytes} bytes");

@@ -127,14 +127,20 @@ fn other_loads_of_pages_end_freshness_too() {
 #[test]
 fn nonblocking_read_verifies_only_few_bytes() {
     let mut it = Fixture::with(LogOptions::default());
-    (0..4).for_each(|_| _ = it.append(1_000));
+    (0..4).for_each(|_| _ = it.log().append(&batch(1, 600_000), LeaderEpoch::FIRST, NOW).unwrap());
+    it.append(1_000);
     let reader = it.reader();
-    let read = |bytes_max| reader.read_nonblocking(offset(0), bytes_max, offset(4_000), true);
-    assert!(read(usize::MAX).unwrap().is_some());
+    let is_read = |from, bytes_max, is_first| {
+        let read = reader.read_nonblocking(offset(from), bytes_max, reader.log_end(), is_first);
+        read.unwrap().is_some_and(|read| !read.bytes().is_empty())
+    };
+    assert!(is_read(0, usize::MAX, false));
     (0..2).for_each(|_| reader.expire_freshness());
-    assert!(read(usize::MAX).unwrap().is_none());
-    assert!(read(200_000).unwrap().is_some());
-    assert!(!reader.read(offset(0), usize::MAX, offset(4_000), true).unwrap().was_cold());
+    assert!(!is_read(0, usize::MAX, true));
+    assert!(!is_read(0, 1 << 20, false));
+    assert!(is_read(4, usize::MAX, false));
+    assert!(is_read(0, 1 << 20, true), "the first read of a response may verify more");
+    assert!(!reader.read(offset(0), usize::MAX, reader.log_end(), true).unwrap().was_cold());
 }
 
 #[test]
