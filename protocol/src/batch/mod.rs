@@ -19,6 +19,7 @@ mod compression;
 pub mod control;
 mod error;
 mod header;
+mod keyless;
 mod reader;
 mod recompressor;
 mod record;
@@ -40,6 +41,7 @@ pub use header::{
     BatchHeader, HEADER_BYTES, LENGTH_END, MAGIC, SEAL_BYTES, checksum, patched_head, stamped_head,
     verify_checksum,
 };
+pub use keyless::is_keyless;
 pub use reader::{Batch, BatchReader};
 pub use recompressor::Recompressor;
 pub use record::{HeaderRef, Headers, HeadersIter, HeadersRef, Record, RecordRef};

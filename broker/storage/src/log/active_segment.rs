@@ -8,6 +8,7 @@ use std::io;
 use std::sync::Arc;
 
 use thalweg_protocol::TimestampMs;
+use thalweg_protocol::batch::{BatchHeader, HEADER_BYTES, is_keyless};
 
 use crate::fs::BLOCK_BYTES;
 use crate::index::{ListedBatch, TimeEntry};
@@ -83,6 +84,18 @@ impl ActiveSegment {
             self.since_entry = 0;
         }
         self.since_entry += total_bytes(header);
+    }
+
+    /// Spares the key indexer the batch at the start of `bytes`, which was written at the current
+    /// position, if it has no keys. The bytes are still in the processor's cache.
+    pub(crate) fn record_keys(&self, header: &BatchHeader, bytes: &[u8]) {
+        let Some(records) = bytes.get(HEADER_BYTES..header.total_bytes()) else { return };
+        let attributes = header.attributes;
+        // Searches ignore the keys of markers, and must report lost records.
+        if !attributes.is_lost() && (attributes.is_control() || is_keyless(header, records)) {
+            let end = self.position + total_bytes(header);
+            self.segment.key_progress().add_keyless(self.position..end);
+        }
     }
 
     /// The number of bytes that a batch of `bytes` needs after the reserved ones.

@@ -8,7 +8,7 @@
 //! A *marker* commits or aborts one transaction. A *seal* is a control batch at which the log
 //! forgets all producers.
 //!
-//! Owns the order of these steps. Never reads records: batches were validated before they get here.
+//! Owns the order of these steps. Never validates records: that is done before batches get here.
 //! Invariants: the log end moves only after the batch is written and visible; a batch that fails
 //! leaves log end, epochs and producers unchanged.
 //!
@@ -155,7 +155,8 @@ impl Log {
         let written = heads.iter().zip(run).take(headers.len());
         let parts = written.flat_map(|(head, batch)| [&head[..], &batch.bytes()[HEADER_BYTES..]]);
         self.write(&parts.collect::<Vec<_>>())?;
-        Ok(headers.iter().map(|header| self.publish_new(header, None, now)).collect())
+        let stored = headers.iter().zip(run);
+        Ok(stored.map(|(header, batch)| self.publish_new(header, batch, None, now)).collect())
     }
 
     fn is_new(&self, batch: &ProducerBatch, now: TimestampMs) -> bool {
@@ -371,6 +372,7 @@ impl Log {
         for header in run {
             let is_control = header.attributes.is_control();
             let marker = is_control.then(|| marker_in(&bytes.slice(position..))).flatten();
+            self.active.record_keys(header, &bytes[position..]);
             self.publish(header, marker, appended, now);
             position += header.total_bytes();
         }
@@ -500,7 +502,7 @@ impl Log {
         check_fits(&header, &mut Cow::Borrowed(&**self.shared.epochs.load()))?;
         self.make_ready(&header, now)?;
         self.write(&[&head, batch.bytes().get(HEADER_BYTES..).unwrap_or_default()])?;
-        Ok(self.publish_new(&header, marker, now))
+        Ok(self.publish_new(&header, batch, marker, now))
     }
 
     /// The header that a batch gets in this log, and its bytes.
@@ -574,9 +576,11 @@ impl Log {
     fn publish_new(
         &mut self,
         header: &BatchHeader,
+        batch: &CheckedBatch,
         marker: Option<ControlRecord>,
         now: TimestampMs,
     ) -> Appended {
+        self.active.record_keys(header, batch.bytes());
         self.publish(header, marker, now, now);
         let is_stamped = self.options.timestamp_type == TimestampType::LogAppendTime;
         Appended {

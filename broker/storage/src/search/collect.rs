@@ -3,17 +3,20 @@
 //! A segment's key index is a sequence of *runs*, each of which lists the key hashes of consecutive
 //! batches.
 //!
+//! Batches that had no keys when this process appended them get an empty run, and are not read.
+//!
 //! A run ends before damage, and the next run begins after it, so that searches scan the range and
 //! report it. The damage is not recorded: that is left to reads and the scrub. Like the scrub, this
 //! never maps the segment, and removes from the page cache what it has loaded.
 
 use std::io;
+use std::sync::Arc;
 
 use thalweg_protocol::Offset;
-use thalweg_protocol::batch::{Batch, BatchError, Scratch, UNCOMPRESSED_BYTES_MAX};
+use thalweg_protocol::batch::{Batch, BatchError, HEADER_BYTES, Scratch, UNCOMPRESSED_BYTES_MAX};
 
 use super::target::Target;
-use crate::fs::File;
+use crate::fs::{File, Resident};
 use crate::index::{KEY_INDEX_SUFFIX, KeyEntry, KeyRun};
 use crate::read::BatchChecks;
 use crate::segment::{Damage, KeyProgress, LocatedBatch, Walk, WalkStep, next_good};
@@ -52,8 +55,8 @@ impl Keys {
     }
 }
 
-/// Appends a run for about `run_bytes` of the segment, or skips damage. Returns the number of bytes
-/// read.
+/// Appends a run for about `run_bytes` of the segment or for any number of batches without keys, or
+/// skips damage. Returns the number of bytes read.
 pub(super) fn append_run(
     target: &Target<'_>,
     progress: &mut KeyProgress,
@@ -61,8 +64,15 @@ pub(super) fn append_run(
 ) -> io::Result<u64> {
     let segment = target.segment;
     // Opened outside the table of open files, whose slots are for readers and writers.
-    let file = segment.salvaging(segment.slot().file_uncounted()?);
+    let file = segment.slot().file_uncounted()?;
     let KeyProgress { position: start, next: from, .. } = *progress;
+    if let Some(last) = last_keyless(target, &file, start)? {
+        progress.position = last.end();
+        progress.next = last.header.next_offset();
+        write_run(target, progress, from, &last, Vec::new())?;
+        return Ok(HEADER_BYTES as u64);
+    }
+    let file = segment.salvaging(file);
     let was_resident = file.read_nonblocking(start, &mut [0]).is_ok();
     if !was_resident {
         segment.end_freshness();
@@ -76,22 +86,57 @@ pub(super) fn append_run(
         file.forget(start, bytes_read);
     }
     if let Some(last) = last {
-        let mut entries = collector.keys.entries;
-        entries.sort_unstable();
-        let run = KeyRun {
-            segment: segment.base_offset(),
-            from,
-            end: last.header.next_offset(),
-            last_position: last.position,
-            last_epoch: last.header.leader_epoch,
-            last_crc: last.header.crc,
-            entries: u32::try_from(entries.len()).map_err(io::Error::other)?,
-        };
-        target.append(KEY_INDEX_SUFFIX, progress.file_bytes, &run.encode(&entries))?;
-        progress.file_bytes += run.bytes();
-        progress.runs += 1;
+        write_run(target, progress, from, &last, collector.keys.entries)?;
     }
     Ok(bytes_read)
+}
+
+/// The last stable batch that the offset index knows, among the batches from the byte `start` on
+/// that are known to have no keys. Reads only its header.
+fn last_keyless(
+    target: &Target<'_>,
+    file: &Arc<dyn File>,
+    start: u64,
+) -> io::Result<Option<LocatedBatch>> {
+    let segment = target.segment;
+    let Some(end) = segment.key_progress().keyless_end(start) else { return Ok(None) };
+    let entry = segment.last_entry_where(|entry| {
+        u64::from(entry.position) < end && segment.absolute(entry.relative) < target.stable_end
+    });
+    let Some(entry) = entry.filter(|entry| u64::from(entry.position) >= start) else {
+        return Ok(None);
+    };
+    let batch_in = |file: &dyn File| -> io::Result<Option<LocatedBatch>> {
+        Ok(segment.batch_of_entry(file, entry, end)?.map(|(found, _)| found))
+    };
+    batch_in(&Resident::of(Arc::clone(file))).or_else(|_| {
+        segment.end_freshness();
+        batch_in(&segment.salvaging(Arc::clone(file)))
+    })
+}
+
+/// Appends the run for the batches from the offset `from` up to `last`.
+fn write_run(
+    target: &Target<'_>,
+    progress: &mut KeyProgress,
+    from: Offset,
+    last: &LocatedBatch,
+    mut entries: Vec<KeyEntry>,
+) -> io::Result<()> {
+    entries.sort_unstable();
+    let run = KeyRun {
+        segment: target.segment.base_offset(),
+        from,
+        end: last.header.next_offset(),
+        last_position: last.position,
+        last_epoch: last.header.leader_epoch,
+        last_crc: last.header.crc,
+        entries: u32::try_from(entries.len()).map_err(io::Error::other)?,
+    };
+    target.append(KEY_INDEX_SUFFIX, progress.file_bytes, &run.encode(&entries))?;
+    progress.file_bytes += run.bytes();
+    progress.runs += 1;
+    Ok(())
 }
 
 struct Collector<'a> {

@@ -3,6 +3,7 @@
 //! A segment's key index is a sequence of *runs*, each of which lists the key hashes of consecutive
 //! batches.
 
+use std::ops::Range;
 use std::sync::Mutex;
 
 use thalweg_foundation::MutexExt;
@@ -31,7 +32,8 @@ pub(crate) struct MergeProgress {
     pub(crate) file_bytes: u64,
 }
 
-/// Shared by the indexer and by searches, which report damage.
+/// Shared by the indexer, by searches, which report damage, and by appends, which report batches
+/// without keys.
 #[derive(Debug, Default)]
 pub(crate) struct KeyProgressSlot(Mutex<Known>);
 
@@ -41,6 +43,8 @@ struct Known {
     /// The first byte of the index file that a search could not use.
     distrusted_from: Option<u64>,
     failed_steps: u32,
+    /// The bytes of the latest consecutive batches that were appended without keys.
+    keyless: Range<u64>,
 }
 
 impl KeyProgressSlot {
@@ -52,6 +56,21 @@ impl KeyProgressSlot {
 
     pub(crate) fn set(&self, progress: KeyProgress) {
         self.0.locked().progress = Some(progress);
+    }
+
+    /// Records that the batch in these bytes of the segment has no keys.
+    pub(crate) fn add_keyless(&self, bytes: Range<u64>) {
+        let mut known = self.0.locked();
+        if known.keyless.end != bytes.start {
+            known.keyless.start = bytes.start;
+        }
+        known.keyless.end = bytes.end;
+    }
+
+    /// The end of the batches from the byte `position` on that are known to have no keys.
+    pub(crate) fn keyless_end(&self, position: u64) -> Option<u64> {
+        let known = self.0.locked();
+        known.keyless.contains(&position).then_some(known.keyless.end)
     }
 
     /// Counts a failed step, after which the content of the file is unknown.

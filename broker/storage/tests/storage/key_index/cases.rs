@@ -106,6 +106,62 @@ fn only_committed_and_synced_batches_are_indexed() {
     assert_eq!(runs(&bench), [(0, 50), (50, 100)]);
 }
 
+/// Appends this number of batches with one record of 5,000 bytes and no key.
+fn append_keyless(bench: &mut Bench, batches: usize) {
+    for _ in 0..batches {
+        let mut builder = BatchBuilder::new(Compression::None, 1 << 20);
+        builder.try_append(NOW, None, Some(&[b'v'; 5_000]), NO_HEADERS).unwrap();
+        let bytes = builder.build_unsequenced();
+        let batch = CheckedBatch::new(BatchHeader::decode(&bytes).unwrap(), bytes);
+        bench.log().append(&batch, LeaderEpoch::FIRST, NOW).unwrap();
+    }
+}
+
+/// Indexes all that is due below the high watermark, and returns the number of bytes read.
+fn bytes_to_index(bench: &Bench, high_watermark: i64) -> u64 {
+    let reader = bench.reader();
+    reader.sync().unwrap();
+    let step = || match reader.index_keys(Offset::new(high_watermark), &options(RUN_BYTES)) {
+        Ok(KeyIndexStep::Worked { bytes_read }) => Some(bytes_read),
+        Ok(KeyIndexStep::Idle) => None,
+        other => panic!("{other:?}"),
+    };
+    std::iter::from_fn(step).take(1_000).sum()
+}
+
+#[test]
+fn batches_without_keys_are_not_read_again() {
+    let mut leader = Bench::with(LogOptions::default());
+    append_keyless(&mut leader, 100);
+    let batches = leader.reader().read(Offset::ZERO, usize::MAX, Offset::new(100), true).unwrap();
+    let mut follower = Bench::with(LogOptions::default());
+    follower.log().append_replicated(batches.bytes(), NOW).unwrap();
+    for bench in [leader, follower] {
+        assert!(bytes_to_index(&bench, 60) + bytes_to_index(&bench, 100) < 1_000);
+        assert_eq!(runs(&bench), [(0, 60), (60, 100)]);
+        assert_eq!(lookup(&bench, "00000"), (vec![], 100));
+    }
+}
+
+#[test]
+fn keys_between_batches_without_keys_are_found() {
+    for indexes_early in [false, true] {
+        let mut bench = Bench::with(LogOptions::default());
+        append_keyless(&mut bench, 20);
+        if indexes_early {
+            bytes_to_index(&bench, 10);
+        }
+        append(&mut bench, 20..30, b"value", 0);
+        append_keyless(&mut bench, 20);
+        append(&mut bench, 50..60, b"value", 0);
+        bench.log().roll().unwrap();
+        index_all(&bench.reader(), &options(RUN_BYTES));
+        assert_eq!(runs(&bench), [(0, 60)]);
+        assert_eq!(lookup(&bench, "00025"), (vec![25], 50));
+        assert_eq!(lookup(&bench, "00055"), (vec![55], 50));
+    }
+}
+
 #[test]
 fn rest_of_a_quiet_segment_gets_a_short_run() {
     let mut bench = Bench::new();
