@@ -34,6 +34,11 @@ lacks() {
             has_namespaces || echo "run as root, with ip, unshare and nsenter"
             command -v nft >/dev/null || echo "install nftables"
             ;;
+        "needs root and XFS")
+            lacks "needs root"
+            command -v mkfs.xfs >/dev/null || echo "install xfsprogs"
+            grep -qw xfs /proc/filesystems || modinfo xfs >/dev/null 2>&1 || echo "use a kernel with XFS"
+            ;;
         "needs kcat") scripts/debian-package.sh kcat kcat >&2 || echo "put kcat on PATH" ;;
         "needs lsof") scripts/debian-package.sh lsof lsof >&2 || echo "put lsof on PATH" ;;
         "needs openssl") scripts/debian-package.sh openssl openssl >&2 || echo "put openssl on PATH" ;;

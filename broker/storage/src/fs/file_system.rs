@@ -5,6 +5,7 @@
 use std::fmt::Debug;
 use std::io;
 use std::ops::Range;
+use std::os::fd::BorrowedFd;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -116,8 +117,16 @@ pub trait File: Debug + Send + Sync + 'static {
     /// The file's length in bytes, without preallocated blocks.
     fn length(&self) -> io::Result<u64>;
 
-    /// Truncates the file, or extends it by zeros. Releases the blocks after the new end.
+    /// Truncates the file, or extends it by zeros. Releases the blocks after the new end. Call
+    /// [`detach_page`](Self::detach_page) first if the truncated bytes may have been sent.
     fn set_length(&self, bytes: u64) -> io::Result<()>;
+
+    /// Takes the page at `position` out of the page cache, so that a truncation there cannot change
+    /// bytes that sockets still hold after [`Map::send`]. Blocks on the disk, but on no socket.
+    ///
+    /// Pages within 2 MiB may leave the cache, too, and the file may grow by zeros to the end of
+    /// its last block. Use the descriptor for nothing else afterwards.
+    fn detach_page(&self, position: u64) -> io::Result<()>;
 
     /// Reserves blocks up to `end` without changing the length. Fails with
     /// [`io::ErrorKind::Unsupported`] if the file system cannot do it.
@@ -152,6 +161,10 @@ macro_rules! forward_to_file {
 
         fn set_length(&self, bytes: u64) -> io::Result<()> {
             self.file.set_length(bytes)
+        }
+
+        fn detach_page(&self, position: u64) -> io::Result<()> {
+            self.file.detach_page(position)
         }
 
         fn preallocate(&self, end: u64) -> io::Result<()> {
@@ -199,6 +212,18 @@ pub trait Map: Debug + Send + Sync + 'static {
 
     /// The addresses of the map in memory; empty if its slices are copies.
     fn addresses(&self) -> Range<usize>;
+
+    /// Whether [`send`](Self::send) is safe on this file system.
+    fn can_send(&self) -> bool {
+        false
+    }
+
+    /// Passes as much of the range to `socket` as it takes, by `sendfile`, and returns the number
+    /// of bytes. The kernel *holds* their pages until the receiver has them, even if this process
+    /// ends. So the bytes must never change; see [`File::detach_page`].
+    fn send(&self, _socket: BorrowedFd<'_>, _position: usize, _bytes: usize) -> io::Result<usize> {
+        Err(io::ErrorKind::Unsupported.into())
+    }
 }
 
 /// The error of [`FileSystem::read_small`] for a file that is too large.

@@ -16,8 +16,9 @@
 use std::fs;
 use std::io;
 use std::ops::Range;
+use std::os::fd::BorrowedFd;
 use std::os::unix::fs::FileExt;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 use memmap2::{MmapOptions, MmapRaw};
@@ -43,13 +44,15 @@ const READ_BYTES: usize = 64 * 1024;
 pub(super) struct FileMap {
     memory: MmapRaw,
     file: Arc<fs::File>,
+    /// Asked when the first large slice is sent.
+    can_send: OnceLock<bool>,
 }
 
 impl FileMap {
     /// Maps the first `bytes` bytes of `file`, which may be shorter.
     pub(super) fn new(file: Arc<fs::File>, bytes: usize) -> io::Result<Self> {
         let memory = MmapOptions::new().len(bytes).map_raw_read_only(&*file)?;
-        Ok(Self { memory, file })
+        Ok(Self { memory, file, can_send: OnceLock::new() })
     }
 
     fn assert_within(&self, position: usize, bytes: usize) {
@@ -172,6 +175,29 @@ impl Map for FileMap {
         let start = self.memory.as_ptr().addr();
         start..start + self.memory.len()
     }
+
+    fn can_send(&self) -> bool {
+        *self.can_send.get_or_init(|| can_send(&self.file))
+    }
+
+    fn send(&self, socket: BorrowedFd<'_>, position: usize, bytes: usize) -> io::Result<usize> {
+        self.assert_within(position, bytes);
+        assert!(self.can_send(), "a truncation could change the sent bytes");
+        system().send(&self.file, socket, position as u64, bytes)
+    }
+}
+
+/// Whether sockets may hold pages of this file, because `held_pages.rs` works for it. Larger pages
+/// have larger folios, and are untested.
+pub(super) fn can_send(file: &fs::File) -> bool {
+    page_bytes().is_ok_and(|bytes| bytes == PAGE_BYTES_MIN) && system().can_detach_pages(file)
+}
+
+/// Whether the page at `position` is in the page cache. Loads no page.
+pub(super) fn is_page_cached(file: &Arc<fs::File>, position: u64) -> io::Result<bool> {
+    let position = usize::try_from(position).map_err(io::Error::other)?;
+    let map = FileMap::new(Arc::clone(file), position + 1)?;
+    Ok(map.resident_pages(position, 1)?.contains(&true))
 }
 
 /// The size of this system's pages.

@@ -7,6 +7,7 @@
 
 mod aligned;
 mod file_system;
+mod held_pages;
 mod mmap;
 mod os;
 mod patient;
@@ -22,6 +23,7 @@ mod unsynced;
 pub(crate) use aligned::{AlignedBuffer, BLOCK_BYTES};
 pub use file_system::{File, FileSystem, Map, Space, WholeSync};
 pub(crate) use file_system::{LOCK_FILE, is_full};
+pub(crate) use held_pages::FOLIO_BYTES_MAX;
 pub use os::OsFileSystem;
 pub use patient::PatientFileSystem;
 pub(crate) use resident::{Resident, would_block};

@@ -14,6 +14,7 @@ use rustix::io::{Errno, pwritev};
 use thalweg_foundation::staged;
 
 use super::file_system::{File, FileSystem, Map, Space, WholeSync, too_large};
+use super::held_pages;
 use super::mmap::FileMap;
 use super::system::system;
 
@@ -180,6 +181,10 @@ impl File for OsFile {
     fn set_length(&self, bytes: u64) -> io::Result<()> {
         // Call this even if the length does not change, because it releases preallocated blocks.
         self.file.set_len(bytes)
+    }
+
+    fn detach_page(&self, position: u64) -> io::Result<()> {
+        held_pages::detach(&self.file, position)
     }
 
     fn preallocate(&self, end: u64) -> io::Result<()> {

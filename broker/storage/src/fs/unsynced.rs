@@ -111,6 +111,10 @@ impl File for UnsyncedFile {
         self.0.set_length(bytes)
     }
 
+    fn detach_page(&self, position: u64) -> io::Result<()> {
+        self.0.detach_page(position)
+    }
+
     fn preallocate(&self, end: u64) -> io::Result<()> {
         self.0.preallocate(end)
     }

@@ -98,9 +98,10 @@ impl Splitter {
         {
             let dir = &self.shared.dir;
             dir.before_delete()?;
+            let served_end = split.former.visible();
             let shorten = || {
                 let file = oldest.file()?;
-                dir.with_reserve(is_full, || file.set_length(oldest.visible()))?;
+                dir.with_reserve(is_full, || oldest.shorten(oldest.visible(), served_end))?;
                 file.sync().inspect_err(|error| dir.fail(&format!("cannot sync a split: {error}")))
             };
             shorten().map_err(|error| self.shared.failed("shorten", &oldest.log_path(), error))?;

@@ -20,6 +20,7 @@ mod deletion;
 mod foreign;
 mod full_disk;
 mod half_done;
+mod held;
 mod idle;
 mod inherited;
 mod lost_range;

@@ -1,11 +1,12 @@
 //! Ties the bytes of a response to their segment: to see whether they occupy disk space that is
-//! needed, and to copy them without touching the map.
+//! needed, and to copy or send them without touching the map.
 //!
 //! The file system frees the blocks of a deleted segment only when no reader holds a slice of it
 //! any more. If the disk is full, the server can close connections that hold such slices for too
 //! long.
 
 use std::ops::Range;
+use std::os::fd::BorrowedFd;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::{fmt, io};
@@ -42,7 +43,7 @@ impl SegmentPin {
     }
 
     /// Whether `source` lies in the map.
-    pub(super) fn contains(&self, source: &[u8]) -> bool {
+    pub fn contains(&self, source: &[u8]) -> bool {
         self.addresses().contains(&source.as_ptr().addr())
     }
 
@@ -64,6 +65,18 @@ impl SegmentPin {
             return self.map.read_to_vec(position, source.len());
         }
         Ok(source.to_vec())
+    }
+
+    /// Whether the file system of the segment allows [`send`](Self::send).
+    pub fn can_send(&self) -> bool {
+        self.map.can_send()
+    }
+
+    /// Passes as much of `source` to `socket` as it takes, without a copy, and returns the number
+    /// of bytes. `source` must lie in the map.
+    pub fn send(&self, socket: BorrowedFd<'_>, source: &[u8]) -> io::Result<usize> {
+        assert!(self.contains(source), "only bytes of the map are sent from the file");
+        self.map.send(socket, source.as_ptr().addr() - self.addresses().start, source.len())
     }
 
     /// Whether the file is deleted while its directory has too little space for writes.

@@ -3,7 +3,6 @@
 //! rest or records it as damaged, makes the kept batches durable, and completes the indexes.
 
 use std::io;
-use std::ops::Range;
 use std::sync::Arc;
 
 use thalweg_foundation::defects::{Defect, planted};
@@ -12,7 +11,7 @@ use thalweg_protocol::{Offset, TimestampMs};
 use super::decision::{Decision, Stop};
 use super::recover::{Progress, Recovery, SegmentOutcome, Stopped};
 use super::tail::{copy_aside, remove_old_tails, rewrite, set_aside};
-use crate::fs::{File, Syncs};
+use crate::fs::{FOLIO_BYTES_MAX, File, Syncs};
 use crate::segment::{InheritedTail, Segment};
 
 /// A smaller tail is rewritten at once if it can share its sync with many logs. That costs less
@@ -31,6 +30,9 @@ impl Recovery<'_> {
             // A disk that reads nothing may come back, so its logs must stay as they are.
             at.file.check_disk()?;
         }
+        if planted(Defect::TrustCachedTail) {
+            at.above_from = None;
+        }
         let Stopped { decision, position, expected } = stopped;
         self.log_end = expected;
         let mut ended = SegmentOutcome::LogEnd;
@@ -39,8 +41,7 @@ impl Recovery<'_> {
                 if at.bytes > position {
                     // Left by a truncation that kept the bytes for its readers. They must not
                     // reappear once the next segment, which hides them, is gone.
-                    at.file.set_length(position)?;
-                    at.file.sync()?;
+                    truncate_file(&at, position)?;
                 }
                 ended = SegmentOutcome::NextSegment;
             }
@@ -58,7 +59,7 @@ impl Recovery<'_> {
             }
             Decision::TruncateTail | Decision::TruncateTailAndMark => {
                 self.report.may_have_lost_suffix |= decision == Decision::TruncateTailAndMark;
-                self.truncate_tail(file_index, at.file, position..at.bytes, expected)?;
+                self.truncate_tail(file_index, &at, position, expected)?;
                 // A crash tears pages, but leaves them readable. These may have been synced.
                 self.report.may_have_lost_suffix |= at.file.has_bad_pages();
                 if expected < self.log_start {
@@ -76,9 +77,6 @@ impl Recovery<'_> {
             }
         }
         at.segment.publish_recovered(position);
-        if planted(Defect::TrustCachedTail) {
-            at.above_from = None;
-        }
         let closed = matches!(ended, SegmentOutcome::NextSegment);
         // Only the sync of the last segment may be deferred, because nothing is written that relies
         // on it.
@@ -137,24 +135,22 @@ impl Recovery<'_> {
         Ok(())
     }
 
-    /// Truncates `range` from the segment at `file_index` after copying it, and sets all later
-    /// segments aside.
+    /// Copies the bytes from `position` on of the segment at `file_index`, truncates them, and sets
+    /// all later segments aside.
     fn truncate_tail(
         &mut self,
         file_index: usize,
-        file: &dyn File,
-        range: Range<u64>,
+        at: &Progress<'_>,
+        position: u64,
         expected: Offset,
     ) -> io::Result<()> {
-        let truncated_bytes = range.end.saturating_sub(range.start);
+        let truncated_bytes = at.bytes.saturating_sub(position);
         let mut aside = Vec::new();
         if truncated_bytes > 0 {
             aside.push(expected);
-            let position = range.start;
-            let copied = copy_aside(self.partition_dir, file, range, expected)?;
+            let copied = copy_aside(self.partition_dir, at.file, position..at.bytes, expected)?;
             self.report.uncopied_bytes += if copied { 0 } else { truncated_bytes };
-            file.set_length(position)?;
-            file.sync()?;
+            truncate_file(at, position)?;
             self.report.truncated_bytes += truncated_bytes;
         }
         for later in self.files.iter().skip(file_index + 1) {
@@ -165,4 +161,15 @@ impl Recovery<'_> {
         remove_old_tails(self.partition_dir, &aside);
         self.partition_dir.fs.sync_folder(&self.partition_dir.path)
     }
+}
+
+/// Truncates the segment's file durably. Sockets of the last process may hold any of its bytes.
+fn truncate_file(at: &Progress<'_>, position: u64) -> io::Result<()> {
+    if let Some(first) = at.above_from {
+        // These pages are about to leave the page cache, which may have their only copy.
+        let from = first.position.max(position.saturating_sub(FOLIO_BYTES_MAX));
+        rewrite(at.file, from, position, &Syncs::at_once())?;
+    }
+    at.segment.shorten(position, at.bytes)?;
+    at.file.sync()
 }

@@ -393,7 +393,7 @@ impl Segment {
     pub(crate) fn close_at(&self, bytes: u64) -> io::Result<()> {
         self.reserved.close();
         if self.reserved_end() > bytes {
-            self.reserved.shrink(bytes, || self.file()?.set_length(bytes))?;
+            self.reserved.shrink(bytes, || self.shorten(bytes, self.visible()))?;
         }
         Ok(())
     }
@@ -401,9 +401,24 @@ impl Segment {
     /// Truncates the file to `bytes` after a failed write, so that no part of it remains.
     pub(crate) fn truncate_file(&self, bytes: u64) -> io::Result<()> {
         assert!(bytes >= self.visible(), "a truncation below what readers see");
-        self.reserved.shrink(bytes, || self.file()?.set_length(bytes))?;
+        self.reserved.shrink(bytes, || self.shorten(bytes, self.visible()))?;
         self.extent.truncated(bytes);
         Ok(())
+    }
+
+    /// Truncates the file to `bytes`, and releases the blocks after them. Nothing else may shorten
+    /// a data file, because sockets may hold its bytes below `served_end`, also the sockets of an
+    /// earlier process.
+    ///
+    /// If such bytes are truncated, no reader may reach them any more. The kept bytes must be on
+    /// stable storage then, because the last of them leave the page cache.
+    pub(crate) fn shorten(&self, bytes: u64, served_end: u64) -> io::Result<()> {
+        if bytes < served_end {
+            let detached = self.fs().open(&self.slot.path())?.detach_page(bytes);
+            self.end_freshness();
+            detached?;
+        }
+        self.file()?.set_length(bytes)
     }
 
     /// A map that contains the first `end` bytes; `None` if the process has no space for it.

@@ -640,7 +640,9 @@ fn log_on_real_files_matches_model() {
 fn log_on_simulated_disk_matches_model() {
     let mut benches = Vec::new();
     for seed in seeds(60) {
-        let fs: Arc<dyn FileSystem> = Arc::new(SimDisk::new(seed));
+        let disk = SimDisk::new(seed);
+        disk.add_stuck_receiver();
+        let fs: Arc<dyn FileSystem> = Arc::new(disk);
         benches.push(run(&fs, &PathBuf::from("/data"), seed, 600));
     }
     check_not_vacuous(&benches);

@@ -1,5 +1,5 @@
-//! An ext4 file system in a file, mounted through a loop device. It is unmounted and removed on
-//! drop. After a failed test, the file stays.
+//! An ext4 or XFS file system in a file, mounted through a loop device. It is unmounted and removed
+//! on drop. After a failed test, the file stays.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -11,6 +11,9 @@ use crate::cut_power;
 
 /// The default size: enough for one cycle, and fast to create.
 const BYTES: u64 = 192 * 1024 * 1024;
+
+/// XFS refuses sizes below 300 MiB.
+const XFS_BYTES: u64 = 320 * 1024 * 1024;
 
 /// A mounted image.
 pub struct Image {
@@ -26,6 +29,15 @@ impl Image {
 
     /// Creates and mounts an image of this size.
     pub fn with_bytes(bytes: u64) -> Result<Self, String> {
+        Self::formatted("mkfs.ext4", &["-q", "-F"], bytes)
+    }
+
+    /// Creates and mounts an image with XFS instead of ext4.
+    pub fn xfs() -> Result<Self, String> {
+        Self::formatted("mkfs.xfs", &["-q"], XFS_BYTES)
+    }
+
+    fn formatted(program: &str, options: &[&str], bytes: u64) -> Result<Self, String> {
         if !rustix::process::geteuid().is_root() {
             return Err("mounting needs root".to_owned());
         }
@@ -35,7 +47,7 @@ impl Image {
         let said = |error: io::Error| format!("no image: {error}");
         std::fs::File::create(image.file()).and_then(|file| file.set_len(bytes)).map_err(said)?;
         std::fs::create_dir(image.mount_point()).map_err(said)?;
-        run("mkfs.ext4", &["-q", "-F"], &[&image.file()])?;
+        run(program, options, &[&image.file()])?;
         image.mount()?;
         Ok(image)
     }

@@ -24,6 +24,8 @@ pub(super) struct Content {
     writes: u64,
     /// The end of the reserved blocks, independent of the length.
     reserved: usize,
+    /// A receiver that never reads holds the live bytes below this position.
+    held_end: usize,
     flights_begun: u64,
     newest_landed: u64,
 }
@@ -60,6 +62,8 @@ impl Content {
 
     pub(super) fn write(&mut self, position: usize, bytes: &[u8]) {
         let end = position + bytes.len();
+        let held = self.live.get(position..end.min(self.held_end)).unwrap_or_default();
+        assert!(bytes.starts_with(held), "a write at {position} changes bytes that a socket holds");
         if self.live.len() < end {
             self.live.resize(end, 0);
         }
@@ -68,12 +72,30 @@ impl Content {
     }
 
     pub(super) fn set_length(&mut self, length: usize) {
+        assert!(
+            length >= self.held_end,
+            "a truncation to {length} zeroes bytes that a socket holds"
+        );
         let before = self.live.len();
         self.live.resize(length, 0);
         self.reserved = 0;
         if length < before {
             self.mark_dirty(length, before.max(self.durable.len()));
         }
+    }
+
+    /// Lets a socket hold the bytes below `end`, until the next power failure.
+    pub(super) fn hold(&mut self, end: usize) {
+        self.held_end = self.held_end.max(end);
+    }
+
+    /// Takes the file out of the page cache, as if it were a single folio. Returns whether a socket
+    /// held bytes from `position` on.
+    pub(super) fn detach(&mut self, position: usize) -> bool {
+        let was_held = position < self.held_end;
+        self.evict(|| true);
+        self.held_end = 0;
+        was_held
     }
 
     pub(super) fn reserve(&mut self, end: usize) {
@@ -135,6 +157,8 @@ impl Content {
         for sector in self.lost.iter().copied().filter(|_| chooses()) {
             let held = sector_of(&self.durable, sector).to_vec();
             overwrite(&mut self.live, sector * SECTOR_BYTES, SECTOR_BYTES, &held);
+            // Only a page that no socket holds is evicted.
+            self.held_end = self.held_end.min(sector * SECTOR_BYTES);
             evicted += 1;
         }
         evicted
@@ -143,6 +167,8 @@ impl Content {
     /// Flips a bit on the disk and in the cache. Returns false after the end of the file.
     pub(super) fn flip(&mut self, position: usize, bit: u8) -> bool {
         let mask = 1 << (bit % 8);
+        // A repair may write the bit again.
+        self.held_end = self.held_end.min(position);
         let there = position < self.live.len();
         for bytes in [&mut self.live, &mut self.durable] {
             if let Some(byte) = bytes.get_mut(position) {
@@ -186,6 +212,7 @@ impl Content {
         self.durable = after_crash;
         self.dirty.clear();
         self.lost.clear();
+        self.held_end = 0;
     }
 
     fn surviving_units(&self, dice: &mut Dice, stats: &mut SimStats) -> Vec<usize> {

@@ -175,6 +175,12 @@ impl SimDisk {
         self.state().is_cold = is_cold;
     }
 
+    /// Treats all bytes that are read from a map as sent to a receiver that never reads. Its socket
+    /// outlives a kill. A write or a truncation that changes these bytes panics.
+    pub fn add_stuck_receiver(&self) {
+        self.state().has_stuck_receiver = true;
+    }
+
     /// Flips one bit of a file, on the disk and in the page cache. Fails after the file's end.
     pub fn flip_bit(&self, path: &Path, position: usize, bit: u8) -> io::Result<()> {
         let mut state = self.state();

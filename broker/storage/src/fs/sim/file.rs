@@ -174,6 +174,15 @@ impl File for SimFile {
         Ok(())
     }
 
+    fn detach_page(&self, position: u64) -> io::Result<()> {
+        let mut state = self.open.running()?;
+        if state.has_stuck_receiver {
+            let was_held = state.content(self.open.node)?.detach(in_memory(position)?);
+            state.stats.held_pages_detached += u64::from(was_held);
+        }
+        Ok(())
+    }
+
     fn preallocate(&self, end: u64) -> io::Result<()> {
         let end = in_memory(end)?;
         let mut state = self.open.running()?;
@@ -247,9 +256,14 @@ impl SimMap {
     fn copy(&self, position: usize, bytes: usize) -> io::Result<Vec<u8>> {
         self.assert_within(position, bytes);
         let mut state = self.file.open.running()?;
-        let live = state.content(self.file.open.node)?.live();
-        let found = live.get(position..position + bytes);
-        found.map(<[u8]>::to_vec).ok_or_else(|| io::ErrorKind::UnexpectedEof.into())
+        let is_held = state.has_stuck_receiver;
+        let content = state.content(self.file.open.node)?;
+        let found = content.live().get(position..position + bytes);
+        let copy = found.ok_or(io::ErrorKind::UnexpectedEof)?.to_vec();
+        if is_held {
+            content.hold(position + bytes);
+        }
+        Ok(copy)
     }
 }
 

@@ -39,6 +39,8 @@ pub(super) struct State {
     pub(super) writes: u64,
     /// Whether maps have to be populated before they count as resident.
     pub(super) is_cold: bool,
+    /// Whether a socket holds all bytes that were read from a map.
+    pub(super) has_stuck_receiver: bool,
 }
 
 impl State {
@@ -56,6 +58,7 @@ impl State {
             syncs: 0,
             writes: 0,
             is_cold: false,
+            has_stuck_receiver: false,
         }
     }
 

@@ -66,5 +66,7 @@ counters! {
     opens_refused,
     /// Creations of files and folders that got no inode.
     inodes_refused,
+    /// Pages that were detached from their file while the stuck receiver held them.
+    held_pages_detached,
     bits_flipped,
 }

@@ -2,6 +2,7 @@
 
 use std::fs::File;
 use std::io::{self, ErrorKind};
+use std::os::fd::BorrowedFd;
 use std::path::{Path, PathBuf};
 
 use memmap2::MmapRaw;
@@ -30,6 +31,23 @@ pub(in crate::fs) trait System {
 
     /// Loads a range of a map. After [`ErrorKind::Unsupported`] the caller reads the range instead.
     fn populate(&self, _map: &MmapRaw, _position: usize, _bytes: usize) -> io::Result<()> {
+        Err(ErrorKind::Unsupported.into())
+    }
+
+    /// Whether a direct write takes a page of this file away from the sockets that hold it. Without
+    /// that, the file's bytes are copied to sockets.
+    fn can_detach_pages(&self, _file: &File) -> bool {
+        false
+    }
+
+    /// See [`crate::fs::Map::send`].
+    fn send(
+        &self,
+        _file: &File,
+        _socket: BorrowedFd<'_>,
+        _position: u64,
+        _bytes: usize,
+    ) -> io::Result<usize> {
         Err(ErrorKind::Unsupported.into())
     }
 

@@ -4,16 +4,18 @@
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, IoSliceMut};
 use std::num::NonZeroU64;
+use std::os::fd::BorrowedFd;
 use std::path::{Path, PathBuf};
 
 use memmap2::MmapRaw;
 use rustix::fs::{
     Advice, AtFlags, CWD, FallocateFlags, OFlags, StatxFlags, fadvise, fallocate, fcntl_setfl,
-    statx,
+    fstatfs, sendfile, statx,
 };
 use rustix::io::{Errno, ReadWriteFlags, preadv2, retry_on_intr};
 
 use super::calls::System;
+use super::syncfs::EXT4_AND_XFS;
 use crate::fs::aligned::BLOCK_BYTES;
 use crate::fs::file_system::WholeSync;
 
@@ -35,11 +37,7 @@ impl System for Linux {
     }
 
     fn bypass_page_cache(&self, file: &File) {
-        // Kernels before Linux 6.1, and file systems that only emulate direct writes, report no
-        // alignment.
-        let Ok(found) = statx(file, "", AtFlags::EMPTY_PATH, StatxFlags::DIOALIGN) else { return };
-        let fits = |alignment: u32| BLOCK_BYTES.is_multiple_of(alignment as usize);
-        if fits(found.stx_dio_mem_align) && fits(found.stx_dio_offset_align) {
+        if has_direct_writes(file) {
             // Without the flag, writes are slower and nothing else.
             _ = fcntl_setfl(file, OFlags::DIRECT);
         }
@@ -57,6 +55,25 @@ impl System for Linux {
             Some(Errno::INVAL | Errno::FAULT) => ErrorKind::Unsupported.into(),
             _ => error,
         })
+    }
+
+    fn can_detach_pages(&self, file: &File) -> bool {
+        // XFS may write a part of a larger block through the cache.
+        let is_tested = fstatfs(file).is_ok_and(|found| {
+            EXT4_AND_XFS.contains(&i128::from(found.f_type))
+                && usize::try_from(found.f_bsize).is_ok_and(|bytes| bytes <= BLOCK_BYTES)
+        });
+        is_tested && has_direct_writes(file)
+    }
+
+    fn send(
+        &self,
+        file: &File,
+        socket: BorrowedFd<'_>,
+        mut position: u64,
+        bytes: usize,
+    ) -> io::Result<usize> {
+        Ok(retry_on_intr(|| sendfile(socket, file, Some(&mut position), bytes))?)
     }
 
     fn whole_sync(&self, dir: &Path, paths: &[PathBuf], dirty_bytes_max: u64) -> Option<WholeSync> {
@@ -82,6 +99,14 @@ impl System for Linux {
     fn knows_residency(&self, file: &File) -> bool {
         const TMPFS: i64 = 0x0102_1994;
         const OVERLAYFS: i64 = 0x794c_7630;
-        ![TMPFS, OVERLAYFS].contains(&rustix::fs::fstatfs(file).unwrap().f_type)
+        ![TMPFS, OVERLAYFS].contains(&fstatfs(file).unwrap().f_type)
     }
+}
+
+/// Whether writes of whole blocks can bypass the page cache. Kernels before Linux 6.1, and file
+/// systems that only emulate direct writes, report no alignment.
+fn has_direct_writes(file: &File) -> bool {
+    let fits = |alignment: u32| BLOCK_BYTES.is_multiple_of(alignment as usize);
+    statx(file, "", AtFlags::EMPTY_PATH, StatxFlags::DIOALIGN)
+        .is_ok_and(|found| fits(found.stx_dio_mem_align) && fits(found.stx_dio_offset_align))
 }

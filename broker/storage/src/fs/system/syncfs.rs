@@ -12,8 +12,8 @@ use crate::fs::file_system::{LOCK_FILE, WholeSync};
 /// In earlier kernels `syncfs` does not report every error.
 const KERNEL_MIN: (u32, u32) = (5, 17);
 
-/// The magic numbers of ext4 and XFS. Others, such as FUSE, may return before the data is stored.
-const FILE_SYSTEMS: [i128; 2] = [0xef53, 0x5846_5342];
+/// Their magic numbers. Others, such as FUSE, may return from `syncfs` before the data is stored.
+pub(super) const EXT4_AND_XFS: [i128; 2] = [0xef53, 0x5846_5342];
 
 /// See [`crate::fs::FileSystem::whole_sync`].
 pub(super) fn prepare(dir: &Path, paths: &[PathBuf], dirty_bytes_max: u64) -> Option<WholeSync> {
@@ -25,7 +25,7 @@ pub(super) fn prepare(dir: &Path, paths: &[PathBuf], dirty_bytes_max: u64) -> Op
     let lock_file = File::open(&lock_path).ok()?;
     let is_suitable = kernel_version(rustix::system::uname().release().to_str().ok()?)?
         >= KERNEL_MIN
-        && FILE_SYSTEMS.contains(&i128::from(fstatfs(&folder).ok()?.f_type))
+        && EXT4_AND_XFS.contains(&i128::from(fstatfs(&folder).ok()?.f_type))
         && dirty_bytes(&folder)? <= dirty_bytes_max
         && !paths.iter().chain([&lock_path]).any(is_elsewhere);
     if !is_suitable {

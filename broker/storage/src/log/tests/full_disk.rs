@@ -22,6 +22,7 @@ fn one_segment(options: LogOptions) -> Fixture {
 
 fn with_reserve(mut options: LogOptions) -> Fixture {
     let disk = SimDisk::new(1);
+    disk.add_stuck_receiver();
     let files = OpenFiles::new(4);
     let owner = Owner { node: BrokerId::new(1), cluster: None };
     let open_files = Arc::clone(&files);
@@ -147,6 +148,7 @@ fn deleted_records_of_the_active_segment_are_freed() {
     let steps = it.reclaim_all().unwrap();
     assert_eq!(it.log().deleted_share(), None);
     assert!(steps > 5, "vacuous: the kept records fitted into the reserve");
+    assert!(it.disk.stats().held_pages_detached > 0, "vacuous: no socket held a page");
     it.assert_holds_only(70);
     assert!(it.bytes_from(30) == kept);
     let found = it.reader().offset_at_time(NOW, offset(0)..offset(100));

@@ -59,7 +59,10 @@ fn assert_not_vacuous(total: &Total<Seen>, never: &[&str]) {
 #[test]
 #[ignore = "slow: tries many cases"]
 fn random_crashes_keep_synced_records() {
-    assert_not_vacuous(&random_lives::<World>(), &[]);
+    let total = random_lives::<World>();
+    assert_not_vacuous(&total, &[]);
+    let has_few_kills = total.stats.kills < 200;
+    assert!(has_few_kills || total.stats.held_pages_detached > 0, "vacuous: no page was held");
 }
 
 #[test]

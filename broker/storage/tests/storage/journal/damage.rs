@@ -201,7 +201,9 @@ fn pages_lost_by_a_write_back_are_no_damage() {
     assert_eq!(bench.readable(0), [0]);
     // The kernel evicts the page that never reached the disk.
     let segment = bench.dir.folder(partition(0)).join("00000000000000000000.log");
-    bench.machine.disk.open(&segment).unwrap().write_at(0, &[&[0; 170]]).unwrap();
+    let file = bench.machine.disk.open(&segment).unwrap();
+    file.detach_page(0).unwrap();
+    file.write_at(0, &[&[0; 170]]).unwrap();
     let read = bench.logs[0].reader().read(Offset::ZERO, 1, Offset::new(1), true);
     assert_eq!(read.unwrap_err().code(), ErrorCode::StorageOffline);
     assert_eq!(bench.cut_power().readable(0), [0]);

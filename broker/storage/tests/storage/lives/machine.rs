@@ -41,8 +41,10 @@ pub(crate) struct Machine<S> {
 
 impl<S: Default> Machine<S> {
     pub(crate) fn new(seed: u64) -> Self {
+        let disk = SimDisk::new(seed);
+        disk.add_stuck_receiver();
         Self {
-            disk: SimDisk::new(seed),
+            disk,
             rng: Rng::with_seed(seed),
             now: 1_700_000_000_000,
             seen: S::default(),
