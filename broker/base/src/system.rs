@@ -17,6 +17,12 @@ pub(crate) const BOOT_CLOCK: ClockId = cfg_select! {
     _ => { ClockId::Monotonic }
 };
 
+/// The flags of a write that the kernel holds back until the next write.
+pub(crate) const MORE_FOLLOWS: libc::c_int = cfg_select! {
+    target_os = "linux" => { libc::MSG_MORE | libc::MSG_NOSIGNAL }
+    _ => { 0 }
+};
+
 /// Limits the bytes that the kernel buffers for a socket before it sends them.
 #[cfg(target_os = "linux")]
 pub(crate) fn limit_unsent(socket: &SockRef<'_>, bytes: usize) -> io::Result<()> {

@@ -56,6 +56,8 @@ declare_metrics! {
             "Bytes of requests, frames included.";
         pub sent_bytes: Counter = "thalweg_sent_bytes_total", Bytes, [],
             "Bytes of answers, frames included.";
+        pub sendfile_bytes: Counter = "thalweg_sendfile_bytes_total", Bytes, [],
+            "The part of the sent bytes that `sendfile` took from the log without a copy.";
         requests_in_flight: Gauge = "thalweg_requests_in_flight", Count, [],
             "Requests in flight.";
         pub request_memory_bytes: Gauge = "thalweg_request_memory_bytes", Bytes, [],

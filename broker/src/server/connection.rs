@@ -256,7 +256,7 @@ impl Connection {
                     self.respond(finished.sequence, finished.request)?;
                 }
                 // Before reading, so that a client that only sends cannot delay its own responses.
-                written = self.unsent.write_some(&mut writer, &*self.clock), if writes => {
+                written = self.unsent.write_some(&mut writer, &*self.clock, &self.metrics), if writes => {
                     self.metrics.sent_bytes.increment(written? as u64);
                     self.inactivity.reset();
                 }

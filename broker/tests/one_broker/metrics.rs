@@ -9,7 +9,8 @@ use thalweg_broker::base::ByteSize;
 use thalweg_client::Offset;
 use thalweg_harness::raw::{Connection, greeting};
 use thalweg_harness::until_async;
-use thalweg_test::internal::one_broker::{Fixture, create, numbered, publish, read};
+use thalweg_storage::fs::{FileSystem, OsFileSystem};
+use thalweg_test::internal::one_broker::{Fixture, create, numbered, publish, read, values};
 use tokio::io::AsyncReadExt;
 
 use crate::one_broker::bad_input::long_poll;
@@ -229,6 +230,40 @@ async fn bytes_and_connections_are_counted_exactly() {
     drop(raw);
     let shown = Shown::once(&fixture, "thalweg_connections", 0.0).await;
     shown.all(&[("thalweg_connections_closed_total{reason=\"client\"}", 1.0)]);
+}
+
+#[tokio::test]
+async fn only_large_slices_go_by_sendfile() {
+    const SENDFILE: &str = "thalweg_sendfile_bytes_total";
+    let fixture = Fixture::start();
+    let client = fixture.client();
+    let producer = client.producer().build().await.unwrap();
+    create(&client, "small", 1, &[]).await;
+    publish(&producer, "small", 0, &numbered("value", 500)).await;
+    read(&client, "small", 500).await;
+    assert_eq!(Shown::now(&fixture).await.get(SENDFILE), 0.0);
+
+    // Several partitions, so that slices and headers alternate in a response.
+    create(&client, "large", 3, &[]).await;
+    let mut random = fastrand::Rng::with_seed(1);
+    let letters = |_| std::iter::repeat_with(|| random.alphanumeric()).take(300_000).collect();
+    let mut sent: Vec<String> = (0..6).map(letters).collect();
+    for (partition, pair) in (0..).zip(sent.chunks(2)) {
+        publish(&producer, "large", partition, pair).await;
+    }
+    let mut received = values(&read(&client, "large", sent.len()).await);
+    received.sort_unstable();
+    sent.sort_unstable();
+    assert!(received == sent, "the records have changed");
+
+    let folder = tempfile::tempdir().unwrap();
+    let file = OsFileSystem.create(&folder.path().join("probe")).unwrap();
+    let can_send = file.map(1).unwrap().can_send();
+    until_async("the file system decides on sendfile", async || {
+        let bytes = Shown::now(&fixture).await.get(SENDFILE);
+        if (bytes > 0.0) == can_send { Ok(()) } else { Err(bytes) }
+    })
+    .await;
 }
 
 fn number(count: usize) -> f64 {

@@ -10,4 +10,4 @@ mod tcp;
 pub use host::host_of;
 pub use low_watermark::LowWatermark;
 pub use peer_error::PeerError;
-pub use tcp::{bind, end_when_cut, prepare};
+pub use tcp::{bind, end_when_cut, prepare, write_before_more};

@@ -1,13 +1,13 @@
 //! Binds listeners and sets the options of accepted sockets.
 
-use std::io;
+use std::io::{self, IoSlice};
 use std::net::SocketAddr;
 use std::time::Duration;
 
 use socket2::{Domain, Protocol, SockRef, Socket, TcpKeepalive, Type};
 use tokio::net::{TcpListener, TcpStream};
 
-use crate::system::{limit_unacknowledged, limit_unsent};
+use crate::system::{MORE_FOLLOWS, limit_unacknowledged, limit_unsent};
 
 /// Connections that may wait to be accepted. Beyond that the kernel makes clients retry.
 const BACKLOG: i32 = 1024;
@@ -72,6 +72,11 @@ pub fn end_when_cut(stream: &TcpStream) -> io::Result<()> {
     let keepalive = TcpKeepalive::new().with_time(CUT_PROBE_PAUSE).with_interval(CUT_PROBE_PAUSE);
     socket.set_tcp_keepalive(&keepalive.with_retries(CUT_PROBES))?;
     limit_unacknowledged(&socket, CUT_PROBE_PAUSE * (CUT_PROBES + 1))
+}
+
+/// Writes bytes that get no packet of their own, because the caller's next write follows at once.
+pub fn write_before_more(stream: &TcpStream, slices: &[IoSlice<'_>]) -> io::Result<usize> {
+    SockRef::from(stream).send_vectored_with_flags(slices, MORE_FOLLOWS)
 }
 
 fn unsent_bytes_max(connections: usize) -> usize {

@@ -4,13 +4,14 @@
 //! its connection begins no further request while it has too many unsent bytes.
 //!
 //! Never touches a slice of the log, because a failing disk raises `SIGBUS` in a map. Without TLS,
-//! the kernel reads the slices. With TLS, they are read from their files just before they are
-//! encrypted.
+//! the kernel takes large slices from their files by `sendfile`, and copies the others from the
+//! map. With TLS, the slices are read from their files just before they are encrypted.
 
 use std::cell::RefCell;
 use std::collections::VecDeque;
 use std::future::poll_fn;
 use std::io::{self, IoSlice};
+use std::os::fd::AsFd;
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
@@ -20,12 +21,15 @@ use thalweg_protocol::codec::Chunks;
 use thalweg_storage::SegmentPin;
 use thalweg_tls::{WRITE_BYTES_MAX, WriteHalf};
 use tokio::io::AsyncWrite;
+use tokio::net::TcpStream;
 use tokio::time::Instant;
 
 use super::request_timer::RequestTimer;
 use crate::base::Clock;
 use crate::frontend::EncodedResponse;
+use crate::metrics::ConnectionMetrics;
 use crate::server::capacity::byte_budget::ByteShare;
+use crate::transport::write_before_more;
 
 /// How long unsent responses may pin deleted segments whose space is needed, without progress. The
 /// client can fetch again.
@@ -36,6 +40,9 @@ const PIN_CHECK_PERIOD: Duration = Duration::from_millis(500);
 
 /// The most chunks in one write. The kernel takes 1,024, but more than 64 gain nothing.
 const CHUNKS_MAX: usize = 64;
+
+/// A smaller slice is copied together with its neighbours, which saves two system calls.
+const SENDFILE_BYTES_MIN: usize = 64 * 1024;
 
 thread_local! {
     /// The plaintext of one write with TLS. A buffer for each thread stays in the processor's
@@ -82,11 +89,16 @@ struct QueuedResponse {
 }
 
 impl QueuedResponse {
+    /// The pin of the map in which a chunk of the response lies.
+    fn pin_of(&self, chunk: &[u8]) -> Option<&SegmentPin> {
+        let address = chunk.as_ptr().addr();
+        let below = self.pinned.partition_point(|pin| pin.addresses().start <= address);
+        self.pinned[..below].last().filter(|pin| pin.contains(chunk))
+    }
+
     /// Copies a part of one of the response's chunks.
     fn copy(&self, source: &[u8], target: &mut [u8]) -> io::Result<()> {
-        let address = source.as_ptr().addr();
-        let below = self.pinned.partition_point(|pin| pin.addresses().start <= address);
-        if let Some(pin) = self.pinned[..below].last() {
+        if let Some(pin) = self.pin_of(source) {
             return pin.copy(source, target);
         }
         target.copy_from_slice(source);
@@ -157,8 +169,9 @@ impl SendQueue {
         &mut self,
         writer: &mut WriteHalf<'_>,
         clock: &dyn Clock,
+        metrics: &ConnectionMetrics,
     ) -> io::Result<usize> {
-        let written = poll_fn(|context| self.poll_write(writer, context)).await?;
+        let written = poll_fn(|context| self.poll_write(writer, context, metrics)).await?;
         if written == 0 && !self.is_empty() {
             return Err(io::ErrorKind::WriteZero.into());
         }
@@ -170,6 +183,7 @@ impl SendQueue {
         &self,
         writer: &mut WriteHalf<'_>,
         context: &mut Context<'_>,
+        metrics: &ConnectionMetrics,
     ) -> Poll<io::Result<usize>> {
         // After a flush, TLS takes the whole plaintext at once: nothing is read twice.
         ready!(Pin::new(&mut *writer).poll_flush(context))?;
@@ -182,11 +196,39 @@ impl SendQueue {
                 Pin::new(writer).poll_write(context, &plaintext[..count])
             });
         }
+        let for_sendfile = self.next_for_sendfile();
+        if let Some((0, pin)) = for_sendfile {
+            let send = |socket: &TcpStream| pin.send(socket.as_fd(), &self.chunks[0]);
+            let sent = ready!(writer.poll_write_plain(context, send))?;
+            metrics.sendfile_bytes.increment(sent as u64);
+            return Poll::Ready(Ok(sent));
+        }
         let mut slices = [IoSlice::new(&[]); CHUNKS_MAX];
         for (slice, chunk) in slices.iter_mut().zip(&self.chunks) {
             *slice = IoSlice::new(chunk);
         }
+        if let Some((index, _)) = for_sendfile {
+            let before = &slices[..index];
+            return writer.poll_write_plain(context, |socket| write_before_more(socket, before));
+        }
         Pin::new(writer).poll_write_vectored(context, &slices[..self.chunks.len().min(CHUNKS_MAX)])
+    }
+
+    /// The index of the first chunk that `sendfile` should send, and its pin. Looks only as far as
+    /// one write reaches.
+    fn next_for_sendfile(&self) -> Option<(usize, &SegmentPin)> {
+        let mut position = self.written;
+        for (index, chunk) in self.chunks.iter().take(CHUNKS_MAX).enumerate() {
+            if chunk.len() >= SENDFILE_BYTES_MIN {
+                let earlier = self.responses.partition_point(|response| response.end <= position);
+                let pin = self.responses.get(earlier).and_then(|response| response.pin_of(chunk));
+                if let Some(pin) = pin.filter(|pin| pin.can_send()) {
+                    return Some((index, pin));
+                }
+            }
+            position += chunk.len() as u64;
+        }
+        None
     }
 
     /// Copies as many of the next bytes as fit into `buffer`, and returns their number.

@@ -7,7 +7,7 @@ use std::sync::Mutex;
 use std::task::{Context, Poll, ready};
 
 use socket2::SockRef;
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::io::{AsyncRead, AsyncWrite, Interest, ReadBuf};
 use tokio::net::TcpStream;
 use tokio::net::tcp::OwnedReadHalf;
 
@@ -46,6 +46,21 @@ impl WriteHalf<'_> {
     /// Whether written bytes still wait in the stream. Never true without TLS.
     pub fn needs_flush(&self) -> bool {
         self.records.is_some_and(|records| locked(records).connection().wants_write())
+    }
+
+    /// Writes by a system call of the caller's choice, which fails with `WouldBlock` while the
+    /// socket is full.
+    ///
+    /// # Panics
+    /// If the stream has TLS.
+    pub fn poll_write_plain(
+        &self,
+        context: &mut Context<'_>,
+        write: impl Fn(&TcpStream) -> io::Result<usize>,
+    ) -> Poll<io::Result<usize>> {
+        assert!(!self.is_encrypted(), "the bytes would bypass TLS");
+        let socket = self.socket;
+        poll_write_with(socket, context, || socket.try_io(Interest::WRITABLE, || write(socket)))
     }
 }
 
