@@ -22,6 +22,8 @@ if [[ ${1:-} = --quick || ${1:-} = --build-quick ]]; then
     [ "$1" = --quick ] || exit 0
 else
     build_all_tests
+    # Most tests of share consumers expect a full first poll. The quick run keeps the default window.
+    broker_options=(--set groups.share_window_min=1000000)
 fi
 export LD_LIBRARY_PATH=$librdkafka/src:$librdkafka/src-cpp
 # 0174 writes 10,000 records one after the other within two minutes, which takes an optimised broker.

@@ -1,10 +1,11 @@
 # The brokers for librdkafka's tests. To be sourced.
 
 broker_pids=()
+broker_options=()
 
 # start_brokers default|noautocreate|rights: three, because some tests create topics with three replicas.
 start_brokers() {
-    local number address bootstrap= create=true join=() access=()
+    local number address output bootstrap= create=true join=() access=()
     [ "$1" = noautocreate ] && create=false
     data=$(mktemp -d "$results/data-XXXXXX")
     if [ "$1" = rights ]; then
@@ -14,10 +15,11 @@ start_brokers() {
             --set "cluster_secret_file=$data/secret")
     fi
     for number in 1 2 3; do
+        output=$results/broker-$1-${data##*-}-$number.txt
         "$thalweg" serve --listen 127.0.0.1:0 --http off --data-dir "$data/$number" "${join[@]}" "${access[@]}" \
-            --set default_partitions=4 --set "auto_create_topics=$create" >"$results/broker-$1-$number.txt" 2>&1 &
+            --set default_partitions=4 --set "auto_create_topics=$create" "${broker_options[@]}" >"$output" 2>&1 &
         broker_pids+=($!)
-        await_address "$results/broker-$1-$number.txt" $!
+        await_address "$output" $!
         bootstrap+=${bootstrap:+,}$address
         join=(--join "${bootstrap%%,*}")
     done

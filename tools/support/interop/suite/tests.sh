@@ -13,7 +13,8 @@ expected_subtests() {
 }
 
 # run_tests <scenario> <test>...: JOBS at a time. Subtests that are expected to fail run apart, so that they hide no other
-# result. Some tests measure times: what fails beside others runs again, without them.
+# result. Some tests measure times: what fails beside others runs again, without them. It gets new brokers, because
+# 0033 would find the topics of its first run.
 run_tests() {
     local scenario=$1 test subtest file
     shift
@@ -25,7 +26,11 @@ run_tests() {
     wait_for_jobs 0
     for file in $(grep -l '^failed' "$results/$scenario"/*/result.txt); do
         IFS='|' read -r _ test _ <"$file"
-        is_expected "$test" || run_test "$scenario" "$test"
+        ! is_expected "$test" || continue
+        mv "${file%/*}/output.txt" "${file%/*}/first-output.txt"
+        stop_brokers
+        start_brokers "$scenario"
+        run_test "$scenario" "$test"
     done
 }
 
