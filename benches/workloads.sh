@@ -2,7 +2,7 @@
 # Runs the workloads of `thalweg bench`, each with a new broker and beside its control.
 #
 #   benches/workloads.sh                    all rows; takes about five minutes, and 4 GB of disk
-#   ROWS=latency benches/workloads.sh       only these rows: throughput, latency, queues or transactions
+#   ROWS=latency benches/workloads.sh       only these rows: throughput, latency, instructions, queues or transactions
 #   THALWEG=PATH benches/workloads.sh       this binary instead of a new release build
 #   RECORDS=20000 ROUND_MS=200 ROUNDS=1 benches/workloads.sh    less of everything: to see whether it works
 set -euo pipefail
@@ -10,7 +10,7 @@ cd "$(dirname "$0")/.."
 source benches/shared/run.sh
 
 require_numbers RECORDS ROUND_MS
-select_rows 'throughput latency queues transactions'
+select_rows 'throughput latency instructions queues transactions'
 # The records of 1 KiB in a round of throughput.
 records=${RECORDS:-1000000} round_ms=${ROUND_MS:-1500}
 short=(--warm-up "$((round_ms / 3))ms" --duration "${round_ms}ms")
@@ -53,6 +53,16 @@ row_latency() {
     latency "one record at a time, \`replicated\`" produce --one-at-a-time --durability replicated
     latency "from producer to consumer, \`replicated\`" end-to-end --durability replicated
     latency "20 MB/s of 1 KiB, \`replicated\`" produce --rate 19531 --linger 0ms --partitions 1 --durability replicated --no-control
+}
+
+row_instructions() {
+    if [ "$(uname -m)" != x86_64 ]; then
+        remark "The instructions were not counted, because that needs x86-64."
+        return
+    fi
+    table figure result
+    note "the broker's instructions for one write of 1 KiB, \`replicated\`" \
+        "$(THALWEG=$thalweg TMPDIR=$work python3 -B benches/scale/instructions.py)"
 }
 
 row_queues() {
