@@ -9,10 +9,11 @@
 #   ROWS='flushed' benches/peers.sh    the rows whose names match
 #   ROWS=production benches/peers.sh   latency and cost of a record with 1,000 partitions; see peers/production.sh
 #   ROWS=queues benches/peers.sh       workers that share the backlog of a queue
+#   ROWS='older' benches/peers.sh      first passes over records that are older than a minute; see peers/old-records.sh
 #   THALWEG=PATH benches/peers.sh      this binary instead of a new release build
 #   RECORDS=20000 ROUND_MS=300 AGE_SECONDS=1 WARM_UPS_MAX=1 benches/peers.sh    less of everything: to see whether it works
 #
-# All rows take about 40 minutes, in which nothing else should run on the machine, and 10 GB of disk.
+# All rows take about 40 minutes, in which nothing else should run on the machine, and 12 GB of disk.
 #
 # The same on both sides: record and batch bytes, partitions, acks=all, durability, and one client on the brokers' cores.
 # With three brokers a partition has a replica on each, and needs two of them for an answer. The brokers of both sides stay
@@ -36,6 +37,7 @@
 #
 # peers/rounds.sh says when brokers count as warm, and when a rate counts as sustained.
 # The figures of every round, also of the warm-up, are left in target/bench-peers/rounds.txt.
+# For a profile of only the measured parts of librdkafka's rounds, see MEASURED_PARTS in peers/client.h.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 source benches/shared/run.sh
@@ -47,6 +49,7 @@ source benches/peers/nats-broker.sh
 source benches/peers/sides.sh
 source benches/peers/clients.sh
 source benches/peers/rounds.sh
+source benches/peers/old-records.sh
 source benches/peers/table.sh
 source benches/peers/production.sh
 
@@ -65,6 +68,7 @@ deadline_seconds=${DEADLINE_SECONDS:-$((240 + round_ms / 100))}
 
 # client | kind | name | record bytes | records, or records a second | batch bytes | flushed? | partitions
 # Rows of a queue go on with: workers | records in a fetch
+# Rows of a first pass, which are of the kinds `fresh` and `old`, go on with: groups
 # Rows with the client `own` run only with CLIENTS=own. In rows that are flushed by `ours`, the peer keeps its default.
 one_broker=(
     "c|produce|produce 1 KiB, batches of 256 KB|1024|$records|262144|no|4"
@@ -75,6 +79,7 @@ one_broker=(
     "java|produce|Java producer with its defaults, 1 KiB|1024|$((records / 2))|default|no|4"
     "c|consume|consume 1 KiB|1024|$((records * 2 / 3))|1000000|no|4"
     "c|consume|consume 100 B|100|$((records * 4 / 3))|1000000|no|4"
+    "c|fresh|consume 1 KiB, four groups|1024|$((records / 3))|1000000|no|4|4"
     "c|ack|one record at a time, until its answer|1024|0|0|no|1"
     "own|ack|one record at a time, until its answer, flushed|1024|0|0|yes|1"
     "c|read|one record at a time, until its consumer has it|1024|0|0|no|1"
@@ -84,8 +89,9 @@ one_broker=(
     "java|transact|transactions of ten records, Java|100|10|0|ours|2"
     "c|queue|queues: 8 workers, 500 records in a fetch|1024|$((records / 3))|0|ours|3|8|500"
     "c|queue|queues: 100 workers, one record in a fetch and in a batch|1024|$((records / 15))|0|ours|3|100|1"
-    # This row keeps its topic, so it must be the last.
-    "c|reread|consume 1 KiB, older than a minute|1024|$((records * 2 / 3))|1000000|no|4"
+    # These rows keep their topics and share their warm-up, so they must be the last.
+    "c|old|consume 1 KiB, older than a minute, first pass|1024|$((records * 2 / 3))|1000000|no|4|1"
+    "c|old|consume 1 KiB, older than a minute, four groups|1024|$((records / 3))|1000000|no|4|4"
 )
 three_brokers=(
     "c|produce|three brokers: produce 1 KiB, batches of 1 MB|1024|$((records / 3))|1000000|no|4"
@@ -100,8 +106,9 @@ three_brokers=(
 # select_row <row>: sets the variables of the row, and tells whether the row is asked for and suits the peer and the clients.
 select_row() {
     IFS='|' read -r client kind name size count batch flushed partitions workers fetch <<<"$1"
+    groups=$workers
     [[ $name =~ ${ROWS:-.} ]] || return
-    case $clients/$client/$kind in same/own/* | own/java/* | own/*/transact | own/*/reread) return 1 ;; esac
+    case $clients/$client/$kind in same/own/* | own/java/* | own/*/transact | own/*/fresh | own/*/old) return 1 ;; esac
     case $peer/$batch/$partitions in nats/16384/* | nats/*/1000) return 1 ;; esac
     [ "$peer/$clients/$kind" != kafka/own/queue ] || return
     [[ -z ${TLS:-} || $client = c ]]

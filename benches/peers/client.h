@@ -87,8 +87,20 @@ static struct usage usage(void) {
 
 static double rate_since(struct usage before, long records) { return records * 1e9 / (now() - before.started); }
 
+// Appends the start and the end of the measured part, and the brokers' ids, to the file that MEASURED_PARTS names. The times are
+// nanoseconds of the monotonic clock, so they select the samples of `perf record --clockid monotonic`.
+static void log_measured_part(long started, long ended) {
+    const char *path = getenv("MEASURED_PARTS");
+    if (!path)
+        return;
+    FILE *file = fopen(path, "a");
+    if (!file || fprintf(file, "%ld %ld %s\n", started, ended, setting("pids")) < 0 || fclose(file))
+        fail("cannot append to %s", path);
+}
+
 static void print_work(struct usage before, double rate, long records) {
     struct usage after = usage();
+    log_measured_part(before.started, after.started);
     printf("%.1f %ld %.6f %.6f", rate, records, after.broker - before.broker, after.client - before.client);
 }
 

@@ -4,22 +4,24 @@
 #
 #   <records a second> <records> <brokers' CPU seconds> <client's CPU seconds> [<p50> <p99> <p99.9 in microseconds>]
 #
-# The workload `transact` counts transactions instead of records. The rounds of `reread` share one topic.
+# The workload `transact` counts transactions instead of records. With several groups, each delivery counts as a record.
 
 # shellcheck shell=bash disable=SC2034,SC2154 # the files of peers.sh share its variables
 
 build_java_client() { javac -nowarn -proc:none -cp "$kafka_jars/*" -d "$work/classes" benches/peers/Workload.java; }
 
 build_c_clients() {
-    local program libraries=()
+    local program library libraries=()
     if [ -n "${TLS:-}" ]; then
-        librdkafka+=-tls libraries=(-lssl -lcrypto)
+        librdkafka+=-tls
         build_librdkafka "$librdkafka" --enable-ssl --disable-zstd
     else
         build_librdkafka "$librdkafka"
     fi
-    # librdkafka uses zstd if its headers were installed when it was built.
-    if grep -q -e -lzstd "$librdkafka/Makefile.config"; then libraries+=(-lzstd); fi
+    # The libraries depend on the options, and on the headers that were installed when librdkafka was built.
+    for library in -lzstd -lssl -lcrypto; do
+        if grep -q -e "$library" "$librdkafka/Makefile.config"; then libraries+=("$library"); fi
+    done
     for program in workload production; do
         cc -O2 "-I$librdkafka/src" -o "$work/$program" "benches/peers/$program.c" "$librdkafka/src/librdkafka.a" \
             "${libraries[@]}" -lm -lz -ldl -lpthread -lrt
@@ -34,7 +36,7 @@ within_deadline() { timeout --foreground --kill-after 10 "$deadline_seconds" "$@
 drive() {
     local settings=("$kind" "size=$size" "records=$count" "rate=$count" "batch=$batch" "flushed=$(flushes "$1")"
         "partitions=$partitions" "workers=$workers" "fetch=$fetch" "millis=$round_ms" "address=${address_of[$1]}"
-        "pids=${pids_of[$1]}")
+        "pids=${pids_of[$1]}" "topic=${topic:-bench}" "groups=$groups")
     case $clients/${product_of[$1]}/$client in
         own/thalweg/*) if [ "$kind" = queue ]; then thalweg_workers "$1"; else thalweg_client "$1"; fi ;;
         own/nats/*) within_deadline "$nats_programs/workload" "${settings[@]}" ;;

@@ -42,7 +42,7 @@ await_deletion() {
 # Starts each round alike.
 settle() {
     local bytes=$((256 << 20))
-    [[ ! $kind =~ produce|consume|queue ]] || bytes=$((size * count * brokers * 5 / 4))
+    [[ ! $kind =~ produce|consume|fresh|queue ]] || bytes=$((size * count * brokers * 5 / 4))
     warm_memory "$bytes"
 }
 
@@ -60,7 +60,6 @@ run_round() {
     awk -v side="$1" -v size="$size" '
         NF == 4 { printf "  %s: %.0f MB/s, %.0f records/s\n", side, $1 * size / 1e6, $1 }
         NF > 4 { printf "  %s: %.0f records/s, p50 %.0f µs, p99 %.0f µs\n", side, $1, $5, $6 }' <<<"$figures"
-    [ "$kind" != reread ] || return 0
     await_deletion "$1" || fail_side "$1" "round $2: the logs of the deleted topic were still there after two minutes"
 }
 
@@ -108,19 +107,12 @@ all_sustain() {
     done
 }
 
-# Writes the records that all rounds of the row read. After a minute, Thalweg verifies them in every read.
-age_records() {
-    local side seconds=${AGE_SECONDS:-65}
-    for side in "${sides[@]}"; do
-        has_failed "$side" || kind=fill drive "$side" >/dev/null 2>"$work/client.txt" || fail_client "$side" "writing the records" $?
-    done
-    echo "  the records age for $seconds s"
-    sleep "$seconds"
-}
-
 # Lowers `count` to the rate of the last rounds.
 measure_row() {
-    [ "$kind" != reread ] || age_records
+    if [ "$kind" = old ]; then
+        read_old_records
+        return
+    fi
     run_until_warm
     [ "$kind" = rate ] || return 0
     for _ in $(seq "$halvings_max"); do

@@ -38,7 +38,7 @@ add_row() {
     if has_failed "$peer" && has_failed thalweg; then warm_ups=–; fi
     for round in 3 2 1; do
         case $kind in
-            produce | consume | reread) note_sides MB/s "\$1 * $size / 1e6" "CPU, s/GB" "\$3 / (\$2 * $size / 1e9)" ;;
+            produce | consume | fresh | old) note_sides MB/s "\$1 * $size / 1e6" "CPU, s/GB" "\$3 / (\$2 * $size / 1e9)" ;;
             transact) note_sides "a second" "\$1" "p50, µs" "\$5" ;;
             queue) note_sides records/s "\$1" "CPU, µs a record" "\$3 / \$2 * 1e6" ;;
             *) for side in "${sides[@]}"; do note_latencies "$side"; done ;;

@@ -1,19 +1,20 @@
 // One workload for a broker that speaks Kafka's protocol, with librdkafka, as a single line of figures of the measured part:
 //
-//   workload produce|consume|fill|reread|ack|read|rate|transact|queue <settings, as name=value>
+//   workload produce|consume|fill|fresh|old|ack|read|rate|transact|queue <settings, as name=value>
 //
 // clients.sh describes the line. The topic is created before and deleted after, with a replica on each broker. Each workload
 // first warms up the client and its connections.
 //
-// `fill` and `reread` are the halves of `consume`. They keep the topic, so that its records can age between them.
+// `consume` times the second pass of one reader. `fresh` times the first pass of several groups. `fill` and `old` are the halves
+// of `fresh`; they keep the topic, so that its records can age between them.
 
 #include <stdatomic.h>
 
 #include "client.h"
 
-#define TOPIC "bench"
 #define POLLED_MAX 10000
 
+static const char *topic_name;
 static long warm_up_nanos, measured_nanos;
 
 static rd_kafka_t *batching_producer(void) {
@@ -30,8 +31,8 @@ static rd_kafka_t *eager_producer(void) {
 }
 
 // The client pauses for only 10 ms when its queue is full, instead of a second.
-static rd_kafka_t *consumer(const char *fetch_wait_ms) {
-    return client(RD_KAFKA_CONSUMER, "group.id", TOPIC, "enable.auto.commit", "false", "fetch.message.max.bytes", "4194304",
+static rd_kafka_t *consumer(const char *group_id, const char *fetch_wait_ms) {
+    return client(RD_KAFKA_CONSUMER, "group.id", group_id, "enable.auto.commit", "false", "fetch.message.max.bytes", "4194304",
                   "fetch.max.bytes", "67108864", "receive.message.max.bytes", "100000000", "queued.min.messages", "1000000",
                   "fetch.queue.backoff.ms", "10", "fetch.wait.max.ms", fetch_wait_ms, NULL);
 }
@@ -39,7 +40,7 @@ static rd_kafka_t *consumer(const char *fetch_wait_ms) {
 // produce <due>: waits while the client's queue is full.
 static void produce(rd_kafka_t *producer, int partition, long due) {
     rd_kafka_resp_err_t error;
-    while ((error = rd_kafka_producev(producer, RD_KAFKA_V_TOPIC(TOPIC), RD_KAFKA_V_PARTITION(partition),
+    while ((error = rd_kafka_producev(producer, RD_KAFKA_V_TOPIC(topic_name), RD_KAFKA_V_PARTITION(partition),
                                       RD_KAFKA_V_VALUE(value, size), RD_KAFKA_V_OPAQUE((void *)due), RD_KAFKA_V_END))) {
         if (error != RD_KAFKA_RESP_ERR__QUEUE_FULL)
             fail("cannot produce: %s", rd_kafka_err2str(error));
@@ -55,7 +56,7 @@ static void flush(rd_kafka_t *producer) {
 // Spreads the records evenly. A topic object spares the lookup of the topic's name for each record.
 // Stops after `records` or at the deadline, and returns the number of records that were sent.
 static long send_all(rd_kafka_t *producer, long records, long deadline) {
-    rd_kafka_topic_t *topic = rd_kafka_topic_new(producer, TOPIC, NULL);
+    rd_kafka_topic_t *topic = rd_kafka_topic_new(producer, topic_name, NULL);
     long sent = 0;
     for (; sent < records && (sent % 1000 || now() < deadline); sent++) {
         while (rd_kafka_produce(topic, sent % partitions, 0, value, size, NULL, 0, NULL)) {
@@ -74,7 +75,7 @@ static long send_all(rd_kafka_t *producer, long records, long deadline) {
 static void assign(rd_kafka_t *consumer, int count, int64_t offset) {
     rd_kafka_topic_partition_list_t *all = rd_kafka_topic_partition_list_new(count);
     for (int partition = 0; partition < count; partition++)
-        rd_kafka_topic_partition_list_add(all, TOPIC, partition)->offset = offset;
+        rd_kafka_topic_partition_list_add(all, topic_name, partition)->offset = offset;
     rd_kafka_resp_err_t error = rd_kafka_assign(consumer, all);
     if (error)
         fail("cannot assign: %s", rd_kafka_err2str(error));
@@ -82,7 +83,7 @@ static void assign(rd_kafka_t *consumer, int count, int64_t offset) {
 }
 
 static void read_all(rd_kafka_t *consumer, long records) {
-    static rd_kafka_message_t *polled[POLLED_MAX];
+    rd_kafka_message_t *polled[POLLED_MAX];
     long read = 0;
     assign(consumer, partitions, RD_KAFKA_OFFSET_BEGINNING);
     rd_kafka_queue_t *queue = rd_kafka_queue_get_consumer(consumer);
@@ -120,10 +121,11 @@ static void run_fill(void) {
     rd_kafka_destroy(producer);
 }
 
-static void run_reread(void) {
+static void run_consume(void) {
     long records = number("records");
+    run_fill();
     // The second pass begins only when the last fetch of the first pass has ended.
-    rd_kafka_t *reader = consumer("10");
+    rd_kafka_t *reader = consumer(topic_name, "10");
     read_all(reader, records);
     struct usage before = usage();
     read_all(reader, records);
@@ -131,14 +133,42 @@ static void run_reread(void) {
     rd_kafka_destroy(reader);
 }
 
-static void run_consume(void) {
+static void *read_as_group(void *reader) {
+    read_all(reader, number("records"));
+    return NULL;
+}
+
+// All groups read the whole topic at the same time, and each delivery counts as a record. A group is one consumer that assigns
+// the partitions to itself. It connects beforehand, but reads no record: the broker would remember the verification.
+static void run_first_pass(void) {
+    long groups = number("groups"), deliveries = groups * number("records");
+    rd_kafka_t *readers[groups];
+    pthread_t threads[groups];
+    for (long index = 0; index < groups; index++) {
+        char group_id[32];
+        snprintf(group_id, sizeof(group_id), "readers-%ld", index);
+        readers[index] = consumer(group_id, "10");
+        await_leaders(readers[index], topic_name, partitions);
+    }
+    struct usage before = usage();
+    for (long index = 0; index < groups; index++)
+        if (pthread_create(&threads[index], NULL, read_as_group, readers[index]))
+            fail("cannot start group %ld", index);
+    for (long index = 0; index < groups; index++)
+        pthread_join(threads[index], NULL);
+    print_work(before, rate_since(before, deliveries), deliveries);
+    for (long index = 0; index < groups; index++)
+        rd_kafka_destroy(readers[index]);
+}
+
+static void run_fresh(void) {
     run_fill();
-    run_reread();
+    run_first_pass();
 }
 
 // Sends the next record when the one before is acknowledged, or, if `reads`, when it was read.
 static void run_one_at_a_time(int reads) {
-    rd_kafka_t *producer = eager_producer(), *reader = consumer("500");
+    rd_kafka_t *producer = eager_producer(), *reader = consumer(topic_name, "500");
     assign(reader, 1, RD_KAFKA_OFFSET_BEGINNING);
     struct usage before = {0};
     long started = now(), sent;
@@ -187,7 +217,7 @@ static void transact(rd_kafka_t *producer, long records) {
 // Begins the next transaction when the commit of the previous transaction is acknowledged.
 static void run_transactions(void) {
     long records = number("records"), began;
-    rd_kafka_t *producer = client(RD_KAFKA_PRODUCER, "transactional.id", TOPIC, NULL);
+    rd_kafka_t *producer = client(RD_KAFKA_PRODUCER, "transactional.id", topic_name, NULL);
     require(rd_kafka_init_transactions(producer, 60000));
     // The first transaction waits for the connections; the warm-up begins after it.
     transact(producer, records);
@@ -281,7 +311,7 @@ static rd_kafka_share_t *share_consumer(void) {
     if (!consumer)
         fail("%s", error);
     rd_kafka_topic_partition_list_t *topics = rd_kafka_topic_partition_list_new(1);
-    rd_kafka_topic_partition_list_add(topics, TOPIC, RD_KAFKA_PARTITION_UA);
+    rd_kafka_topic_partition_list_add(topics, topic_name, RD_KAFKA_PARTITION_UA);
     if (rd_kafka_share_subscribe(consumer, topics))
         fail("cannot subscribe");
     rd_kafka_topic_partition_list_destroy(topics);
@@ -361,7 +391,7 @@ static void run_queue(rd_kafka_t *admin, rd_kafka_queue_t *queue) {
 }
 
 static void delete_topic(rd_kafka_t *admin, rd_kafka_queue_t *queue) {
-    rd_kafka_DeleteTopic_t *topic = rd_kafka_DeleteTopic_new(TOPIC);
+    rd_kafka_DeleteTopic_t *topic = rd_kafka_DeleteTopic_new(topic_name);
     rd_kafka_DeleteTopics(admin, &topic, 1, NULL, queue);
     await_topic(queue);
     rd_kafka_DeleteTopic_destroy(topic);
@@ -369,26 +399,29 @@ static void delete_topic(rd_kafka_t *admin, rd_kafka_queue_t *queue) {
 
 int main(int count, char **args) {
     if (count < 2)
-        fail("usage: workload produce|consume|fill|reread|ack|read|rate|transact|queue NAME=VALUE...");
+        fail("usage: workload produce|consume|fill|fresh|old|ack|read|rate|transact|queue NAME=VALUE...");
     prepare(args + 2);
+    topic_name = setting("topic");
     measured_nanos = number("millis") * 1000000L;
     warm_up_nanos = measured_nanos / 4;
 
     rd_kafka_t *admin = client(RD_KAFKA_PRODUCER, "allow.auto.create.topics", "false", NULL);
     rd_kafka_queue_t *queue = rd_kafka_queue_new(admin);
     int fills = !strcmp(args[1], "fill");
-    int rereads = !strcmp(args[1], "reread");
-    if (!rereads)
-        create_topic(admin, queue, TOPIC, partitions);
-    await_leaders(admin, TOPIC, partitions);
+    int reads_old = !strcmp(args[1], "old");
+    if (!reads_old)
+        create_topic(admin, queue, topic_name, partitions);
+    await_leaders(admin, topic_name, partitions);
     if (!strcmp(args[1], "produce"))
         run_produce();
     else if (!strcmp(args[1], "consume"))
         run_consume();
     else if (fills)
         run_fill();
-    else if (rereads)
-        run_reread();
+    else if (!strcmp(args[1], "fresh"))
+        run_fresh();
+    else if (reads_old)
+        run_first_pass();
     else if (!strcmp(args[1], "ack"))
         run_one_at_a_time(0);
     else if (!strcmp(args[1], "read"))
@@ -402,7 +435,7 @@ int main(int count, char **args) {
     else
         fail("unknown workload: %s", args[1]);
     putchar('\n');
-    if (!fills && !rereads)
+    if (!fills && !reads_old)
         delete_topic(admin, queue);
     rd_kafka_queue_destroy(queue);
     rd_kafka_destroy(admin);

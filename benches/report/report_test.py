@@ -91,6 +91,16 @@ class Pages(unittest.TestCase):
                         name = re.sub(": (Kafka|NATS|Thalweg)$", "", row["workload"])
                         self.assertRegex(name, section.settings["ROWS"])
 
+    def test_sections_select_only_rows_of_their_scripts(self) -> None:
+        for section in SECTIONS:
+            rows = section.settings.get("ROWS", "")
+            if section.script == "workloads.sh":
+                for row in rows.split():
+                    self.assertIn(f"\nrow_{row}() {{", source(section))
+            elif rows.startswith("^("):
+                for row in rows[2:-2].split("|"):
+                    self.assertIn(f"|{row}|", source(section))
+
     def test_readme_repeats_cells_of_the_page(self) -> None:
         for name, shown in parts(self.readme).items():
             it = HEADLINES[name]

@@ -39,7 +39,9 @@ QUEUE = "queues: 8 workers, 500 records in a fetch"
 KAFKA_ROWS = [
     *(PRODUCE, "produce 1 KiB, batches of 16 KB", "produce 1 KiB, batches of 1 MB, flushed"),
     *(CONSUME, SINGLE, "transactions of ten records", QUEUE),
-    "consume 1 KiB, older than a minute",
+    "consume 1 KiB, four groups",
+    "consume 1 KiB, older than a minute, first pass",
+    "consume 1 KiB, older than a minute, four groups",
     "three brokers: produce 1 KiB, batches of 1 MB",
 ]
 PRODUCTION = {
@@ -50,11 +52,11 @@ PRODUCTION = {
 
 # In the order of the page.
 SECTIONS = [
-    workloads("broker", "throughput latency", 2),
+    workloads("broker", "throughput latency instructions", 3),
     Section("starts", "starts.sh", 3, trial="PARTITIONS=100 MB=20 IDLE_SECONDS=1"),
     Section("partitions", "partitions.sh", 3, trial="LATENCY_SECONDS=1 PEAK_SECONDS=1"),
     Section("production", "peers.sh", 4, PRODUCTION, "RATES=125 ROUND_MS=500 WARM_UPS_MAX=0"),
-    peer("kafka", 8, KAFKA_ROWS),
+    peer("kafka", 10, KAFKA_ROWS),
     peer("kafka-tls", 2, [PRODUCE, CONSUME], TLS="1"),
     peer("nats", 2, [PRODUCE, CONSUME, SINGLE, QUEUE], PEER="nats"),
     workloads("queues", "queues", 1),
