@@ -22,9 +22,11 @@ pub struct Record<'a> {
     pub(crate) headers: Vec<(&'a str, Option<&'a [u8]>)>,
 }
 
+#[expect(clippy::inline_always, reason = "each call would copy the whole record")]
 impl<'a> Record<'a> {
     /// An empty record for `topic`, without key, value and headers. In a compacted topic, a record
     /// without a value deletes its key. The timestamp defaults to the time of sending.
+    #[inline(always)]
     pub fn to(topic: &'a (impl AsRef<str> + ?Sized)) -> Self {
         Self {
             topic: topic.as_ref(),
@@ -38,12 +40,14 @@ impl<'a> Record<'a> {
 
     /// Sets the key. Records with the same key go to the same partition (murmur2, as in Kafka's
     /// Java client).
+    #[inline(always)]
     pub fn key(mut self, key: &'a (impl AsRef<[u8]> + ?Sized)) -> Self {
         self.key = Some(key.as_ref());
         self
     }
 
     /// Sets the value.
+    #[inline(always)]
     pub fn value(mut self, value: &'a (impl AsRef<[u8]> + ?Sized)) -> Self {
         self.value = Some(value.as_ref());
         self
@@ -62,12 +66,14 @@ impl<'a> Record<'a> {
     }
 
     /// Sets the time of the event: a `SystemTime`, or milliseconds since 1970 (UTC).
+    #[inline(always)]
     pub fn timestamp(mut self, timestamp: impl Into<TimestampMs>) -> Self {
         self.timestamp = Some(timestamp.into());
         self
     }
 
     /// Sets the partition, regardless of the key.
+    #[inline(always)]
     pub fn partition(mut self, partition: impl Into<Partition>) -> Self {
         self.partition = Some(partition.into().0);
         self
@@ -79,12 +85,14 @@ impl<'a> Record<'a> {
 pub struct Partition(pub(crate) PartitionIndex);
 
 impl From<i32> for Partition {
+    #[inline]
     fn from(number: i32) -> Self {
         Self(PartitionIndex::new(number))
     }
 }
 
 impl From<PartitionIndex> for Partition {
+    #[inline]
     fn from(partition: PartitionIndex) -> Self {
         Self(partition)
     }

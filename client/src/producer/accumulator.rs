@@ -224,34 +224,38 @@ impl Accumulator {
         let mut name = "";
         let mut topic = None;
         let mut locked: Option<Locked<'_>> = None;
-        for record in records {
+        loop {
+            // Borrow the record: a move would copy all its fields.
+            let next = records.next();
+            let Some(record) = &next else {
+                return Ok(None);
+            };
             // Records usually borrow the same text, which saves comparing names.
             if !std::ptr::eq(name, record.topic) {
                 name = record.topic;
                 topic = topics.get(name);
             }
             let Some(buffers) = topic else {
-                return Ok(Some(record));
+                return Ok(next);
             };
-            let bytes = self.check(buffers, &record)?;
-            let target = buffers.target(&record);
+            let bytes = self.check(buffers, record)?;
+            let target = buffers.target(record);
             if !locked.as_ref().is_some_and(|locked| self.stays(locked, buffers, target, bytes)) {
                 // Unlock first: the next partition may be the same.
                 drop(locked.take());
                 locked = self.lock_target(buffers, target, bytes)?;
             }
             let Some(Locked { buffer, batches, .. }) = &mut locked else {
-                return Ok(Some(record));
+                return Ok(next);
             };
             let timestamp = record.timestamp.unwrap_or_else(|| timestamps.take(wall_clock));
-            if self.append_to(buffer, batches, &record, bytes, timestamp).is_err() {
-                return Ok(Some(record));
+            if self.append_to(buffer, batches, record, bytes, timestamp).is_err() {
+                return Ok(next);
             }
             if let Some((outcome, delta)) = batches.last_record() {
                 receipts.add(outcome, delta);
             }
         }
-        Ok(None)
     }
 
     /// Whether a record of `bytes` for this topic and target goes to the locked partition.

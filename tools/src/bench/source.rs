@@ -77,10 +77,12 @@ impl Source {
         let Self { topic, cursor, partitions, .. } = self;
         let topic: &str = topic;
         cursor.values().take(count).map(move |value| {
+            // Choose first: a record that exists during a call is copied afterwards.
+            let partition = partitions.as_mut().map(RoundRobin::next);
             let record = Record::to(topic).value(value);
-            match partitions {
+            match partition {
                 None => record,
-                Some(partitions) => record.partition(partitions.next()),
+                Some(partition) => record.partition(partition),
             }
         })
     }
