@@ -1,5 +1,6 @@
 //! The two directions of a stream.
 
+use std::future::poll_fn;
 use std::io::{self, IoSlice};
 use std::net::Shutdown;
 use std::pin::Pin;
@@ -33,7 +34,10 @@ impl ReadHalf<'_> {
         if self.records.is_some_and(|records| locked(records).has_input()) {
             return Ok(());
         }
-        self.socket.readable().await
+        // The socket has a single reader, so its slot for a waker will do. `readable` of Tokio
+        // would enter and leave a list of waiters each time.
+        let socket: &TcpStream = (*self.socket).as_ref();
+        poll_fn(|context| socket.poll_read_ready(context)).await
     }
 }
 
