@@ -107,6 +107,9 @@ impl Partition {
     /// Refuses writes during the first attempts of a repair, if the state of the producers lacks
     /// damaged batches or an epoch is disputed. The retry of such a batch would be stored twice.
     pub(super) fn check_state_is_whole(&self) -> Result<(), PartitionError> {
+        if !self.is_damaged() {
+            return Ok(());
+        }
         let disputed = self.reader.disputed_batches().into_iter().map(|batch| batch.base_offset);
         let mut awaited = self.skipped_until_repair().into_iter().chain(disputed);
         let holds = |offset: &Offset| self.may_repair_at(*offset) && !self.repair_state.is_late();
