@@ -246,21 +246,22 @@ impl Appending {
         queue: Option<&AppendQueue>,
     ) -> Option<Slow> {
         while let Some(item) = self.left.next() {
-            let mut survey = None;
-            let checked: Result<_, Failure> = SCRATCH.with_borrow_mut(|scratch| {
-                let partition = services.table.get(item.partition)?;
-                super::refuse_internal(services, &partition, "written to")?;
-                refuse_doubted(&services.table, item.partition)?;
-                survey = survey_for(&partition);
-                let now = services.clock.wall();
-                let check =
-                    partition.check_briefly(&item.records, now, scratch, survey.as_mut())?;
-                Ok((partition, check))
-            });
-            let (partition, check) = match checked {
-                Ok(checked) => checked,
+            let partition = match writable_partition(services, item.partition) {
+                Ok(partition) => partition,
                 Err(failure) => {
                     self.refuse(item.partition, failure);
+                    continue;
+                }
+            };
+            let mut survey = survey_for(&partition);
+            let now = services.clock.wall();
+            let checked = SCRATCH.with_borrow_mut(|scratch| {
+                partition.check_briefly(&item.records, now, scratch, survey.as_mut())
+            });
+            let check = match checked {
+                Ok(check) => check,
+                Err(error) => {
+                    self.refuse(item.partition, error.into());
                     continue;
                 }
             };
@@ -271,7 +272,7 @@ impl Appending {
             let BriefCheck::Valid(header) = check else {
                 return Some(Slow { partition, leader_epoch, check: SlowCheck::Validate(records) });
             };
-            let surveyed = Surveyed { batch: CheckedBatch::new(header, records), survey };
+            let surveyed = Surveyed::new(CheckedBatch::new(header, records), survey);
             let validator = &services.validator;
             let batch = match self.validation.admit(validator, &self.rights, &partition, surveyed) {
                 Ok(Admission::Passed(batch)) => batch,
@@ -530,6 +531,14 @@ impl Appending {
     }
 }
 
+/// The partition, unless clients must not write to it here.
+fn writable_partition(services: &Services, at: TopicPartition) -> Result<Arc<Partition>, Failure> {
+    let partition = services.table.get(at)?;
+    super::refuse_internal(services, &partition, "written to")?;
+    refuse_doubted(&services.table, at)?;
+    Ok(partition)
+}
+
 /// Checks a batch on another thread, unless only its schemas are left to check.
 async fn check_slowly(
     services: &Services,
@@ -541,7 +550,7 @@ async fn check_slowly(
         SlowCheck::Schemas(surveyed) => return Ok(*surveyed),
         SlowCheck::Compare(repetition) => {
             let batch = services.decompressor.compare(partition, *repetition).await?;
-            return Ok(Surveyed { batch, survey: None });
+            return Ok(Surveyed::new(batch, None));
         }
     };
     let now = services.clock.wall();
@@ -549,8 +558,8 @@ async fn check_slowly(
     if let Some(codec) = partition.codec_for(&records) {
         let (batch, survey) =
             services.recompression.run(partition, &records, codec, now, survey).await?;
-        return Ok(Surveyed { batch, survey });
+        return Ok(Surveyed::new(batch, survey));
     }
     let (header, survey) = services.decompressor.check(partition, &records, now, survey).await?;
-    Ok(Surveyed { batch: CheckedBatch::new(header, records), survey })
+    Ok(Surveyed::new(CheckedBatch::new(header, records), survey))
 }

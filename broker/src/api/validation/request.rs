@@ -17,8 +17,15 @@ use crate::partition::Partition;
 
 /// A well-formed batch, with the schemas that it names if its topic is validated.
 pub(in crate::api) struct Surveyed {
-    pub(in crate::api) batch: CheckedBatch,
-    pub(in crate::api) survey: Option<Survey>,
+    batch: CheckedBatch,
+    /// Boxed, so that the batches of other topics do not move its size around.
+    survey: Option<Box<Survey>>,
+}
+
+impl Surveyed {
+    pub(in crate::api) fn new(batch: CheckedBatch, survey: Option<Survey>) -> Self {
+        Self { batch, survey: survey.map(Box::new) }
+    }
 }
 
 pub(in crate::api) enum Admission {
@@ -58,7 +65,7 @@ impl RequestValidation {
             let arrival = self.arrival.expect("the verdict has set the arrival");
             let partition = Arc::clone(partition);
             let rights = Arc::clone(rights);
-            validator.count(Counted { partition, rights, survey, arrival }, &verdict);
+            validator.count(Counted { partition, rights, survey: *survey, arrival }, &verdict);
             return Ok(Admission::Passed(batch));
         }
         if verdict.fault().is_none() && !self.patience.is_zero() && !validator.is_in_outage() {

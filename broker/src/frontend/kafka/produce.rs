@@ -30,7 +30,8 @@ impl Translate for ProduceRequest {
     fn translate(self, context: &RequestContext<'_, Self>) -> IncomingRequest {
         let mut asked =
             RequestedPartitions::new(context, Operation::Write).hiding_internal_topics();
-        let mut items = Vec::new();
+        let batch_count = self.topic_data.iter().map(|topic| topic.partition_data.len()).sum();
+        let mut items = Vec::with_capacity(batch_count);
         // The places of partitions with no batch, several, or a transactional one without a
         // transactional id.
         let mut unusable = Vec::new();

@@ -30,7 +30,8 @@ impl Translate for native::ProduceRequest {
             native::Acks::Leader => produce::Acks::Leader,
             native::Acks::All => produce::Acks::All,
         };
-        let mut items = Vec::new();
+        let batch_count = self.topics.iter().map(|topic| topic.partitions.len()).sum();
+        let mut items = Vec::with_capacity(batch_count);
         for topic in self.topics {
             items.extend(topic.partitions.into_iter().map(|partition| produce::Item {
                 partition: TopicPartition::new(topic.topic, partition.partition),
