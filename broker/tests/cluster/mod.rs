@@ -23,6 +23,7 @@ mod queues;
 mod quorum;
 mod recovery;
 mod removal;
+mod sendfile;
 mod slow;
 mod transactions;
 mod upgrade;

@@ -9,11 +9,11 @@ use thalweg_broker::base::ByteSize;
 use thalweg_client::Offset;
 use thalweg_harness::raw::{Connection, greeting};
 use thalweg_harness::until_async;
-use thalweg_storage::fs::{FileSystem, OsFileSystem};
 use thalweg_test::internal::one_broker::{Fixture, create, numbered, publish, read, values};
 use tokio::io::AsyncReadExt;
 
 use crate::one_broker::bad_input::long_poll;
+use crate::support::sendfile::{SENDFILE_BYTES, can_send, large_value};
 use crate::support::trash::{put_into_trash, restore};
 
 /// The response of `/metrics`.
@@ -234,20 +234,17 @@ async fn bytes_and_connections_are_counted_exactly() {
 
 #[tokio::test]
 async fn only_large_slices_go_by_sendfile() {
-    const SENDFILE: &str = "thalweg_sendfile_bytes_total";
     let fixture = Fixture::start();
     let client = fixture.client();
     let producer = client.producer().build().await.unwrap();
     create(&client, "small", 1, &[]).await;
     publish(&producer, "small", 0, &numbered("value", 500)).await;
     read(&client, "small", 500).await;
-    assert_eq!(Shown::now(&fixture).await.get(SENDFILE), 0.0);
+    assert_eq!(Shown::now(&fixture).await.get(SENDFILE_BYTES), 0.0);
 
     // Several partitions, so that slices and headers alternate in a response.
     create(&client, "large", 3, &[]).await;
-    let mut random = fastrand::Rng::with_seed(1);
-    let letters = |_| std::iter::repeat_with(|| random.alphanumeric()).take(300_000).collect();
-    let mut sent: Vec<String> = (0..6).map(letters).collect();
+    let mut sent: Vec<String> = (0..6).map(large_value).collect();
     for (partition, pair) in (0..).zip(sent.chunks(2)) {
         publish(&producer, "large", partition, pair).await;
     }
@@ -256,11 +253,9 @@ async fn only_large_slices_go_by_sendfile() {
     sent.sort_unstable();
     assert!(received == sent, "the records have changed");
 
-    let folder = tempfile::tempdir().unwrap();
-    let file = OsFileSystem.create(&folder.path().join("probe")).unwrap();
-    let can_send = file.map(1).unwrap().can_send();
+    let can_send = can_send();
     until_async("the file system decides on sendfile", async || {
-        let bytes = Shown::now(&fixture).await.get(SENDFILE);
+        let bytes = Shown::now(&fixture).await.get(SENDFILE_BYTES);
         if (bytes > 0.0) == can_send { Ok(()) } else { Err(bytes) }
     })
     .await;

@@ -3,4 +3,5 @@
 pub mod copier;
 pub mod metadata;
 pub mod schemas;
+pub mod sendfile;
 pub mod trash;
