@@ -100,7 +100,7 @@ impl Recovery<'_> {
     }
 
     /// The kept batches above the recovery point, if their rewrite can wait for the first sync:
-    /// they end the log, and their segment has no damage.
+    /// they end the log, some of them are unsynced, and their segment has no damage.
     fn tail_to_inherit(
         &self,
         at: &Progress<'_>,
@@ -112,8 +112,10 @@ impl Recovery<'_> {
         let tail = InheritedTail { base_offset, position: first.position, end: stopped.position };
         let is_whole =
             stopped.decision == Decision::Finish && !at.has_gap && !at.file.has_bad_pages();
+        // A partition requests a sync only if its log ends above its synced end.
+        let will_be_synced = self.point() < stopped.expected;
         let saves_time = !syncs.are_shared() || tail.end - tail.position >= INHERITED_BYTES_MIN;
-        (is_whole && saves_time).then_some(tail)
+        (is_whole && will_be_synced && saves_time).then_some(tail)
     }
 
     /// Adds the kept batches above the recovery point to the segment's list of checksums. A start

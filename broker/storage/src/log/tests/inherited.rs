@@ -61,6 +61,17 @@ fn only_a_kill_of_a_replicated_log_leaves_a_tail() {
     }
 }
 
+/// A checkpoint stores the recovery points before the synced ends, and a sync may end in between.
+#[test]
+fn tail_below_the_synced_end_is_not_inherited() {
+    let mut it = with_tail(TailRewrite::Late);
+    let synced_end = it.reader().sync().unwrap();
+    it.dir.write_synced_ends(std::iter::once((partition(), synced_end))).unwrap();
+    assert_eq!(it.dir.recovery_point(partition()), Some(offset(2)), "vacuous: there is no tail");
+    it.restart_by_checkpoints(SimDisk::kill);
+    assert_eq!(it.reader().recovery_point(), offset(6));
+}
+
 #[test]
 fn start_with_inherited_tail_syncs_nothing() {
     let mut it =
