@@ -20,7 +20,7 @@ use super::{
 use crate::cluster::request::RestoreTopic;
 use crate::cluster::{Image, Purge, PurgeReason, Refusal, RestoreOrder, Topic, Trashed};
 use crate::coordinator::{self, Answer, DescribedGroup};
-use crate::replication::measure_trash;
+use crate::replication::{measure_trash, purge_detail};
 
 impl Call for ListTrashRequest {
     type Response = ListTrashResponse;
@@ -41,7 +41,8 @@ impl Call for ListTrashRequest {
 fn list(services: &Services) -> ListTrashResponse {
     let image = services.metadata.image();
     let disks = measure_trash(&services.table, &image);
-    let due: BTreeSet<_> = services.purger.due(false).iter().map(|purge| purge.topic).collect();
+    let purges = services.purger.due_on(&image, &disks, false);
+    let due: BTreeSet<_> = purges.iter().map(|purge| purge.topic).collect();
     let entry = |(topic, trashed): (&Arc<Topic>, &Trashed)| TrashEntry {
         topic: topic.id,
         name: trashed.name.to_string(),
@@ -193,11 +194,11 @@ impl Call for PurgeTopicRequest {
             let Some(trashed) = image.topic(id).and_then(|topic| topic.trashed.clone()) else {
                 return Ok(Err(Refusal::NotInTrash { id }.into()));
             };
-            let detail = format!("purge the topic from the trash (id={id}, reason=request)");
-            let resource = Resource::Topic(trashed.name.as_str());
-            let intent = Intent::new(Operation::Delete, resource, detail);
+            let purge = Purge { topic: id, trashed, reason: PurgeReason::Request };
+            let resource = Resource::Topic(purge.trashed.name.as_str());
+            let intent = Intent::new(Operation::Delete, resource, purge_detail(&purge));
             let mut audited = AuditedChanges::begin(&context, false, [intent]);
-            let purges = [Purge { topic: id, trashed, reason: PurgeReason::Request }];
+            let purges = [purge];
             let results = audited.check(services.purger.purge(&purges, context.timeout).await)?;
             audited.conclude(results.iter().map(|result| Effect::of(result, |()| Effect::Stored)));
             wait_for_image(&services, services.table.watch_logs_settled(), deadline).await;

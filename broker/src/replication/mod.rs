@@ -69,8 +69,8 @@ pub use messages::{
 };
 pub(crate) use placement::MetadataPlacement;
 pub use repairs::uncompacted;
-pub(crate) use trash::Purger;
 pub use trash::measure_trash;
+pub(crate) use trash::{Purger, purge_detail};
 pub use usage::measure_usage;
 pub(crate) use usage::{sync_median, usable_bytes};
 pub(crate) use witnesses::Witnesses;

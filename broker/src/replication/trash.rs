@@ -49,6 +49,11 @@ pub fn measure_trash(table: &Table, image: &Image) -> Vec<TrashOnDisk> {
     table.directories().iter().filter_map(|directory| measure(directory.dir())).collect()
 }
 
+/// The text of a purge in the audit log.
+pub(crate) fn purge_detail(purge: &Purge) -> String {
+    format!("purge the topic from the trash (id={}, reason={})", purge.topic, purge.reason.name())
+}
+
 /// Carries out purges, and records each in the log and the metrics.
 #[derive(Clone)]
 pub(crate) struct Purger {
@@ -104,18 +109,24 @@ impl Purger {
     }
 
     /// The purges that this broker would request now.
-    pub(crate) fn due(&self, is_controller: bool) -> Vec<Purge> {
+    fn due(&self, is_controller: bool) -> Vec<Purge> {
         let image = self.metadata.image();
         if !image.has_trash() {
             return Vec::new();
         }
-        let facts = PurgeFacts {
-            is_controller,
-            expiry_time: self.clock.expiry_time(),
-            rules: &self.rules,
-            disks: &measure_trash(&self.table, &image),
-        };
-        due_purges(&image, &facts)
+        self.due_on(&image, &measure_trash(&self.table, &image), is_controller)
+    }
+
+    /// The purges that this broker would request after this result of [`measure_trash`].
+    pub(crate) fn due_on(
+        &self,
+        image: &Image,
+        disks: &[TrashOnDisk],
+        is_controller: bool,
+    ) -> Vec<Purge> {
+        let expiry_time = self.clock.expiry_time();
+        let facts = PurgeFacts { is_controller, expiry_time, rules: &self.rules, disks };
+        due_purges(image, &facts)
     }
 
     /// Waits until the files of deleted topics are gone, and measures the free space again.
@@ -161,11 +172,7 @@ impl Purger {
     }
 
     fn audit_purge(&self, purge: &Purge) {
-        let detail = format!(
-            "purge the topic from the trash (id={}, reason={})",
-            purge.topic,
-            purge.reason.name()
-        );
+        let detail = purge_detail(purge);
         self.audit.record(&AuditEvent {
             request: "purge_topic",
             operation: Operation::Delete.name(),
