@@ -51,7 +51,7 @@ impl<'a, S: Sink> Run<'a, S> {
         progress: Progress,
     ) -> Self {
         let copy_check = CopyCheck::new(client, shape, rules);
-        let suggestion = Suggestion::new(client);
+        let suggestion = Suggestion::new(client, rules);
         let waiting = VecDeque::new();
         let counts = Counts::default();
         Self { shape, rules, copy_check, suggestion, input, sink, waiting, counts, progress }

@@ -1,12 +1,12 @@
 //! Suggests the topic's subject if a line is published without a schema.
 //!
 //! The registry is asked once, at the first such line and in the background, so that no record
-//! waits for it.
+//! waits for it. A line that the topic refuses gets no suggestion, because the refusal has a hint.
 
 use std::time::Duration;
 
 use thalweg_client::Client;
-use thalweg_operations::publish::{Draft, PlainParts, Shape};
+use thalweg_operations::publish::{Draft, PlainParts, Shape, TopicRules};
 use thalweg_operations::schemas::subjects_of_topic;
 use thalweg_schemas::Registry;
 use tokio::task::JoinHandle;
@@ -20,12 +20,13 @@ const LOOKUP_MAX: Duration = Duration::from_millis(500);
 pub(super) struct Suggestion {
     /// Taken at the first line without a schema.
     registry: Option<Registry>,
+    rules: TopicRules,
     lookup: Option<JoinHandle<Option<String>>>,
 }
 
 impl Suggestion {
-    pub(super) fn new(client: &Client) -> Self {
-        Self { registry: Some(Registry::of_cluster(client.admin())), lookup: None }
+    pub(super) fn new(client: &Client, rules: TopicRules) -> Self {
+        Self { registry: Some(Registry::of_cluster(client.admin())), rules, lookup: None }
     }
 
     /// Begins the lookup if this is the first record without a schema. `line` names the record.
@@ -37,6 +38,7 @@ impl Suggestion {
     ) {
         if self.registry.is_some()
             && let Some(plain) = PlainParts::of(shape, draft)
+            && !self.rules.refuses(plain)
             && let Some(registry) = self.registry.take()
         {
             self.lookup = Some(spawn(look_up(registry, shape.topic.clone(), plain, line())));

@@ -12,6 +12,7 @@ use thalweg_protocol::codec::varint;
 use super::body::Body;
 use super::draft::Draft;
 use super::json;
+use super::plain::PlainParts;
 use super::shape::{Format, Shape};
 use crate::{Failure, FailureKind, values};
 
@@ -59,6 +60,7 @@ pub struct TopicRules {
     pub(super) may_have_keys: bool,
     /// `None` if records are not deleted by age.
     retention: Option<Duration>,
+    refused_parts: PlainParts,
 }
 
 impl TopicRules {
@@ -79,7 +81,13 @@ impl TopicRules {
                 .ok()
                 .filter(|_| setting(topic, "cleanup.policy").contains("delete"))
                 .map(Duration::from_millis),
+            refused_parts: PlainParts::refused_by(topic),
         }
+    }
+
+    /// Whether the topic's validation refuses a record whose `parts` name no schema.
+    pub const fn refuses(&self, parts: PlainParts) -> bool {
+        self.refused_parts.overlaps(parts)
     }
 
     /// A warning if retention may delete the records before they are due.

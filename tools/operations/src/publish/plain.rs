@@ -1,9 +1,11 @@
 //! Notices a key or value without a schema on its way into a topic that has a subject for it.
 
+use thalweg_client::DescribedTopic;
 use thalweg_schemas::{KEY_SCHEMA_HEADER, VALUE_SCHEMA_HEADER, schema_id};
 
 use super::draft::Draft;
 use super::shape::Shape;
+use crate::topics::Demands;
 
 /// The parts of a record that are present, and name no schema.
 #[derive(Clone, Copy, Debug)]
@@ -31,6 +33,19 @@ impl PlainParts {
         let key = is_plain(draft.key.as_deref(), KEY_SCHEMA_HEADER);
         let value = is_plain(draft.value.as_deref(), VALUE_SCHEMA_HEADER);
         (key || value).then_some(Self { key, value })
+    }
+
+    /// The parts that the topic refuses if they name no schema.
+    pub(super) fn refused_by(topic: &DescribedTopic) -> Self {
+        let demands = Demands::of(topic).filter(|demands| demands.rejects);
+        Self {
+            key: demands.as_ref().is_some_and(|demands| demands.key_subjects.is_some()),
+            value: demands.is_some_and(|demands| demands.value_subjects.is_some()),
+        }
+    }
+
+    pub(super) const fn overlaps(self, other: Self) -> bool {
+        (self.key && other.key) || (self.value && other.value)
     }
 
     /// Chooses among the `subjects` of the record's topic. The value comes first.

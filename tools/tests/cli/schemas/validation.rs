@@ -75,6 +75,21 @@ fn refusal_names_the_invalid_line() {
     assert_eq!(reply.json()["failed"][0]["invalid_line"], 4);
 }
 
+#[test]
+fn refused_line_gets_one_hint() {
+    let site = validating();
+    let refused = site.run_with("produce orders", "plain").failed(1, &[NO_ID]).stderr;
+    assert_eq!(refused.matches("hint:").count(), 1, "{refused}");
+    assert!(!refused.contains("consumers may fail"), "{refused}");
+
+    site.run("topic alter orders -c schema.validation.action=count").good();
+    // The command does not wait for a slow registry.
+    until_blocking("a stored line gets the suggestion", || {
+        let stderr = site.run_with("produce orders", "plain").good().stderr;
+        stderr.contains("`--value-schema orders-value`").then_some(()).ok_or(stderr)
+    });
+}
+
 /// The refusal arrives while later lines are still being sent, and fails those lines, too.
 #[test]
 fn refused_transaction_names_the_invalid_line() {
