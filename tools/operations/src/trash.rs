@@ -190,3 +190,21 @@ fn displacement_note(topic: &str, displaced: &str) -> String {
 pub async fn purge(admin: &Admin, entry: &TrashEntry) -> Result<(), Failure> {
     Ok(admin.purge_topic(entry.id).await?)
 }
+
+/// The names of the topics in the trash, for a message. `None` if there is no such topic, or the
+/// trash cannot be listed.
+async fn names(admin: &Admin) -> Option<String> {
+    let mut names: Vec<String> = list(admin).await.ok()?.into_iter().map(|it| it.topic).collect();
+    names.dedup();
+    (!names.is_empty()).then(|| values::names(names.into_iter()))
+}
+
+/// A warning before the deletion of a group that shows no offset. Brokers do not tell whether a
+/// group has offsets in the trash.
+pub async fn hidden_offsets_warning(admin: &Admin) -> Option<String> {
+    let names = names(admin).await?;
+    Some(format!(
+        "a group does not show its offsets in deleted topics, but loses them when it is deleted. \
+         First restore the topics that you still need; the trash has {names}"
+    ))
+}

@@ -4,6 +4,7 @@ use clap::Args;
 use clap_complete::ArgValueCandidates;
 use thalweg_operations::failure::Failure;
 use thalweg_operations::groups::{self, OffsetDeletion, QueueSettings, TopicScope};
+use thalweg_operations::trash;
 use thalweg_operations::values::count;
 
 use super::kinds::Kinds;
@@ -50,7 +51,13 @@ impl DeleteArgs {
         if !self.yes {
             // Report a misspelt name before asking for confirmation.
             let details = admin.describe_group_or_queue(&self.group).await?;
-            let mut offsets = count(groups::committed(&details.group).len(), "offset");
+            let shown = groups::committed(&details.group).len();
+            if shown == 0
+                && let Some(warning) = trash::hidden_offsets_warning(&admin).await
+            {
+                console.note(&format!("warning: {warning}"));
+            }
+            let mut offsets = count(shown, "offset");
             if details.hidden_topics > 0 {
                 offsets = format!("{offsets} and {}", hidden_offsets(details.hidden_topics));
             }

@@ -5,6 +5,7 @@ use std::time::Duration;
 use clap::Args;
 use thalweg_operations::failure::Failure;
 use thalweg_operations::groups::{PruneFilter, Pruning, behind};
+use thalweg_operations::trash;
 use thalweg_operations::values::{self, count};
 
 use crate::confirm::ask;
@@ -44,6 +45,11 @@ impl PruneArgs {
             PruneFilter { prefix: self.prefix.unwrap_or_default(), unused_for: self.unused_for };
         let mut pruning = Pruning::plan(&admin, &filter).await?;
         print_plan(&pruning, console)?;
+        if pruning.groups.iter().any(|group| group.offsets == 0)
+            && let Some(warning) = trash::hidden_offsets_warning(&admin).await
+        {
+            console.note(&format!("warning: {warning}"));
+        }
         let groups = count(pruning.groups.len(), "group");
         if pruning.groups.is_empty() {
             console.note("there is no group to delete");

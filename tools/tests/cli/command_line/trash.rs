@@ -1,7 +1,7 @@
 //! Deleted topics are listed, restored and purged, and a deletion says whether it can be undone.
 
 use serde_json::{Value, json};
-use thalweg_harness::{Broker, Ran};
+use thalweg_harness::{Broker, Ran, until_blocking};
 
 use super::broker;
 use crate::cli::access::Secured;
@@ -46,6 +46,26 @@ fn restored_topic_has_its_records_settings_and_offsets() {
     assert_eq!(run(&broker, "consume orders --group billing --count 1").good().stdout, "3\n");
     assert!(run(&broker, "trash list").good().stderr.contains("the trash is empty"));
     run(&broker, "trash restore orders").failed(1, &["the trash has no topic \"orders\""]);
+}
+
+#[test]
+fn group_that_looks_unused_is_not_deleted_unknowingly() {
+    let (_folder, broker) = broker();
+    create(&broker, "orders", "1\n2\n");
+    run(&broker, "consume orders --group billing --from beginning --count 1").good();
+    run(&broker, "topic delete orders --yes").good();
+    let warning = "the trash has orders";
+    // The coordinator may notice the deletion later.
+    until_blocking("the question has the warning", || {
+        let stderr = run(&broker, "group delete billing").failed(2, &["use --yes"]).stderr;
+        stderr.contains(warning).then_some(()).ok_or(stderr)
+    });
+    let planned = run(&broker, "group prune --unused-for 0 --dry-run").good();
+    assert!(planned.stderr.contains(warning), "{planned:?}");
+
+    run(&broker, "trash restore orders").good();
+    let asked = run(&broker, "group delete billing").failed(2, &["use --yes"]);
+    assert!(!asked.stderr.contains("the trash has"), "{asked:?}");
 }
 
 #[test]

@@ -76,7 +76,7 @@ async fn page(
             details #delete .panel {
                 summary { "Delete the group" }
                 (Confirmation::form(&format!("{href}/delete"), "group", &name, &html! {
-                    p { "This deletes the committed offsets. The group must have no members." }
+                    p { "This deletes the committed offsets, also those in the trash, which are not shown. The group must have no members." }
                     @if is_queue { p { "The settings and the dead letters of the queue stay." } }
                     (CommandLine::new("group delete", &name).markup(&viewer))
                 }))
