@@ -193,7 +193,7 @@ pub async fn purge(admin: &Admin, entry: &TrashEntry) -> Result<(), Failure> {
 
 /// The names of the topics in the trash, for a message. `None` if there is no such topic, or the
 /// trash cannot be listed.
-async fn names(admin: &Admin) -> Option<String> {
+pub(crate) async fn names(admin: &Admin) -> Option<String> {
     let mut names: Vec<String> = list(admin).await.ok()?.into_iter().map(|it| it.topic).collect();
     names.dedup();
     (!names.is_empty()).then(|| values::names(names.into_iter()))

@@ -16,7 +16,7 @@ use super::rewind::{MovedOffset, Rewind, interrupted, moves_in_words, replaced_s
 use super::status::StoreCatalog;
 use super::tiers::offsets_of;
 use crate::clock::wall_clock;
-use crate::{Failure, values};
+use crate::{Failure, trash, values};
 
 const SCHEMAS_WARNING: &str = "neither the store nor this cluster has schemas. If the records of these topics \
     have schemas, restore or import them, or they cannot be decoded";
@@ -137,6 +137,9 @@ pub async fn attach(admin: &Admin, options: AttachOptions<'_>) -> Result<Attachm
     });
     let mut warnings = effect.warnings;
     warnings.extend(lacks_schemas.then(|| SCHEMAS_WARNING.to_owned()));
+    if effect.is_changed {
+        warnings.extend(trash_warning(admin).await);
+    }
     Ok(Attachment {
         dry_run,
         changed: effect.is_changed,
@@ -155,6 +158,15 @@ pub async fn attach(admin: &Admin, options: AttachOptions<'_>) -> Result<Attachm
         hold_ms: u64::try_from(effect.hold.as_millis()).unwrap_or(u64::MAX),
         warnings,
     })
+}
+
+/// An attachment restores no topic, whatever the catalog says.
+async fn trash_warning(admin: &Admin) -> Option<String> {
+    let names = trash::names(admin).await?;
+    Some(format!(
+        "these deleted topics stay in the trash, and no longer expire there: {names}. \
+         `thalweg trash restore` brings a topic back, and `thalweg trash purge` removes it"
+    ))
 }
 
 async fn request(admin: &Admin, options: AttachOptions<'_>) -> Result<RemoteAttachment, Failure> {

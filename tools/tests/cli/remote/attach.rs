@@ -62,6 +62,21 @@ fn attach_keeps_the_last_copy_of_a_record() {
 }
 
 #[test]
+fn attach_names_the_topics_that_stay_in_the_trash() {
+    let site = Site::new();
+    let original = site.broker("original");
+    run(&original, CREATE).good();
+    store(&original, "one");
+    let drill = site.broker("drill");
+    let first = run(&drill, "remote attach --yes --timeout 1min").good();
+    assert!(!first.stderr.contains("stay in the trash"), "{first:?}");
+    run(&drill, "topic delete history --yes --timeout 1min").good();
+    let second = run(&drill, "remote attach --discard-local --yes --timeout 1min").good();
+    assert!(second.stderr.contains("no longer expire there: history."), "{second:?}");
+    assert_eq!(json(&drill, "trash list")[0]["expires_at"], json!(null));
+}
+
+#[test]
 fn refusal_names_all_losses_of_a_recovered_drill() {
     let site = Site::new();
     let original = site.broker("original");
