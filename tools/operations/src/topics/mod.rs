@@ -29,7 +29,7 @@ pub use key_order::{moved_keys_note, overtaking_warnings};
 pub(crate) use list::prefix_of;
 pub use list::{ListedTopic, TopicNames, TopicSummary, count_hidden, is_pattern, list, select};
 pub use loss::{losses, losses_by_defaults};
-pub use protection::{refuse_protected, retention_to_keep};
+pub use protection::{has_protection, refuse_protected, retention_to_keep};
 pub use settings::{MINIMUM, insync_replicas_min, seconds_warnings};
 pub use units::{Quantity, readable_value, typed_value};
 pub use validation::{Demands, InvalidClient, Validation};

@@ -66,6 +66,11 @@ pub(super) fn kept_retention_note(topic: &str, kept: &Settings) -> Option<String
     })
 }
 
+/// Whether the topic refuses deletions, as far as the caller may read its settings.
+pub fn has_protection(topic: &DescribedTopic) -> bool {
+    is_protected(&own_settings(topic))
+}
+
 /// Fails if a deletion of these topics would stop at a protected topic. It only spares the user a
 /// needless question and a partial deletion, so it skips topics that the broker refuses to
 /// describe.
@@ -75,7 +80,7 @@ pub async fn refuse_protected(admin: &Admin, names: &[String]) -> Result<(), Fai
             Err(error @ AdminError::Unreachable { .. }) => return Err(error.into()),
             described => described,
         };
-        if topic.is_ok_and(|topic| is_protected(&own_settings(&topic))) {
+        if topic.is_ok_and(|topic| has_protection(&topic)) {
             let text = format!(
                 "topic {name} is protected, so nothing was deleted: first lift the protection with \
                  `thalweg topic alter {name} --config deletion.protection=false`"

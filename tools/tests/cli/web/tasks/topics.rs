@@ -39,6 +39,30 @@ fn topic_is_created_changed_and_deleted() {
 }
 
 #[test]
+fn form_protects_a_topic_which_then_offers_no_deletion() {
+    let (_folder, broker, http) = started();
+    publish_numbers(&broker, 2);
+    let tab = || http.get("/topics/events?tab=settings").good().text();
+    let set = |key: &str, value: &str| {
+        assert_eq!(text(&tab(), "alter-key").matches(key).count(), 1, "{key}");
+        http.form("/topics/events/settings", &[("key", key), ("value", value)]).good();
+    };
+    set("confluent.key.schema.validation", "true");
+    set("confluent.value.schema.validation", "true");
+    set("schema.validation.action", "count");
+    set("deletion.protection", "true");
+    let protected = tab();
+    assert!(text(&protected, "protection").contains("is protected"), "{protected}");
+    assert!(!protected.contains("delete-form"), "{protected}");
+    let preview = http.get("/topics/events/delete-records?before=1").text();
+    assert!(text(&preview, "form-error").contains("is protected"), "{preview}");
+    assert!(!preview.contains("delete-form"), "{preview}");
+
+    set("deletion.protection", "false");
+    assert!(tab().contains("delete-form"));
+}
+
+#[test]
 fn setting_needs_its_unit_and_asks_before_it_deletes() {
     let (_folder, broker, http) = started();
     publish_numbers(&broker, 3);

@@ -104,6 +104,7 @@ impl Wanted {
         };
         let admin = viewer.client.admin();
         let partition = form::partition(&self.partition)?;
+        topics::refuse_protected(&admin, &[topic.to_owned()]).await?;
         let plan = topics::plan_deletion(&admin, topic, partition, before).await?;
         Ok(Some(DeletionPreview::of(&admin, topic, &plan).await?))
     }

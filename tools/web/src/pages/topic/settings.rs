@@ -22,6 +22,14 @@ use crate::route::Route;
 /// The settings that people look for most. They follow those that the topic sets itself.
 const COMMON: [&str; 4] = ["retention.ms", "retention.bytes", "cleanup.policy", topics::MINIMUM];
 
+/// The settings that the form offers, although a topic lists them only once they are set.
+const UNLISTED: [&str; 4] = [
+    "deletion.protection",
+    "confluent.key.schema.validation",
+    "confluent.value.schema.validation",
+    "schema.validation.action",
+];
+
 /// The settings are shown even if the cluster's description is slow.
 const OUTLOOK_WAIT_MAX: Duration = Duration::from_secs(3);
 
@@ -109,12 +117,7 @@ async fn body(
     let rank = |key| COMMON.iter().position(|it| *it == key).unwrap_or(COMMON.len());
     sort_by_key(&mut rows, |row| (!row.is_changed, rank(row.key)));
     let may_change = viewer.may_change && !topic.internal;
-    let outlook = if may_change { deletion_outlook(viewer, topic).await } else { None };
-    let effect = html! {
-        p { "This deletes the topic with " (RecordCount::of(topic)) ". " (outlook.unwrap_or_default()) }
-        (CommandLine::new("topic delete", &topic.name).markup(viewer))
-    };
-    let action = format!("{}/delete", links::topic(&topic.name));
+    let deletion = if may_change { Some(deletion_form(viewer, topic).await) } else { None };
     html! {
         (validation)
         div.stack {
@@ -122,10 +125,29 @@ async fn body(
             @if may_change { (setting.form(viewer, topic)) }
             (ui::settings_table("settings", rows.into_iter()))
         }
-        @if may_change {
-            (ui::section("Delete the topic", &html! {}, &Confirmation::form(&action, "topic", &topic.name, &effect)))
+        @if let Some(deletion) = &deletion {
+            (ui::section("Delete the topic", &html! {}, deletion))
         }
     }
+}
+
+/// For a protected topic, the remedy takes the place of the form.
+async fn deletion_form(viewer: &Viewer, topic: &DescribedTopic) -> Markup {
+    if topics::has_protection(topic) {
+        return html! {
+            p #protection {
+                "The topic is protected. To delete it, first set " code { "deletion.protection" }
+                " to " code { "false" } " above."
+            }
+        };
+    }
+    let outlook = deletion_outlook(viewer, topic).await;
+    let effect = html! {
+        p { "This deletes the topic with " (RecordCount::of(topic)) ". " (outlook.unwrap_or_default()) }
+        (CommandLine::new("topic delete", &topic.name).markup(viewer))
+    };
+    let action = format!("{}/delete", links::topic(&topic.name));
+    Confirmation::form(&action, "topic", &topic.name, &effect)
 }
 
 /// Says whether a deletion could be undone. `None` if the viewer may not describe the cluster.
@@ -203,14 +225,21 @@ impl Setting {
 
     fn form(&self, viewer: &Viewer, topic: &DescribedTopic) -> Markup {
         let action = format!("{}/settings", links::topic(&topic.name));
+        let is_unset = |key: &&str| topic.configs.iter().all(|config| config.key != *key);
+        let unset: Vec<&str> = UNLISTED.into_iter().filter(is_unset).collect();
         html! {
             form #alter-form .form method="post" action=(action) data-command={ (action) "/command" } {
                 div.fields {
                     label.field {
                         span { "Setting" }
-                        select #alter-key name="key" { @for it in &topic.configs {
-                            option selected[it.key == self.key] data-value=(topics::readable_value(&it.key, &it.value)) { (it.key) }
-                        } }
+                        select #alter-key name="key" {
+                            @for it in &topic.configs {
+                                option selected[it.key == self.key] data-value=(topics::readable_value(&it.key, &it.value)) { (it.key) }
+                            }
+                            @for key in unset {
+                                option selected[key == self.key] data-value="" { (key) }
+                            }
+                        }
                     }
                     label.field {
                         span { "Value" }
