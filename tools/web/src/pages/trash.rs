@@ -4,8 +4,9 @@
 use axum::response::{Html, IntoResponse, Redirect, Response};
 use maud::{Markup, html};
 use serde::Deserialize;
+use thalweg_client::ErrorCode;
 use thalweg_operations::trash::{self, RestoreNames, RestoredTopic, TrashEntry};
-use thalweg_operations::{Warned, values};
+use thalweg_operations::{Failure, FailureKind, Warned, values};
 
 use super::command_line::CommandLine;
 use super::form::{self, Confirmation};
@@ -48,7 +49,7 @@ async fn list(viewer: Viewer, Query(query): Query<Parameters>) -> Result<Respons
             @if entries.is_empty() {
                 (ui::empty("The trash is empty", &rule))
             } @else {
-                p.dim { (rule) }
+                p.dim { (rule) " Choose a topic to restore or purge it." }
                 (table(&entries, query.page))
             }
         }
@@ -103,8 +104,16 @@ async fn restore(
             viewer.resample().await;
             restored_page(&viewer, restored)
         }
-        Err(failure) => forms(&viewer, &entry, &names, Some(&failure.into())).await,
+        Err(failure) => forms(&viewer, &entry, &names, Some(&refusal(failure))).await,
     })
+}
+
+/// Leaves out the hint for a taken name, which names the fields of the API instead of the form's.
+fn refusal(failure: Failure) -> HttpError {
+    if failure.kind() != FailureKind::Refused(ErrorCode::TopicExists) {
+        return failure.into();
+    }
+    failure.map_text(|text| text.lines().take(1).collect::<String>()).into()
 }
 
 async fn purge(
@@ -131,7 +140,10 @@ async fn forms(
 ) -> Response {
     let is_taken = trash::is_taken(&viewer.client.admin(), &entry.topic).await;
     let effect = html! {
-        p { "This deletes the topic for good. It cannot be undone." }
+        p {
+            "This removes the deleted topic for good. It cannot be undone."
+            @if is_taken { " The newer topic of this name stays." }
+        }
         (CommandLine::new("trash purge", &entry.topic_id).markup(viewer))
     };
     let action = format!("{}/purge", links::trashed(&entry.topic_id));
@@ -162,7 +174,7 @@ fn restored_page(viewer: &Viewer, restored: Warned<RestoredTopic>) -> Response {
             div.buttons { a.button.primary href=(links::topic(&topic)) { "Show the topic" } }
         }
     };
-    viewer.page(head(&topic), &body)
+    viewer.page(Page::new(Section::Topics, &topic).crumb("Topics", "/topics"), &body)
 }
 
 impl Names {

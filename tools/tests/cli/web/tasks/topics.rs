@@ -32,7 +32,7 @@ fn topic_is_created_changed_and_deleted() {
 
     http.form("/topics/new/delete", &[("confirm", "events")]).failed(400, &["nothing was deleted"]);
     http.get("/topics/new?tab=settings").good();
-    assert_eq!(http.form("/topics/new/delete", &[("confirm", "new")]).status, 303);
+    http.form("/topics/new/delete", &[("confirm", "new")]).failed(200, &["The topic is deleted"]);
     http.get("/topics/new").failed(404, &["new"]);
     run_shown(&broker, &refused).good();
     assert_eq!(retention(), "topic");

@@ -8,7 +8,8 @@ use super::{line, publish_numbers, run_shown, started};
 
 /// Deletes the topic `events`, and returns the path of its page in the trash.
 fn delete(http: &Http) -> String {
-    assert_eq!(http.form("/topics/events/delete", &[("confirm", "events")]).status, 303);
+    let deleted = http.form("/topics/events/delete", &[("confirm", "events")]).good().text();
+    assert!(text(&deleted, "done").contains("can be undone until"), "{deleted}");
     attributes(element(&http.get("/trash").good().text(), "trash"), "href").remove(0)
 }
 
@@ -27,7 +28,9 @@ fn deleted_topic_is_restored_in_place_of_a_newer_topic() {
 
     line(&broker, "topic create events").good();
     let restore = |fields: &[(&str, &str)]| http.form(&format!("{path}/restore"), fields);
-    restore(&[("name", "")]).failed(409, &["form-error", "restore-displace"]);
+    let taken = restore(&[("name", "")]).failed(409, &["restore-displace"]).text();
+    assert_eq!(text(&taken, "form-error").trim(), "another topic has the name events now");
+    assert!(text(&taken, "delete-form").contains("The newer topic of this name stays"), "{taken}");
     let refused = restore(&[("displace", "<b>")]).failed(400, &["&lt;b&gt;"]).text();
     assert_eq!(input(&refused, "displace"), "<b>");
     let restored = restore(&[("name", ""), ("displace", "newer")]).good().text();

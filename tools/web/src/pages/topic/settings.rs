@@ -2,10 +2,11 @@
 
 use std::time::Duration;
 
-use axum::response::{Html, Redirect, Response};
+use axum::response::{Html, Response};
 use maud::{Markup, html};
 use serde::Deserialize;
 use thalweg_client::{ConfigSource, DescribedTopic};
+use thalweg_operations::Warned;
 use thalweg_operations::sorting::sort_by_key;
 use thalweg_operations::topics::{self, DeletionOptions, RecordCount, SettingSources, TopicChange};
 
@@ -15,7 +16,7 @@ use crate::error::HttpError;
 use crate::extract::{Form, Path};
 use crate::pages::command_line::CommandLine;
 use crate::pages::form::{self, Confirmation, Report};
-use crate::pages::ui::{self, SettingRow, Tone, links};
+use crate::pages::ui::{self, Page, Section, SettingRow, Tone, links};
 use crate::pages::viewer::Viewer;
 use crate::route::Route;
 
@@ -91,11 +92,23 @@ async fn delete(
     viewer: Viewer,
     Path(topic): Path<String>,
     Form(confirmation): Form<Confirmation>,
-) -> Result<Redirect, HttpError> {
+) -> Result<Response, HttpError> {
     confirmation.check("topic", &topic)?;
-    topics::delete(&viewer.client.admin(), &topic, DeletionOptions::default()).await?;
+    let admin = viewer.client.admin();
+    let deletion = topics::delete(&admin, &topic, DeletionOptions::default()).await?;
     viewer.resample().await;
-    Ok(Redirect::to("/topics"))
+    let result = format!("The topic is deleted. {}", deletion.outlook());
+    let report: Report = Ok(Warned { result, warnings: Vec::new() });
+    let body = html! {
+        div.stack {
+            (form::report(Some(&report)))
+            div.buttons {
+                a.button.primary href="/topics" { "Show the topics" }
+                @if deletion.expires_at.is_some() { a.button href="/trash" { "Show the trash" } }
+            }
+        }
+    };
+    Ok(viewer.page(Page::new(Section::Topics, &topic).crumb("Topics", "/topics"), &body))
 }
 
 async fn body(
