@@ -44,7 +44,7 @@ const WITHOUT_REMOTE_WARNING: &str = "warning: the older records of tiered topic
     after_help = "The folder or prefix must be empty, missing, or an earlier backup of this cluster.\n\
     A later run copies only new records, except those of compacted topics. Records \
     that the cluster has deleted, such as by retention, leave the backup, too. \
-    If a command has deleted them, the state before that run stays for seven days: see `thalweg backup list`.\n\
+    If a command has deleted them, the state before that run stays for up to seven days: see `thalweg backup list`.\n\
     A run that fails or is interrupted leaves the former backup as it was, and the next run continues its work."
 )]
 #[expect(clippy::struct_excessive_bools, reason = "independent options")]
