@@ -26,32 +26,6 @@ pub(crate) fn wall_clock() -> TimestampMs {
     TimestampMs::new(i64::try_from(since_1970.as_millis()).unwrap_or(i64::MAX))
 }
 
-/// The number of records that share a reading of the wall clock.
-const SHARING_RECORDS: u32 = 32;
-
-/// Timestamps for records that are appended in one call, mostly within the same millisecond.
-pub(crate) struct SharedTimestamps {
-    last: TimestampMs,
-    /// The number of records that may still get `last`.
-    left: u32,
-}
-
-impl SharedTimestamps {
-    pub(crate) const fn new() -> Self {
-        Self { last: TimestampMs::NONE, left: 0 }
-    }
-
-    /// The timestamp of the next record.
-    pub(crate) fn take(&mut self, read_clock: impl FnOnce() -> TimestampMs) -> TimestampMs {
-        if self.left == 0 {
-            self.last = read_clock();
-            self.left = SHARING_RECORDS;
-        }
-        self.left -= 1;
-        self.last
-    }
-}
-
 /// The duration in whole milliseconds, at most `u32::MAX`, as on the wire.
 pub(crate) fn millis(duration: Duration) -> u32 {
     u32::try_from(duration.as_millis()).unwrap_or(u32::MAX)
@@ -60,15 +34,6 @@ pub(crate) fn millis(duration: Duration) -> u32 {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn shared_timestamp_is_renewed_after_32_records() {
-        let mut timestamps = SharedTimestamps::new();
-        for record in 0..100 {
-            let taken = timestamps.take(|| TimestampMs::new(record));
-            assert_eq!(taken.get(), record - record % 32);
-        }
-    }
 
     #[test]
     #[expect(clippy::disallowed_methods, reason = "the exact clock is the reference")]

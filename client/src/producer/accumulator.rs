@@ -24,7 +24,7 @@ use super::receipt::{Outcome, Receipt, Receipts};
 use super::sequence::Identity;
 use super::stats::Counters;
 use super::topics::{Target, TopicBuffers, Topics};
-use crate::clock::{SharedTimestamps, now, wall_clock};
+use crate::clock::{now, wall_clock};
 use crate::error::SendError;
 use crate::metadata::Topic;
 use crate::record::Record;
@@ -220,7 +220,6 @@ impl Accumulator {
             return Err(SendError::Closed);
         }
         let topics = self.topics.read().unwrap_or_else(PoisonError::into_inner);
-        let mut timestamps = SharedTimestamps::new();
         let mut name = "";
         let mut topic = None;
         let mut locked: Option<Locked<'_>> = None;
@@ -248,8 +247,7 @@ impl Accumulator {
             let Some(Locked { buffer, batches, .. }) = &mut locked else {
                 return Ok(next);
             };
-            let timestamp = record.timestamp.unwrap_or_else(|| timestamps.take(wall_clock));
-            if self.append_to(buffer, batches, record, bytes, timestamp).is_err() {
+            if self.append_to(buffer, batches, record, bytes).is_err() {
                 return Ok(next);
             }
             if let Some((outcome, delta)) = batches.last_record() {
@@ -283,8 +281,7 @@ impl Accumulator {
         else {
             return Ok(Err(Blocked::TopicUnknown));
         };
-        let timestamp = record.timestamp.unwrap_or_else(wall_clock);
-        if let Err(blocked) = self.append_to(buffer, &mut batches, record, bytes, timestamp) {
+        if let Err(blocked) = self.append_to(buffer, &mut batches, record, bytes) {
             return Ok(Err(blocked));
         }
         Ok(Ok(batches.receipt().expect("the appended record is the last of the open batch")))
@@ -343,8 +340,8 @@ impl Accumulator {
         batches: &mut BufferedBatches,
         record: &Record<'_>,
         bytes: usize,
-        timestamp: TimestampMs,
     ) -> Result<(), Blocked> {
+        let timestamp = record.timestamp.unwrap_or_else(wall_clock);
         if self.has_room(buffer, batches, bytes)
             && let Some(open) = &mut batches.open
         {

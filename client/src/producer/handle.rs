@@ -107,7 +107,7 @@ impl Producer {
 
     /// Appends many records in order, like repeated calls of [`Self::send`] but faster: consecutive
     /// records for one partition share one lock. Records of concurrent callers may be stored in
-    /// between. Up to 32 consecutive records without a timestamp get the same time.
+    /// between.
     ///
     /// An error concerns the first record that was not accepted. The records before it will be
     /// delivered.
