@@ -1,0 +1,68 @@
+//! One row of the table of verdicts.
+
+/// What a finding knows about its subject.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Certainty {
+    /// No record is harmed, but the user should know of a change.
+    Proven,
+    /// The step loses, skips or repeats the subject's records, or replaces its value.
+    Lost,
+    /// The facts cannot rule out a loss.
+    Unknown,
+}
+
+/// What a finding does to the step.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Handling {
+    /// No option accepts the finding.
+    Refuse,
+    /// The step is refused without this option. With the option, the finding is a warning.
+    RefuseWithout(&'static str),
+    /// The step goes on.
+    Warn,
+}
+
+/// A kind of finding.
+///
+/// The sentence and the remedy are templates. `{subjects}` stands for the subjects of the findings,
+/// and any other `{name}` for a [detail](crate::Finding::with).
+#[derive(Debug, PartialEq, Eq)]
+pub struct Code {
+    /// The name in the manual, which is unique within its command.
+    pub name: &'static str,
+    /// The description for the manual, in Markdown.
+    pub meaning: &'static str,
+    pub certainty: Certainty,
+    pub handling: Handling,
+    /// What was found.
+    pub sentence: &'static str,
+    /// What the user can do. It follows the sentence directly, so it begins with its own
+    /// punctuation. It is empty if there is nothing to do.
+    pub remedy: &'static str,
+}
+
+/// Declares the codes of one command, and lists them in `ALL`. A row has the meaning, the constant,
+/// the name, the certainty, the handling, the sentence and the remedy.
+macro_rules! codes {
+    ($(
+        $(#[doc = $meaning:literal])+
+        $constant:ident = $name:literal, $certainty:ident, $handling:ident $(($option:expr))?,
+            $sentence:expr, $remedy:expr;
+    )*) => {
+        $(
+            $(#[doc = $meaning])+
+            pub const $constant: &$crate::Code = &$crate::Code {
+                name: $name,
+                meaning: concat!($($meaning),+).trim_ascii_start(),
+                certainty: $crate::Certainty::$certainty,
+                handling: $crate::Handling::$handling $(($option))?,
+                sentence: $sentence,
+                remedy: $remedy,
+            };
+        )*
+
+        pub const ALL: &[&$crate::Code] = &[$($constant),*];
+    };
+}
+
+pub(crate) use codes;

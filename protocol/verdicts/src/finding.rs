@@ -1,0 +1,47 @@
+//! One entry of a verdict.
+
+use std::fmt::Display;
+
+use crate::words::fill;
+use crate::{Code, Subject};
+
+/// The statement that a [`Code`] applies to a [`Subject`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Finding {
+    pub code: &'static Code,
+    pub subject: Subject,
+    details: Vec<(&'static str, String)>,
+}
+
+impl Finding {
+    pub fn new(code: &'static Code, subject: Subject) -> Self {
+        Self { code, subject, details: Vec::new() }
+    }
+
+    /// Adds the value for `{name}` in the code's sentence or remedy.
+    #[must_use]
+    pub fn with(mut self, name: &'static str, value: impl Display) -> Self {
+        self.details.push((name, value.to_string()));
+        self
+    }
+
+    pub fn detail(&self, name: &str) -> Option<&str> {
+        let found = self.details.iter().find(|(own_name, _)| *own_name == name);
+        found.map(|(_, value)| value.as_str())
+    }
+
+    /// The sentence and the remedy for this finding alone.
+    pub fn message(&self) -> String {
+        self.message_about(&self.subject.to_string())
+    }
+
+    pub(crate) fn message_about(&self, subjects: &str) -> String {
+        let template = [self.code.sentence, self.code.remedy].concat();
+        fill(&template, |name| if name == "subjects" { Some(subjects) } else { self.detail(name) })
+    }
+
+    /// Findings with equal keys differ only in their subjects, and share one message.
+    pub(crate) fn message_key(&self) -> (&str, &str, &[(&'static str, String)]) {
+        (self.code.name, self.code.sentence, &self.details)
+    }
+}

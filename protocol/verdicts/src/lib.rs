@@ -1,0 +1,33 @@
+//! Decides whether a step that cannot be undone may go on, and says what the step would cost.
+//!
+//! This package is internal to Thalweg: any release may change its API.
+//!
+//! Each such command has three stages:
+//!
+//! 1. It collects facts. Only this stage reads from brokers, disks or the store.
+//! 2. A pure function of the command turns the facts into a [`Verdict`], which is a list of
+//!    [`Finding`]s. Each finding has a [`Code`] from the [table].
+//! 3. [`Verdict::rule`] refuses the step, or returns its warnings. Only then does the command act.
+//!
+//! # Invariants
+//!
+//! - A record that the step loses, skips or repeats lies in the [`Subject`] of a finding. Whatever
+//!   no finding names is proven to be safe.
+//! - A check that failed or ran out of time is a finding, too; see [`Verdict::checked`].
+//! - A new code refuses the step until its option is given. Only released warnings, and findings
+//!   that are [proven](Certainty::Proven), merely warn.
+//!
+//! Depends on no other package, and does no I/O.
+
+mod code;
+mod finding;
+mod subject;
+pub mod table;
+mod verdict;
+mod words;
+
+pub use code::{Certainty, Code, Handling};
+pub use finding::Finding;
+pub use subject::Subject;
+pub use verdict::{Ruling, Verdict};
+pub use words::shortened_list;

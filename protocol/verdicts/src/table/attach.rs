@@ -1,0 +1,5 @@
+//! The codes of `thalweg remote attach`.
+
+use crate::code::codes;
+
+codes! {}

@@ -1,0 +1,5 @@
+//! The codes of the update of a backup.
+
+use crate::code::codes;
+
+codes! {}

@@ -1,0 +1,16 @@
+//! The table of all codes, with a file for each command. `docs/reference/verdicts.md` is generated
+//! from it, and `tidy` demands a test for each code.
+//!
+//! A released code keeps its option. A released warning becomes a refusal only if the step may
+//! destroy the last copy of a record.
+
+pub mod attach;
+pub mod backup;
+mod commands;
+pub mod promote;
+pub mod redrive;
+pub mod rescue;
+pub mod verify;
+pub mod way_back;
+
+pub use commands::{COMMANDS, Command};

@@ -1,0 +1,5 @@
+//! The codes of `thalweg migrate promote`.
+
+use crate::code::codes;
+
+codes! {}

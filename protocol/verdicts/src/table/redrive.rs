@@ -1,0 +1,5 @@
+//! The codes of `thalweg queue redrive`.
+
+use crate::code::codes;
+
+codes! {}

@@ -1,0 +1,5 @@
+//! The codes of `thalweg migrate rescue`.
+
+use crate::code::codes;
+
+codes! {}

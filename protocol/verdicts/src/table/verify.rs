@@ -1,0 +1,5 @@
+//! The codes of `thalweg migrate verify`.
+
+use crate::code::codes;
+
+codes! {}
