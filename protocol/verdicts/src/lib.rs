@@ -21,6 +21,7 @@
 
 mod code;
 mod finding;
+mod fingerprint;
 mod subject;
 pub mod table;
 mod verdict;
@@ -28,6 +29,7 @@ mod words;
 
 pub use code::{Certainty, Code, Handling};
 pub use finding::Finding;
+pub use fingerprint::{Fingerprint, History};
 pub use subject::Subject;
 pub use verdict::{Ruling, Verdict};
 pub use words::shortened_list;
