@@ -150,7 +150,7 @@ impl Run<'_> {
         let aborts = Aborts::new(&aborts);
         let (keys, map_end) = map_keys(self.reader, segments, &aborts, memory, (from, end), pace)?;
         if from < end {
-            shared.pass_end.store(map_end.get(), Ordering::Release);
+            shared.compaction.pass_end.store(map_end.get(), Ordering::Release);
         }
         self.totals.passes += 1;
         self.rewrite.transactions = KeptTransactions::default();
@@ -193,8 +193,8 @@ impl Run<'_> {
         if shared.ends.truncation_steps() != self.truncation_steps {
             return Err(CompactionError::Interrupted);
         }
-        let known = shared.compaction_progress();
-        let raised = shared.compaction_progress().max(to);
+        let known = shared.compaction.progress();
+        let raised = shared.compaction.progress().max(to);
         if raised != known {
             let partition_dir = &shared.partition_dir;
             let tag = partition_dir.tag(Offset::ZERO);
@@ -204,7 +204,7 @@ impl Run<'_> {
                 drop(exclusive);
                 return Err(self.report_checkpoint_error(error));
             }
-            shared.set_compaction_progress(raised);
+            shared.compaction.set_progress(raised);
         }
         drop(exclusive);
         Ok(())

@@ -353,7 +353,7 @@ impl Log {
     /// is only an estimate after a crash, or if they came from another follower.
     fn correct_last_times(&mut self, times: &[AppendTime]) {
         let Some(time) = AppendTime::find(times, self.log_end()) else { return };
-        let has_changed = self.shared.append_times.locked().lower(time);
+        let has_changed = self.shared.times.by_offset.locked().lower(time);
         if has_changed {
             self.lower_segment_times(time);
         }
@@ -602,13 +602,13 @@ impl Log {
     ) {
         let found = LocatedBatch { position: self.active.position, header: *header };
         self.active.record_batch(&found, appended, self.options.index_interval_bytes);
-        self.shared.assign_epoch(header);
+        self.shared.epochs.assign(header);
         self.producers.apply(header, marker, &mut self.active, &self.options, now);
         self.active.position = found.end();
         self.active.segment.publish(found.end());
         let shared = &self.shared;
-        shared.last_append.fetch_max(now.get(), Ordering::AcqRel);
-        shared.append_times.locked().record(header.next_offset(), appended);
+        shared.times.last_append.fetch_max(now.get(), Ordering::AcqRel);
+        shared.times.by_offset.locked().record(header.next_offset(), appended);
         // Last, so that a reader that sees this log end finds the batch.
         shared.ends.publish(header.next_offset());
     }

@@ -150,7 +150,7 @@ impl Log {
         // The file stays as it is, because a start trims it, too.
         let mut epochs = EpochTable::clone(&self.epochs());
         epochs.trim_below(to);
-        self.shared.epochs.store(Arc::new(epochs));
+        self.shared.epochs.replace_in_memory(epochs);
         Ok(())
     }
 
@@ -220,7 +220,7 @@ impl Log {
     pub fn thin_append_times(&mut self, now: TimestampMs) {
         let segments = self.shared.segments.load();
         let first = segments.get(0).map_or(Offset::ZERO, |oldest| oldest.base_offset());
-        self.shared.append_times.locked().thin(first, now);
+        self.shared.times.by_offset.locked().thin(first, now);
     }
 
     /// Deletes the overdue records below the high watermark. Call it after
@@ -253,7 +253,7 @@ impl Log {
             return false;
         }
         let is_too_old = self.overdue_before(now).is_some_and(|time| {
-            let overdue_end = self.shared.append_times.locked().end_before(time);
+            let overdue_end = self.shared.times.by_offset.locked().end_before(time);
             // Do not copy records that the leader deletes with its next check.
             let is_rest_kept = oldest.last_append().max(oldest.newest_given()) >= time;
             overdue_end > Some(oldest.base_offset()) && (is_rest_kept || !needs_split)
@@ -266,7 +266,8 @@ impl Log {
     /// The time before which records are overdue.
     fn overdue_before(&self, now: Option<TimestampMs>) -> Option<TimestampMs> {
         let retention_ms = self.options.retention_ms?;
-        Some(self.shared.periods.for_retention(retention_ms).start_of(now?.plus(-retention_ms)))
+        let periods = self.shared.times.periods.for_retention(retention_ms);
+        Some(periods.start_of(now?.plus(-retention_ms)))
     }
 
     /// The first offset that retention keeps if it need not keep whole segments. It is at most the
@@ -287,7 +288,7 @@ impl Log {
 
     /// The end of the oldest records whose timestamps and appends are both before `time`.
     fn start_by_age(&self, time: TimestampMs) -> Option<Offset> {
-        let appended = self.shared.append_times.locked().end_before(time);
+        let appended = self.shared.times.by_offset.locked().end_before(time);
         let appended = appended.filter(|end| *end > self.local_start())?;
         // Keep the records if the search fails. Reads and the scrub report the cause.
         let younger = self.reader().offset_at_time(time, Offset::ZERO..appended).ok()?;

@@ -57,7 +57,7 @@ impl Folder {
             }
             Err(error) => return Err(error),
         };
-        self.shared.has_unexplained_gap.store(false, Ordering::Release);
+        self.shared.recovery.has_unexplained_gap.store(false, Ordering::Release);
         Ok(())
     }
 
@@ -99,13 +99,13 @@ impl Folder {
         to: CompactionProgress,
     ) -> Result<(), LogError> {
         let shared = &self.shared;
-        if shared.compaction_progress() != to {
+        if shared.compaction.progress() != to {
             let PartitionDir { fs, path, .. } = &*shared.partition_dir;
             let tag = shared.partition_dir.tag(Offset::ZERO);
             to.save_by(&**fs, path, tag, |file, format, content| {
                 shared.dir.write_checkpoint(file, format, content)
             })?;
-            shared.set_compaction_progress(to);
+            shared.compaction.set_progress(to);
         }
         Ok(())
     }

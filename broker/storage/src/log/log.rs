@@ -256,9 +256,9 @@ impl Log {
     /// the expiry of producers until the true time reaches them. Timestamps that producers have
     /// given stay as they are.
     pub fn lower_future_times(&mut self, now: TimestampMs) {
-        self.shared.append_times.locked().lower(now);
+        self.shared.times.by_offset.locked().lower(now);
         self.lower_segment_times(now);
-        self.shared.last_append.fetch_min(now.get(), Ordering::AcqRel);
+        self.shared.times.last_append.fetch_min(now.get(), Ordering::AcqRel);
         self.producers.lower_times(now);
     }
 
@@ -288,8 +288,7 @@ impl Log {
             return Ok(());
         };
         corrected.trim_below(self.local_start());
-        self.shared.epochs.store(Arc::new(corrected));
-        self.shared.epochs_dirty.store(true, Ordering::Release);
+        self.shared.epochs.replace(corrected);
         segment.bad().end_dispute(batch, true);
         self.reload_after_repair(&offsets)
     }

@@ -74,7 +74,7 @@ impl<'a> OngoingTruncation<'a> {
         let log = &mut *self.log;
         let end = self.plan.end;
         let start_state = self.plan.start_state.as_ref();
-        let progress = log.shared.compaction_progress();
+        let progress = log.shared.compaction.progress();
         let progress = match start_state {
             // The offset of removed tombstones describes the old records for as long as they may
             // survive.
@@ -245,18 +245,18 @@ impl<'a> OngoingTruncation<'a> {
         let log = &mut *self.log;
         let end = self.plan.end;
         let first_changed = if self.plan.is_emptying() { Offset::ZERO } else { end };
-        log.shared.append_times.locked().truncate(first_changed);
+        log.shared.times.by_offset.locked().truncate(first_changed);
         if self.plan.is_emptying() {
             log.splitter.cancel();
         }
-        log.shared.skipped.forget_from(first_changed);
+        log.shared.producers.skipped.forget_from(first_changed);
         if let Some(state) = self.plan.start_state.take() {
-            log.shared.change_epochs(|epochs| std::mem::take(epochs) != EpochTable::new());
+            log.shared.epochs.change(|epochs| std::mem::take(epochs) != EpochTable::new());
             log.producers.start_over(state.producers);
         } else {
             let log_start = log.local_start();
-            log.shared
-                .change_epochs(|epochs| epochs.truncate_to(end) | epochs.trim_below(log_start));
+            let epochs = &log.shared.epochs;
+            epochs.change(|table| table.truncate_to(end) | table.trim_below(log_start));
             let known = self.producers.take().unwrap_or_else(|| log.producers().below(end));
             log.producers.truncate_to(end, known, &mut log.active, &log.options, now)?;
         }

@@ -104,7 +104,7 @@ impl Producers {
                 self.table.note_origin(header);
             }
             if marker.is_some() {
-                self.shared.may_have_markers.store(true, Ordering::Release);
+                self.shared.producers.may_have_markers.store(true, Ordering::Release);
             }
             self.publish_discarded();
         } else if header.attributes.is_lost() {
@@ -127,10 +127,11 @@ impl Producers {
             active.aborts += 1;
             self.publish_first_aborted();
         }
+        let unstable = &self.shared.producers.unstable;
         match change {
-            TransactionChange::Opened(transaction) => self.shared.unstable.open(transaction),
+            TransactionChange::Opened(transaction) => unstable.open(transaction),
             TransactionChange::Ended { first_offset, .. } => {
-                self.shared.unstable.end(first_offset, header.base_offset);
+                unstable.end(first_offset, header.base_offset);
             }
         }
     }
@@ -139,10 +140,10 @@ impl Producers {
     /// committed.
     fn publish_seal(&mut self, offset: Offset) {
         for open in self.table.open_transactions() {
-            self.shared.unstable.end(open.first_offset, offset);
+            self.shared.producers.unstable.end(open.first_offset, offset);
         }
         self.table.seal(offset);
-        self.shared.may_have_markers.store(true, Ordering::Release);
+        self.shared.producers.may_have_markers.store(true, Ordering::Release);
         self.publish_discarded();
     }
 
@@ -156,12 +157,12 @@ impl Producers {
 
     fn publish_first_aborted(&self) {
         let first_aborted = self.table.first_aborted().map_or(i64::MAX, Offset::get);
-        self.shared.first_aborted.store(first_aborted, Ordering::Release);
+        self.shared.producers.first_aborted.store(first_aborted, Ordering::Release);
     }
 
     fn publish_discarded(&self) {
         if let Some(end) = self.table.discarded_end() {
-            self.shared.discarded_producers_end.store(end.get(), Ordering::Release);
+            self.shared.producers.discarded_end.store(end.get(), Ordering::Release);
         }
     }
 
@@ -169,8 +170,9 @@ impl Producers {
     pub(super) fn publish(&self) {
         self.publish_discarded();
         self.publish_first_aborted();
-        self.shared.may_have_markers.store(self.table.has_transactions(), Ordering::Release);
-        self.shared.unstable.reset(self.table.open_transactions(), self.shared.log_end());
+        let published = &self.shared.producers;
+        published.may_have_markers.store(self.table.has_transactions(), Ordering::Release);
+        published.unstable.reset(self.table.open_transactions(), self.shared.log_end());
     }
 
     /// Completes and writes the aborted index of a segment that ends at the log end and gets no
@@ -364,7 +366,7 @@ impl Producers {
         let is_whole = from.is_none()
             && first == Some(Offset::ZERO)
             && self.shared.reader().unexplained_gap().is_none()
-            && self.shared.compaction_progress() == CompactionProgress::NOTHING;
+            && self.shared.compaction.progress() == CompactionProgress::NOTHING;
         let known = producers.discarded_end().max(self.table.discarded_end());
         let assumed =
             || if is_whole { ProducerId::new(0) } else { self.shared.dir.producer_next() };
@@ -372,7 +374,7 @@ impl Producers {
         let from = from.or(first).unwrap_or_else(|| self.shared.local_start());
         // An older snapshot has forgotten its open transactions, so this replay would miss their
         // aborts.
-        let is_outdated = from < self.shared.compaction_progress().removed_tombstones_end
+        let is_outdated = from < self.shared.compaction.progress().removed_tombstones_end
             && producers.first_aborted().is_some();
         let indexed_end = if is_outdated { log_end } else { from };
         let mut index =
@@ -387,7 +389,7 @@ impl Producers {
         let replayed = self.shared.replay(&segments, from..log_end, replay)?;
         index.aborts.extend(replayed.aborts);
         index.doubts.extend(replayed.doubts);
-        self.shared.skipped.add(self.shared.reader().bad_ranges(), &index.doubts)?;
+        self.shared.producers.skipped.add(self.shared.reader().bad_ranges(), &index.doubts)?;
         active.aborts = index.aborts.len();
         active.segment.aborted().set(Some(index));
         self.table = replayed.producers;
@@ -434,7 +436,7 @@ impl Producers {
         }
         let segments = self.shared.segments.load();
         for abort in self.shared.reader().find_aborts(&segments, &uncommitted, true)?.aborts {
-            self.shared.unstable.end(abort.first_offset, abort.marker_offset);
+            self.shared.producers.unstable.end(abort.first_offset, abort.marker_offset);
         }
         Ok(())
     }
@@ -453,8 +455,8 @@ impl Producers {
                 repaired.push(offset);
             }
         }
-        self.shared.skipped.resume(marks);
-        self.shared.skipped.remove(&obsolete)?;
+        self.shared.producers.skipped.resume(marks);
+        self.shared.producers.skipped.remove(&obsolete)?;
         self.remove_state_after(&repaired, active)
     }
 
@@ -470,13 +472,13 @@ impl Producers {
         for closed in shared.segments.load().as_slice().iter().rev().skip(1) {
             closed.aborted().unload();
         }
-        let marks = shared.skipped.within(offsets.clone());
+        let marks = shared.producers.skipped.within(offsets.clone());
         if planted(Defect::KeepStateAfterRepair) {
             return Ok(());
         }
         if !marks.is_empty() {
             let _exclusive = shared.exchange();
-            let last_append = TimestampMs::new(shared.last_append.load(Ordering::Acquire));
+            let last_append = TimestampMs::new(shared.times.last_append.load(Ordering::Acquire));
             let loaded = self
                 .remove_state_after(&marks, active)
                 .and_then(|()| self.load(active, options, last_append));
@@ -504,7 +506,7 @@ impl Producers {
             }
         }
         self.shared.partition_dir.fs.sync_folder(&self.shared.partition_dir.path)?;
-        self.shared.skipped.remove(marks)
+        self.shared.producers.skipped.remove(marks)
     }
 
     /// Checks all producers, which takes too long for every change.

@@ -65,7 +65,7 @@ impl SegmentFill {
             last_append: (active.position > 0).then(|| active.segment.last_append()),
             base_offset: active.segment.base_offset(),
             segments: shared.segments.load().as_slice().len(),
-            periods: shared.periods,
+            periods: shared.times.periods,
         }
     }
 }

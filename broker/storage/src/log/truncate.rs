@@ -152,7 +152,7 @@ impl Log {
         if to >= log_end {
             // The log may have a last epoch without records, because they were deleted. Without
             // this, comparisons with other replicas would name that epoch forever.
-            self.shared.change_epochs(|epochs| epochs.truncate_to(log_end));
+            self.shared.epochs.change(|epochs| epochs.truncate_to(log_end));
             return Ok(None);
         }
         if to < log_start {

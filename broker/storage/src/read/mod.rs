@@ -1,7 +1,18 @@
-//! Reading a log without the writer's lock: by offset without a copy, by time, with the aborted
-//! transactions, for replicas, for scrubs and syncs.
+//! Everything that happens to a log without the writer's lock, through a [`LogReader`].
+//!
+//! | job | begin in |
+//! |---|---|
+//! | the state that the writer publishes | `shared.rs` |
+//! | offsets, sizes and epochs | `reader.rs` |
+//! | records by offset, by time, or for a repair | `read.rs`, `time_lookup.rs`, `replica.rs` |
+//! | the aborted transactions among them | `aborts.rs` |
+//! | the state of the producers, from the batches | `replay.rs` |
+//! | finding damage, and reporting it | `scrub.rs`, `findings.rs` |
+//! | syncing, and other chores | `sync.rs`, `upkeep.rs` |
 
+mod aborted_index;
 mod aborts;
+mod findings;
 mod log_slice;
 #[expect(clippy::module_inception, reason = "the folder's main value has the folder's name")]
 mod read;
@@ -10,10 +21,13 @@ mod replay;
 mod replica;
 mod scrub;
 mod segment_pin;
+mod shared;
+mod shared_parts;
 mod skipped;
 mod sync;
 mod time_lookup;
 mod unstable;
+mod upkeep;
 mod verifier;
 mod verify;
 mod visit;
@@ -22,15 +36,13 @@ mod witnesses;
 pub use log_slice::LogSlice;
 pub use read::Read;
 pub use reader::LogReader;
-pub(crate) use reader::Shared;
 pub(crate) use replay::{Replay, Replayed};
 pub(crate) use replica::is_as_written;
 pub use scrub::{ScrubPosition, ScrubResult};
 pub use segment_pin::SegmentPin;
-pub(crate) use skipped::SkippedMarks;
+pub(crate) use shared::Shared;
 pub use sync::sync_by_journal;
 pub use time_lookup::TimedOffset;
-pub(crate) use unstable::Unstable;
 pub(crate) use verify::BatchChecks;
 pub(crate) use visit::visit;
 pub(crate) use witnesses::TheirBatches;

@@ -31,7 +31,7 @@ use thalweg_protocol::batch::control::ControlRecord;
 use thalweg_protocol::batch::{Batch, BatchHeader, SEAL_BYTES};
 use thalweg_protocol::{Offset, ProducerId, TimestampMs};
 
-use super::reader::Shared;
+use super::shared::Shared;
 use super::verifier::Verifier;
 use super::visit::visit;
 use crate::producer::{Abort, Doubt, OpenTransaction, ProducerTable};
@@ -248,7 +248,7 @@ impl Shared {
         let mut newest_first = snapshots.iter().rev();
         let found = newest_first.find_map(|at| Some((*at, read(self, *at)?)));
         let (from, producers) = found.unwrap_or((Offset::ZERO, ProducerTable::new()));
-        let appended = TimestampMs::new(self.last_append.load(Ordering::Acquire));
+        let appended = TimestampMs::new(self.times.last_append.load(Ordering::Acquire));
         let replay = Replay {
             producers,
             appended,
@@ -283,7 +283,7 @@ impl Shared {
     /// removed.
     pub(crate) fn read_snapshot(&self, offset: Offset) -> Option<ProducerTable> {
         let mut producers = self.read_snapshot_as_written(offset)?;
-        if offset < self.compaction_progress().removed_tombstones_end {
+        if offset < self.compaction.progress().removed_tombstones_end {
             producers.forget_open_transactions(|open| !self.has_first_batch(open));
         }
         Some(producers)

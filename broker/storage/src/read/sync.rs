@@ -35,7 +35,8 @@ use thalweg_foundation::MutexExt;
 use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::{Offset, TopicPartition};
 
-use super::reader::{LogReader, Shared};
+use super::reader::LogReader;
+use super::shared::Shared;
 use crate::error::LogError;
 use crate::fs::is_full;
 use crate::index::BLOCK_ENTRIES;
@@ -147,18 +148,13 @@ impl LogReader {
     /// file.
     pub(crate) fn save_epochs(&self) -> io::Result<()> {
         let shared = &self.shared;
-        // Also waits for a write that another thread has begun. If that write fails, the flag is
-        // set again.
-        let _one_at_a_time = shared.saving_epochs.locked();
-        if !shared.epochs_dirty.swap(false, Ordering::AcqRel) {
-            return Ok(());
-        }
+        let Some(_one_at_a_time) = shared.epochs.begin_save() else { return Ok(()) };
         let partition_dir = &shared.partition_dir;
         let text = shared.epochs.load().encode();
         let path = partition_dir.path.join(EPOCH_FILE);
         match checkpoint::replace_file(&*partition_dir.fs, &path, text.as_bytes()) {
             Err(error) if is_full(&error) => {
-                shared.epochs_dirty.store(true, Ordering::Release);
+                shared.epochs.set_dirty(true);
                 shared.dir.failed(&format!("cannot write {}", path.display()), &error);
                 match partition_dir.fs.remove(&path) {
                     Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
@@ -167,7 +163,7 @@ impl LogReader {
                     }
                 }
             }
-            other => other.inspect_err(|_| shared.epochs_dirty.store(true, Ordering::Release)),
+            other => other.inspect_err(|_| shared.epochs.set_dirty(true)),
         }
     }
 
@@ -182,7 +178,7 @@ impl LogReader {
     pub fn is_dirty(&self) -> bool {
         self.recovery_point() < self.log_end()
             || self.shared.folder_names.are_dirty()
-            || self.shared.epochs_dirty.load(Ordering::Acquire)
+            || self.shared.epochs.is_dirty()
     }
 
     /// Makes the log independent of the journal until the result is dropped. Before bytes of a

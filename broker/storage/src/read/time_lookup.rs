@@ -209,7 +209,7 @@ impl LogReader {
         if !self.dir().keeps_append_times() {
             return Vec::new();
         }
-        self.shared.append_times.locked().covering(offsets)
+        self.shared.times.by_offset.locked().covering(offsets)
     }
 
     /// The times for the directory's checkpoint. Leaves out the records that a crash or an election
@@ -217,7 +217,7 @@ impl LogReader {
     pub fn lasting_append_times(&self, high_watermark: Offset) -> Vec<AppendTime> {
         // Before the times, because a truncation lowers the synced end first.
         let end = high_watermark.min(self.synced_end());
-        let mut times = self.shared.append_times.locked().clone();
+        let mut times = self.shared.times.by_offset.locked().clone();
         times.truncate(end);
         times.entries().to_vec()
     }

@@ -21,7 +21,7 @@ pub(super) fn restore_ages(shared: &Shared, checkpointed: &CheckpointedState, no
     note_last_appends(&segments, log_end, checkpointed, now);
     age_gaps(segments.as_slice());
     if let Some(active) = segments.active() {
-        shared.last_append.store(active.last_append().get(), Ordering::Release);
+        shared.times.last_append.store(active.last_append().get(), Ordering::Release);
     }
     let stored = shared.dir.append_times(shared.partition);
     let mut of_segments = Vec::new();
@@ -34,7 +34,8 @@ pub(super) fn restore_ages(shared: &Shared, checkpointed: &CheckpointedState, no
             of_segments.push(AppendTime { end, time: segment.last_append() });
         }
     }
-    *shared.append_times.locked() = AppendTimes::restored(shared.periods, &stored, &of_segments);
+    *shared.times.by_offset.locked() =
+        AppendTimes::restored(shared.times.periods, &stored, &of_segments);
 }
 
 fn note_last_appends(

@@ -20,8 +20,6 @@
 
 use std::io;
 use std::ops::{ControlFlow, Range};
-use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
 use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::batch::BatchHeader;
@@ -96,13 +94,13 @@ impl StoredEpochs {
         let is_wrong = evidence.judge_epochs(suspects).map_err(io::Error::other)?;
         if is_wrong {
             let epochs = evidence.epochs_from_batches(log.local_start()..log.log_end())?;
-            log.shared.epochs.store(Arc::new(epochs));
+            log.shared.epochs.replace_in_memory(epochs);
         }
         let is_durable = self.is_durable || self.is_emptied(log.log_end());
         let mut saved = self.table.clone();
         saved.trim_below(log.local_start());
         let is_saved = is_durable && saved == *log.epochs();
-        log.shared.epochs_dirty.store(!is_saved, Ordering::Release);
+        log.shared.epochs.set_dirty(!is_saved);
         Ok(is_wrong)
     }
 }
@@ -147,7 +145,7 @@ impl Evidence<'_> {
         if self.log.local_start() < end {
             let mut epochs = self.epochs_from_batches(self.log.local_start()..end)?;
             epochs.extend(&known);
-            self.log.shared.epochs.store(Arc::new(epochs));
+            self.log.shared.epochs.replace_in_memory(epochs);
         }
         Ok(())
     }

@@ -63,8 +63,8 @@ impl Log {
         let is_intact =
             dir.last_stop() != LastStop::Unclean && !dir.was_restored_stray(self.shared.partition);
         let is_complete = is_intact && !report.may_have_lost_suffix;
-        self.shared.was_complete.store(is_complete, Ordering::Release);
-        self.shared.was_truncated.store(report.truncated_bytes > 0, Ordering::Release);
+        self.shared.recovery.was_complete.store(is_complete, Ordering::Release);
+        self.shared.recovery.was_truncated.store(report.truncated_bytes > 0, Ordering::Release);
         (self, RecoveryReport { is_complete, ..report })
     }
 

@@ -6,10 +6,9 @@
 
 use std::io;
 use std::path::Path;
-use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
-use std::sync::{Arc, Mutex, OnceLock};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
-use arc_swap::ArcSwap;
 use thalweg_foundation::MutexExt;
 use thalweg_protocol::{Offset, TimestampMs, TopicPartition};
 
@@ -23,13 +22,12 @@ use crate::error::LogError;
 use crate::fs::{Syncs, is_full};
 use crate::log::{ActiveSegment, Log, LogOptions, TailRewrite};
 use crate::log_dir::{LastStop, LogDir};
-use crate::read::{Shared, SkippedMarks, Unstable};
-use crate::segment::{PartitionDir, Preallocation, RecentBatches, Segment, Segments};
+use crate::read::Shared;
+use crate::segment::{PartitionDir, Segment, Segments};
 use crate::state::{
-    AppendTimes, CompactionProgress, EPOCH_FILE, EpochTable, METADATA_FILE, PartitionMetadata,
-    Periods, checkpoint,
+    CompactionProgress, EPOCH_FILE, EpochTable, METADATA_FILE, PartitionMetadata, checkpoint,
 };
-use crate::sync::{FolderNames, LogEnds};
+use crate::sync::LogEnds;
 
 /// A log to create or to open.
 #[derive(Clone, Debug)]
@@ -91,18 +89,18 @@ impl Opening {
         let compaction_progress =
             CompactionProgress::load(&*partition_dir.fs, &partition_dir.path, tag, log_end)
                 .map_err(failed)?;
-        let shared = share(dir, partition, &partition_dir, segments, log_start, ends, epochs);
+        let shared = Arc::new(Shared::new(dir, &partition_dir, segments, log_start, ends, epochs));
         restore_ages(&shared, checkpointed, now);
-        shared.set_compaction_progress(compaction_progress);
+        shared.compaction.set_progress(compaction_progress);
         if !names_synced {
             shared.folder_names.changed();
         }
         // Without a file that records the log start, missing first segments may have been deleted
         // on purpose. Such a gap is flagged for the leader to decide, and left out of the report.
         let is_unexplained = report.missing_start.take_if(|_| start.mark.is_none()).is_some();
-        shared.has_unexplained_gap.store(is_unexplained, Ordering::Release);
+        shared.recovery.has_unexplained_gap.store(is_unexplained, Ordering::Release);
         if let Some(end) = report.lost_end {
-            shared.recovered_lost_end.get_or_init(|| end);
+            shared.recovery.lost_end.get_or_init(|| end);
         }
         report.bad_ranges.splice(..0, report.missing_start);
         let active = resume_active(&shared, now);
@@ -126,7 +124,7 @@ impl Opening {
         self.report.bad_ranges.extend(reader.take_new_bad_ranges());
         let skipped = std::mem::take(&mut self.inventory.skipped);
         self.log.restore_producers(skipped, now).map_err(failed)?;
-        if syncs.are_shared() && reader.shared.epochs_dirty.load(Ordering::Acquire) {
+        if syncs.are_shared() && reader.shared.epochs.is_dirty() {
             let path = reader.folder().join(EPOCH_FILE);
             let text = reader.epochs().encode();
             let written =
@@ -142,7 +140,7 @@ impl Opening {
         if self.has_epochs_aside
             && checkpoint::install_aside(&**fs, &path.join(EPOCH_FILE), syncs).is_ok()
         {
-            self.log.shared.epochs_dirty.store(false, Ordering::Release);
+            self.log.shared.epochs.set_dirty(false);
         }
         self
     }
@@ -154,7 +152,7 @@ impl Opening {
         if reader.recovery_point() == reader.log_end() {
             reader.save_epochs().map_err(failed)?;
         }
-        if !reader.shared.has_unexplained_gap.load(Ordering::Acquire) {
+        if !reader.shared.recovery.has_unexplained_gap.load(Ordering::Acquire) {
             self.log.folder.mark_start(reader.local_start()).map_err(failed)?;
         }
         if let Some(reset) = self.inventory.start.reset {
@@ -296,51 +294,6 @@ fn recover(
     Ok(Recovered { segments, log_start, ends, epochs, suspects, names_synced, report })
 }
 
-/// Builds the state that the writer shares with the readers.
-fn share(
-    dir: &Arc<LogDir>,
-    partition: TopicPartition,
-    partition_dir: &Arc<PartitionDir>,
-    segments: Segments,
-    log_start: Offset,
-    ends: LogEnds,
-    epochs: EpochTable,
-) -> Arc<Shared> {
-    let periods = Periods::shortest(partition);
-    Arc::new(Shared {
-        dir: Arc::clone(dir),
-        partition,
-        partition_dir: Arc::clone(partition_dir),
-        segments: ArcSwap::from_pointee(segments),
-        log_start: AtomicI64::new(log_start.get()),
-        ends,
-        has_changed: AtomicBool::new(false),
-        folder_names: FolderNames::default(),
-        preallocation: Preallocation::default(),
-        recent: RecentBatches::default(),
-        epochs: ArcSwap::from_pointee(epochs),
-        epochs_dirty: AtomicBool::new(false),
-        saving_epochs: Mutex::new(()),
-        was_complete: AtomicBool::new(true),
-        was_truncated: AtomicBool::new(false),
-        has_unexplained_gap: AtomicBool::new(false),
-        recovered_lost_end: OnceLock::new(),
-        syncing: Mutex::new(()),
-        last_append: AtomicI64::new(TimestampMs::NONE.get()),
-        append_times: Mutex::new(AppendTimes::new(periods)),
-        periods,
-        pass_end: AtomicI64::new(0),
-        cleaned_end: AtomicI64::new(0),
-        removed_tombstones_end: AtomicI64::new(0),
-        discarded_producers_end: AtomicI64::new(0),
-        unstable: Unstable::default(),
-        may_have_markers: AtomicBool::new(false),
-        first_aborted: AtomicI64::new(i64::MAX),
-        skipped: SkippedMarks::new(partition_dir),
-        exchange: Mutex::new(()),
-    })
-}
-
 /// The last segment, ready for appends.
 fn resume_active(shared: &Shared, now: TimestampMs) -> ActiveSegment {
     let segments = shared.segments.load();
@@ -350,7 +303,7 @@ fn resume_active(shared: &Shared, now: TimestampMs) -> ActiveSegment {
     let mut active = ActiveSegment::new(segment, position);
     if position > 0 {
         let base = active.segment.base_offset();
-        let times = shared.append_times.locked();
+        let times = shared.times.by_offset.locked();
         let first = times.entries().iter().find(|entry| entry.end > base);
         active.first_append = Some(first.map_or(now, |first| first.time.min(now)));
     }

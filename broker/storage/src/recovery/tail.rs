@@ -16,6 +16,9 @@ const PIECE_BYTES: u64 = 1024 * 1024;
 
 /// Rewrites the kept tail and syncs it, because after a failed sync its pages may look clean
 /// without being on the disk. Leaves unreadable pages alone.
+///
+/// The start has just judged these bytes, and they may include damage that it keeps. So they are
+/// copied as they are, whereas the later rewrite of an `InheritedTail` verifies each batch again.
 pub(crate) fn rewrite(file: &Salvaging, from: u64, end: u64, syncs: &Syncs) -> io::Result<()> {
     for part in file.readable_parts(from..end) {
         in_pieces(file.strict(), part, |position, piece| file.write_at(position, &[piece]))?;

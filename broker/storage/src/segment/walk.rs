@@ -223,7 +223,8 @@ pub(crate) fn continues(found: &LocatedBatch, expected: Offset, gapless: bool, e
     follows && shape && found.end() <= end
 }
 
-/// Whether the checksum matches. Reads the whole batch.
+/// Whether the checksum matches. Reads this batch and no more, which suits single checks. To verify
+/// every batch of a range, use [`Walk::intact_bytes`].
 pub(crate) fn is_intact(
     file: &dyn File,
     found: &LocatedBatch,

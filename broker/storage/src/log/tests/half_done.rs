@@ -113,7 +113,7 @@ fn old_records_never_pass_for_a_copy_without_tombstones() {
     let mut leader = Fixture::of_three_segments();
     let progress =
         CompactionProgress { removed_tombstones_end: offset(50), ..CompactionProgress::NOTHING };
-    leader.log().shared.set_compaction_progress(progress);
+    leader.log().shared.compaction.set_progress(progress);
     let state = leader.log().start_state(offset(0));
     let mut outcomes = std::collections::BTreeSet::new();
     for (nth, seed) in (1..15).flat_map(|nth| (0..10).map(move |seed| (nth, seed))) {
