@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use thalweg_protocol::{ErrorCode, TopicPartition};
 
-use super::superseded::may_be_superseded;
+use super::superseded::followers_confirm;
 use super::{Failure, Services};
 
 /// The interval at which a waiting request checks whether the followers have fetched recently
@@ -27,7 +27,7 @@ pub(super) fn possibly_outdated(
     let image = services.metadata.image();
     let mut partitions = partitions();
     partitions.retain(|at| image.partition(*at).is_some_and(|it| it.replicas.len() > 1));
-    may_be_superseded(services, &partitions).then_some(partitions)
+    (!followers_confirm(services, &partitions)).then_some(partitions)
 }
 
 /// Waits until this broker's view of the cluster is current again, or until the other replicas have
@@ -38,7 +38,7 @@ pub(super) async fn wait_until_current(
     within: Duration,
 ) -> Result<(), Failure> {
     let followed = async {
-        while may_be_superseded(services, partitions) {
+        while !followers_confirm(services, partitions) {
             tokio::time::sleep(CHECK_EVERY).await;
         }
     };

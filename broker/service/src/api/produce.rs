@@ -35,7 +35,7 @@ use self::permits::{Attempted, PermittedRound, Unpermitted, append_permitted};
 use self::queued::{Queued, may_queue};
 use self::refusals::{check_still_leads, foreign, forgotten, not_checked, not_given};
 use self::slots::{Slot, Slots};
-use super::superseded::{may_have_other_leader, refuse_doubted};
+use super::superseded::{may_write_alone, refuse_doubted};
 use super::validation::{Admission, RequestValidation, Surveyed, survey_for};
 use super::{
     AppendQueue, Call, Checked, Failure, Guard, Operation, Permit, Resource, Services, Started,
@@ -422,7 +422,7 @@ impl Appending {
         }
         let attempt =
             partition.try_append_in(self.gathering.as_deref(), &batch, leader_epoch, waits, now)?;
-        if !waits && may_have_other_leader(services, partition.at()) {
+        if !waits && !may_write_alone(services, partition.at()) {
             // The disk may have blocked the write for long.
             return Err(PartitionError::MaybeLost { name: partition.to_string() }.into());
         }

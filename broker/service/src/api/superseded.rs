@@ -1,23 +1,36 @@
-//! Checks whether another broker may lead a partition by now, although this one has not learned of
-//! it.
+//! Protects clients from a broker that still takes itself for a partition's leader, although
+//! another broker may have superseded it.
+//!
+//! Two proofs rule out another leader, and each holds for a second: a response of the controller
+//! (the broker's lease), or a fetch of each follower that could be elected. The longer both are
+//! missing, the more requests are affected:
+//!
+//! | proofs are missing for | affected requests | question |
+//! |---|---|---|
+//! | a second | writes that no follower confirms are refused | [`may_write_alone`] |
+//! | a second | answers that must be current wait (`current.rs`) | [`followers_confirm`] |
+//! | several seconds | clients are sent to another broker | [`refuse_doubted`] |
 
 use thalweg_protocol::{ErrorCode, TopicPartition};
 
 use super::{Failure, Services};
 use crate::partition::Table;
 
-/// Whether a record that no other replica has could be lost, because another broker may lead this
-/// partition by now.
-pub(super) fn may_have_other_leader(services: &Services, at: TopicPartition) -> bool {
-    !services.followers.may_write_alone(at, services.lease.is_current(), services.clock.now())
+/// Whether the lease or the followers rule out another leader. If not, a record that only this
+/// broker has could be lost after its acknowledgement.
+pub(super) fn may_write_alone(services: &Services, at: TopicPartition) -> bool {
+    services.followers.may_write_alone(at, services.lease.is_current(), services.clock.now())
 }
 
-pub(super) fn may_be_superseded(services: &Services, partitions: &[TopicPartition]) -> bool {
+/// Whether the followers rule out another leader for each of the partitions. Ask this when the
+/// lease has run out.
+pub(super) fn followers_confirm(services: &Services, partitions: &[TopicPartition]) -> bool {
     let now = services.clock.now();
-    partitions.iter().any(|at| services.followers.may_be_superseded(*at, now))
+    !partitions.iter().any(|at| services.followers.may_be_superseded(*at, now))
 }
 
-/// Sends the client to another broker if the leadership has been in doubt for seconds.
+/// Sends the client to another broker if the partition is among the table's doubts. The broker's
+/// health monitor puts it there, so a request pays only for a look-up.
 pub(super) fn refuse_doubted(table: &Table, at: TopicPartition) -> Result<(), Failure> {
     if !table.doubts().contains(at) {
         return Ok(());

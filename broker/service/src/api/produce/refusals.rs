@@ -6,7 +6,7 @@ use std::time::Duration;
 use thalweg_protocol::access::ResourceKind;
 use thalweg_protocol::{ErrorCode, ProducerId};
 
-use crate::api::superseded::may_have_other_leader;
+use crate::api::superseded::may_write_alone;
 use crate::api::{Failure, Hint, Services};
 use crate::partition::Partition;
 
@@ -15,7 +15,7 @@ const IDS_AHEAD_MAX: i64 = 1_000_000;
 
 /// Refuses a batch that no other replica has to confirm, if another broker may lead by now.
 pub(super) fn check_still_leads(services: &Services, partition: &Partition) -> Result<(), Failure> {
-    if !may_have_other_leader(services, partition.at()) {
+    if may_write_alone(services, partition.at()) {
         return Ok(());
     }
     let message = format!(
