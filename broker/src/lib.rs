@@ -1,4 +1,4 @@
-//! The broker as a library: partitions, metadata, request handlers, server.
+//! The broker as a library: the server and both wire protocols, above all other parts.
 //!
 //! This package is internal to Thalweg: any release may change its API.
 //!
@@ -9,13 +9,8 @@
 //! The lower layers are packages of their own, which this package exports as modules.
 //! `docs/internals/request-paths.md` has the paths of requests by file name.
 
-mod api;
-pub mod coordinator;
 mod frontend;
-pub mod queues;
-pub mod replication;
 mod server;
-pub mod tiering;
 
 pub use thalweg_auth as auth;
 pub use thalweg_base::{self as base, config};
@@ -23,6 +18,8 @@ use thalweg_base::{log_rate_limiter, transport};
 pub use thalweg_cluster as cluster;
 pub use thalweg_metrics as metrics;
 pub use thalweg_partition as partition;
+use thalweg_service::api;
+pub use thalweg_service::{coordinator, queues, replication, tiering};
 
 pub use api::AppendQueue;
 pub use server::{

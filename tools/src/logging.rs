@@ -55,6 +55,17 @@ fn with_packages(wanted: Targets) -> Targets {
             }
         }
     }
+    with_service(all.with_targets(wanted))
+}
+
+/// Applies the levels of `thalweg_broker` and its modules to the same paths in `thalweg_service`,
+/// unless these have levels of their own. Both packages were one until release 0.4.
+fn with_service(wanted: Targets) -> Targets {
+    let moved = wanted.iter().filter_map(|(target, level)| {
+        let module = target.strip_prefix("thalweg_broker")?;
+        Some((format!("thalweg_service{module}"), level))
+    });
+    let all = wanted.clone().with_targets(moved);
     all.with_targets(wanted)
 }
 
@@ -142,11 +153,14 @@ mod tests {
     #[test]
     fn released_names_apply_to_moved_code() {
         let cache = "thalweg_tiering::cache::driver";
-        let worker = "thalweg_broker::queues::worker";
+        let worker = "thalweg_service::queues::worker";
         for (released, target) in [
             ("thalweg_remote", cache),
             ("thalweg_remote::cache", cache),
-            ("thalweg_broker::remote_reads", "thalweg_broker::tiering::remote_reads"),
+            ("thalweg_broker::remote_reads", "thalweg_service::tiering::remote_reads"),
+            ("thalweg_broker", "thalweg_service::api::produce"),
+            ("thalweg_broker::replication::fetcher", "thalweg_service::replication::fetcher"),
+            ("thalweg_broker::queues", worker),
             ("thalweg_broker::coordinator", worker),
             ("thalweg_broker::coordinator::queues::worker", worker),
         ] {
@@ -155,6 +169,8 @@ mod tests {
         }
         assert!(!debugs("info,thalweg_remote::store=debug", cache));
         assert!(!debugs("thalweg_remote=debug,thalweg_tiering=info", cache));
+        assert!(!debugs("thalweg_broker::coordinator=debug,thalweg_broker::queues=info", worker));
+        assert!(debugs("thalweg_broker=info,thalweg_service=debug", "thalweg_service::api"));
     }
 
     #[test]

@@ -20,12 +20,12 @@
 //!    still runs.
 //! 7. A blank broker gets the id of the dead one that had its addresses
 //!    (`broker/cluster/src/controller/registration.rs`), copies its replicas
-//!    (`broker/src/replication/assignment/former_disks.rs`), and is ready when it has them and its
-//!    vote (`start/succession.rs`).
-//! 8. `broker/src/replication/assignment/open.rs` opens each log. After an unclean stop, the table
-//!    in `broker/storage/src/recovery/decision.rs` decides what is kept: everything below the
-//!    recovery point, and above it what is complete and continuous. The kept tail is written again
-//!    and synced; what is truncated is set aside and reported.
+//!    (`broker/service/src/replication/assignment/former_disks.rs`), and is ready when it has them
+//!    and its vote (`start/succession.rs`).
+//! 8. `broker/service/src/replication/assignment/open.rs` opens each log. After an unclean stop,
+//!    the table in `broker/storage/src/recovery/decision.rs` decides what is kept: everything below
+//!    the recovery point, and above it what is complete and continuous. The kept tail is written
+//!    again and synced; what is truncated is set aside and reported.
 //! 9. `start/parts.rs` starts the remaining components and serves clients, and
 //!    `broker/cluster/src/membership/presence.rs` has the controller unfence the broker.
 

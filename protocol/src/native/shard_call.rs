@@ -29,7 +29,7 @@ message! {
     /// transaction.
     ///
     /// Kinds 4 to 7 serve queues: saves, dead letters, the topics of a group, and waking a leader.
-    /// `broker/src/coordinator/messages.rs` declares their fields.
+    /// `broker/service/src/coordinator/messages.rs` declares their fields.
     ///
     /// Kind 8, *list schemas*, asks the leader of `_schemas` for the ids of the schemas that topics
     /// accept. It needs metadata version 7. `broker/registry/src/validation/listing.rs` declares

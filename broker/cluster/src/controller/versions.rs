@@ -12,7 +12,7 @@
 //!    version is lower, `plan.rs` refuses later kinds of records, and senders check the version
 //!    before they use a later call.
 //! 2. `versions.rs` (pure) raises the version if all brokers run and support it: for
-//!    `broker/src/api/cluster/upgrade_cluster.rs`, or for the timer that
+//!    `broker/service/src/api/cluster/upgrade_cluster.rs`, or for the timer that
 //!    `broker/src/server/start/upgrade.rs` drives.
 //! 3. From then on `registration.rs` refuses brokers of earlier releases, which cannot read the
 //!    metadata either.

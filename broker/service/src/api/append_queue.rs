@@ -46,7 +46,7 @@ struct QueuedBatch {
 }
 
 impl AppendQueue {
-    pub(crate) fn is_empty(&self) -> bool {
+    pub fn is_empty(&self) -> bool {
         let state = self.state.locked();
         state.batches.is_empty() && state.permitted.is_none()
     }

@@ -11,7 +11,7 @@ use super::peers::Session;
 use super::{Context, Guard, Services, Started, Verdict};
 
 /// A request, independent of the protocol.
-pub(crate) trait Call: Sized + Send + 'static {
+pub trait Call: Sized + Send + 'static {
     type Response: Send + 'static;
 
     const WAIT: Wait<Self> = Wait::Ordinary;
@@ -36,7 +36,7 @@ pub(super) const NO_CLIENTS: &str =
 /// The reason for which a request `C` may wait, besides its own work. The response of a request
 /// with such a reason shows a later state than the request has found, so it is sent only while the
 /// client's session lasts.
-pub(crate) enum Wait<C> {
+pub enum Wait<C> {
     /// Nothing else.
     Ordinary,
     /// Its response depends on the newest records of these partitions. So it begins only when this
@@ -49,8 +49,8 @@ pub(crate) enum Wait<C> {
 }
 
 /// The argument of a handler, which proves that its request `C` has passed its rule. Only
-/// [`begin_checked`] can create this value, so nothing else can call a handler.
-pub(crate) struct Checked<C> {
+/// `begin_checked` can create this value, so nothing else can call a handler.
+pub struct Checked<C> {
     pub(super) services: Arc<Services>,
     pub(super) context: Context,
     proof: PhantomData<fn(C)>,

@@ -12,40 +12,40 @@ use crate::coordinator::{ClientInfo, ConnectionNumber};
 
 /// The deadline and the origin of a request.
 #[derive(Clone, Debug)]
-pub(crate) struct Context {
+pub struct Context {
     /// The name of the request in its protocol, for the audit log.
-    pub(crate) request: &'static str,
+    pub request: &'static str,
     /// How long the client still waits for the response.
-    pub(crate) timeout: Duration,
+    pub timeout: Duration,
     /// The listener of the connection. Metadata responses contain the addresses of this listener.
-    pub(crate) listener: Arc<str>,
+    pub listener: Arc<str>,
     /// Higher for later connections, which reveals a request that arrives after its client has
     /// connected again.
-    pub(crate) connection: ConnectionNumber,
-    pub(crate) client: Arc<ClientInfo>,
-    pub(crate) rights: Arc<Rights>,
+    pub connection: ConnectionNumber,
+    pub client: Arc<ClientInfo>,
+    pub rights: Arc<Rights>,
     /// Whether the request may contain passwords: with TLS, on a loopback listener, or by
     /// `access.allow_cleartext`.
-    pub(crate) is_confidential: bool,
+    pub is_confidential: bool,
     /// Cancelled when another response of the connection waits for this one. A long poll then ends
     /// with the data that it has.
-    pub(crate) early_end: Option<CancellationToken>,
+    pub early_end: Option<CancellationToken>,
     /// The bytes that the client's quota allows a fetch or a search to read, if it has a quota. 0
     /// while the client is in debt.
-    pub(crate) fetch_allowance: Option<usize>,
+    pub fetch_allowance: Option<usize>,
     /// The free memory for responses when the request arrived.
-    pub(crate) response_room: usize,
-    pub(crate) append_queue: AppendQueue,
+    pub response_room: usize,
+    pub append_queue: AppendQueue,
     /// The time from the last response on the connection to the arrival of the request.
-    pub(crate) silence: Duration,
+    pub silence: Duration,
     /// Whether further bytes have arrived behind the request.
-    pub(crate) is_pipelined: bool,
-    pub(crate) standing_fetch: StandingFetch,
+    pub is_pipelined: bool,
+    pub standing_fetch: StandingFetch,
 }
 
 impl Context {
     /// The name of the client's user; `None` without a login or a certificate.
-    pub(crate) fn user(&self) -> Option<&str> {
+    pub fn user(&self) -> Option<&str> {
         let principal = &self.rights.identity().principal;
         (*principal != Principal::Anonymous).then(|| principal.name())
     }

@@ -15,27 +15,27 @@ use crate::partition::Description as LogDescription;
 
 /// Topic names; `None` for all topics.
 #[derive(Debug)]
-pub(crate) struct Request {
-    pub(crate) names: Option<Vec<String>>,
+pub struct Request {
+    pub names: Option<Vec<String>>,
 }
 
 #[derive(Debug)]
-pub(crate) struct Response {
-    pub(crate) topics: Vec<Result<Description, Missing>>,
+pub struct Response {
+    pub topics: Vec<Result<Description, Missing>>,
 }
 
 #[derive(Debug)]
-pub(crate) struct Description {
-    pub(crate) topic: Arc<Topic>,
-    pub(crate) partitions: Vec<PartitionDescription>,
-    pub(crate) configs: Vec<DescribedSetting>,
+pub struct Description {
+    pub topic: Arc<Topic>,
+    pub partitions: Vec<PartitionDescription>,
+    pub configs: Vec<DescribedSetting>,
 }
 
 /// A partition's metadata, and the offsets of this broker's replica.
 #[derive(Debug)]
-pub(crate) struct PartitionDescription {
-    pub(crate) partition: Arc<Partition>,
-    pub(crate) log: Result<LogDescription, Failure>,
+pub struct PartitionDescription {
+    pub partition: Arc<Partition>,
+    pub log: Result<LogDescription, Failure>,
 }
 
 /// The size of a setting in a response, without its name, value and documentation.

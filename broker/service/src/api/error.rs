@@ -15,18 +15,18 @@ const REPEATED_MESSAGE_BYTES_MAX: usize = 1_024;
 /// An error, with the facts that a client needs to proceed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{message}")]
-pub(crate) struct Failure {
-    pub(crate) code: ErrorCode,
+pub struct Failure {
+    pub code: ErrorCode,
     /// Says what was tried, where, and with which values.
-    pub(crate) message: String,
-    pub(crate) hint: Hint,
+    pub message: String,
+    pub hint: Hint,
     /// The indexes of the records that caused the rejection of their batch.
-    pub(crate) records: Vec<i32>,
+    pub records: Vec<i32>,
 }
 
 /// Machine-readable facts in addition to the error code.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
-pub(crate) enum Hint {
+pub enum Hint {
     #[default]
     Nothing,
     /// The partition's leader.
@@ -48,12 +48,12 @@ pub(crate) enum Hint {
 
 /// A limit of this broker. Smaller than the name of its setting, which would enlarge every failure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Limit {
+pub enum Limit {
     RequestElements,
 }
 
 impl Limit {
-    pub(crate) const fn setting(self) -> &'static str {
+    pub const fn setting(self) -> &'static str {
         match self {
             Self::RequestElements => "limits.request_elements_max",
         }
@@ -61,19 +61,19 @@ impl Limit {
 }
 
 impl Failure {
-    pub(crate) fn new(code: ErrorCode, message: impl Into<String>) -> Self {
+    pub fn new(code: ErrorCode, message: impl Into<String>) -> Self {
         Self { code, message: message.into(), hint: Hint::Nothing, records: Vec::new() }
     }
 
     #[must_use]
-    pub(crate) fn with(mut self, hint: Hint) -> Self {
+    pub fn with(mut self, hint: Hint) -> Self {
         self.hint = hint;
         self
     }
 
     /// The same failure, with a message that each partition of a request can repeat.
     #[must_use]
-    pub(crate) fn shortened(mut self) -> Self {
+    pub fn shortened(mut self) -> Self {
         let end = self.message.floor_char_boundary(REPEATED_MESSAGE_BYTES_MAX);
         self.message.truncate(end);
         self

@@ -10,7 +10,7 @@ use thalweg_protocol::{BrokerId, Isolation, LeaderEpoch, Offset, TopicPartition}
 use tokio_util::sync::CancellationToken;
 
 use self::attempt::Attempt;
-pub(crate) use self::session::{Resting, Session};
+pub use self::session::{Resting, Session};
 use super::read_replica::{Location, Routing, route};
 use super::standing_fetch::StandingFetch;
 use super::{Call, Checked, Failure, Guard, Operation, Services, Started, Verdict, Wait};
@@ -21,44 +21,44 @@ use crate::partition::{Fetched, ReadFrom};
 const LOAD_WAIT: Duration = Duration::from_millis(500);
 
 #[derive(Debug)]
-pub(crate) struct Request {
-    pub(crate) from: ReadFrom,
-    pub(crate) isolation: Isolation,
+pub struct Request {
+    pub from: ReadFrom,
+    pub isolation: Isolation,
     /// The consumer's rack.
-    pub(crate) rack: Option<String>,
+    pub rack: Option<String>,
     /// Whether the client accepts a gap in place of batches that compaction has emptied.
-    pub(crate) accepts_gaps: bool,
-    pub(crate) wait_max: Duration,
-    pub(crate) bytes_min: usize,
-    pub(crate) bytes_max: usize,
+    pub accepts_gaps: bool,
+    pub wait_max: Duration,
+    pub bytes_min: usize,
+    pub bytes_max: usize,
     /// Whether to return a first batch that is larger than the limits. Otherwise a reader could
     /// never get past it.
-    pub(crate) at_least_one: bool,
-    pub(crate) items: Vec<Item>,
-    pub(crate) session: Option<Session>,
+    pub at_least_one: bool,
+    pub items: Vec<Item>,
+    pub session: Option<Session>,
 }
 
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Item {
-    pub(crate) partition: TopicPartition,
-    pub(crate) leader_epoch: LeaderEpoch,
-    pub(crate) last_epoch: LeaderEpoch,
-    pub(crate) offset: Offset,
-    pub(crate) bytes_max: usize,
+pub struct Item {
+    pub partition: TopicPartition,
+    pub leader_epoch: LeaderEpoch,
+    pub last_epoch: LeaderEpoch,
+    pub offset: Offset,
+    pub bytes_max: usize,
     /// Items with lower turns have the first claim on the bytes of the response, and among equal
     /// turns earlier items have. The partitions of a session have different turns.
-    pub(crate) turn: u64,
+    pub turn: u64,
     /// The follower to which the consumer is sent. The handler sets it.
-    pub(crate) preferred_replica: Option<BrokerId>,
+    pub preferred_replica: Option<BrokerId>,
 }
 
 /// The records of each partition, in the order of the request. The woken partitions of its
 /// [session](Session) follow.
 #[derive(Debug)]
-pub(crate) struct Response {
-    pub(crate) items: Vec<(TopicPartition, Result<Fetched, Failure>)>,
+pub struct Response {
+    pub items: Vec<(TopicPartition, Result<Fetched, Failure>)>,
     /// For the next fetch of the session.
-    pub(crate) resting: Option<Box<Resting>>,
+    pub resting: Option<Box<Resting>>,
 }
 
 impl Call for Request {
@@ -193,11 +193,11 @@ async fn wait(
     attempt
 }
 
-#[cfg(test)]
+#[cfg(any(test, feature = "testing"))]
 impl Request {
     /// Handles the fetch without rights, racks or a timer. If the fetch has to wait, calls
     /// `meanwhile`, and reads again only if that has woken the fetch.
-    pub(crate) fn read_around(
+    pub fn read_around(
         mut self,
         table: &crate::partition::Table,
         standing: &StandingFetch,

@@ -10,18 +10,18 @@ use crate::coordinator::TransactionRequest;
 /// Requests a new id, perhaps to replace an old one. With a transactional id, it fences the earlier
 /// producers of that id.
 #[derive(Debug)]
-pub(crate) struct Request {
-    pub(crate) transactional_id: Option<String>,
+pub struct Request {
+    pub transactional_id: Option<String>,
     /// The time after which an open transaction is aborted. Counts only with a transactional id.
-    pub(crate) transaction_timeout_ms: i32,
-    pub(crate) producer: ProducerId,
-    pub(crate) epoch: ProducerEpoch,
+    pub transaction_timeout_ms: i32,
+    pub producer: ProducerId,
+    pub epoch: ProducerEpoch,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Response {
-    pub(crate) producer: ProducerId,
-    pub(crate) epoch: ProducerEpoch,
+pub struct Response {
+    pub producer: ProducerId,
+    pub epoch: ProducerEpoch,
 }
 
 impl Call for Request {

@@ -7,7 +7,7 @@ use std::time::Duration;
 use thalweg_protocol::TopicId;
 
 use super::in_pool::answer_all;
-pub(crate) use super::named_topics::Missing;
+pub use super::named_topics::Missing;
 use super::named_topics::{by_id, by_name, check_size, size};
 use super::{
     Call, Checked, Context, Failure, Guard, Operation, Permit, Services, Started, Verdict, View,
@@ -21,11 +21,11 @@ const CREATE_MAX: Duration = Duration::from_secs(10);
 
 /// Topics by name (`None` for all), and further topics by id.
 #[derive(Debug)]
-pub(crate) struct Request {
-    pub(crate) names: Option<Vec<String>>,
-    pub(crate) ids: Vec<TopicId>,
+pub struct Request {
+    pub names: Option<Vec<String>>,
+    pub ids: Vec<TopicId>,
     /// Whether to create the topics that do not exist.
-    pub(crate) creates_missing: bool,
+    pub creates_missing: bool,
 }
 
 impl Request {
@@ -57,12 +57,12 @@ impl Request {
 
 /// The metadata, and the requested topics in it.
 #[derive(Debug)]
-pub(crate) struct Response {
-    pub(crate) view: View,
-    pub(crate) listener: Arc<str>,
-    pub(crate) topics: Vec<Result<Arc<Topic>, Missing>>,
+pub struct Response {
+    pub view: View,
+    pub listener: Arc<str>,
+    pub topics: Vec<Result<Arc<Topic>, Missing>>,
     /// The leaderships of this broker for which the metadata may be outdated.
-    pub(crate) doubted: Arc<Doubted>,
+    pub doubted: Arc<Doubted>,
 }
 
 impl Call for Request {

@@ -9,10 +9,10 @@ use crate::cluster::Topic;
 
 /// A topic that does not exist or that the caller may not describe, as the client named it.
 #[derive(Debug)]
-pub(crate) struct Missing {
-    pub(crate) name: String,
-    pub(crate) id: TopicId,
-    pub(crate) failure: Failure,
+pub struct Missing {
+    pub name: String,
+    pub id: TopicId,
+    pub failure: Failure,
 }
 
 /// The topics with these names, or all topics that the caller may describe.

@@ -8,19 +8,19 @@ use crate::api::Failure;
 use crate::cluster::Broker;
 
 /// Converts a number. One beyond `u32` becomes the maximum.
-pub(crate) fn count(number: usize) -> u32 {
+pub fn count(number: usize) -> u32 {
     u32::try_from(number).unwrap_or(u32::MAX)
 }
 
-pub(crate) fn millis(duration: Duration) -> u64 {
+pub fn millis(duration: Duration) -> u64 {
     u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
 }
 
-pub(crate) fn error(failure: Failure) -> ApiError {
+pub fn error(failure: Failure) -> ApiError {
     ApiError { code: failure.code, message: failure.message }
 }
 
-pub(crate) fn split<T>(outcome: Result<T, Failure>) -> (Option<T>, Option<ApiError>) {
+pub fn split<T>(outcome: Result<T, Failure>) -> (Option<T>, Option<ApiError>) {
     match outcome {
         Ok(value) => (Some(value), None),
         Err(failure) => (None, Some(error(failure))),
@@ -29,6 +29,6 @@ pub(crate) fn split<T>(outcome: Result<T, Failure>) -> (Option<T>, Option<ApiErr
 
 /// The address of `broker` for clients of `listener`, or an empty one if the broker has no such
 /// listener.
-pub(crate) fn endpoint(broker: &Broker, listener: &str) -> (String, u16) {
+pub fn endpoint(broker: &Broker, listener: &str) -> (String, u16) {
     broker.endpoint(listener).map_or((String::new(), 0), |at| (at.host.clone(), at.port))
 }

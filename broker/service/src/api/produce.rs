@@ -51,7 +51,7 @@ const PACED_BYTES_MAX: usize = 8 * 1024;
 
 /// When a producer gets its response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Acks {
+pub enum Acks {
     /// Never.
     None,
     /// When the leader has written the records.
@@ -62,7 +62,7 @@ pub(crate) enum Acks {
 
 /// The rules for idempotent producers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Idempotence {
+pub enum Idempotence {
     /// They need `acks=all`. After the broker has discarded their state, they request a new id.
     Strict,
     /// Any `acks` means `all`. After the broker has discarded their state, they continue their
@@ -72,43 +72,43 @@ pub(crate) enum Idempotence {
 
 /// The transaction to which the transactional batches of a request belong.
 #[derive(Debug)]
-pub(crate) struct Transaction {
+pub struct Transaction {
     /// The transactional id.
-    pub(crate) id: String,
+    pub id: String,
     /// Whether the request itself adds its partitions to the transaction. Otherwise the producer
     /// has done so before.
-    pub(crate) enlists: bool,
+    pub enlists: bool,
 }
 
 /// Batches to append, one for each partition.
 #[derive(Debug)]
-pub(crate) struct Request {
-    pub(crate) acks: Acks,
-    pub(crate) idempotence: Idempotence,
-    pub(crate) transaction: Option<Transaction>,
-    pub(crate) items: Vec<Item>,
+pub struct Request {
+    pub acks: Acks,
+    pub idempotence: Idempotence,
+    pub transaction: Option<Transaction>,
+    pub items: Vec<Item>,
 }
 
 #[derive(Debug)]
-pub(crate) struct Item {
-    pub(crate) partition: TopicPartition,
-    pub(crate) leader_epoch: LeaderEpoch,
-    pub(crate) records: Bytes,
+pub struct Item {
+    pub partition: TopicPartition,
+    pub leader_epoch: LeaderEpoch,
+    pub records: Bytes,
 }
 
 /// The result of each batch, in the order of the request.
 #[derive(Debug)]
-pub(crate) struct Response {
-    pub(crate) items: Vec<(TopicPartition, Result<Stored, Failure>)>,
+pub struct Response {
+    pub items: Vec<(TopicPartition, Result<Stored, Failure>)>,
 }
 
 /// A batch that is in the log.
 #[derive(Debug)]
-pub(crate) struct Stored {
-    pub(crate) base_offset: Offset,
+pub struct Stored {
+    pub base_offset: Offset,
     /// The broker's time if the topic uses `LogAppendTime`, else -1.
-    pub(crate) log_append_time: TimestampMs,
-    pub(crate) log_start: Offset,
+    pub log_append_time: TimestampMs,
+    pub log_start: Offset,
 }
 
 impl Response {

@@ -31,7 +31,7 @@ type Client = (Principal, IpAddr);
 
 /// Runs searches in the order of their arrival, apart from the reads of fetches.
 #[derive(Debug)]
-pub(crate) struct SearchPool {
+pub struct SearchPool {
     threads: ReadPool,
     /// The client of each search that runs or waits.
     admitted: Arc<Mutex<Vec<Client>>>,
@@ -46,7 +46,7 @@ struct Admission {
 }
 
 impl SearchPool {
-    pub(crate) fn new(metrics: Arc<SearchMetrics>) -> Self {
+    pub fn new(metrics: Arc<SearchMetrics>) -> Self {
         let threads = ReadPool::new(RUNNING_MAX, metrics.searches.clone());
         Self { threads, admitted: Arc::default(), remote: Semaphore::new(REMOTE_MAX), metrics }
     }

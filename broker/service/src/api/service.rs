@@ -7,7 +7,7 @@ use super::peers::Session;
 use super::{Call, Context, Services, Started, begin_checked};
 
 /// Handles the requests of one connection.
-pub(crate) enum Service {
+pub enum Service {
     /// For clients: the requests for which the client has the rights.
     Client(Arc<Services>),
     /// For another broker of this cluster.
@@ -15,7 +15,7 @@ pub(crate) enum Service {
 }
 
 impl Service {
-    pub(crate) fn begin<C: Call>(&self, call: C, context: Context) -> Started<C::Response> {
+    pub fn begin<C: Call>(&self, call: C, context: Context) -> Started<C::Response> {
         match self {
             Self::Client(services) => begin_checked(call, Arc::clone(services), context),
             Self::Broker(session) => call.begin_for_broker(session, &context),

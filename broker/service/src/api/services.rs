@@ -20,47 +20,47 @@ use crate::replication::{LeaderSessions, Purger};
 use crate::tiering::TieringReport;
 
 /// The parts of the broker that handlers use.
-pub(crate) struct Services {
-    pub(crate) table: Arc<Table>,
-    pub(crate) metadata: MetadataHandle,
-    pub(crate) watches: Arc<ImageWatches>,
+pub struct Services {
+    pub table: Arc<Table>,
+    pub metadata: MetadataHandle,
+    pub watches: Arc<ImageWatches>,
     /// Knows whether this broker's view of the cluster is current.
-    pub(crate) lease: Arc<Heartbeats>,
-    pub(crate) checker: Arc<ClusterChecker>,
-    pub(crate) downtimes: Arc<Downtimes>,
+    pub lease: Arc<Heartbeats>,
+    pub checker: Arc<ClusterChecker>,
+    pub downtimes: Arc<Downtimes>,
     /// Knows what the followers of partitions led here have fetched.
-    pub(crate) followers: Arc<LeaderSessions>,
-    pub(crate) groups: Coordinator,
-    pub(crate) queues: Queues,
-    pub(crate) registry: Arc<SchemaRegistry>,
-    pub(crate) validator: Validator,
-    pub(crate) compactor: CompactorHandle,
-    pub(crate) purger: Purger,
+    pub followers: Arc<LeaderSessions>,
+    pub groups: Coordinator,
+    pub queues: Queues,
+    pub registry: Arc<SchemaRegistry>,
+    pub validator: Validator,
+    pub compactor: CompactorHandle,
+    pub purger: Purger,
     /// Checks batches that decompress to many bytes.
-    pub(crate) decompressor: Decompressor,
+    pub decompressor: Decompressor,
     /// Compresses batches for topics that have a codec of their own.
-    pub(crate) recompression: Recompression,
-    pub(crate) pacer: Pacer,
+    pub recompression: Recompression,
+    pub pacer: Pacer,
     /// Runs reads that may wait for the disk.
-    pub(crate) reads: ReadPool,
+    pub reads: ReadPool,
     /// The store with its cache; `None` without `tiering.url`.
-    pub(crate) cache: Option<Cache>,
-    pub(crate) tiering: Arc<Mutex<TieringReport>>,
-    pub(crate) searches: SearchPool,
+    pub cache: Option<Cache>,
+    pub tiering: Arc<Mutex<TieringReport>>,
+    pub searches: SearchPool,
     /// Counts the connections of clients.
-    pub(crate) clients: Arc<ClientMetrics>,
-    pub(crate) auth: Arc<Auth>,
-    pub(crate) config: Arc<BrokerConfig>,
-    pub(crate) clock: Arc<dyn Clock>,
+    pub clients: Arc<ClientMetrics>,
+    pub auth: Arc<Auth>,
+    pub config: Arc<BrokerConfig>,
+    pub clock: Arc<dyn Clock>,
     /// The same clock, for an operator's confirmation.
-    pub(crate) guarded_clock: Arc<GuardedClock>,
+    pub guarded_clock: Arc<GuardedClock>,
     /// Cancelled when the broker stops. Long polls then end with the data that they have.
-    pub(crate) stop: CancellationToken,
+    pub stop: CancellationToken,
 }
 
 impl Services {
     /// The defaults for topics that apply on this broker now.
-    pub(crate) fn defaults(&self) -> AppliedDefaults {
+    pub fn defaults(&self) -> AppliedDefaults {
         self.metadata.image().settings().applied_defaults(&Defaults::of_broker(&self.config))
     }
 }

@@ -43,7 +43,7 @@ const PARTITION_BYTES: usize = size_of::<Slot>() + 128;
 
 /// The state of a connection between its fetches. Cheap to clone.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct StandingFetch(Arc<Mutex<Option<Box<WatchedPartitions>>>>);
+pub struct StandingFetch(Arc<Mutex<Option<Box<WatchedPartitions>>>>);
 
 impl StandingFetch {
     /// Takes the state for one fetch. A fetch that overlaps another fetch of its connection begins
@@ -78,11 +78,11 @@ impl StandingFetch {
     }
 
     /// The memory of the state; `None` if there is no state, or a fetch has taken it.
-    pub(crate) fn memory_bytes(&self) -> Option<usize> {
+    pub fn memory_bytes(&self) -> Option<usize> {
         self.0.locked().as_ref().map(|watched| watched.slots.capacity() * PARTITION_BYTES)
     }
 
-    pub(crate) fn clear(&self) {
+    pub fn clear(&self) {
         *self.0.locked() = None;
     }
 }

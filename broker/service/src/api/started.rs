@@ -6,7 +6,7 @@ use thalweg_protocol::ErrorCode;
 use super::Failure;
 
 /// The state of a request with the response `T` when its handler returns.
-pub(crate) enum Started<T> {
+pub enum Started<T> {
     /// The response is ready.
     Ready(Result<T, Failure>),
     /// All effects that depend on the order of requests have happened. The response comes later.

@@ -30,59 +30,59 @@ use crate::partition::refusal_of_all;
 
 /// Topics to create; each succeeds or fails on its own.
 #[derive(Debug)]
-pub(crate) struct Create {
-    pub(crate) topics: Vec<NewTopic>,
-    pub(crate) validate_only: bool,
+pub struct Create {
+    pub topics: Vec<NewTopic>,
+    pub validate_only: bool,
     /// Whether the client has only asked for the metadata of these topics.
-    pub(crate) is_automatic: bool,
+    pub is_automatic: bool,
 }
 
 /// Topics to delete; each succeeds or fails on its own.
 #[derive(Debug)]
-pub(crate) struct Delete {
-    pub(crate) topics: Vec<TopicSelector>,
+pub struct Delete {
+    pub topics: Vec<TopicSelector>,
     /// Whether they bypass the trash.
-    pub(crate) purge: bool,
-    pub(crate) validate_only: bool,
+    pub purge: bool,
+    pub validate_only: bool,
 }
 
 /// Topics to change. The changes of one topic are atomic. A replication factor may be
 /// [`AlterTopic::AUTOMATIC_FACTOR`].
 #[derive(Debug)]
-pub(crate) struct Alter {
-    pub(crate) topics: Vec<TopicChange>,
-    pub(crate) validate_only: bool,
+pub struct Alter {
+    pub topics: Vec<TopicChange>,
+    pub validate_only: bool,
 }
 
 /// The created topics, in the order of the request.
 #[derive(Debug)]
-pub(crate) struct Created {
-    pub(crate) topics: Vec<(String, Result<CreatedTopic, Failure>)>,
+pub struct Created {
+    pub topics: Vec<(String, Result<CreatedTopic, Failure>)>,
     /// The defaults of the settings that the topics do not have.
-    pub(crate) defaults: AppliedDefaults,
+    pub defaults: AppliedDefaults,
 }
 
 /// The result for each topic, in the order of the request.
 #[derive(Debug)]
-pub(crate) struct Deleted {
-    pub(crate) topics: Vec<(DeletedTopic, Result<(), Failure>)>,
+pub struct Deleted {
+    pub topics: Vec<(DeletedTopic, Result<(), Failure>)>,
 }
 
 /// A topic that was to be deleted.
 #[derive(Debug)]
-pub(crate) struct DeletedTopic {
+pub struct DeletedTopic {
     /// Its name; empty if the request has an unknown id.
-    pub(crate) name: String,
+    pub name: String,
     /// Its id; [`TopicId::NONE`] if the request has an unknown name.
-    pub(crate) id: TopicId,
+    pub id: TopicId,
     /// The time until which it can be restored, if it is in the trash now.
-    pub(crate) expiry: Option<TimestampMs>,
+    pub expiry: Option<TimestampMs>,
 }
 
 /// The result for each topic, in the order of the request.
 #[derive(Debug)]
-pub(crate) struct Outcomes {
-    pub(crate) topics: Vec<(String, Result<(), Failure>)>,
+pub struct Outcomes {
+    pub topics: Vec<(String, Result<(), Failure>)>,
 }
 
 impl Call for Create {
@@ -216,7 +216,7 @@ async fn create_once_formed(
 }
 
 /// The request for a topic of the setting `create_topics`.
-pub(crate) fn wanted_topic(wanted: &WantedTopic) -> NewTopic {
+pub fn wanted_topic(wanted: &WantedTopic) -> NewTopic {
     let policy = wanted.cleanup_policy.iter().cloned();
     NewTopic {
         name: wanted.name.to_string(),
@@ -397,7 +397,7 @@ fn identify(image: &Image, selector: &TopicSelector) -> DeletedTopic {
 
 impl DeletedTopic {
     /// Only what the request says about it.
-    pub(crate) fn named_by(selector: &TopicSelector) -> Self {
+    pub fn named_by(selector: &TopicSelector) -> Self {
         match selector {
             TopicSelector::Name { name } => {
                 Self { name: name.clone(), id: TopicId::NONE, expiry: None }
@@ -408,7 +408,7 @@ impl DeletedTopic {
 }
 
 impl Outcomes {
-    pub(crate) fn into_results(self) -> impl Iterator<Item = Result<(), Failure>> {
+    pub fn into_results(self) -> impl Iterator<Item = Result<(), Failure>> {
         self.topics.into_iter().map(|(_, result)| result)
     }
 }

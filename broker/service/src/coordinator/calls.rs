@@ -56,7 +56,7 @@ impl CallShards for NoPeers {
 }
 
 /// Answers [`ShardCall::ListSchemas`], which needs the handlers' proof of leadership.
-pub(crate) trait ListSchemas: Debug + Send + Sync + 'static {
+pub trait ListSchemas: Debug + Send + Sync + 'static {
     fn list_schemas(
         &self,
         questions: Vec<Question>,
@@ -66,7 +66,7 @@ pub(crate) trait ListSchemas: Debug + Send + Sync + 'static {
 
 /// Both ends of the calls. Cheap to clone.
 #[derive(Clone, Debug)]
-pub(crate) struct Calls {
+pub struct Calls {
     pub(super) router: Router,
     pub(super) peers: Arc<dyn CallShards>,
     /// Set when the broker begins to serve clients.
@@ -74,7 +74,7 @@ pub(crate) struct Calls {
 }
 
 impl Calls {
-    pub(crate) fn list_schemas_with(&self, lister: Box<dyn ListSchemas>) {
+    pub fn list_schemas_with(&self, lister: Box<dyn ListSchemas>) {
         assert!(self.schemas.set(lister).is_ok(), "a broker has one registry");
     }
 

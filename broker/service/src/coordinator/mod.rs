@@ -39,14 +39,13 @@ mod transactions;
 mod wakes;
 mod writer;
 
-pub use calls::CallShards;
-pub(crate) use calls::{Calls, ListSchemas};
+pub use calls::{CallShards, Calls, ListSchemas};
 pub use error::CoordinatorError;
 pub use log_ends::{AskLogEnds, BatchRead, LogEnd};
 pub use messages::{Marked, ShardCall, ShardReply};
-pub(crate) use registry::{Handled, Leadership, RegistryCall, RegistryError, SchemaRegistry};
-pub use restored::RestoredOffset;
-pub(crate) use restored::restored_shards;
+pub use registry::SchemaRegistry;
+pub(crate) use registry::{Handled, Leadership, RegistryCall, RegistryError};
+pub use restored::{RestoredOffset, restored_shards};
 pub use service::{Coordinator, CoordinatorOptions, Listing};
 pub use thalweg_groups::*;
 pub use topics::changes_between;

@@ -25,7 +25,7 @@ pub struct RestoredOffset {
 }
 
 /// The batches of each of `shards` shards, with offsets from 0.
-pub(crate) fn restored_shards(
+pub fn restored_shards(
     offsets: Vec<RestoredOffset>,
     queues: &[(Name, Vec<(TopicPartition, Save)>)],
     shards: usize,

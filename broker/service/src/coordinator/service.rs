@@ -317,7 +317,7 @@ impl Coordinator {
     }
 
     /// The calls with which queues and validated topics reach other leaders.
-    pub(crate) fn calls(&self) -> Calls {
+    pub fn calls(&self) -> Calls {
         self.calls.clone()
     }
 

@@ -59,21 +59,21 @@ enum Begun {
 
 /// The parts of the broker that queues use.
 #[derive(Debug)]
-pub(crate) struct QueueOptions {
-    pub(crate) config: Arc<BrokerConfig>,
-    pub(crate) table: Arc<Table>,
+pub struct QueueOptions {
+    pub config: Arc<BrokerConfig>,
+    pub table: Arc<Table>,
     /// The store with its cache; `None` without `tiering.url`.
-    pub(crate) cache: Option<Cache>,
-    pub(crate) reads: ReadPool,
-    pub(crate) metadata: MetadataHandle,
-    pub(crate) watches: Arc<ImageWatches>,
+    pub cache: Option<Cache>,
+    pub reads: ReadPool,
+    pub metadata: MetadataHandle,
+    pub watches: Arc<ImageWatches>,
     /// Knows when the metadata was last current.
-    pub(crate) lease: Arc<Heartbeats>,
-    pub(crate) clock: Arc<dyn Clock>,
+    pub lease: Arc<Heartbeats>,
+    pub clock: Arc<dyn Clock>,
     /// Runs the tasks of the queues.
-    pub(crate) data: Handle,
-    pub(crate) tasks: Tasks,
-    pub(crate) metrics: Arc<CoordinatorMetrics>,
+    pub data: Handle,
+    pub tasks: Tasks,
+    pub metrics: Arc<CoordinatorMetrics>,
 }
 
 #[derive(Debug)]

@@ -19,7 +19,7 @@ const MESSAGES_MAX: usize = 16_384;
 
 /// Cheap to clone; clones share their state.
 #[derive(Clone, Debug)]
-pub(crate) struct Queues {
+pub struct Queues {
     workers: Arc<Workers>,
     requests: Arc<AtomicU64>,
 }
@@ -36,14 +36,14 @@ pub(crate) struct Begun {
 
 /// The records that were acquired for a response, until that response is certain to be sent.
 #[derive(Debug)]
-pub(crate) struct Acquired {
+pub struct Acquired {
     worker: mpsc::Sender<Message>,
     deliveries: Vec<(TopicPartition, Delivery)>,
 }
 
 impl Queues {
     /// Runs the queues of the partitions that are led here. A broker must call this only once.
-    pub(crate) fn start(options: QueueOptions, coordinator: &Coordinator) -> Self {
+    pub fn start(options: QueueOptions, coordinator: &Coordinator) -> Self {
         let tasks = options.tasks.clone();
         let data = options.data.clone();
         let workers = Workers::new(Executor::new(options, coordinator.calls()));
@@ -98,7 +98,7 @@ impl Queues {
 
     /// The connection of a member's session has ended. If the queue is overloaded, the locks expire
     /// instead.
-    pub(crate) fn lose_session(&self, group: &str, member: Member) {
+    pub fn lose_session(&self, group: &str, member: Member) {
         if let Some(worker) = self.workers.running.locked().get(group) {
             drop(worker.try_send(Message::LoseSession(member)));
         }
@@ -142,7 +142,7 @@ impl Begun {
 impl Acquired {
     /// Returns the records, without counting their attempts. If the queue is overloaded, their
     /// locks expire instead.
-    pub(crate) fn give_back(self) {
+    pub fn give_back(self) {
         drop(self.worker.try_send(Message::Unsent(self.deliveries)));
     }
 }

@@ -15,7 +15,7 @@ mod lost_locks;
 mod reports;
 mod worker;
 
-pub(crate) use effects::QueueOptions;
-pub(crate) use handle::{Acquired, Queues};
+pub use effects::QueueOptions;
+pub use handle::{Acquired, Queues};
 pub use logs::{LedLogs, QueueRead, read_for_queue};
 pub use thalweg_queues::{RestoredEpochs, import_save, truncate_export};

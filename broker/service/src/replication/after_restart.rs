@@ -86,7 +86,7 @@ impl AfterRestart {
     }
 
     /// Submits the requests whenever they are due. Ends only with the metadata.
-    pub(crate) async fn run(mut self, metadata: MetadataHandle, clock: Arc<dyn Clock>) {
+    pub async fn run(mut self, metadata: MetadataHandle, clock: Arc<dyn Clock>) {
         let mut newest = metadata.subscribe();
         let mut applied = self.table.watch_image_applied();
         let settled = self.table.watch_logs_settled();

@@ -45,29 +45,29 @@ const JOB_LOGS_MAX: usize = 512;
 /// The pause before a retry. Writing resumes automatically when the disk has space again.
 const RETRY: Duration = Duration::from_secs(1);
 
-pub(crate) struct ReplicationOptions {
-    pub(crate) broker: BrokerId,
+pub struct ReplicationOptions {
+    pub broker: BrokerId,
     /// The epoch of its registration.
-    pub(crate) epoch: BrokerEpoch,
-    pub(crate) config: Arc<BrokerConfig>,
-    pub(crate) table: Arc<Table>,
-    pub(crate) metadata: MetadataHandle,
-    pub(crate) clock: Arc<dyn Clock>,
-    pub(crate) metrics: Arc<Metrics>,
+    pub epoch: BrokerEpoch,
+    pub config: Arc<BrokerConfig>,
+    pub table: Arc<Table>,
+    pub metadata: MetadataHandle,
+    pub clock: Arc<dyn Clock>,
+    pub metrics: Arc<Metrics>,
     /// The connections to the leaders.
-    pub(crate) leaders: Arc<dyn Leaders>,
+    pub leaders: Arc<dyn Leaders>,
     /// Runs requests to the controller.
-    pub(crate) control: Handle,
+    pub control: Handle,
     /// Runs the fetchers.
-    pub(crate) data: Handle,
+    pub data: Handle,
     /// Supervises the fetchers.
-    pub(crate) tasks: Tasks,
+    pub tasks: Tasks,
     /// Stops the fetchers.
-    pub(crate) stop: CancellationToken,
+    pub stop: CancellationToken,
 }
 
 /// Applies metadata images on its own thread.
-pub(crate) struct AssignmentDriver {
+pub struct AssignmentDriver {
     broker: BrokerId,
     assignment: Assignment,
     metadata: MetadataHandle,
@@ -90,7 +90,7 @@ enum Next {
 }
 
 impl AssignmentDriver {
-    pub(crate) fn new(options: ReplicationOptions) -> Self {
+    pub fn new(options: ReplicationOptions) -> Self {
         let ReplicationOptions { broker, epoch, config, table, metadata, clock, metrics, .. } =
             options;
         show_figures(&metadata, &metrics, &table, &clock);
@@ -147,7 +147,7 @@ impl AssignmentDriver {
 
     /// Opens every partition that the current image assigns to this broker, and creates missing
     /// ones. Blocks.
-    pub(crate) fn open_all(&mut self, runtime: &Handle) {
+    pub fn open_all(&mut self, runtime: &Handle) {
         self.apply_with_job();
         if let Some(assigning) = self.assigning.take() {
             runtime.block_on(assigning);
@@ -164,12 +164,7 @@ impl AssignmentDriver {
     }
 
     /// Applies images until the broker stops. Blocks.
-    pub(crate) fn run(
-        mut self,
-        mut folders: FolderThread,
-        runtime: &Handle,
-        stop: &CancellationToken,
-    ) {
+    pub fn run(mut self, mut folders: FolderThread, runtime: &Handle, stop: &CancellationToken) {
         let mut newest = self.metadata.subscribe();
         // An image may have arrived since the logs were opened.
         newest.mark_changed();
@@ -263,7 +258,7 @@ fn submit(
 
 /// The thread that runs the jobs. Its channels are never full, because the next job needs the
 /// result of the previous job.
-pub(crate) struct FolderThread {
+pub struct FolderThread {
     jobs: mpsc::Sender<Job>,
     finished: mpsc::Receiver<FinishedJob>,
     thread: JoinHandle<()>,
@@ -271,7 +266,7 @@ pub(crate) struct FolderThread {
 
 impl FolderThread {
     /// `threads` reports a panic. Open logs still get their roles afterwards.
-    pub(crate) fn start(threads: &Tasks) -> io::Result<Self> {
+    pub fn start(threads: &Tasks) -> io::Result<Self> {
         let (jobs, mut waiting) = mpsc::channel::<Job>(1);
         let (results, finished) = mpsc::channel(1);
         let thread = threads.spawn_thread("folders", move || {

@@ -46,8 +46,10 @@ mod messages;
 mod placement;
 mod repairs;
 mod search;
+#[cfg(any(test, feature = "testing"))]
+pub mod testing;
 #[cfg(test)]
-pub(crate) mod tests;
+mod tests;
 mod trash;
 mod usage;
 mod witnesses;
@@ -55,7 +57,7 @@ mod witnesses;
 pub use after_restart::AfterRestart;
 pub use assignment::{Assignment, AssignmentOptions};
 pub use catch_up_rate::{Allowance, CatchUpRate};
-pub(crate) use driver::{AssignmentDriver, FolderThread, ReplicationOptions};
+pub use driver::{AssignmentDriver, FolderThread, ReplicationOptions};
 pub use fetch_lane::FetchLane;
 pub use fetch_state::{FetchOptions, FetchState, FollowerStep, Lag, Setback};
 pub use isr_reporter::{IsrBatch, IsrReporter, isr_changes};
@@ -67,10 +69,9 @@ pub use lost_replicas::{is_lost_replica, lost_replicas, replicas_on_former_disks
 pub use messages::{
     FetchId, ReplicaAnswer, ReplicaFetch, ReplicaFetched, ReplicaRead, ReplicaSynced, SyncedEnd,
 };
-pub(crate) use placement::MetadataPlacement;
+pub use placement::MetadataPlacement;
 pub use repairs::uncompacted;
-pub use trash::measure_trash;
-pub(crate) use trash::{Purger, purge_detail};
-pub use usage::measure_usage;
-pub(crate) use usage::{sync_median, usable_bytes};
-pub(crate) use witnesses::Witnesses;
+pub(crate) use trash::purge_detail;
+pub use trash::{Purger, measure_trash};
+pub use usage::{measure_usage, sync_median, usable_bytes};
+pub use witnesses::Witnesses;

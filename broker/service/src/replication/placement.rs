@@ -7,7 +7,7 @@ use crate::cluster::MetadataHandle;
 use crate::partition::{Elsewhere, Placement};
 
 #[derive(Debug)]
-pub(crate) struct MetadataPlacement(pub(crate) MetadataHandle);
+pub struct MetadataPlacement(pub MetadataHandle);
 
 impl Placement for MetadataPlacement {
     fn find(&self, at: TopicPartition) -> Option<Elsewhere> {

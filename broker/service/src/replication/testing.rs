@@ -1,4 +1,5 @@
-//! One broker with its replicas of a few partitions, driven step by step.
+//! One broker with its replicas of a few partitions, driven step by step by tests.
+#![allow(clippy::unwrap_used, reason = "tests fail by panicking")]
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -30,13 +31,13 @@ const NOW: TimestampMs = TimestampMs::new(1_000_000);
 
 /// One of two brokers.
 #[derive(Debug)]
-pub(crate) struct Broker {
-    pub(crate) me: Follower,
-    pub(crate) table: Arc<Table>,
-    pub(crate) sessions: LeaderSessions,
+pub struct Broker {
+    pub me: Follower,
+    pub table: Arc<Table>,
+    pub sessions: LeaderSessions,
     /// The partitions that it follows on the other broker.
-    pub(crate) fetches: FetchState,
-    pub(crate) disk: SimDisk,
+    pub fetches: FetchState,
+    pub disk: SimDisk,
     clock: Arc<ManualClock>,
     background: SteppedDirectory,
     reports: Arc<Reports>,
@@ -62,12 +63,12 @@ impl FollowerEvents for Reports {
     }
 }
 
-pub(crate) fn partition(index: i32) -> TopicPartition {
+pub fn partition(index: i32) -> TopicPartition {
     TopicPartition::new(TopicId::from_bytes([7; 16]), PartitionIndex::new(index))
 }
 
 /// The leadership of a partition with in-sync replicas on brokers 1 and 2.
-pub(crate) fn both_in_sync(epoch: LeaderEpoch) -> Leadership {
+pub fn both_in_sync(epoch: LeaderEpoch) -> Leadership {
     let both = vec![BrokerId::new(1), BrokerId::new(2)];
     Leadership {
         epoch,
@@ -85,25 +86,20 @@ pub(crate) fn both_in_sync(epoch: LeaderEpoch) -> Leadership {
 
 impl Broker {
     /// Creates empty replicas of `partitions` partitions, without roles.
-    pub(crate) fn new(
-        id: i32,
-        partitions: i32,
-        durability: Durability,
-        clock: &Arc<ManualClock>,
-    ) -> Self {
+    pub fn new(id: i32, partitions: i32, durability: Durability, clock: &Arc<ManualClock>) -> Self {
         let settings = Settings::of_topic(&BrokerConfig::default(), &BTreeMap::new());
         Self::with_settings(id, partitions, &Settings { durability, ..settings }, clock)
     }
 
     /// A broker that leads `count` partitions alone, so that each append is committed at once.
-    pub(crate) fn leading_alone(count: i32) -> Self {
+    pub fn leading_alone(count: i32) -> Self {
         let broker = Self::new(1, count, Durability::Replicated, &Arc::new(ManualClock::new(NOW)));
         (0..count).for_each(|index| broker.lead_alone(partition(index), 1));
         broker
     }
 
     /// Like [`new`](Self::new), for a topic with these settings.
-    pub(crate) fn with_settings(
+    pub fn with_settings(
         id: i32,
         partitions: i32,
         settings: &Settings,
@@ -154,33 +150,33 @@ impl Broker {
         Self { me, table, sessions, fetches, disk, clock, background, reports, proposals }
     }
 
-    pub(crate) fn now(&self) -> Monotonic {
+    pub fn now(&self) -> Monotonic {
         self.clock.now()
     }
 
-    pub(crate) fn wall(&self) -> TimestampMs {
+    pub fn wall(&self) -> TimestampMs {
         self.clock.wall()
     }
 
-    pub(crate) fn replica(&self, at: TopicPartition) -> Arc<Partition> {
+    pub fn replica(&self, at: TopicPartition) -> Arc<Partition> {
         self.table.get(at).unwrap()
     }
 
     /// Leads with both brokers in sync.
-    pub(crate) fn lead(&mut self, at: TopicPartition, epoch: i32) {
+    pub fn lead(&mut self, at: TopicPartition, epoch: i32) {
         let leadership = both_in_sync(LeaderEpoch::new(epoch));
         self.replica(at).lead(&leadership, self.now()).unwrap();
         self.fetches.forget(at);
     }
 
-    pub(crate) fn lead_alone(&self, at: TopicPartition, epoch: i32) {
+    pub fn lead_alone(&self, at: TopicPartition, epoch: i32) {
         let alone = vec![self.me.broker];
         let both = both_in_sync(LeaderEpoch::new(epoch));
         let leadership = Leadership { replicas: alone.clone(), isr: alone, ..both };
         self.replica(at).lead(&leadership, self.now()).unwrap();
     }
 
-    pub(crate) fn follow(&mut self, at: TopicPartition, leader: BrokerId, epoch: i32) {
+    pub fn follow(&mut self, at: TopicPartition, leader: BrokerId, epoch: i32) {
         let epoch = LeaderEpoch::new(epoch);
         // Treat every change of the leader as unclean, because logs may lose records here.
         let following = Following { leader, epoch, unclean_epoch: epoch };
@@ -190,12 +186,12 @@ impl Broker {
     }
 
     /// The ISR that it has proposed since the last call.
-    pub(crate) fn take_proposal(&self, at: TopicPartition) -> Option<IsrProposal> {
+    pub fn take_proposal(&self, at: TopicPartition) -> Option<IsrProposal> {
         self.proposals.0.lock().unwrap().remove(&at)
     }
 
     /// Appends one record, if it leads.
-    pub(crate) fn append(&self, at: TopicPartition, value: &[u8]) {
+    pub fn append(&self, at: TopicPartition, value: &[u8]) {
         let mut builder = BatchBuilder::new(Compression::None, value.len() + 1024);
         builder.try_append(NOW, None, Some(value), &[]).unwrap();
         let bytes: Bytes =
@@ -207,7 +203,7 @@ impl Broker {
     }
 
     /// Syncs all logs that are due.
-    pub(crate) fn sync(&self) {
+    pub fn sync(&self) {
         loop {
             let due = self.background.flusher.begin();
             if due.is_empty() {
@@ -220,7 +216,7 @@ impl Broker {
     }
 
     /// The report about its syncs for the other broker.
-    pub(crate) fn report(&mut self) -> ReplicaSynced {
+    pub fn report(&mut self) -> ReplicaSynced {
         let ends: Vec<_> =
             std::mem::take(&mut *self.reports.0.lock().unwrap()).into_iter().collect();
         for (at, end) in &ends {
@@ -230,7 +226,7 @@ impl Broker {
     }
 
     /// Executes the steps of a response.
-    pub(crate) fn take(&mut self, id: FetchId, fetched: ReplicaFetched) {
+    pub fn take(&mut self, id: FetchId, fetched: ReplicaFetched) {
         let now = self.now();
         for (at, step) in self.fetches.answered(id, fetched, now) {
             let replica = self.replica(at);
@@ -241,7 +237,7 @@ impl Broker {
     }
 
     /// All bytes of a log.
-    pub(crate) fn log(&self, at: TopicPartition) -> Vec<u8> {
+    pub fn log(&self, at: TopicPartition) -> Vec<u8> {
         let replica = self.replica(at);
         let mut bytes = Vec::new();
         let reader = replica.reader();

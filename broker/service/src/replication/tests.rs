@@ -1,7 +1,6 @@
 //! Two brokers that copy partitions from each other through [`FetchState`] and [`LeaderSessions`],
 //! with real logs on simulated disks, on the test's own thread.
 
-pub(crate) mod broker;
 mod compacted;
 mod damaged;
 mod histories;

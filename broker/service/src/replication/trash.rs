@@ -56,18 +56,18 @@ pub(crate) fn purge_detail(purge: &Purge) -> String {
 
 /// Carries out purges, and records each in the log and the metrics.
 #[derive(Clone)]
-pub(crate) struct Purger {
-    pub(crate) table: Arc<Table>,
-    pub(crate) metadata: MetadataHandle,
-    pub(crate) clock: Arc<dyn Clock>,
-    pub(crate) metrics: Arc<Metrics>,
-    pub(crate) audit: Audit,
-    pub(crate) rules: Arc<Rules>,
+pub struct Purger {
+    pub table: Arc<Table>,
+    pub metadata: MetadataHandle,
+    pub clock: Arc<dyn Clock>,
+    pub metrics: Arc<Metrics>,
+    pub audit: Audit,
+    pub rules: Arc<Rules>,
 }
 
 impl Purger {
     /// Runs as long as the broker.
-    pub(crate) async fn run(&self, is_controller: impl Fn() -> bool) {
+    pub async fn run(&self, is_controller: impl Fn() -> bool) {
         let outage = Outage::default();
         // Lost changes may have restored a topic that this metadata has in the trash.
         let mut is_outdated = self.table.has_lost_metadata() && self.metadata.image().has_trash();

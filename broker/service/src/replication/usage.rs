@@ -27,13 +27,13 @@ pub fn measure_usage(table: &Table, image: &Image, incarnation: u64) -> Usage {
 }
 
 /// The median of the recent syncs on the slowest disk; `None` if there were too few.
-pub(crate) fn sync_median(table: &Table) -> Option<Duration> {
+pub fn sync_median(table: &Table) -> Option<Duration> {
     table.directories().iter().filter_map(|directory| directory.flusher().sync_median()).max()
 }
 
 /// The bytes that can be written to the directory before it becomes read-only. `None` if it is
 /// offline.
-pub(crate) fn usable_bytes(dir: &LogDir) -> Option<u64> {
+pub fn usable_bytes(dir: &LogDir) -> Option<u64> {
     let space = dir.last_space().filter(|_| !dir.is_offline())?;
     // A full directory stays read-only a little above its minimum.
     Some(if dir.is_full() { 0 } else { space.free.saturating_sub(dir.free_bytes_min()) })

@@ -14,17 +14,17 @@ use super::search::BYTES_MAX;
 use crate::cluster::MetadataHandle;
 use crate::partition::Follower;
 
-pub(crate) struct Witnesses {
-    pub(crate) me: Follower,
-    pub(crate) leaders: Arc<dyn Leaders>,
-    pub(crate) metadata: MetadataHandle,
-    pub(crate) runtime: Handle,
-    pub(crate) stop: CancellationToken,
+pub struct Witnesses {
+    pub me: Follower,
+    pub leaders: Arc<dyn Leaders>,
+    pub metadata: MetadataHandle,
+    pub runtime: Handle,
+    pub stop: CancellationToken,
 }
 
 impl Witnesses {
     /// Blocks until each replica has answered or failed, or the broker stops.
-    pub(crate) fn ask(&self, at: TopicPartition, from: Offset) -> OtherReplicas {
+    pub fn ask(&self, at: TopicPartition, from: Offset) -> OtherReplicas {
         let answers = self.runtime.block_on(self.stop.run_until_cancelled(self.read(at, from)));
         answers.flatten().unwrap_or(OtherReplicas { records: Vec::new(), is_incomplete: true })
     }

@@ -42,17 +42,15 @@ mod uploads;
 pub(crate) use block_checks::BlockCheck;
 pub use catalogs::{CatalogStep, CatalogWriter, newest_catalog, store_catalog};
 pub(crate) use catalogs::{names_in, read_catalog};
-pub(crate) use driver::{
-    SchemaSource, TieringOptions, confirm_expired, copy_schemas, mend_store, recheck_catalog,
-    recheck_damage, retain, search_losses, survey, sweep_store, upload, write_catalogs,
-};
+pub use driver::{SchemaSource, TieringOptions, tasks};
 pub(crate) use hidden::{Continued, HiddenRange, Hiding, abandoned_ranges};
 pub use led::{Led, led_partitions};
 pub use log_starts::{LogStarts, RetentionFacts, RetentionRound};
 pub(crate) use losses::Losses;
 pub use mending::{Mended, Mending};
 pub(crate) use replaced::{KeptRecords, OwnCopy};
-pub(crate) use report::{StoreState, TieringReport};
+pub(crate) use report::StoreState;
+pub use report::TieringReport;
 pub use schemas::SchemasConfirmation;
 pub(crate) use schemas::{StoredSchemas, schemas_key};
 pub use sweep::{Sweep, SweepOptions, Sweeper, VERSIONS_KEPT};

@@ -40,7 +40,7 @@ impl StoreState {
 }
 
 #[derive(Debug, Default)]
-pub(crate) struct TieringReport {
+pub struct TieringReport {
     pub(crate) state: StoreState,
     /// The error of the last check, if it has failed.
     pub(crate) check_error: Option<String>,

@@ -28,7 +28,7 @@ use crate::cluster::{
     StoreClaimChanged,
 };
 use crate::partition::{Durability, Leadership, Partition, TierSettings};
-use crate::replication::tests::broker::{Broker, partition};
+use crate::replication::testing::{Broker, partition};
 
 const NOW: Monotonic = Monotonic::ZERO;
 

@@ -3,17 +3,13 @@
 use std::sync::{Arc, Mutex};
 
 use thalweg_tiering::{Backend, Cache, OpenError, Patience, StoreClient, StoreOptions};
-use tokio::sync::watch;
 
 use super::error::StartError;
 use super::listening::Listening;
 use super::parts::Parts;
 use crate::config::Text;
 use crate::coordinator::SchemaRegistry;
-use crate::tiering::{
-    TieringOptions, TieringReport, confirm_expired, copy_schemas, mend_store, recheck_catalog,
-    recheck_damage, retain, search_losses, survey, sweep_store, upload, write_catalogs,
-};
+use crate::tiering::{TieringOptions, TieringReport, tasks};
 
 /// The store with its cache; `None` without `tiering.url`. Checks the settings and their files, and
 /// sends no request: a broker starts while the store is down.
@@ -66,22 +62,8 @@ impl Parts {
             report: Arc::default(),
             fault_log: Arc::default(),
         };
-        let (written, to_sweep) = watch::channel(None);
-        let (led, surveys) = watch::channel(Vec::new());
-        self.spawn("survey of tiered partitions", survey(options.clone(), led));
-        self.spawn("uploads", upload(options.clone(), surveys.clone()));
-        self.spawn("mending of the store", mend_store(options.clone(), surveys.clone()));
-        self.spawn("checks for local retention", confirm_expired(options.clone(), surveys.clone()));
-        self.spawn("checks of damaged objects", recheck_damage(options.clone()));
-        self.spawn("checks of the newest catalog", recheck_catalog(options.clone()));
-        self.spawn("search for lost ranges", search_losses(options.clone(), surveys.clone()));
-        self.spawn("copies of the schemas", copy_schemas(options.clone(), registry));
-        self.spawn("remote retention", retain(options.clone(), surveys));
-        self.spawn("catalogs", write_catalogs(options.clone(), written));
-        // The sweep deletes the objects that the metadata does not name, and lost changes of the
-        // metadata may have named some.
-        if !self.table.has_lost_metadata() {
-            self.spawn("sweep", sweep_store(options.clone(), to_sweep));
+        for (name, task) in tasks(&options, registry) {
+            self.spawn(name, task);
         }
         options.report
     }

@@ -20,20 +20,20 @@ const PASSWORD_BYTES_MAX: usize = 1024;
 const PASSWORDS_MAX: usize = 1_000;
 
 #[derive(Debug)]
-pub(crate) struct Request {
+pub struct Request {
     /// The changes of one list take effect together or not at all.
-    pub(crate) lists: Vec<Vec<Change>>,
-    pub(crate) validate_only: bool,
+    pub lists: Vec<Vec<Change>>,
+    pub validate_only: bool,
     /// Whether the failure of a list is the failure of the request, for a request with a single
     /// list.
-    pub(crate) fails_as_a_whole: bool,
+    pub fails_as_a_whole: bool,
     /// Whether the request concerns quotas even without a change, as when it only removes unknown
     /// quotas.
-    pub(crate) is_of_quotas: bool,
+    pub is_of_quotas: bool,
 }
 
 #[derive(Debug)]
-pub(crate) enum Change {
+pub enum Change {
     /// Adds a user, or replaces the password of a user that exists.
     Password {
         user: String,
@@ -44,11 +44,11 @@ pub(crate) enum Change {
 }
 
 #[derive(Debug)]
-pub(crate) struct Response {
+pub struct Response {
     /// For each list, the ACLs that it has removed.
-    pub(crate) lists: Vec<Result<Vec<Acl>, Failure>>,
+    pub lists: Vec<Result<Vec<Acl>, Failure>>,
     /// A broker has the changes once it has applied the metadata up to this index.
-    pub(crate) metadata_index: u64,
+    pub metadata_index: u64,
 }
 
 impl Call for Request {

@@ -8,26 +8,26 @@ use crate::cluster::Access;
 
 /// The lists that the response is to have.
 #[derive(Debug, Default)]
-pub(crate) struct Request {
-    pub(crate) users: bool,
-    pub(crate) acls: Option<AclFilter>,
-    pub(crate) quotas: bool,
+pub struct Request {
+    pub users: bool,
+    pub acls: Option<AclFilter>,
+    pub quotas: bool,
 }
 
 /// Each list is sorted, and empty unless it was requested.
 #[derive(Debug, Default)]
-pub(crate) struct Response {
-    pub(crate) users: Vec<User>,
-    pub(crate) acls: Vec<Acl>,
-    pub(crate) quotas: Vec<Quota>,
+pub struct Response {
+    pub users: Vec<User>,
+    pub acls: Vec<Acl>,
+    pub quotas: Vec<Quota>,
 }
 
 /// A user that has a password. Salts and keys are left out.
 #[derive(Debug)]
-pub(crate) struct User {
-    pub(crate) name: String,
+pub struct User {
+    pub name: String,
     /// The hash and the iterations of each credential.
-    pub(crate) credentials: Vec<(ScramHash, u32)>,
+    pub credentials: Vec<(ScramHash, u32)>,
 }
 
 impl Call for Request {

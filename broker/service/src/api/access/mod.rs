@@ -2,9 +2,9 @@
 //!
 //! Each is allowed or denied as a whole. All but [`status`] need a login in every mode.
 
-pub(crate) mod alter;
+pub mod alter;
 mod audit;
-pub(crate) mod describe;
+pub mod describe;
 mod explain;
 mod export;
-pub(crate) mod status;
+pub mod status;

@@ -10,16 +10,16 @@ use crate::auth::{Principal, StatusReport};
 use crate::config::BrokerConfig;
 
 #[derive(Debug)]
-pub(crate) struct Request;
+pub struct Request;
 
 #[derive(Debug)]
-pub(crate) struct Response {
-    pub(crate) broker: BrokerId,
-    pub(crate) caller: Principal,
+pub struct Response {
+    pub broker: BrokerId,
+    pub caller: Principal,
     /// The last entry that this broker has applied.
-    pub(crate) metadata_index: u64,
-    pub(crate) config: Arc<BrokerConfig>,
-    pub(crate) report: StatusReport,
+    pub metadata_index: u64,
+    pub config: Arc<BrokerConfig>,
+    pub report: StatusReport,
 }
 
 impl Call for Request {

@@ -6,9 +6,9 @@ use crate::api::{Call, Checked, Guard, Operation, Resource, Started, Verdict};
 use crate::cluster::CheckResult;
 
 #[derive(Debug)]
-pub(crate) struct Request {
+pub struct Request {
     /// The broker to stop. Without one, the check is that nothing is wrong at all.
-    pub(crate) stop: Option<BrokerId>,
+    pub stop: Option<BrokerId>,
 }
 
 impl Call for Request {

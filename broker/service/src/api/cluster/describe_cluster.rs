@@ -12,51 +12,51 @@ use crate::metrics::OpenConnections;
 use crate::partition::Directory;
 
 #[derive(Debug)]
-pub(crate) struct Request;
+pub struct Request;
 
 /// The cluster as this broker sees it.
 #[derive(Debug)]
-pub(crate) struct Response {
-    pub(crate) image: Arc<Image>,
-    pub(crate) listener: Arc<str>,
-    pub(crate) brokers: Vec<DescribedBroker>,
-    pub(crate) leaderless: usize,
-    pub(crate) under_replicated: usize,
+pub struct Response {
+    pub image: Arc<Image>,
+    pub listener: Arc<str>,
+    pub brokers: Vec<DescribedBroker>,
+    pub leaderless: usize,
+    pub under_replicated: usize,
     /// Partitions that refuse writes with `acks=all`.
-    pub(crate) below_min_isr: usize,
-    pub(crate) topics_with_one_replica: usize,
+    pub below_min_isr: usize,
+    pub topics_with_one_replica: usize,
     /// Whether the controller has just confirmed that the image is current.
-    pub(crate) is_current: bool,
+    pub is_current: bool,
     /// This broker's wall clock.
-    pub(crate) time: TimestampMs,
+    pub time: TimestampMs,
 }
 
 #[derive(Debug)]
-pub(crate) struct DescribedBroker {
-    pub(crate) broker: Arc<Broker>,
-    pub(crate) leaders: usize,
-    pub(crate) replicas: usize,
-    pub(crate) state: &'static str,
+pub struct DescribedBroker {
+    pub broker: Arc<Broker>,
+    pub leaders: usize,
+    pub replicas: usize,
+    pub state: &'static str,
     /// The time since it was fenced, if that is known.
-    pub(crate) fenced_for: Option<Duration>,
-    pub(crate) sickness: Option<Finding>,
+    pub fenced_for: Option<Duration>,
+    pub sickness: Option<Finding>,
     /// Open connections of clients; 0 for other brokers.
-    pub(crate) native_connections: u32,
-    pub(crate) kafka_connections: u32,
+    pub native_connections: u32,
+    pub kafka_connections: u32,
     /// Empty for other brokers.
-    pub(crate) directories: Vec<DescribedDirectory>,
+    pub directories: Vec<DescribedDirectory>,
 }
 
 #[derive(Debug)]
-pub(crate) struct DescribedDirectory {
-    pub(crate) id: DirectoryId,
-    pub(crate) path: String,
-    pub(crate) state: String,
-    pub(crate) reason: String,
-    pub(crate) total_bytes: u64,
-    pub(crate) free_bytes: u64,
-    pub(crate) replicas: usize,
-    pub(crate) hangs: bool,
+pub struct DescribedDirectory {
+    pub id: DirectoryId,
+    pub path: String,
+    pub state: String,
+    pub reason: String,
+    pub total_bytes: u64,
+    pub free_bytes: u64,
+    pub replicas: usize,
+    pub hangs: bool,
 }
 
 impl Call for Request {

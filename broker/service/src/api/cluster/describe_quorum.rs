@@ -10,30 +10,30 @@ use crate::api::{
 use crate::cluster::{Broker, Endpoint, MetadataIndex, Term};
 
 #[derive(Debug)]
-pub(crate) struct Request;
+pub struct Request;
 
 #[derive(Debug)]
-pub(crate) struct Quorum {
-    pub(crate) controller: BrokerId,
-    pub(crate) term: Term,
+pub struct Quorum {
+    pub controller: BrokerId,
+    pub term: Term,
     /// The last entry that any broker has applied.
-    pub(crate) committed: MetadataIndex,
+    pub committed: MetadataIndex,
     /// All brokers and voters, in ascending order.
-    pub(crate) members: Vec<Member>,
+    pub members: Vec<Member>,
     /// This broker's wall clock when it asked the others.
-    pub(crate) time: TimestampMs,
+    pub time: TimestampMs,
 }
 
 #[derive(Debug)]
-pub(crate) struct Member {
-    pub(crate) broker: BrokerId,
-    pub(crate) is_voter: bool,
+pub struct Member {
+    pub broker: BrokerId,
+    pub is_voter: bool,
     /// Its address for the caller.
-    pub(crate) endpoint: Option<Endpoint>,
+    pub endpoint: Option<Endpoint>,
     /// `None` if it is fenced, or does not answer.
-    pub(crate) applied: Option<MetadataIndex>,
+    pub applied: Option<MetadataIndex>,
     /// Whether it has all entries that this broker had when the request arrived.
-    pub(crate) is_caught_up: bool,
+    pub is_caught_up: bool,
 }
 
 impl Call for Request {

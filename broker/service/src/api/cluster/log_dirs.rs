@@ -12,32 +12,32 @@ use crate::partition::{Directory, Partition};
 
 /// Partitions by topic; `None` for all.
 #[derive(Debug)]
-pub(crate) struct Request {
-    pub(crate) topics: Option<Vec<(String, Vec<PartitionIndex>)>>,
+pub struct Request {
+    pub topics: Option<Vec<(String, Vec<PartitionIndex>)>>,
 }
 
 #[derive(Debug)]
-pub(crate) struct Response {
-    pub(crate) directories: Vec<LogDir>,
+pub struct Response {
+    pub directories: Vec<LogDir>,
 }
 
 #[derive(Debug)]
-pub(crate) struct LogDir {
-    pub(crate) path: String,
+pub struct LogDir {
+    pub path: String,
     /// Its replicas, ordered by topic; or why it is offline.
-    pub(crate) replicas: Result<Vec<Replica>, Failure>,
+    pub replicas: Result<Vec<Replica>, Failure>,
     /// Size and free space of the disk, in bytes. `None` if it does not respond.
-    pub(crate) space: Option<(u64, u64)>,
+    pub space: Option<(u64, u64)>,
 }
 
 #[derive(Debug)]
-pub(crate) struct Replica {
-    pub(crate) topic: TopicName,
-    pub(crate) partition: PartitionIndex,
-    pub(crate) bytes: u64,
+pub struct Replica {
+    pub topic: TopicName,
+    pub partition: PartitionIndex,
+    pub bytes: u64,
     /// How far its log ends below its own high watermark, as in Kafka. This is 0 even for a
     /// follower that is behind its leader.
-    pub(crate) lag: i64,
+    pub lag: i64,
 }
 
 impl Call for Request {

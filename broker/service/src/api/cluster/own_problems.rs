@@ -21,7 +21,7 @@ use crate::tiering::{Losses, led_partitions};
 const LOST_SCHEMAS_REMEDY: &str =
     "import any missing schemas again with their ids; the registry works, and this entry stays";
 
-pub(crate) fn own_problems(services: &Services, readiness: &Readiness) -> Vec<OwnProblem> {
+pub fn own_problems(services: &Services, readiness: &Readiness) -> Vec<OwnProblem> {
     let image = services.metadata.image();
     let table = &services.table;
     let me = table.me();

@@ -20,26 +20,26 @@ use crate::cluster::request::RemoveBroker;
 use crate::cluster::{BrokerRemoval, Image};
 
 #[derive(Debug)]
-pub(crate) struct Request {
-    pub(crate) broker: BrokerId,
+pub struct Request {
+    pub broker: BrokerId,
     /// Whether to remove it although records are lost of which no other broker has a complete copy.
-    pub(crate) accept_loss: bool,
+    pub accept_loss: bool,
 }
 
 #[derive(Debug)]
-pub(crate) struct Removal {
-    pub(crate) removal: BrokerRemoval,
+pub struct Removal {
+    pub removal: BrokerRemoval,
     /// Describes the partitions that `removal` lists.
-    pub(crate) last_copies: Vec<LastCopy>,
+    pub last_copies: Vec<LastCopy>,
 }
 
 /// A partition that loses records with the broker.
 #[derive(Debug)]
-pub(crate) struct LastCopy {
-    pub(crate) topic: String,
-    pub(crate) partition: PartitionIndex,
+pub struct LastCopy {
+    pub topic: String,
+    pub partition: PartitionIndex,
     /// Other brokers with a replica, which may have some of the records.
-    pub(crate) others: Vec<BrokerId>,
+    pub others: Vec<BrokerId>,
 }
 
 impl Call for Request {

@@ -5,17 +5,17 @@ use crate::api::{Call, Checked, Guard, Operation, Resource, Started, Verdict};
 use crate::cluster::{MetadataError, check_upgrade, request};
 
 #[derive(Debug)]
-pub(crate) struct Request {
+pub struct Request {
     /// The wanted version, at most the highest of this release.
-    pub(crate) version: u16,
-    pub(crate) validate_only: bool,
+    pub version: u16,
+    pub validate_only: bool,
 }
 
 /// The metadata versions before and after the request.
 #[derive(Debug)]
-pub(crate) struct Upgrade {
-    pub(crate) former_version: u16,
-    pub(crate) version: u16,
+pub struct Upgrade {
+    pub former_version: u16,
+    pub version: u16,
 }
 
 impl Call for Request {

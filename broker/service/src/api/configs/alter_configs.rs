@@ -18,13 +18,13 @@ use crate::config::{Defaults, ListEdit};
 
 /// Changes; each succeeds or fails on its own.
 #[derive(Debug)]
-pub(crate) struct Request {
-    pub(crate) changes: Vec<Change>,
-    pub(crate) validate_only: bool,
+pub struct Request {
+    pub changes: Vec<Change>,
+    pub validate_only: bool,
 }
 
 #[derive(Debug)]
-pub(crate) enum Change {
+pub enum Change {
     Topic(TopicChange),
     Broker(BrokerChange),
     /// The group, and its new values by name; `None` restores the default.
@@ -33,15 +33,15 @@ pub(crate) enum Change {
 
 /// Changes the throttles of one broker, or the throttles and defaults of all brokers.
 #[derive(Debug)]
-pub(crate) struct BrokerChange {
+pub struct BrokerChange {
     /// [`BrokerId::NONE`] for all brokers.
-    pub(crate) broker: BrokerId,
+    pub broker: BrokerId,
     /// By their names in the metadata.
-    pub(crate) settings: Vec<(String, SettingChange)>,
+    pub settings: Vec<(String, SettingChange)>,
 }
 
 /// The result of each change, in the order of the request.
-pub(crate) type Results = Vec<Result<(), Failure>>;
+pub type Results = Vec<Result<(), Failure>>;
 
 impl Call for Request {
     type Response = Results;

@@ -14,15 +14,15 @@ use crate::cluster::{Configs, Endpoint, Image, Rules, TopicSettings};
 use crate::config::{AppliedDefaults, BrokerConfig, DescribedSetting, GroupSettings};
 
 #[derive(Debug)]
-pub(crate) struct Request {
-    pub(crate) resources: Vec<SettingsOf>,
+pub struct Request {
+    pub resources: Vec<SettingsOf>,
     /// Whether the response will list, for each setting, the value of each source.
-    pub(crate) lists_sources: bool,
+    pub lists_sources: bool,
 }
 
 /// The owner of settings.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum SettingsOf {
+pub enum SettingsOf {
     Topic {
         name: String,
         /// The names of the wanted settings; empty for all.
@@ -35,15 +35,15 @@ pub(crate) enum SettingsOf {
 }
 
 #[derive(Debug)]
-pub(crate) struct Response {
+pub struct Response {
     /// The settings of each resource, in the order of the request.
-    pub(crate) settings: Vec<Result<Settings, Failure>>,
+    pub settings: Vec<Result<Settings, Failure>>,
     /// The part of `limits.answer_bytes_max` that is left for the texts that explain the settings.
-    pub(crate) doc_bytes_max: usize,
+    pub doc_bytes_max: usize,
 }
 
 #[derive(Debug)]
-pub(crate) enum Settings {
+pub enum Settings {
     Topic(Vec<DescribedSetting>),
     Broker(BrokerSettings),
     /// The broker's settings for consumer groups, and the group's own settings.
@@ -51,16 +51,16 @@ pub(crate) enum Settings {
 }
 
 #[derive(Debug)]
-pub(crate) struct BrokerSettings {
-    pub(crate) config: Arc<BrokerConfig>,
-    pub(crate) defaults: AppliedDefaults,
+pub struct BrokerSettings {
+    pub config: Arc<BrokerConfig>,
+    pub defaults: AppliedDefaults,
     /// The number of replicas that new topics get in this cluster.
-    pub(crate) replication_factor: usize,
+    pub replication_factor: usize,
     /// The addresses that clients get for its listeners.
-    pub(crate) endpoints: Vec<Endpoint>,
+    pub endpoints: Vec<Endpoint>,
     /// The settings that the metadata has for this broker; empty if the request is for all brokers.
-    pub(crate) stored: Configs,
-    pub(crate) stored_for_all: Configs,
+    pub stored: Configs,
+    pub stored_for_all: Configs,
 }
 
 /// Upper estimates of sizes in a response: a resource without its name and settings, all settings

@@ -3,7 +3,7 @@
 use crate::api::{Call, Checked, Guard, Operation, Resource, Started, Verdict, View};
 
 #[derive(Debug)]
-pub(crate) struct Request;
+pub struct Request;
 
 impl Call for Request {
     /// Has the brokers, and the topics that the caller may describe.

@@ -16,7 +16,7 @@ use crate::api::standing_fetch::{Bookmark, WatchedPartitions};
 
 /// The part of a fetch in its session.
 #[derive(Debug)]
-pub(crate) struct Session {
+pub struct Session {
     view: ViewMark,
     /// The standing fetch with the resting partitions, until the handler takes it.
     resumed: Option<Box<WatchedPartitions>>,
@@ -24,9 +24,9 @@ pub(crate) struct Session {
 
 /// The resting partitions of a session, from one fetch to the next.
 #[derive(Debug)]
-pub(crate) struct Resting {
+pub struct Resting {
     /// The turns of the items that rest since this fetch, in ascending order.
-    pub(crate) turns: Vec<u64>,
+    pub turns: Vec<u64>,
     view: ViewMark,
     isolation: Isolation,
     bookmark: Bookmark,
@@ -35,7 +35,7 @@ pub(crate) struct Resting {
 impl Session {
     /// The session of `request`, which need not have its items yet. `view` names its topics, and
     /// `resting` comes from the previous response. `None` if no partition may rest.
-    pub(crate) fn of(request: &Request, view: &View, resting: Option<Resting>) -> Option<Self> {
+    pub fn of(request: &Request, view: &View, resting: Option<Resting>) -> Option<Self> {
         // The replica for a rack depends on the progress of followers, which wakes no consumer.
         if request.rack.is_some() || !request.waits() {
             return None;
@@ -47,12 +47,12 @@ impl Session {
     }
 
     /// Whether the fetch covers the resting partitions. Otherwise it must name them.
-    pub(crate) const fn is_resumed(&self) -> bool {
+    pub const fn is_resumed(&self) -> bool {
         self.resumed.is_some()
     }
 
     /// Removes a partition that the client no longer reads.
-    pub(crate) fn forget(&mut self, at: TopicPartition) {
+    pub fn forget(&mut self, at: TopicPartition) {
         if let Some(watched) = &mut self.resumed {
             watched.end_rest(at);
         }

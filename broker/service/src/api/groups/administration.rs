@@ -15,13 +15,13 @@ use crate::coordinator::{
 
 /// Lists the groups in one of these states; an empty list means all states.
 #[derive(Debug)]
-pub(crate) struct List(pub(crate) Vec<GroupState>);
+pub struct List(pub Vec<GroupState>);
 
 #[derive(Debug)]
-pub(crate) struct Describe(pub(crate) Vec<String>);
+pub struct Describe(pub Vec<String>);
 
 #[derive(Debug)]
-pub(crate) struct Delete(pub(crate) Vec<String>);
+pub struct Delete(pub Vec<String>);
 
 impl Call for List {
     /// The groups, and the shards that could not list theirs.

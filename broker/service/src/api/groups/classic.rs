@@ -10,7 +10,7 @@ use crate::coordinator::{
 };
 
 #[derive(Debug)]
-pub(crate) enum JoinResponse {
+pub enum JoinResponse {
     /// The id with which a new member must join again.
     MemberId(String),
     Joined(Joined),

@@ -7,17 +7,17 @@ use crate::api::{Call, Checked, Context, Failure, Guard, Operation, Services, St
 
 /// Finds the coordinators of these groups.
 #[derive(Debug)]
-pub(crate) struct Find(pub(crate) Vec<String>);
+pub struct Find(pub Vec<String>);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct CoordinatorAt {
+pub struct CoordinatorAt {
     /// The partition of `__consumer_offsets` that holds the group or transactional id.
-    pub(crate) shard: PartitionIndex,
+    pub shard: PartitionIndex,
     /// The broker that leads it.
-    pub(crate) broker: BrokerId,
+    pub broker: BrokerId,
     /// Its address for clients of the request's listener.
-    pub(crate) host: String,
-    pub(crate) port: u16,
+    pub host: String,
+    pub port: u16,
 }
 
 impl Call for Find {

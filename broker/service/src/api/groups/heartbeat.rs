@@ -20,18 +20,18 @@ const HEARTBEATS_PER_SESSION: u32 = 9;
 /// A heartbeat of Kafka's consumers, which leave the session timeout and the interval to the
 /// broker.
 #[derive(Debug)]
-pub(crate) struct PacedHeartbeat(pub(crate) Heartbeat);
+pub struct PacedHeartbeat(pub Heartbeat);
 
 /// The heartbeat of a worker, whose timeouts are settings of its queue.
 #[derive(Debug)]
-pub(crate) struct QueueHeartbeat {
+pub struct QueueHeartbeat {
     heartbeat: Heartbeat,
     role: Role,
 }
 
 impl QueueHeartbeat {
     /// `names` are the member's topics, unless they have not changed.
-    pub(crate) fn new(
+    pub fn new(
         role: Role,
         group: String,
         member: String,

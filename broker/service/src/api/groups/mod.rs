@@ -12,11 +12,11 @@ mod heartbeat;
 mod offsets;
 mod size;
 
-pub(crate) use administration::{Delete, Describe, List};
+pub use administration::{Delete, Describe, List};
 pub(super) use ask::{ask, check_distinct, for_each, led_shards, refused, with_user};
 pub(super) use audit::{OffsetChange, audit_offsets};
-pub(crate) use classic::JoinResponse;
-pub(crate) use find::{CoordinatorAt, Find};
-pub(crate) use heartbeat::{PacedHeartbeat, QueueHeartbeat};
+pub use classic::JoinResponse;
+pub use find::{CoordinatorAt, Find};
+pub use heartbeat::{PacedHeartbeat, QueueHeartbeat};
 pub(super) use offsets::done;
-pub(crate) use offsets::{EachPartition, FetchAllOffsets};
+pub use offsets::{EachPartition, FetchAllOffsets};

@@ -16,10 +16,10 @@ use crate::coordinator::{
 
 /// Fetches the offsets of each of these groups.
 #[derive(Debug)]
-pub(crate) struct FetchAllOffsets(pub(crate) Vec<FetchOffsets>);
+pub struct FetchAllOffsets(pub Vec<FetchOffsets>);
 
 /// One result for each partition, in the order of the request.
-pub(crate) type EachPartition<T> = Vec<(TopicPartition, Result<T, Failure>)>;
+pub type EachPartition<T> = Vec<(TopicPartition, Result<T, Failure>)>;
 
 impl Call for Commit {
     type Response = EachPartition<()>;

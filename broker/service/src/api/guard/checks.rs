@@ -16,7 +16,7 @@ type EachPartition<T> = Vec<(TopicPartition, Result<T, Failure>)>;
 
 /// Checks one request against the current rights of its caller. Audits denials and administrative
 /// changes.
-pub(crate) struct Guard<'a> {
+pub struct Guard<'a> {
     services: &'a Services,
     context: &'a Context,
 }

@@ -11,9 +11,10 @@ mod checks;
 mod permit;
 mod view;
 
-pub(crate) use checks::Guard;
-pub(crate) use permit::{Permit, Verdict};
-pub(crate) use thalweg_protocol::access::Operation;
-pub(crate) use view::{View, ViewMark};
+pub use checks::Guard;
+pub use permit::{Permit, Verdict};
+pub use thalweg_protocol::access::Operation;
+pub use view::View;
+pub(crate) use view::ViewMark;
 
-pub(crate) use crate::auth::Resource;
+pub use crate::auth::Resource;

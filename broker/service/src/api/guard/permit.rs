@@ -4,7 +4,7 @@
 use crate::api::{Failure, Started};
 
 /// The result of the rule of a request with the response `R`. An error refuses the whole request.
-pub(crate) type Verdict<R> = Result<Permit<R>, Failure>;
+pub type Verdict<R> = Result<Permit<R>, Failure>;
 
 /// Changes the response of the handler to the response for the caller. Includes the wait for the
 /// response, so that the futures are compiled only for the requests whose rules amend something.
@@ -13,7 +13,7 @@ type Amendment<R> = Box<dyn FnOnce(Started<R>) -> Started<R> + Send>;
 /// The permission to handle a request with the response `R`. Costs nothing unless something is
 /// withheld.
 #[must_use]
-pub(crate) struct Permit<R> {
+pub struct Permit<R> {
     has_withheld: bool,
     amendment: Option<Amendment<R>>,
 }

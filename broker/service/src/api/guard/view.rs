@@ -12,7 +12,7 @@ use crate::cluster::{Broker, Image, Refusal, Topic};
 /// One image for one request. Shows all brokers, but a topic only together with a right on it, and
 /// no topic in the trash. The frontends have no other access to the metadata.
 #[derive(Clone, Debug)]
-pub(crate) struct View {
+pub struct View {
     image: Arc<Image>,
     rights: Arc<Rights>,
     /// The name of the request, for the audit log.
@@ -35,7 +35,7 @@ impl ViewMark {
 }
 
 impl View {
-    pub(crate) const fn new(image: Arc<Image>, rights: Arc<Rights>, request: &'static str) -> Self {
+    pub const fn new(image: Arc<Image>, rights: Arc<Rights>, request: &'static str) -> Self {
         Self { image, rights, request }
     }
 
@@ -47,30 +47,30 @@ impl View {
         self.rights.identity().principal.name()
     }
 
-    pub(crate) fn cluster(&self) -> ClusterId {
+    pub fn cluster(&self) -> ClusterId {
         self.image.cluster()
     }
 
-    pub(crate) fn metadata_version(&self) -> u16 {
+    pub fn metadata_version(&self) -> u16 {
         self.image.metadata_version()
     }
 
-    pub(crate) fn controller(&self) -> BrokerId {
+    pub fn controller(&self) -> BrokerId {
         self.image.controller()
     }
 
-    pub(crate) fn broker(&self, id: BrokerId) -> Option<&Arc<Broker>> {
+    pub fn broker(&self, id: BrokerId) -> Option<&Arc<Broker>> {
         self.image.broker(id)
     }
 
-    pub(crate) fn brokers(&self) -> impl Iterator<Item = &Arc<Broker>> {
+    pub fn brokers(&self) -> impl Iterator<Item = &Arc<Broker>> {
         self.image.brokers()
     }
 
     /// The brokers that clients are told to use: those of the `usable` brokers that are not fenced.
     /// If all are fenced, as after a crash of the whole cluster, all are listed, because a client
     /// may replace its addresses with an empty list and never connect again.
-    pub(crate) fn listed_brokers(
+    pub fn listed_brokers(
         &self,
         usable: impl Fn(&Broker) -> bool,
     ) -> impl Iterator<Item = &Arc<Broker>> {
@@ -79,23 +79,23 @@ impl View {
     }
 
     /// The topics that the caller may describe.
-    pub(crate) fn topics(&self) -> impl Iterator<Item = &Arc<Topic>> {
+    pub fn topics(&self) -> impl Iterator<Item = &Arc<Topic>> {
         self.image.live_topics().filter(|topic| self.shows(topic.name.as_str()))
     }
 
     /// The groups with settings that the caller may describe.
-    pub(crate) fn groups_with_settings(&self) -> impl Iterator<Item = &str> {
+    pub fn groups_with_settings(&self) -> impl Iterator<Item = &str> {
         let groups = self.image.group_configs().iter().map(|(group, _)| group);
         groups.filter(|group| self.allows(Operation::DescribeConfigs, Resource::Group(group)))
     }
 
     /// The topic with this id, if the caller may describe it.
-    pub(crate) fn topic(&self, id: TopicId) -> Option<&Arc<Topic>> {
+    pub fn topic(&self, id: TopicId) -> Option<&Arc<Topic>> {
         self.image.live_topic(id).filter(|topic| self.shows(topic.name.as_str()))
     }
 
     /// Finds a topic for an operation on it. A forbidden name is an error whether it exists or not.
-    pub(crate) fn topic_named(
+    pub fn topic_named(
         &self,
         operation: Operation,
         name: &str,
@@ -108,19 +108,19 @@ impl View {
     }
 
     /// The id of a topic on which the caller may carry out the operation. Audits nothing.
-    pub(crate) fn id_for(&self, operation: Operation, name: &str) -> Option<TopicId> {
+    pub fn id_for(&self, operation: Operation, name: &str) -> Option<TopicId> {
         let topic = self.image.topic_named(name)?;
         self.allows(operation, Resource::Topic(name)).then_some(topic.id)
     }
 
     /// The name of a topic on which the caller may carry out the operation. Audits nothing.
-    pub(crate) fn name_for(&self, operation: Operation, id: TopicId) -> Option<&str> {
+    pub fn name_for(&self, operation: Operation, id: TopicId) -> Option<&str> {
         let name = self.image.live_topic(id)?.name.as_str();
         self.allows(operation, Resource::Topic(name)).then_some(name)
     }
 
     /// Whether the caller may describe a topic with this name.
-    pub(crate) fn shows(&self, topic: &str) -> bool {
+    pub fn shows(&self, topic: &str) -> bool {
         self.allows(Operation::Describe, Resource::Topic(topic))
     }
 
@@ -130,7 +130,7 @@ impl View {
     }
 
     /// Whether the caller may carry out the operation. Audits nothing.
-    pub(crate) fn allows(&self, operation: Operation, resource: Resource<'_>) -> bool {
+    pub fn allows(&self, operation: Operation, resource: Resource<'_>) -> bool {
         self.rights.allows(&self.image, operation, resource)
     }
 
@@ -207,15 +207,15 @@ impl View {
     }
 }
 
-#[cfg(test)]
+#[cfg(any(test, feature = "testing"))]
 impl View {
     /// An empty cluster without security.
-    pub(crate) fn empty() -> Self {
+    pub fn empty() -> Self {
         Self::of(Image::default())
     }
 
     /// A cluster without security.
-    pub(crate) fn of(image: Image) -> Self {
+    pub fn of(image: Image) -> Self {
         use crate::auth::{Audit, Authorizer, Identity, Principal};
         let config = crate::config::BrokerConfig::default();
         let authorizer = Arc::new(Authorizer::new(&config, Audit::capturing().0));

@@ -8,27 +8,27 @@ use crate::api::{Call, Checked, Failure, Guard, Operation, Resource, Started, Ve
 use crate::partition::Standing;
 
 #[derive(Debug)]
-pub(crate) struct Request {
-    pub(crate) items: Vec<TopicPartition>,
+pub struct Request {
+    pub items: Vec<TopicPartition>,
     /// Whether to request a run, or only to describe the logs.
-    pub(crate) run: bool,
+    pub run: bool,
 }
 
 /// The state of each log, in the order of the request.
 #[derive(Debug)]
-pub(crate) struct Response {
-    pub(crate) items: Vec<(TopicPartition, Result<Log, Failure>)>,
+pub struct Response {
+    pub items: Vec<(TopicPartition, Result<Log, Failure>)>,
 }
 
 #[derive(Debug)]
-pub(crate) struct Log {
-    pub(crate) standing: Standing,
+pub struct Log {
+    pub standing: Standing,
     /// All records below it were compacted.
-    pub(crate) cleaned_end: Offset,
+    pub cleaned_end: Offset,
     /// Bytes of closed segments that were compacted.
-    pub(crate) clean_bytes: u64,
+    pub clean_bytes: u64,
     /// Bytes of closed segments that were not compacted yet.
-    pub(crate) dirty_bytes: u64,
+    pub dirty_bytes: u64,
 }
 
 impl Call for Request {

@@ -20,21 +20,21 @@ use crate::cluster::{Each, StartRaise, check_unprotected};
 use crate::partition::{Partition, PartitionError, delete_records};
 
 #[derive(Debug)]
-pub(crate) struct Request {
-    pub(crate) items: Vec<Item>,
+pub struct Request {
+    pub items: Vec<Item>,
 }
 
 /// Deletes the records of one partition below `before`, or below the high watermark.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Item {
-    pub(crate) partition: TopicPartition,
-    pub(crate) before: Option<Offset>,
+pub struct Item {
+    pub partition: TopicPartition,
+    pub before: Option<Offset>,
 }
 
 /// The new log starts, in the order of the request.
 #[derive(Debug)]
-pub(crate) struct Response {
-    pub(crate) items: Vec<(TopicPartition, Result<Offset, Failure>)>,
+pub struct Response {
+    pub items: Vec<(TopicPartition, Result<Offset, Failure>)>,
 }
 
 /// The result of one attempt to delete local records.

@@ -11,14 +11,14 @@ use crate::partition::ActiveProducer;
 const PRODUCER_BYTES: u64 = 40;
 
 #[derive(Debug)]
-pub(crate) struct Request {
-    pub(crate) partitions: Vec<TopicPartition>,
+pub struct Request {
+    pub partitions: Vec<TopicPartition>,
 }
 
 #[derive(Debug)]
-pub(crate) struct Response {
+pub struct Response {
     /// One result for each partition, in the order of the request.
-    pub(crate) items: Vec<(TopicPartition, Result<Vec<ActiveProducer>, Failure>)>,
+    pub items: Vec<(TopicPartition, Result<Vec<ActiveProducer>, Failure>)>,
 }
 
 impl Call for Request {

@@ -6,8 +6,8 @@
 //! 1. `broker/src/frontend/native/find.rs` translates `FindRecords`. `find_records.rs` checks the
 //!    right to read, and lowers the request's limit of bytes to the broker's limit and the client's
 //!    fetch quota.
-//! 2. `broker/src/api/search_pool.rs` queues the request for one of two threads, or refuses it if
-//!    the queue is full.
+//! 2. `broker/service/src/api/search_pool.rs` queues the request for one of two threads, or refuses
+//!    it if the queue is full.
 //! 3. `broker/partition/src/driver/partition/read.rs` checks the leader epoch before and after the
 //!    search, so that no hit comes from a log that was truncated meanwhile.
 //! 4. The log is searched from the newest offset down, through its key indexes where they are
@@ -37,9 +37,9 @@ const READ_BYTES_MAX: u64 = 64 * 1024 * 1024;
 const TIME_MAX: Duration = Duration::from_millis(200);
 
 #[derive(Clone, Debug)]
-pub(crate) struct Request {
-    pub(crate) partition: TopicPartition,
-    pub(crate) search: Search,
+pub struct Request {
+    pub partition: TopicPartition,
+    pub search: Search,
 }
 
 impl Call for Request {

@@ -10,27 +10,27 @@ use crate::api::{Call, Checked, Failure, Guard, Operation, Services, Started, Ve
 use crate::tiering::remote_reads;
 
 #[derive(Debug)]
-pub(crate) struct Request {
-    pub(crate) items: Vec<Item>,
+pub struct Request {
+    pub items: Vec<Item>,
     /// Whether epochs without records have an end, too. Kafka's consumers take a missing end for a
     /// truncation.
-    pub(crate) counts_empty_epochs: bool,
+    pub counts_empty_epochs: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Item {
-    pub(crate) partition: TopicPartition,
-    pub(crate) leader_epoch: LeaderEpoch,
-    pub(crate) wanted: LeaderEpoch,
+pub struct Item {
+    pub partition: TopicPartition,
+    pub leader_epoch: LeaderEpoch,
+    pub wanted: LeaderEpoch,
 }
 
 /// The largest epoch that is not above the wanted one, and its end. `None` if there is no such
 /// epoch.
-pub(crate) type Found = Option<(LeaderEpoch, Offset)>;
+pub type Found = Option<(LeaderEpoch, Offset)>;
 
 #[derive(Debug)]
-pub(crate) struct Response {
-    pub(crate) items: Vec<(TopicPartition, Result<Found, Failure>)>,
+pub struct Response {
+    pub items: Vec<(TopicPartition, Result<Found, Failure>)>,
 }
 
 impl Call for Request {

@@ -21,25 +21,25 @@ use crate::tiering::remote_reads;
 const REMOTE_LOOKUPS_AT_ONCE: usize = 16;
 
 #[derive(Debug)]
-pub(crate) struct Request {
-    pub(crate) items: Vec<Item>,
+pub struct Request {
+    pub items: Vec<Item>,
     /// Whether the latest offset is the end of the records that a consumer can get. `None` in the
     /// first version of the native request, which means yes for a broker and no for a client.
-    pub(crate) for_lag: Option<bool>,
+    pub for_lag: Option<bool>,
 }
 
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Item {
-    pub(crate) partition: TopicPartition,
-    pub(crate) leader_epoch: LeaderEpoch,
-    pub(crate) query: OffsetQuery,
-    pub(crate) from: ReadFrom,
-    pub(crate) isolation: Isolation,
+pub struct Item {
+    pub partition: TopicPartition,
+    pub leader_epoch: LeaderEpoch,
+    pub query: OffsetQuery,
+    pub from: ReadFrom,
+    pub isolation: Isolation,
 }
 
 #[derive(Debug)]
-pub(crate) struct Response {
-    pub(crate) items: Vec<(TopicPartition, Result<Found, Failure>)>,
+pub struct Response {
+    pub items: Vec<(TopicPartition, Result<Found, Failure>)>,
 }
 
 impl Call for Request {

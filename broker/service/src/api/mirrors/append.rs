@@ -23,7 +23,7 @@ use crate::partition::{
 /// An append that is in its log, or the response to a failed one.
 type Appended = Result<(Arc<Partition>, AcceptedMirrored), MirroredEnds>;
 
-pub(crate) struct AppendMirrored(Vec<(TopicPartition, MirroredAppend)>);
+pub struct AppendMirrored(Vec<(TopicPartition, MirroredAppend)>);
 
 impl From<AppendMirroredRequest> for AppendMirrored {
     fn from(request: AppendMirroredRequest) -> Self {

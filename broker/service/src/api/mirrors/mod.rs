@@ -5,5 +5,5 @@ mod append;
 mod offsets;
 mod promote;
 
-pub(crate) use append::AppendMirrored;
-pub(crate) use offsets::CopyGroup;
+pub use append::AppendMirrored;
+pub use offsets::CopyGroup;

@@ -17,10 +17,10 @@ use crate::cluster::WITNESSES_SINCE;
 use crate::coordinator::{CopyOffsets, QueueStart, Request};
 
 #[derive(Debug)]
-pub(crate) struct CopyGroup {
-    pub(crate) copy: CopyOffsets,
+pub struct CopyGroup {
+    pub copy: CopyOffsets,
     /// The exported entries of a queue, each with the offset up to which they count.
-    pub(crate) entries: HashMap<TopicPartition, (Bytes, Offset)>,
+    pub entries: HashMap<TopicPartition, (Bytes, Offset)>,
 }
 
 impl Call for CopyGroup {

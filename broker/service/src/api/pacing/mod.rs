@@ -5,4 +5,4 @@
 mod pace;
 mod pacer;
 
-pub(crate) use pacer::Pacer;
+pub use pacer::Pacer;

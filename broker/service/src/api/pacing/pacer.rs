@@ -17,7 +17,7 @@ use crate::partition::Gathering;
 
 /// Paces the rounds of one broker.
 #[derive(Debug)]
-pub(crate) struct Pacer {
+pub struct Pacer {
     state: Mutex<State>,
     interval_max: Duration,
     tasks: Tasks,
@@ -33,7 +33,7 @@ struct State {
 }
 
 impl Pacer {
-    pub(crate) fn new(interval_max: Duration, tasks: Tasks, paced_requests: Counter) -> Self {
+    pub fn new(interval_max: Duration, tasks: Tasks, paced_requests: Counter) -> Self {
         let state =
             State { pace: Pace::new(interval_max), load: LoadMeter::default(), round: None };
         Self { state: Mutex::new(state), interval_max, tasks, paced_requests }

@@ -15,7 +15,7 @@ use crate::base::Tasks;
 use crate::cluster::{CallHandler, ClusterCall};
 
 #[derive(Debug)]
-pub(crate) struct CallServer {
+pub struct CallServer {
     handler: Arc<dyn CallHandler>,
     /// Runs the reports about ended connections.
     runtime: Handle,
@@ -29,14 +29,14 @@ pub(crate) struct CallServer {
 
 /// Handles the calls on one connection.
 #[derive(Debug)]
-pub(crate) struct CallerSession {
+pub struct CallerSession {
     server: Arc<CallServer>,
     /// The caller's incarnation.
     incarnation: u64,
 }
 
 impl CallServer {
-    pub(crate) fn new(
+    pub fn new(
         handler: Arc<dyn CallHandler>,
         runtime: Handle,
         tasks: Tasks,
@@ -46,7 +46,7 @@ impl CallServer {
     }
 
     /// The broker with this incarnation has opened a connection.
-    pub(crate) fn connected(self: &Arc<Self>, incarnation: u64) -> CallerSession {
+    pub fn connected(self: &Arc<Self>, incarnation: u64) -> CallerSession {
         *self.connections.locked().entry(incarnation).or_default() += 1;
         CallerSession { server: Arc::clone(self), incarnation }
     }

@@ -6,7 +6,7 @@ mod replicas;
 mod request;
 mod session;
 
-pub(crate) use calls::{CallServer, CallerSession};
-pub(crate) use replicas::{FollowerSession, ReplicaServer};
-pub(crate) use request::{EncodedCall, EncodedShardCall};
-pub(crate) use session::Session;
+pub use calls::{CallServer, CallerSession};
+pub use replicas::{FollowerSession, ReplicaServer};
+pub use request::{EncodedCall, EncodedShardCall};
+pub use session::Session;

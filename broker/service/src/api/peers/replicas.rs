@@ -19,25 +19,25 @@ use crate::replication::{
     LeaderSessions, ReplicaFetch, ReplicaFetched, ReplicaRead, ReplicaSynced,
 };
 
-pub(crate) struct ReplicaServer {
-    pub(crate) table: Arc<Table>,
-    pub(crate) sessions: Arc<LeaderSessions>,
+pub struct ReplicaServer {
+    pub table: Arc<Table>,
+    pub sessions: Arc<LeaderSessions>,
     /// Answers calls about transactions. Without a coordinator, they are refused.
-    pub(crate) coordinator: Option<Coordinator>,
-    pub(crate) clock: Arc<dyn Clock>,
+    pub coordinator: Option<Coordinator>,
+    pub clock: Arc<dyn Clock>,
     /// Cancelled when the broker stops. Fetches that wait for records end then.
-    pub(crate) stop: CancellationToken,
+    pub stop: CancellationToken,
 }
 
 /// Handles the requests on one connection.
-pub(crate) struct FollowerSession {
+pub struct FollowerSession {
     server: Arc<ReplicaServer>,
     /// The authenticated broker.
     follower: BrokerId,
 }
 
 impl ReplicaServer {
-    pub(crate) fn connected(self: &Arc<Self>, follower: BrokerId) -> FollowerSession {
+    pub fn connected(self: &Arc<Self>, follower: BrokerId) -> FollowerSession {
         FollowerSession { server: Arc::clone(self), follower }
     }
 

@@ -13,7 +13,7 @@ use crate::replication::{ReplicaFetch, ReplicaFetched, ReplicaRead, ReplicaSynce
 
 /// An encoded call for `cluster`. The response is the encoded reply.
 #[derive(Debug)]
-pub(crate) struct EncodedCall(pub(crate) Bytes);
+pub struct EncodedCall(pub Bytes);
 
 impl Call for EncodedCall {
     type Response = Bytes;
@@ -34,7 +34,7 @@ impl Call for EncodedCall {
 
 /// An encoded call for `coordinator`. The response is the encoded reply.
 #[derive(Debug)]
-pub(crate) struct EncodedShardCall(pub(crate) Bytes);
+pub struct EncodedShardCall(pub Bytes);
 
 impl Call for EncodedShardCall {
     type Response = Bytes;

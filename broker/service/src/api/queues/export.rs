@@ -22,21 +22,21 @@ use crate::coordinator::{Answer, Request};
 const ENTRIES_BYTES_MAX: usize = 32 * 1024 * 1024;
 
 #[derive(Debug)]
-pub(crate) struct ExportQueue {
-    pub(crate) group: String,
+pub struct ExportQueue {
+    pub group: String,
     /// Whether the response can mark outdated partitions. Otherwise they fail the request, unless
     /// they have no leader: the caller awaits the leaders of the topics that it needs.
-    pub(crate) marks_outdated: bool,
+    pub marks_outdated: bool,
 }
 
 #[derive(Debug)]
-pub(crate) struct Exported {
-    pub(crate) at: TopicPartition,
-    pub(crate) start: Offset,
+pub struct Exported {
+    pub at: TopicPartition,
+    pub start: Offset,
     /// `None` if they are left out.
-    pub(crate) entries: Option<Bytes>,
+    pub entries: Option<Bytes>,
     /// Whether the log may have been replaced since the queue's state was stored.
-    pub(crate) is_outdated: bool,
+    pub is_outdated: bool,
 }
 
 impl Call for ExportQueue {

@@ -10,6 +10,6 @@ mod receive;
 mod start_epochs;
 
 pub(super) use copies::check_start;
-pub(crate) use export::{ExportQueue, Exported};
-pub(crate) use offsets::{DeleteQueueOffsets, StartQueue};
-pub(crate) use receive::{Receive, Received};
+pub use export::{ExportQueue, Exported};
+pub use offsets::{DeleteQueueOffsets, StartQueue};
+pub use receive::{Receive, Received};

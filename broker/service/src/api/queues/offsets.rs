@@ -16,11 +16,11 @@ use crate::coordinator::{
 
 /// Sets start offsets, by a commit without a member.
 #[derive(Debug)]
-pub(crate) struct StartQueue(pub(crate) Commit, pub(crate) QueueStart);
+pub struct StartQueue(pub Commit, pub QueueStart);
 
 /// Like [`DeleteOffsets`], but only in a queue without members, as Kafka has it.
 #[derive(Debug)]
-pub(crate) struct DeleteQueueOffsets(pub(crate) DeleteOffsets);
+pub struct DeleteQueueOffsets(pub DeleteOffsets);
 
 impl Call for StartQueue {
     type Response = EachPartition<()>;

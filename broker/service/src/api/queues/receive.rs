@@ -26,24 +26,24 @@ const SAVE_MAX: Duration = Duration::from_secs(10);
 const BYTES_MIN: usize = 32 * 1024;
 
 #[derive(Debug)]
-pub(crate) struct Receive {
-    pub(crate) group: String,
+pub struct Receive {
+    pub group: String,
     /// The handler sets its timeout.
-    pub(crate) request: Request,
+    pub request: Request,
 }
 
 #[derive(Debug, Default)]
-pub(crate) struct Received {
+pub struct Received {
     /// The results of the acknowledgements, in their order.
-    pub(crate) acknowledged: EachPartition<()>,
+    pub acknowledged: EachPartition<()>,
     /// The partitions with records or an error.
-    pub(crate) partitions: EachPartition<Delivery>,
+    pub partitions: EachPartition<Delivery>,
     /// The remaining time of the acquired and the renewed locks.
-    pub(crate) lock: Duration,
-    pub(crate) is_ready: bool,
-    pub(crate) needs_idle_worker: bool,
+    pub lock: Duration,
+    pub is_ready: bool,
+    pub needs_idle_worker: bool,
     /// Returns the records if the response cannot be sent.
-    pub(crate) acquired: Option<Acquired>,
+    pub acquired: Option<Acquired>,
 }
 
 impl Call for Receive {

@@ -35,7 +35,7 @@ const OPENING_MAX: Duration = Duration::from_secs(1);
 
 const PARTITION: PartitionIndex = PartitionIndex::new(0);
 
-pub(crate) struct CallRegistry {
+pub struct CallRegistry {
     /// The response, if the path or the rule refuses the call.
     call: Result<thalweg_registry::Call, Box<CallRegistryResponse>>,
     body: Bytes,

@@ -20,7 +20,7 @@ use crate::coordinator::{CoordinatorError, ListSchemas};
 
 /// The services own the coordinator, which must not keep them alive in turn.
 #[derive(Debug)]
-pub(crate) struct SchemaLister(pub(crate) Weak<Services>);
+pub struct SchemaLister(pub Weak<Services>);
 
 impl ListSchemas for SchemaLister {
     fn list_schemas(

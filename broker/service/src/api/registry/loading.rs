@@ -19,7 +19,7 @@ pub(crate) fn is_led_here(services: &Services, image: &Image) -> bool {
 }
 
 /// Runs until it is cancelled.
-pub(crate) async fn load_when_leading(services: Arc<Services>) {
+pub async fn load_when_leading(services: Arc<Services>) {
     let mut images = services.metadata.subscribe();
     loop {
         let image = Arc::clone(&images.borrow_and_update());

@@ -5,7 +5,9 @@ mod listing;
 mod loading;
 mod topic;
 
-pub(crate) use call::{CallRegistry, leadership};
-pub(crate) use listing::SchemaLister;
-pub(crate) use loading::{is_led_here, load_when_leading};
+pub use call::CallRegistry;
+pub(crate) use call::leadership;
+pub use listing::SchemaLister;
+pub(crate) use loading::is_led_here;
+pub use loading::load_when_leading;
 pub(crate) use topic::create as create_topic;

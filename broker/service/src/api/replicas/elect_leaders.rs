@@ -13,26 +13,26 @@ use crate::cluster::{Each, Image, MetadataError, MetadataHandle, OPERATIONS_SINC
 
 /// Elections; each succeeds or fails on its own.
 #[derive(Debug)]
-pub(crate) struct Request {
-    pub(crate) elections: Vec<Election>,
+pub struct Request {
+    pub elections: Vec<Election>,
 }
 
 #[derive(Debug)]
-pub(crate) struct Election {
-    pub(crate) partition: TopicPartition,
+pub struct Election {
+    pub partition: TopicPartition,
     /// The broker to elect; [`BrokerId::NONE`] elects the best replica.
-    pub(crate) leader: BrokerId,
+    pub leader: BrokerId,
     /// Accept a leader that may lack committed records.
-    pub(crate) unclean: bool,
+    pub unclean: bool,
 }
 
 /// The new leaders and their epochs, in the order of the request.
 #[derive(Debug)]
-pub(crate) struct Elected {
-    pub(crate) items: Vec<(TopicPartition, Result<Leadership, Failure>)>,
+pub struct Elected {
+    pub items: Vec<(TopicPartition, Result<Leadership, Failure>)>,
 }
 
-pub(crate) type Leadership = (BrokerId, LeaderEpoch);
+pub type Leadership = (BrokerId, LeaderEpoch);
 
 impl Call for Request {
     type Response = Elected;

@@ -17,14 +17,14 @@ use crate::cluster::{Image, Partition, Refusal, Topic, is_healthy};
 const ELECTIONS_MAX: usize = 2_000;
 
 #[derive(Debug)]
-pub(crate) struct Request {
-    pub(crate) kind: Kind,
+pub struct Request {
+    pub kind: Kind,
     /// Partitions by topic; `None` for all that need the election.
-    pub(crate) topics: Option<Vec<(String, Vec<PartitionIndex>)>>,
+    pub topics: Option<Vec<(String, Vec<PartitionIndex>)>>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Kind {
+pub enum Kind {
     /// The first replica leads, if it is healthy and in sync.
     Preferred,
     /// A partition without a leader gets a leader, which may lack committed records.
@@ -32,14 +32,14 @@ pub(crate) enum Kind {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Election {
+pub enum Election {
     Held,
     NotNeeded,
 }
 
 /// The results by topic, in the order of the request. [`ErrorCode::LeaderNotAvailable`] means that
 /// no replica fits.
-pub(crate) type Elections = Vec<(String, Vec<(PartitionIndex, Result<Election, Failure>)>)>;
+pub type Elections = Vec<(String, Vec<(PartitionIndex, Result<Election, Failure>)>)>;
 
 /// The controller's decision for each partition that it was asked about.
 type Decisions = BTreeMap<TopicPartition, Result<BrokerId, Refusal>>;

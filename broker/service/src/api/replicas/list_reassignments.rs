@@ -11,12 +11,12 @@ use crate::cluster::{Image, Partition, Topic};
 
 /// Partitions by topic; `None` for all.
 #[derive(Debug)]
-pub(crate) struct Request {
-    pub(crate) topics: Option<Vec<(String, Vec<PartitionIndex>)>>,
+pub struct Request {
+    pub topics: Option<Vec<(String, Vec<PartitionIndex>)>>,
 }
 
 /// Those of the partitions that move, ordered by topic.
-pub(crate) type Moving = Vec<(Arc<Topic>, Arc<Partition>)>;
+pub type Moving = Vec<(Arc<Topic>, Arc<Partition>)>;
 
 impl Call for Request {
     type Response = Moving;

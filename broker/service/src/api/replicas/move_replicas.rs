@@ -13,22 +13,22 @@ const NAMED_MAX: usize = 400_000;
 
 /// Changes of placements; each succeeds or fails on its own.
 #[derive(Debug)]
-pub(crate) struct Request {
-    pub(crate) moves: Vec<Move>,
+pub struct Request {
+    pub moves: Vec<Move>,
     /// Refuse a move that changes the number of replicas.
-    pub(crate) keeps_factor: bool,
-    pub(crate) validate_only: bool,
+    pub keeps_factor: bool,
+    pub validate_only: bool,
 }
 
 #[derive(Debug)]
-pub(crate) struct Move {
-    pub(crate) topic: String,
-    pub(crate) partition: PartitionIndex,
-    pub(crate) action: Action,
+pub struct Move {
+    pub topic: String,
+    pub partition: PartitionIndex,
+    pub action: Action,
 }
 
 #[derive(Debug)]
-pub(crate) enum Action {
+pub enum Action {
     /// Moves the replicas to these brokers, the preferred leader first.
     To(Vec<BrokerId>),
     Cancel,
@@ -37,8 +37,8 @@ pub(crate) enum Action {
 
 /// For each move, in the order of the request, whether it has changed anything.
 #[derive(Debug)]
-pub(crate) struct Moved {
-    pub(crate) items: Vec<(Move, Result<bool, Failure>)>,
+pub struct Moved {
+    pub items: Vec<(Move, Result<bool, Failure>)>,
 }
 
 impl Call for Request {

@@ -19,29 +19,29 @@ use crate::coordinator::{
 /// Lists the transactional ids that this broker coordinates. An empty list or `None` filters
 /// nothing.
 #[derive(Debug)]
-pub(crate) struct List {
-    pub(crate) states: Vec<TransactionState>,
-    pub(crate) producers: Vec<ProducerId>,
-    pub(crate) open_for_ms_min: Option<u64>,
+pub struct List {
+    pub states: Vec<TransactionState>,
+    pub producers: Vec<ProducerId>,
+    pub open_for_ms_min: Option<u64>,
     /// A regular expression for the whole id.
-    pub(crate) pattern: Option<String>,
+    pub pattern: Option<String>,
 }
 
 #[derive(Debug)]
-pub(crate) struct Describe(pub(crate) Vec<String>);
+pub struct Describe(pub Vec<String>);
 
 #[derive(Debug)]
-pub(crate) struct Described {
-    pub(crate) transaction: DescribedTransaction,
+pub struct Described {
+    pub transaction: DescribedTransaction,
     /// The participants, by the names of their topics.
-    pub(crate) topics: Vec<(String, Vec<PartitionIndex>)>,
+    pub topics: Vec<(String, Vec<PartitionIndex>)>,
 }
 
 /// Aborts the open transaction of each producer in its partition, if no coordinator knows that
 /// transaction. Any other transaction may have been committed in other partitions, so only its
 /// coordinator can end it.
 #[derive(Debug)]
-pub(crate) struct AbortOrphans(pub(crate) Vec<(TopicPartition, ProducerId)>);
+pub struct AbortOrphans(pub Vec<(TopicPartition, ProducerId)>);
 
 impl Call for List {
     /// The ids without their participants, and the shards that could not list theirs.

@@ -14,14 +14,14 @@ use crate::api::{
 use crate::coordinator::{Answer, EndMode, Request, TransactionRequest};
 
 #[derive(Debug)]
-pub(crate) struct End {
-    pub(crate) transactional_id: String,
-    pub(crate) pair: ProducerPair,
+pub struct End {
+    pub transactional_id: String,
+    pub pair: ProducerPair,
     /// Whether to commit; otherwise the transaction is aborted.
-    pub(crate) commit: bool,
+    pub commit: bool,
     /// Whether the next transaction has a new epoch, so that no late request of this transaction
     /// can join it.
-    pub(crate) raises_epoch: bool,
+    pub raises_epoch: bool,
 }
 
 impl Call for End {

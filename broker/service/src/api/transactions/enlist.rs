@@ -12,15 +12,15 @@ use crate::coordinator::{Answer, Enlistment, Request, TransactionRequest};
 
 /// Adds all these partitions, or none.
 #[derive(Debug)]
-pub(crate) struct AddPartitions {
-    pub(crate) transactional_id: String,
-    pub(crate) pair: ProducerPair,
-    pub(crate) partitions: Vec<TopicPartition>,
+pub struct AddPartitions {
+    pub transactional_id: String,
+    pub pair: ProducerPair,
+    pub partitions: Vec<TopicPartition>,
 }
 
 /// The result for one partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Added {
+pub enum Added {
     Yes,
     /// Another partition of the request was refused.
     NotAttempted,
@@ -29,10 +29,10 @@ pub(crate) enum Added {
 
 /// Adds a group, whose offsets the transaction may then commit.
 #[derive(Debug)]
-pub(crate) struct AddGroup {
-    pub(crate) transactional_id: String,
-    pub(crate) pair: ProducerPair,
-    pub(crate) group: String,
+pub struct AddGroup {
+    pub transactional_id: String,
+    pub pair: ProducerPair,
+    pub group: String,
 }
 
 impl Call for AddPartitions {

@@ -5,7 +5,7 @@ use crate::api::{Call, Checked, Context, Failure, Guard, Operation, Services, St
 
 /// Finds the coordinators of these transactional ids.
 #[derive(Debug)]
-pub(crate) struct Find(pub(crate) Vec<String>);
+pub struct Find(pub Vec<String>);
 
 impl Call for Find {
     /// One result for each id, in the order of the request.

@@ -9,10 +9,10 @@ mod enlist;
 mod find;
 mod offsets;
 
-pub(crate) use administration::{AbortOrphans, Describe, Described, List};
+pub use administration::{AbortOrphans, Describe, Described, List};
 pub(super) use audit::AuditedStart;
-pub(crate) use end::End;
+pub use end::End;
 pub(super) use end::ask_for_pair;
-pub(crate) use enlist::{AddGroup, AddPartitions, Added};
-pub(crate) use find::Find;
-pub(crate) use offsets::CommitOffsets;
+pub use enlist::{AddGroup, AddPartitions, Added};
+pub use find::Find;
+pub use offsets::CommitOffsets;

@@ -9,13 +9,13 @@ use crate::coordinator::{Commit, CoordinatorError, Request, TransactionalCommit}
 
 /// A request for the coordinator of the group.
 #[derive(Debug)]
-pub(crate) struct CommitOffsets {
-    pub(crate) transactional_id: String,
-    pub(crate) pair: ProducerPair,
+pub struct CommitOffsets {
+    pub transactional_id: String,
+    pub pair: ProducerPair,
     /// Whether the request adds the group to the transaction; otherwise the group must belong to
     /// it.
-    pub(crate) enlists: bool,
-    pub(crate) commit: Commit,
+    pub enlists: bool,
+    pub commit: Commit,
 }
 
 impl Call for CommitOffsets {

@@ -22,7 +22,7 @@ const CALL_MAX: Duration = Duration::from_secs(5);
 const SEARCH_INTERVAL_MIN: Duration = Duration::from_secs(1);
 
 /// Runs until it is cancelled.
-pub(crate) async fn keep_schemas_known(services: Arc<Services>) {
+pub async fn keep_schemas_known(services: Arc<Services>) {
     tokio::join!(follow_topics(&services), ask_when_due(&services));
 }
 

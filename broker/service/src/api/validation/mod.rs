@@ -16,7 +16,7 @@ mod request;
 mod subjects;
 mod validator;
 
-pub(crate) use asking::keep_schemas_known;
+pub use asking::keep_schemas_known;
 pub(super) use request::{Admission, RequestValidation, Surveyed};
 pub(super) use subjects::survey_for;
-pub(crate) use validator::Validator;
+pub use validator::Validator;

@@ -34,7 +34,7 @@ pub(super) struct Counted {
     pub(super) arrival: Arrival,
 }
 
-pub(crate) struct Validator {
+pub struct Validator {
     known: Mutex<KnownSchemas>,
     /// Signals that a call may be due.
     need: Notify,
@@ -48,7 +48,7 @@ pub(crate) struct Validator {
 }
 
 impl Validator {
-    pub(crate) fn new(metrics: Arc<SchemaMetrics>, clock: Arc<dyn Clock>) -> Self {
+    pub fn new(metrics: Arc<SchemaMetrics>, clock: Arc<dyn Clock>) -> Self {
         Self {
             known: Mutex::default(),
             need: Notify::new(),

@@ -27,7 +27,7 @@ use crate::partition::Partition;
 use crate::tiering::SchemaSource;
 
 /// The schema registry of one broker. The limits of connections bound the number of waiting calls.
-pub(crate) struct SchemaRegistry {
+pub struct SchemaRegistry {
     /// The task that follows the log owns the state.
     led: Mutex<Weak<Led>>,
     /// Held by the one call that parses.
@@ -61,7 +61,7 @@ pub(crate) struct AppendedChange {
 }
 
 impl SchemaRegistry {
-    pub(crate) fn new(
+    pub fn new(
         reads: ReadPool,
         metrics: Arc<SchemaMetrics>,
         clock: Arc<dyn Clock>,

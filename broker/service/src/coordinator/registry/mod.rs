@@ -9,8 +9,8 @@
 //! 1. `tools/web/src/registry.rs` passes method, path and body to its caller's client, and
 //!    `client/src/router/registry.rs` sends them to the leader of `_schemas`, which any broker
 //!    names.
-//! 2. `broker/src/api/registry/call.rs` parses the path, checks the right on the subject's topic,
-//!    and waits for `broker/src/api/current.rs`. The first change creates the topic.
+//! 2. `broker/service/src/api/registry/call.rs` parses the path, checks the right on the subject's
+//!    topic, and waits for `broker/service/src/api/current.rs`. The first change creates the topic.
 //! 3. `led.rs` replays the committed records. A read is answered from that state.
 //! 4. `broker/registry` looks for the same schema, checks the compatibility and chooses the id, on
 //!    a thread with a large stack. It decides a change only if its replay has reached the log end.
@@ -21,6 +21,7 @@ mod driver;
 mod error;
 mod led;
 
-pub(crate) use driver::{Handled, RegistryCall, SchemaRegistry};
+pub use driver::SchemaRegistry;
+pub(crate) use driver::{Handled, RegistryCall};
 pub(crate) use error::RegistryError;
 pub(crate) use led::Leadership;

@@ -365,7 +365,7 @@ mod tests {
     use super::*;
     use crate::base::ManualClock;
     use crate::partition::{Durability, Settings};
-    use crate::replication::tests::broker::{Broker, partition};
+    use crate::replication::testing::{Broker, partition};
 
     /// Two brokers with empty replicas of a partition in epoch 1.
     fn leader_and_follower() -> (Broker, Broker, TopicPartition) {

@@ -12,11 +12,11 @@ use thalweg_protocol::batch::{BatchBuilder, BatchReader, Compression, Scratch};
 use thalweg_protocol::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, Sequence, TimestampMs};
 use thalweg_storage::{CheckedBatch, CompactionError, CompactionRequest};
 
-use super::broker::{Broker, both_in_sync, partition};
 use super::network::Network;
 use crate::base::{Clock, ManualClock};
 use crate::config::BrokerConfig;
 use crate::partition::{Durability, Following, Leadership, Partition, Settings};
+use crate::replication::testing::{Broker, both_in_sync, partition};
 
 /// Each key's last value, without deleted keys.
 type Values = BTreeMap<u8, u8>;

@@ -6,10 +6,10 @@ use fastrand::Rng;
 use thalweg_protocol::{BrokerId, Isolation, LeaderEpoch, Offset, TimestampMs};
 use thalweg_storage::{BadRange, Read};
 
-use super::broker::{Broker, both_in_sync, partition};
 use super::network::Network;
 use crate::base::ManualClock;
 use crate::partition::{Durability, Leadership, PartitionError, ReadFrom, ReadRequest};
+use crate::replication::testing::{Broker, both_in_sync, partition};
 
 const RECORDS: usize = 5;
 

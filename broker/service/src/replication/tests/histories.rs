@@ -7,10 +7,10 @@ use std::time::Duration;
 use fastrand::Rng;
 use thalweg_protocol::TimestampMs;
 
-use super::broker::{Broker, partition};
 use super::network::Network;
 use crate::base::ManualClock;
 use crate::partition::Durability;
+use crate::replication::testing::{Broker, partition};
 
 const PARTITIONS: i32 = 3;
 

@@ -2,8 +2,8 @@
 
 use fastrand::Rng;
 
-use super::broker::Broker;
 use crate::replication::leader_sessions::{OpenFetch, Reads, Started};
+use crate::replication::testing::Broker;
 use crate::replication::{FetchId, ReplicaFetch, ReplicaFetched, ReplicaSynced};
 
 /// The messages between one follower and its leader.

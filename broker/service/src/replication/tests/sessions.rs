@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use thalweg_protocol::{BrokerEpoch, LeaderEpoch, TimestampMs, TopicPartition};
 
-use super::broker::{Broker, both_in_sync, partition};
 use crate::base::ManualClock;
 use crate::partition::{Durability, Leadership};
 use crate::replication::leader_sessions::{LeaderSessions, Reads, Started};
+use crate::replication::testing::{Broker, both_in_sync, partition};
 use crate::replication::{FetchLane, ReplicaAnswer, ReplicaFetch, ReplicaFetched};
 
 /// Lets broker 2 follow `partitions` partitions on broker 1.

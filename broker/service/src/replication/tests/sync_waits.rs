@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use thalweg_protocol::TimestampMs;
 
-use super::broker::{Broker, partition};
 use crate::base::ManualClock;
 use crate::partition::Durability;
+use crate::replication::testing::{Broker, partition};
 use crate::replication::{Reads, ReplicaFetch, Started};
 
 struct Pair {

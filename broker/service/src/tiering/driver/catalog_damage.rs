@@ -11,7 +11,7 @@ use crate::tiering::schemas::StoredSchemas;
 
 /// Checks the newest catalog and its schemas after the start, and while they are known to be
 /// damaged. Runs until it is cancelled.
-pub(crate) async fn recheck_catalog(options: TieringOptions) {
+pub(super) async fn recheck_catalog(options: TieringOptions) {
     let Some(objects) = &options.objects else { return };
     let mut ticks = options.ticks();
     loop {

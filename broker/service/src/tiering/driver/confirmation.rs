@@ -23,7 +23,7 @@ use crate::tiering::losses::LossSearch;
 const PARTITIONS_AT_ONCE: usize = 8;
 
 /// Runs until it is cancelled.
-pub(crate) async fn confirm_expired(
+pub(super) async fn confirm_expired(
     options: TieringOptions,
     mut surveys: watch::Receiver<Vec<Led>>,
 ) {

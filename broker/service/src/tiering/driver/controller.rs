@@ -30,7 +30,7 @@ const STALLED: &str =
 type Written = Option<Arc<Catalog>>;
 
 /// Runs until it is cancelled.
-pub(crate) async fn write_catalogs(options: TieringOptions, written: watch::Sender<Written>) {
+pub(super) async fn write_catalogs(options: TieringOptions, written: watch::Sender<Written>) {
     let Some(objects) = &options.objects else { return };
     let interval = options.config.tiering.interval_ms.duration();
     let mut writer = CatalogWriter::new(options.table.me(), interval);
@@ -91,7 +91,7 @@ fn report_catalog(options: &TieringOptions, error: Option<String>) {
 
 /// Runs until it is cancelled. Each sweep works from the catalog that was the last when its delay
 /// began.
-pub(crate) async fn sweep_store(options: TieringOptions, mut written: watch::Receiver<Written>) {
+pub(super) async fn sweep_store(options: TieringOptions, mut written: watch::Receiver<Written>) {
     let Some(objects) = &options.objects else { return };
     let hold = options.config.tiering.take_over_hold_ms.duration();
     let new_sweeper = || Sweeper::new(SweepOptions { hold, listing_period: LISTING_PERIOD });

@@ -36,7 +36,7 @@ enum Mark {
 }
 
 /// Runs until it is cancelled.
-pub(crate) async fn recheck_damage(options: TieringOptions) {
+pub(super) async fn recheck_damage(options: TieringOptions) {
     let Some(objects) = options.objects.as_ref().map(Objects::uncached_view) else { return };
     let mut marks: BTreeMap<(TopicPartition, Offset), Mark> = BTreeMap::new();
     let mut could_write = false;

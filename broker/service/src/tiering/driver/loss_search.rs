@@ -16,7 +16,7 @@ use crate::tiering::losses::LossSearch;
 const PARTITIONS_AT_ONCE: usize = 8;
 
 /// Runs until it is cancelled.
-pub(crate) async fn search_losses(options: TieringOptions, mut surveys: watch::Receiver<Vec<Led>>) {
+pub(super) async fn search_losses(options: TieringOptions, mut surveys: watch::Receiver<Vec<Led>>) {
     let Some(objects) = &options.objects else { return };
     loop {
         let all = next_survey(&mut surveys).await;

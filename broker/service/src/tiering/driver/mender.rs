@@ -27,7 +27,7 @@ use crate::tiering::report::StoreState;
 use crate::tiering::uploads::{BuildOrder, UploadOptions};
 
 /// Runs until it is cancelled.
-pub(crate) async fn mend_store(options: TieringOptions, mut surveys: watch::Receiver<Vec<Led>>) {
+pub(super) async fn mend_store(options: TieringOptions, mut surveys: watch::Receiver<Vec<Led>>) {
     let Some(objects) = &options.objects else { return };
     loop {
         let mut led = next_survey(&mut surveys).await;

@@ -13,18 +13,11 @@ mod options;
 mod retention;
 mod schemas;
 mod survey;
+mod tasks;
 mod uploader;
 
 #[cfg(test)]
 pub(super) use backlog_sizes::BacklogSizes;
-pub(crate) use catalog_damage::recheck_catalog;
-pub(crate) use confirmation::confirm_expired;
-pub(crate) use controller::{sweep_store, write_catalogs};
-pub(crate) use damage::recheck_damage;
-pub(crate) use loss_search::search_losses;
-pub(crate) use mender::mend_store;
-pub(crate) use options::TieringOptions;
-pub(crate) use retention::retain;
-pub(crate) use schemas::{SchemaSource, copy_schemas};
-pub(crate) use survey::survey;
-pub(crate) use uploader::upload;
+pub use options::TieringOptions;
+pub use schemas::SchemaSource;
+pub use tasks::tasks;

@@ -22,16 +22,16 @@ const TICK_MAX: Duration = Duration::from_secs(1);
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 
 #[derive(Clone)]
-pub(crate) struct TieringOptions {
-    pub(crate) config: Arc<BrokerConfig>,
-    pub(crate) table: Arc<Table>,
-    pub(crate) metadata: MetadataHandle,
+pub struct TieringOptions {
+    pub config: Arc<BrokerConfig>,
+    pub table: Arc<Table>,
+    pub metadata: MetadataHandle,
     /// `None` without `tiering.url`.
-    pub(crate) objects: Option<Objects>,
-    pub(crate) clock: Arc<dyn Clock>,
-    pub(crate) metrics: Arc<TieringMetrics>,
-    pub(crate) report: Arc<Mutex<TieringReport>>,
-    pub(crate) fault_log: Arc<LogRateLimiter>,
+    pub objects: Option<Objects>,
+    pub clock: Arc<dyn Clock>,
+    pub metrics: Arc<TieringMetrics>,
+    pub report: Arc<Mutex<TieringReport>>,
+    pub fault_log: Arc<LogRateLimiter>,
 }
 
 impl TieringOptions {

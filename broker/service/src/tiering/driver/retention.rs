@@ -27,7 +27,7 @@ use crate::tiering::log_starts::{LogStarts, RetentionFacts};
 const READS_MAX: usize = 8;
 
 /// Runs until it is cancelled.
-pub(crate) async fn retain(options: TieringOptions, mut surveys: watch::Receiver<Vec<Led>>) {
+pub(super) async fn retain(options: TieringOptions, mut surveys: watch::Receiver<Vec<Led>>) {
     let interval = options.config.storage.retention_check_interval_ms.duration();
     let mut reading = FutureSet::<(Chain, Option<Oldest>)>::default();
     let mut starts = LogStarts::default();

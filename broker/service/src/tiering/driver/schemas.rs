@@ -28,7 +28,7 @@ const LOAD_MAX: Duration = Duration::from_secs(10);
 const INTERVALS_MAX: u32 = 10;
 
 /// The schema registry, whose driver lies in a higher layer.
-pub(crate) trait SchemaSource: Send + Sync {
+pub trait SchemaSource: Send + Sync {
     /// Waits until the registry is loaded from `partition`, which this broker leads in `epoch`.
     fn schemas(
         &self,
@@ -59,7 +59,7 @@ struct Copier<'a> {
 }
 
 /// Runs until it is cancelled.
-pub(crate) async fn copy_schemas(options: TieringOptions, registry: Arc<dyn SchemaSource>) {
+pub(super) async fn copy_schemas(options: TieringOptions, registry: Arc<dyn SchemaSource>) {
     let Some(objects) = &options.objects else { return };
     let mut ticks = options.ticks();
     let mut copier = Copier {

@@ -8,7 +8,7 @@ use crate::tiering::led::{Led, led_partitions};
 
 /// Runs until it is cancelled. A task that is still busy with an earlier tick gets only the newest
 /// partitions.
-pub(crate) async fn survey(options: TieringOptions, led: watch::Sender<Vec<Led>>) {
+pub(super) async fn survey(options: TieringOptions, led: watch::Sender<Vec<Led>>) {
     let mut ticks = options.ticks();
     loop {
         let image = ticks.next().await;

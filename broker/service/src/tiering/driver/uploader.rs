@@ -36,7 +36,7 @@ enum Done {
 }
 
 /// Runs until it is cancelled. Without a store, it only measures the backlog and reports that.
-pub(crate) async fn upload(options: TieringOptions, mut surveys: watch::Receiver<Vec<Led>>) {
+pub(super) async fn upload(options: TieringOptions, mut surveys: watch::Receiver<Vec<Led>>) {
     let mut uploads = Uploads::new(UploadOptions::of(&options.config));
     let mut running = FutureSet::<Done>::default();
     let mut sizes = BacklogSizes::new(UploadFacts::of);

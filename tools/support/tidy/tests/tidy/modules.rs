@@ -27,7 +27,8 @@ const LAYERS: &[(&str, Layers)] = &[
     ("broker/base/src/", &["clock_trust config problems", "metrics transport"]),
     ("broker/tiering/src/", &["store", "backend objects", "cache"]),
     ("broker/partition/src/", &["state disk", "driver", "background"]),
-    ("broker/src/", &["tiering", "replication coordinator", "queues", "api", "frontend", "server"]),
+    ("broker/service/src/", &["tiering", "replication coordinator", "queues", "api"]),
+    ("broker/src/", &["frontend", "server"]),
     (
         "client/src/",
         &[
@@ -159,10 +160,12 @@ pub(crate) fn opening_docs(files: &[Source]) -> Vec<String> {
 
 #[test]
 fn use_of_higher_or_same_layer_is_found() {
-    let up = Source::sample("broker/src/replication/a.rs", "use crate::api::Failure;");
-    let across =
-        Source::sample("broker/src/coordinator/a.rs", "fn f(l: &crate::replication::Lag) {}");
-    let down = Source::sample("broker/src/api/a.rs", "use crate::replication::Lag;");
+    let up = Source::sample("broker/service/src/replication/a.rs", "use crate::api::Failure;");
+    let across = Source::sample(
+        "broker/service/src/coordinator/a.rs",
+        "fn f(l: &crate::replication::Lag) {}",
+    );
+    let down = Source::sample("broker/service/src/api/a.rs", "use crate::replication::Lag;");
     let homeless = Source::sample("broker/src/attic/a.rs", "");
     assert_eq!(layer_order(&[up, across, down, homeless]).len(), 3);
 }
@@ -197,5 +200,5 @@ fn missing_opening_docs_are_found() {
 fn image_in_a_frontend_is_found() {
     let check = |path| images_in_frontends(&[Source::sample(path, "use crate::cluster::Image;")]);
     assert_eq!(check("broker/src/frontend/kafka/a.rs").len(), 1);
-    assert_eq!(check("broker/src/api/a.rs").len(), 0);
+    assert_eq!(check("broker/service/src/api/a.rs").len(), 0);
 }

@@ -6,7 +6,7 @@ use thalweg_protocol::{BrokerId, Isolation, Offset};
 
 use super::*;
 use crate::partition::{Doubted, ReadFrom};
-use crate::replication::tests::broker::{Broker, partition};
+use crate::replication::testing::{Broker, partition};
 
 fn request(positions: impl IntoIterator<Item = (i32, i64)>) -> Request {
     let item = |(index, offset)| Item {

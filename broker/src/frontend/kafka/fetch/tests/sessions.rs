@@ -21,7 +21,7 @@ use crate::frontend::kafka::request::RequestContext;
 use crate::frontend::kafka::session::FetchSession;
 use crate::frontend::kafka::share_sessions::{SessionHolder, ShareSessions};
 use crate::partition::{Doubted, Table};
-use crate::replication::tests::broker::{Broker, partition};
+use crate::replication::testing::{Broker, partition};
 
 const SESSION_ID: i32 = 7;
 
