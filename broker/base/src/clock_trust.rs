@@ -4,8 +4,9 @@
 //! *reference*, which is the last trusted time continued by the monotonic clock. The monotonic
 //! clock counts suspensions, so a suspension is no jump.
 //!
-//! Clocks are compared by their *offset*: their time minus the monotonic time. A *stamp* is the
-//! time that is stored with an append or a commit. Each state but "trusted" is a *doubt*.
+//! Clocks are compared by the *clock offset*, which is a clock's time minus the monotonic time. A
+//! *stamp* is the time that is stored with an append or a commit. Each state but "trusted" is a
+//! *doubt*.
 //!
 //! ```text
 //!     start       -> Unconfirmed

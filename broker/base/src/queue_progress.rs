@@ -1,7 +1,8 @@
 //! Derives the figures that operators see for a queue in one partition. Pure.
 //!
 //! The partition's leader scans the log for records to deliver, and sends its counts to the
-//! coordinator in a *save*. This file combines the newest save with the present ends of the log.
+//! coordinator with each save of the queue's state. This file combines the newest save with the
+//! present ends of the log.
 //!
 //! ```text
 //!     finished | finished and unfinished records | not scanned

@@ -1,7 +1,7 @@
-//! Decides on the controller whether a new start of a broker may register.
+//! Decides on the controller whether a new [start](crate) of a broker may register.
 //!
-//! A *start* is one process of a broker. A disk is an *older copy* if it lacks the *mark*, a number
-//! that the broker stored on it for its last registration.
+//! A disk is an *older copy* if it lacks the *mark*, a number that the broker stored on it for its
+//! last registration.
 //!
 //! Pure. The driver probes the start that [`Admission::to_examine`] names and asks for a
 //! [`refusal`](Admission::refusal). Then it asks for an [`objection`](Admission::objection) and

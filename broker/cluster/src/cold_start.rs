@@ -2,8 +2,7 @@
 //! again. Pure.
 //!
 //! After a crash of the whole cluster, these brokers are fenced in one step. Fenced one by one, the
-//! first would leave each ISR, and its complete logs would not count in the next election. A
-//! *start* is one process of a broker.
+//! first would leave each ISR, and its complete logs would not count in the next election.
 
 use std::sync::Arc;
 

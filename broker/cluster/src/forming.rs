@@ -3,9 +3,9 @@
 //!
 //! Pure. Each broker asks all addresses of its list again and again, and tells the others which
 //! brokers it has found, as a [`BlankBroker`]. They form a cluster when none of them has one and
-//! each has found all of them, itself included. The broker with the lowest *incarnation*, the
-//! random number of its process, forms it; the others join. So two brokers whose disks are not
-//! mounted never form a new cluster while the third one is away.
+//! each has found all of them, itself included. The broker with the lowest [incarnation](crate)
+//! forms it; the others join. So two brokers whose disks are not mounted never form a new cluster
+//! while the third one is away.
 //!
 //! Two brokers never form separate clusters. If each has found the other's current incarnation,
 //! only the lower one may form a cluster. If A decided while it knew an earlier incarnation of B,

@@ -20,6 +20,8 @@
 //! send it heartbeats, from which `liveness` decides which brokers are dead. `balancer` decides
 //! which replicas move. `membership` runs this.
 //!
+//! A *start* is one process of a broker. Its *incarnation* is the random number that identifies it.
+//!
 //! The entry points with large futures return a `BoxFuture`. An `async fn` is compiled anew in each
 //! package that polls it, with all that it awaits: for [`Quorum::resume`], most of `openraft`.
 

@@ -1,5 +1,5 @@
 //! Decides on the controller which brokers are alive, and which are sick. A verdict applies to one
-//! *start* of a broker: one process, identified by its random incarnation.
+//! [start](crate) of a broker.
 //!
 //! Pure: the inputs are heartbeats, results of probes, usage reports, measured packet loss and the
 //! time; the outputs are requests to fence brokers or to put them in quarantine, the brokers that

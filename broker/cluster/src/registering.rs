@@ -1,8 +1,8 @@
 //! Decides how a starting broker registers with the controller: which request it sends, and when it
 //! gives up. Pure.
 //!
-//! A *start* is one run of a broker's process. If the controller finds that a disk is an *older
-//! copy* of the disk that the former start had, the broker confirms that with a second request.
+//! If the controller finds that a disk is an [older copy](crate::admission) of the disk that the
+//! former [start](crate) had, the broker confirms that with a second request.
 
 use std::time::Duration;
 

@@ -1,9 +1,8 @@
 //! The unfinished records of a queue partition below its scanned end, and their order by key.
 //!
-//! The *scan* reads the log in order. An *entry* has the state of one unfinished record. The later
-//! records of its key wait in a *list* of offsets, which may be incomplete. If such a list runs
-//! empty, the finished entry stays as a *cursor* until a *rescan* of the log finds the key's next
-//! record.
+//! The records behind the [entry](crate) of their key wait in a *list* of offsets, which may be
+//! incomplete. If such a list runs empty, the finished entry stays as a *cursor* until a rescan
+//! finds the key's next record.
 //!
 //! Within a key, the finished records are always a prefix. So only the first unfinished record of a
 //! key has an entry, and a stuck key costs one entry, whatever waits behind it. Keys with the same

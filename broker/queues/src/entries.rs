@@ -1,8 +1,8 @@
 //! The entries of the unfinished records of a queue partition, with an index for each state.
 //!
-//! An *entry* is the state of one record. With key order, only a key's first unfinished record has
-//! one. A *redrive* brings a dead record back, so its key may have several entries, of which one
-//! has the *turn* to be delivered. A *save* stores the changed entries in the group's shard.
+//! With key order, only a key's first unfinished record has an entry. A redrive brings a dead
+//! record back, so its key may have several entries, of which one has the *turn* to be delivered. A
+//! save stores the changed entries in the group's shard.
 //!
 //! ```text
 //! scan      -> Available, or Delayed if its time of delivery is in the future

@@ -1,6 +1,6 @@
 //! Decides where a queue continues when the log is no longer the log that it has scanned.
 //!
-//! A leader *opens* a queue from its *saves*: a snapshot of the state, and the deltas since then.
+//! A leader [opens](crate) a queue from its saves: a snapshot, and the deltas since then.
 //!
 //! The saves list the unfinished records. Every other record below the scanned end counts as
 //! finished. An unclean election or a lost disk may put other records at those offsets, and no

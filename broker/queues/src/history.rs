@@ -1,10 +1,9 @@
 //! The memory of a queue partition about finished records: recent deaths, and the letters that were
 //! redriven.
 //!
-//! A record *dies* if it is finished without an acceptance. Its *letter* reports that in the
-//! dead-letter topic. An operator can *redrive* a letter, which *revives* the record. The history
-//! keeps a repeated redrive from running a job twice, and a late acceptance of a dead job from
-//! succeeding.
+//! A record *dies* if it is finished without an acceptance. The redrive of its dead letter
+//! *revives* the record. The history keeps a repeated redrive from running a job twice, and a late
+//! acceptance of a dead job from succeeding.
 //!
 //! Both lists are bounded. The history knows where it has forgotten something, so that a missing
 //! event is never taken for a proof.

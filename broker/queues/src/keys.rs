@@ -1,6 +1,5 @@
-//! For each key of an ordered queue, the offsets that wait behind its *entry*, which stands for its
-//! first unfinished record. They are only a cache: a *rescan*, a second read of the log, finds them
-//! again.
+//! For each key of an ordered queue, the offsets that wait behind its [entry](crate). They are only
+//! a cache: a rescan finds them again.
 //!
 //! A key's list holds all its waiting records below its *list end*. A list is *complete* if that is
 //! the scanned end of the queue partition, and the scan then advances both.

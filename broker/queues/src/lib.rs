@@ -4,7 +4,12 @@
 //! This package is internal to Thalweg: any release may change its API.
 //!
 //! Does not read a clock, send or store anything. The group's shard, in `thalweg-groups`, stores
-//! the saves.
+//! the state: an *open* loads it, and a [save](thalweg_groups::Save) writes it, as a snapshot or as
+//! a delta.
+//!
+//! A *queue partition* is the state of the queue in one partition. Its *scan* reads the log in
+//! order, and makes entries for unfinished records. An *entry* is the state of one such record. A
+//! *rescan* reads a part of the log again to find the next record of a key.
 //!
 //! ```text
 //!     finished | finished records, and entries for the others | not scanned

@@ -1,9 +1,5 @@
-//! One queue on one broker: its requests, its queue partitions, and the one call to its shard that
-//! is in flight.
-//!
-//! A *queue partition* is the state of the queue in one partition that this broker leads. The
-//! group's shard, at its coordinator, stores that state: an *open* loads it, and a *save* writes
-//! its changes.
+//! One queue on one broker: its requests, the [queue partitions](crate) that this broker leads, and
+//! the one call to its shard that is in flight.
 //!
 //! The driver passes any number of events, and then calls [`Queue::step`]. `calls` opens and saves
 //! the queue partitions; `fetches` serves the waiting fetches; `unsent` returns the records that no

@@ -1,9 +1,5 @@
-//! The state of a queue in one partition, from an open until a save is refused or the leadership
-//! ends.
-//!
-//! The group's shard stores this state: an *open* loads it, and a *save* writes its changes. The
-//! *scan* reads the log in order, and makes *entries* for unfinished records. A *rescan* reads a
-//! part again to find the next record of a key.
+//! The state of a queue in one partition, from an [open](crate) until a save is refused or the
+//! leadership ends.
 //!
 //! Changes apply in memory at once. Their responses wait as [`Ticket`]s for the save that stores
 //! them, so a deposed leader grants nothing, and every attempt is counted. `locks` acquires and

@@ -1,8 +1,8 @@
 //! The requests of a queue that have no response yet.
 //!
 //! A request first *fetches*: it waits for records. Its response then waits for all its *parts*:
-//! acknowledgements whose queue partition is still opening, and changes that the group's shard has
-//! not stored yet.
+//! acknowledgements whose queue partition is still opening, and *tickets*, which stand for changes
+//! that the group's shard has not stored yet.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

@@ -1,8 +1,8 @@
-//! Makes the saves of one queue partition: a snapshot, then deltas until a new snapshot is cheaper
-//! to read.
+//! Makes the [saves](thalweg_groups::Save) of one queue partition: a snapshot, then deltas until a
+//! new snapshot is cheaper to read.
 //!
-//! A *save* is the state that the leader stores in the group's shard. A snapshot has the entries of
-//! all unfinished records, and a delta only the changes since the previous save.
+//! A snapshot has the entries of all unfinished records, and a delta only the changes since the
+//! previous save.
 
 use std::time::Duration;
 

@@ -1,7 +1,5 @@
-//! The encoding of the entries in a save, as described in `docs/formats/disk-format.md`.
-//!
-//! An *entry* is the state of one unfinished record of a queue. A *save* stores all entries of a
-//! partition (a snapshot), or those that have changed since the previous save (a delta).
+//! The encoding of the [entries](crate) in a [save](thalweg_groups::Save), as described in
+//! `docs/formats/disk-format.md`.
 
 use std::collections::BTreeMap;
 

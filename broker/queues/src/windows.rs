@@ -4,8 +4,8 @@
 //! them. Slow jobs would outlast their locks, and run again although they have succeeded. So each
 //! member has a *window*: the number of locks that it may hold at this broker.
 //!
-//! A *round* begins with a delivery. It ends when the member holds no lock, or has acknowledged a
-//! whole window. The window begins at one job, and changes at the end of each round:
+//! A *window round* begins with a delivery. It ends when the member holds no lock, or has
+//! acknowledged a whole window. The window begins at one job, and changes at the end of each round:
 //!
 //! | the round | the next window |
 //! |---|---|

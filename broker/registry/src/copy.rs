@@ -9,7 +9,7 @@
 //!
 //! The same state always has the same bytes.
 //!
-//! A *mark* is the record with the highest schema id of each context, so that no id is used twice.
+//! Both directions keep the [mark](crate::record), so that no id is used twice.
 
 use bytes::Bytes;
 use md5::{Digest, Md5};

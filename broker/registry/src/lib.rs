@@ -7,6 +7,9 @@
 //! changes only when the driver replays committed records, so a change that fails needs no undoing.
 //! Never reads a clock, sends or stores.
 //!
+//! A *scope* is a subject, a context or the whole registry. It inherits the settings and the mode
+//! that it does not set itself.
+//!
 //! Invariants: a change is decided on all earlier records, and confirmed only after its own replay;
 //! an id never names another schema, unless an import says so; a version is admitted only if the
 //! check could decide that it is compatible.

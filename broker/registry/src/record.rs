@@ -1,6 +1,7 @@
 //! The records of `_schemas`, in Confluent's JSON. `docs/formats/registry-topic.md` specifies them.
 //!
-//! The *mark* is this registry's own addition: a record with the highest ids that were assigned.
+//! The *mark* is this registry's own addition: a record with the highest schema id that was
+//! assigned in each context, so that no id is used twice.
 
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;

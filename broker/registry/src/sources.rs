@@ -1,9 +1,8 @@
 //! Parses a schema together with the versions to which it refers. Nothing is ever fetched from
 //! elsewhere.
 //!
-//! A *source* is a schema's text with the texts of all these versions. An *identity* is a hash that
-//! different texts of the same schema share. A *family* is the versions with the same context,
-//! format and references.
+//! A *schema source* is a schema's text with the texts of all these versions. A *family* is the
+//! versions with the same context, format and references.
 
 use std::collections::BTreeSet;
 use std::sync::OnceLock;

@@ -1,7 +1,7 @@
 //! The state that results from the records of `_schemas`, with its indexes.
 //!
-//! A *scope* is a subject, a context or the whole registry. A version's *targets* are the versions
-//! to which it refers. A *spelling* is one of the byte forms of the same key or schema.
+//! A version's *reference targets* are the versions to which it refers. The same key or schema may
+//! have several [spellings](crate::spellings).
 //!
 //! Records of another registry may contradict each other. The replay accepts them and notes a
 //! *fault*, such as an *ambiguous* id, which names different schemas, or an *overwritten* version,

@@ -1,9 +1,9 @@
 //! Drives the broker's [`GuardedClock`]: compares it with the other brokers, reports its doubts,
 //! and stores its state.
 //!
-//! A wrong clock would delete records too early. So a clock is in *doubt* while it has jumped,
-//! differs from the other brokers, or is not confirmed yet. A doubt delays expiry by age, or
-//! *pauses* it if no time is confirmed. A clock without a doubt is *trusted*.
+//! A wrong clock would delete records too early. So a clock is in [doubt](thalweg_base::ClockDoubt)
+//! while it has jumped, differs from the other brokers, or is not confirmed yet. A doubt delays
+//! expiry by age, or pauses it if no time is confirmed. A clock without a doubt is *trusted*.
 
 mod file;
 mod schedule;

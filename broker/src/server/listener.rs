@@ -1,8 +1,8 @@
 //! Accepts connections, reads their handshakes, and moves each one to the runtime for its purpose.
 //!
 //! The runtime for *data* serves appends and reads; the runtime for *control* never touches a log.
-//! A sick broker shuts its *gate* (`client_gate.rs`), and then serves only control connections.
-//! Until its handshake, a connection has a *slot* from which newer connections may evict it.
+//! A sick broker shuts its gate (`client_gate.rs`), and then serves only control connections. Until
+//! its handshake, a connection has a slot from which newer connections may evict it.
 //!
 //! Accepts as soon as the broker listens, so that other brokers can probe it. Clients wait until
 //! the broker has started. Accepts on the runtime for control, so that a broker of a cluster still

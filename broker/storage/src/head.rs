@@ -7,8 +7,7 @@
 //!     |-------------- in the store ---------------|
 //! ```
 //!
-//! A *catalog* is a copy, in the store, of the metadata of all tiered topics. The controller first
-//! *begins* a catalog in the metadata, and then writes it.
+//! The controller first begins a catalog in the metadata, and then writes it to the store.
 //!
 //! Invariants: log start <= remote end; saved end <= begun end <= remote end; there is a last
 //! object exactly if the log start is below the remote end, and it ends there.

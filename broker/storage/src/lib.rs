@@ -8,8 +8,8 @@
 //!     segment 40           | segment 47        | segment 53, the active one
 //! ```
 //!
-//! The log start of this package is the *local start* ([`LogReader::local_start`]), the first
-//! offset on the disk. The log start that clients see is lower if older records are in a store.
+//! The log start of this package is the local start ([`LogReader::local_start`]). The log start
+//! that clients see is lower if older records are in a store.
 //!
 //! Owns the files of partitions ([`Log`], the only writer, and [`LogReader`], the view for all
 //! others), the log directories that contain them ([`LogDir`]), the decision when to sync

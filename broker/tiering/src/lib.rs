@@ -1,7 +1,5 @@
 //! The side of tiering that faces the store: its requests, the objects in it, and their cache.
 //!
-//! *Tiering* moves the older records of a topic to the *store*, which is a bucket or a folder.
-//!
 //! This package is internal to Thalweg: any release may change its API.
 //!
 //! ```text
@@ -11,7 +9,7 @@
 //!
 //! Owns every request to a store. Knows no metadata: the caller passes the objects of a head as a
 //! [`Chain`]. Never decides what is uploaded or deleted. The format of objects belongs to
-//! `thalweg_storage::object`.
+//! [`thalweg_storage::object`], which explains blocks, trailers and lists.
 
 mod backend;
 mod cache;

@@ -1,7 +1,4 @@
 //! The single jobs of a queue: lists, retries, skips and redrives.
-//!
-//! A *job* is a record in a queue. A job that is given up is *dead*, and its *letter* is the record
-//! about it in the dead-letter topic. A *redrive* makes that job run again, at its own offset.
 
 use std::time::Duration;
 

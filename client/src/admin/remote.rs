@@ -1,10 +1,5 @@
 //! Tiered storage: the parts of partitions that are in the store, its state, its verification and
 //! its attachment.
-//!
-//! The *store* is the bucket or folder with the older records. A *catalog* is a copy of the topics'
-//! metadata in it. To *attach* the store is to continue the topics from a catalog; after a
-//! *take-over*, the cluster also writes to the store. The *sweep* deletes objects that are no
-//! longer needed.
 
 use std::collections::BTreeMap;
 use std::ops::Range;

@@ -207,7 +207,7 @@ impl Item {
 /// Prefetched data and state of all partitions of a consumer.
 #[derive(Debug, Default)]
 pub(crate) struct FetchBuffer {
-    /// The index of a partition in this list is its *slot*.
+    /// The index of a partition in this list is its *buffer slot*.
     pub(crate) partitions: Vec<PartitionState>,
     queue: VecDeque<Item>,
     buffered_bytes: usize,

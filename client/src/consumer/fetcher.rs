@@ -1,8 +1,8 @@
 //! The consumer's background task: sends long polls to the leaders, or to the followers that they
 //! name, and prefetches up to the limit.
 //!
-//! A partition's *slot* is its index in the fetch buffer. Its *generation* rises with each seek, so
-//! that responses to earlier fetches are discarded.
+//! A partition is named by its [buffer slot](super::fetch_buffer). Its *generation* rises with each
+//! seek, so that responses to earlier fetches are discarded.
 //!
 //! Owns the fetches in flight and their retries. Never returns records itself, and skips none
 //! unless a policy allows it.

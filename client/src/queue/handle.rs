@@ -1,8 +1,9 @@
 //! The requests to the leaders of a queue's partitions, and to its coordinator.
 //!
-//! `receive` works in *rounds*: it asks one leader after the other for records, without waiting. If
-//! none has any, it sends all leaders a request that only waits, and the first response starts the
-//! next round. The waits at the other leaders are then *outrun*: they keep running, and are reused.
+//! `receive` works in *receive rounds*: it asks one leader after the other for records, without
+//! waiting. If none has any, it sends all leaders a request that only waits, and the first response
+//! starts the next round. The waits at the other leaders are then *outrun*: they keep running, and
+//! are reused.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};

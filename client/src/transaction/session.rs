@@ -1,7 +1,7 @@
 //! The state of a transactional producer between its transactions.
 //!
-//! The *pair* is the producer's id and epoch. An *init* asks the coordinator for a new epoch, which
-//! aborts an open transaction.
+//! The producer's id and epoch form a [pair](thalweg_protocol::ProducerPair). An *init* asks the
+//! coordinator for a new epoch, which aborts an open transaction.
 //!
 //! - `Ready -> Open`: the transaction sends its first record or offset.
 //! - `Open -> Ready`: the coordinator has confirmed the abort.

@@ -1,6 +1,6 @@
 //! Turns the JSON that a [`Schema`](crate::Schema) prints back into a key or value.
 //!
-//! There are three inputs: plain JSON; a *line*, which is a printed record whose `Origin` names the
+//! There are three inputs: plain JSON; a printed [line](crate::origin), whose `Origin` names the
 //! types that it was decoded with; and the cells of a table's row.
 
 use std::collections::BTreeMap;

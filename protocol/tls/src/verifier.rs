@@ -1,6 +1,6 @@
 //! Verifies the certificates of the other side.
 //!
-//! A *pinned* certificate is self-signed and no CA, so it vouches only for itself. Certificates are
+//! A *pinned certificate* is self-signed and no CA, so it vouches only for itself. Certificates are
 //! *listed* only for connections to other products, where any certificate of the trust files may be
 //! the server's own, as in Java.
 //!

@@ -1,9 +1,8 @@
 //! Calls the REST API of a registry: the cluster's own through a client, or another registry over
 //! HTTP.
 //!
-//! A *subject* is a named list of schema versions. A *context* is a group of subjects that has
-//! its own ids, so an id alone may be ambiguous. A context is passed as the prefix of its subjects,
-//! `:.NAME:`, which is empty for the default context.
+//! Each context has its own ids, so an id alone may be ambiguous. A context is passed as the prefix
+//! of its subjects, `:.NAME:`, which is empty for the default context.
 
 use std::collections::{BTreeSet, HashSet};
 use std::fmt;

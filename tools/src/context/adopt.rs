@@ -1,4 +1,4 @@
-//! Stores the admin's *context*, a named connection with its credentials, for `security init` and
+//! Stores the admin's context, a named connection with its credentials, for `security init` and
 //! `serve --secure`.
 //!
 //! Several local clusters may want the same name. The *owner* of a context is the cluster for which

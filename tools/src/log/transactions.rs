@@ -1,8 +1,7 @@
 //! Compares the aborted index of each segment with the markers of its partition.
 //!
-//! A *marker* is the control batch that commits or aborts a transaction. The *aborted index* has an
-//! entry for each abort in its segment: the producer, the transaction's first offset, and the
-//! marker's offset.
+//! The [aborted index](thalweg_storage::AbortedFile) has an entry for each abort in its segment:
+//! the producer, the transaction's first offset, and the marker's offset.
 //!
 //! An entry may begin before the first remaining batch of its transaction, or have no batch at all,
 //! because deletion and compaction remove batches without changing the indexes of later segments.

@@ -2,9 +2,10 @@
 //! exit code is 1.
 //!
 //! The files are checked folder by folder: first each file that has a checksum of its own, then the
-//! segments and indexes together, in `partition.rs`. A folder is *native* if its name has Thalweg's
-//! form; any other folder is checked by the rules for Kafka's logs. An error in a *vital* file is
-//! damage. An error in another file is only a note, because a broker rebuilds or ignores that file.
+//! segments and indexes together, in `partition.rs`. A folder is [native](super::partition) if its
+//! name has Thalweg's form; any other folder is checked by the rules for Kafka's logs. An error in
+//! a *vital* file is damage. An error in another file is only a note, because a broker rebuilds or
+//! ignores that file.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};

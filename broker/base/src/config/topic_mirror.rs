@@ -1,7 +1,4 @@
 //! The settings of a topic that is a mirror, or was one.
-//!
-//! A *mirror* is a read-only topic that a *copier* fills from a topic of another cluster, its
-//! *source*. Its *promotion* makes it writable.
 
 use std::collections::BTreeMap;
 

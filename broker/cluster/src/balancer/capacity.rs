@@ -1,8 +1,8 @@
 //! The space and the bandwidth that each broker has left for moves, counting the moves under way as
 //! complete.
 //!
-//! Bandwidth is counted in *slots*. A copy takes slots by its size, at its leader and at its
-//! target, and a further copy may start while both have a slot left.
+//! A copy takes *bandwidth slots* by its size, at its leader and at its target, and a further copy
+//! may start while both have a slot left.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;

@@ -1,7 +1,7 @@
 //! The placement that results once all moves have ended, and the choice of a target for one more
 //! move.
 //!
-//! A *round* is one run of the balancer's rules, which all work on the same `Layout`.
+//! A *balancer round* is one run of the balancer's rules, which all work on the same `Layout`.
 
 use std::collections::BTreeSet;
 

@@ -2,8 +2,8 @@
 //! by reordering replicas. No data moves.
 //!
 //! The broker that leads the most partitions may share none with the broker that leads the fewest.
-//! Leaderships are therefore passed along a *chain*, in which each broker in between gains one and
-//! loses one:
+//! Leaderships are therefore passed along a *chain of handovers*, in which each broker in between
+//! gains one and loses one:
 //!
 //! ```text
 //!     broker 1  -- partition a -->  broker 2  -- partition b -->  broker 3

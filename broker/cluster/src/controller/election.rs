@@ -1,8 +1,8 @@
 //! Elects the leaders of partitions.
 //!
-//! An *electable* replica had all committed records: it is in sync, or *eligible* because it left
-//! an ISR that was then too small to commit more. It is *recovering* after a restart of its broker.
-//! An *unclean* replica may lack committed records.
+//! An *electable* replica had all committed records: it is in the ISR, or on the list `eligible`.
+//! After a restart of its broker it is also *recovering*, until it leads or joins the ISR. In a
+//! *comparison*, replicas report their log ends, and the log that goes furthest is preferred.
 //!
 //! | candidate | leads |
 //! |---|---|

@@ -1,10 +1,5 @@
-//! Changes the heads of tiered partitions, and records the catalogs that list them.
-//!
-//! A partition's *head* names its last object in the store, and the *remote end*, up to which the
-//! store has its records. A *catalog* is a copy of all heads in the store, begun before its upload
-//! and confirmed afterwards. The *begun end* and the *saved end* are the remote end in the last
-//! catalog that was begun and confirmed, respectively. A *suspicion* is a report that the store may
-//! lack objects.
+//! Changes the [heads](thalweg_storage::Head) of tiered partitions, and records the catalogs that
+//! list them.
 //!
 //! | request | accepted if | effect |
 //! |---|---|---|

@@ -1,9 +1,6 @@
 //! Mirrors: the checks of their settings, the leader epochs of their partitions, and their
 //! promotion.
 //!
-//! A *mirror* is a read-only topic that copies a topic of another cluster. Its *promotion* makes it
-//! writable.
-//!
 //! Only a creation sets `mirror.source` and `mirror.first.epoch`. Only a promotion removes the
 //! former and sets `mirror.end.epoch`. Otherwise a tool that manages settings could end a mirror,
 //! or make a topic read-only.

@@ -1,8 +1,7 @@
 //! Starts, cancels and finishes moves of replicas on request, and then adjusts each topic's
 //! replication factor and `min.insync.replicas` to its partitions.
 //!
-//! A partition whose brokers an operator has chosen is *pinned*: the balancer does not move it to
-//! even out the cluster.
+//! A partition is pinned when an operator chooses its brokers.
 
 use std::collections::{BTreeMap, BTreeSet};
 

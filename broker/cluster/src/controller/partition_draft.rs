@@ -1,8 +1,5 @@
-//! The next entry of one partition: its ISR, the other electable replicas, and its epochs.
-//!
-//! An *electable* replica has all committed records: it is in the ISR, or on the list `eligible`.
-//! An *unclean* replica may lack some. In a *comparison*, replicas report their log ends, and
-//! `election.rs` prefers the log that goes furthest.
+//! The next entry of one partition: its ISR, the other [electable](super::election) replicas, and
+//! its epochs.
 //!
 //! All rules for the lists are here, so that every request follows them:
 //!
@@ -17,9 +14,6 @@
 //! unclean  -> none     : another ISR of a leader was accepted
 //! any      -> unclean  : the cluster was recovered from a copy of its metadata
 //! ```
-//!
-//! An electable replica is also *recovering* from the start of its broker until it leads or joins
-//! the ISR.
 
 use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::mirror::EPOCHS_SKIPPED;

@@ -1,8 +1,9 @@
 //! Decides which brokers lose packets, and when the controller has the loss measured.
 //!
-//! Pure. In a *survey*, up to four *witnesses* each measure the loss on their links to all other
-//! brokers. A healthy cluster needs no surveys: they begin with a late probe or heartbeat, and go
-//! on while they find loss. Lateness itself is no evidence, because a busy machine is late, too.
+//! Pure. In a *loss survey*, up to four *witnesses* each measure the loss on their links to all
+//! other brokers. A healthy cluster needs no surveys: they begin with a late probe or heartbeat,
+//! and go on while they find loss. Lateness itself is no evidence, because a busy machine is late,
+//! too.
 //!
 //! | the last two measurements of a link | the link is |
 //! |---|---|

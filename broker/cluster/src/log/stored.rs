@@ -1,8 +1,9 @@
 //! Encodes and decodes the metadata's log files and snapshots, and applies an entry to an image.
 //! Pure.
 //!
-//! A log file is a head, followed by one frame for each entry. An entry consists of its *place*
-//! (index and term) and its *change* (time, the index on which it was planned, and records).
+//! A log file is a file head, followed by one frame for each entry. An entry consists of its
+//! *place* (index and term) and its *change* (time, the index on which it was planned, and
+//! records).
 
 use std::ops::Range;
 

@@ -1,8 +1,8 @@
 //! Answers the calls of other brokers: those for the controller, and those between voters.
 //!
-//! A *start* is one process of a broker, identified by its random incarnation. A *probe* connects
-//! to an address and asks which start answers there. To *examine* a start is to probe all its
-//! addresses, from which `Liveness` decides whether it is alive or dead.
+//! A *probe* connects to an address and asks which [start](crate) of a broker answers there. To
+//! *examine* a start is to probe all its addresses, from which `Liveness` decides whether it is
+//! alive or dead.
 
 use std::fmt;
 use std::ops::ControlFlow::{self, Break, Continue};

@@ -1,9 +1,9 @@
 //! A catalog: the copy of the topics' metadata that the controller writes to the store.
 //!
-//! It has the format of a snapshot, with only the cluster's id, topics, deleted topic ids, heads,
-//! the defaults that decide how long records are kept, and its own name. It has no brokers, users
-//! or ACLs. A partition's *head* names its last object in the store. An object is *saved* once a
-//! written catalog lists it, so within a catalog all objects count as saved.
+//! It has the format of a snapshot, with only the cluster's id, topics, deleted topic ids,
+//! [heads](thalweg_storage::Head), the defaults that decide how long records are kept, and its own
+//! name. It has no brokers, users or ACLs. An object is *saved* once a written catalog lists it, so
+//! within a catalog all objects count as saved.
 
 use std::sync::Arc;
 

@@ -1,10 +1,8 @@
-//! The metadata of tiered storage: the heads of partitions, the catalogs that the cluster knows,
-//! and its claim to the store.
+//! The metadata of tiered storage: the [heads](thalweg_storage::Head) of partitions, the catalogs
+//! that the cluster knows, and its claim to the store.
 //!
-//! The *store* has the objects of tiered topics. A partition's *head* names its last object and the
-//! offsets that the store has. A *catalog* is a copy of all topics and heads in the store. The
-//! metadata records it as *begun* before its upload, and as *written* afterwards. The cluster that
-//! knows the newest catalog *owns* the store, and only the owner writes there.
+//! The metadata records a catalog as *begun* before its upload, and as *written* afterwards. Only
+//! the cluster that owns the store writes to the store.
 //!
 //! Heads are a map of their own, so that an upload changes no partition's entry.
 //!
@@ -35,7 +33,7 @@ use thalweg_storage::{Head, Suspicion};
 use super::field::{Field, fields, variants};
 use crate::access::SharedMap;
 
-/// Each take-over begins an *era*: its first catalog has a number from the next multiple of this
+/// Each take-over begins an era, whose first catalog has a number from the next multiple of this
 /// length on. A former owner cannot write so many catalogs before it finds that catalog. Only the
 /// take-over of a store without catalogs begins with exactly this number.
 pub(crate) const ERA_LENGTH: u64 = 1_000_000_000_000;

@@ -1,7 +1,7 @@
 //! The mark and the name of a topic in the trash.
 //!
 //! A deletion renames a topic and marks it. Its id, settings and replicas stay, so it replicates on
-//! until it is *restored* under a name, or *purged* with all its records.
+//! until it is restored under a name, or purged with all its records.
 
 use thalweg_protocol::{TimestampMs, TopicId, TopicName};
 

@@ -3,8 +3,9 @@
 //! Changes are appended. Once most of the file is obsolete, it is written anew under a temporary
 //! name, synced, and renamed.
 //!
-//! Each broker also has a *copy* of the committed metadata, in other files. The voter's log adds
-//! the vote and the newest entries, and *purges* entries that the copy has.
+//! Each broker also has a *copy*: its log of the committed metadata entries, in other files. The
+//! voter's log adds the vote and the newest entries, and drops ("purges") entries that the copy
+//! has.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;

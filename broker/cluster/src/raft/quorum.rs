@@ -1,8 +1,8 @@
 //! This broker's part in the quorum: none, a node that waits until it may vote, or a voter.
 //!
 //! The quorum is the group of brokers that keep the metadata by Raft; its leader is the controller.
-//! A *node* is this broker's instance of `openraft`. The *copy* is its log of committed metadata
-//! entries, and the *image* is the state that results from them.
+//! A *node* is this broker's instance of `openraft`. The broker's [copy](super::log_file) of the
+//! committed entries results in its [image](crate::Image).
 
 use std::collections::BTreeSet;
 use std::fmt;

@@ -10,7 +10,7 @@
 //! offline, and no further log is synced.
 //!
 //! A round of the first lane copies small tails to the directory's journal, and syncs only the
-//! other logs *in place*, in their own files. `flusher/write_back.rs` syncs the journaled logs in
+//! other logs in place, in their own files. `flusher/write_back.rs` syncs the journaled logs in
 //! place later.
 //!
 //! After a change of a topic's durability, its log may be in both lanes. Each sync first clears the

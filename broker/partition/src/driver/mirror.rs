@@ -1,7 +1,6 @@
 //! The state of a partition in a mirror, the requests of its copier, and the seal of its promotion.
 //!
-//! A mirror is a read-only copy of a topic in another cluster, its *source*. The *promotion* makes
-//! it writable, and starts a leader epoch, the *end epoch*. The *seal* is the batch after which the
+//! The promotion starts a leader epoch, the *end epoch*. The *seal* is the batch after which the
 //! log forgets the producers of the source.
 //!
 //! ```text

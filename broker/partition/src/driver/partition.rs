@@ -1,8 +1,8 @@
 //! The driver of one replica: its log and the pure [`Replica`], each under a mutex, and the values
 //! that they publish.
 //!
-//! The *image* is the cluster's metadata as this broker knows it. The *head* of a tiered partition
-//! is the part of the image that says which records are in the object store.
+//! The *image* is the cluster's metadata as this broker knows it. It includes the
+//! [head](thalweg_storage::Head) of each tiered partition.
 //!
 //! This file has what all operations share: the locks, the steps of the replica with their effects,
 //! and the ways out of service. Only its child modules see the fields:

@@ -1,8 +1,9 @@
 //! Decides how a new leader makes its log agree with the store, which wins over an unclean
 //! election.
 //!
-//! The store has the records of a tiered partition up to the *remote end*. A log is *suspect* if an
-//! unclean election came after its last batch, so that it may have other records than the store.
+//! The store has the records of a tiered partition up to the [remote
+//! end](thalweg_storage::Head::remote_end). A log is *suspect* if an unclean election came after
+//! its last batch, so that it may have other records than the store.
 //!
 //! | the log | decision |
 //! |---|---|

@@ -1,9 +1,8 @@
 //! Opens and saves the queue partitions of a queue. One call to the shard is in flight, with the
 //! steps of all queue partitions.
 //!
-//! The group's shard stores the state of the queue in each partition. A *step* loads that state (an
-//! open), stores its changes (a save), or checks that it is unchanged. After an open, `locate`
-//! finds the offset at which the queue continues to read the log.
+//! A *step* is an [open](crate), a save, or a check that the stored state is unchanged. After an
+//! open, `locate` finds the offset at which the queue continues to read the log.
 
 use std::time::Duration;
 

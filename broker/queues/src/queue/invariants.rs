@@ -1,7 +1,5 @@
-//! Checks that the requests of a queue, its partitions and its call to the shard agree.
-//!
-//! The *parts* of a response are the things for which it waits: deferred acknowledgements, and
-//! *tickets*, which stand for changes that the shard has not stored yet.
+//! Checks that the [requests](crate::requests) of a queue, its partitions and its call to the shard
+//! agree.
 
 use std::collections::BTreeMap;
 

@@ -1,8 +1,6 @@
 //! Lists, retries, skips and redrives jobs for an operator.
 //!
-//! A *job* is a record of the queue. A *retry* ends its delay, and a *skip* gives it up. A
-//! *redrive* makes a dead job unfinished again; its *letter* is the report in the dead-letter
-//! topic.
+//! A *retry* ends the delay of a job, and a *skip* gives the job up.
 //!
 //! A command that needs a read first is pending. It notes its need, and is tried again in each
 //! step.

@@ -1,8 +1,8 @@
 //! Acquires records, and ends or renews their locks.
 //!
 //! To *acquire* a record is to lock it for one worker. A new or renewed lock is pending until the
-//! group's shard has stored it in a *save*, and is then *granted*. Meanwhile a *ticket* stands for
-//! the waiting response.
+//! group's shard has stored it in a save, and is then *granted*. Meanwhile a
+//! [ticket](crate::requests) stands for the waiting response.
 //!
 //! The last attempt of a record is delivered alone. If the lock of the previous attempt has
 //! expired, or its session has ended, the record is a *suspect*: it may have crashed its worker. A

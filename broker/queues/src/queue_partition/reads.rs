@@ -1,8 +1,7 @@
-//! Reads the log: the scan finds new records, a rescan finds the next records of keys, and a load
-//! gets the record of an entry again. A queue partition has one read in flight. Dead letters are
-//! made here, because they copy their records.
+//! Reads the log: the scan finds new records, a rescan finds the next records for
+//! [cursors](crate::backlog), and a load gets the record of an entry again. A queue partition has
+//! one read in flight. Dead letters are made here, because they copy their records.
 //!
-//! An *entry* is the state of an unfinished record. A *cursor* is an entry that waits for a rescan.
 //! A *probe* reads one record for an operator's command. Probes go first, then loads; scans and
 //! rescans take turns.
 //!

@@ -1,5 +1,5 @@
-//! Checks a schema against the earlier versions of its subject. The compatibility *level*, such as
-//! `BACKWARD`, says which versions count, and which schema must read the other's records.
+//! Checks a schema against the earlier versions of its subject. The compatibility level says which
+//! versions count, and which schema must read the other's records.
 
 use std::collections::BTreeSet;
 

@@ -1,8 +1,7 @@
-//! Reads and changes the settings and modes of subjects, contexts and the registry.
+//! Reads and changes the settings and modes of [scopes](crate): subjects, contexts and the
+//! registry.
 //!
-//! Each of the three is a *scope*, and inherits what it does not set itself. The *level* is the
-//! setting for compatibility, such as `BACKWARD`. The *mode* says which writes a scope accepts. An
-//! *old client* accepts no unknown members in a response.
+//! An *old client* accepts no unknown members in a response.
 
 use serde_json::{Value, json};
 use thalweg_protocol::access::Operation;

@@ -1,8 +1,8 @@
 //! The calls that read one schema: by its id, its guid, its version, its metadata or its text.
 //!
-//! A *context* is a group of subjects in which ids are unique. A subject without a context also
-//! stands for its *namesakes*, the subjects with the same name in other contexts. They belong to
-//! the same topic, and so need the same rights.
+//! Ids are unique only within a context. A subject without a context also stands for its
+//! *namesakes*, the subjects with the same name in other contexts. They belong to the same topic,
+//! and so need the same rights.
 //!
 //! An id is sought in the given subject, then in its namesakes, then in any subject of the default
 //! context. If the subject names a context, only that is searched. A version or a text is sought in

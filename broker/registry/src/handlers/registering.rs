@@ -5,10 +5,9 @@
 //! has -1 while the latest version has another schema. The metadata then gets the number as
 //! `confluent:version`, and so the schema gets a new id.
 //!
-//! A record does not tell its *context*, a group of subjects. So a new id lies behind the ids of
-//! all contexts, including deleted ids. Imports and release 0.3.0 can still give an id different
-//! schemas in two contexts. A new version does not share such an id if a subject of the same name
-//! has the other schema.
+//! A record does not tell its context. So a new id lies behind the ids of all contexts, including
+//! deleted ids. Imports and release 0.3.0 can still give an id different schemas in two contexts. A
+//! new version does not share such an id if a subject of the same name has the other schema.
 //!
 //! In the mode `IMPORT`, a new version needs an `id`, and may have a `version` and a `guid`. Any
 //! text is stored as it is, even with missing references; no setting applies. A schema beyond the
@@ -34,7 +33,8 @@ use crate::schema::{Content, Schema, Version};
 use crate::settings::Mode;
 use crate::subject::VersionKey;
 
-/// The most contexts. Each new id writes a record, the *mark*, with the highest ids of all of them.
+/// The most contexts. Each new id writes the [mark](crate::record), with the highest ids of all of
+/// them.
 const CONTEXTS_MAX: usize = 1_000;
 
 /// Further contexts need a right on the whole registry. A context keeps its highest id for ever. So

@@ -1,6 +1,6 @@
 //! Checks that all that a registry derives agrees with its versions and settings.
 //!
-//! No record can cause a violation: the contradictions among records are *faults*.
+//! No record can cause a violation: the contradictions among records are [faults](super).
 
 use thalweg_foundation::invariant;
 use thalweg_foundation::invariants::Violation;

@@ -1,7 +1,7 @@
 //! Notes which schemas the records of one batch name.
 //!
-//! A *run* is consecutive records with the same [`Claim`]. Most batches are a single run, so a
-//! record costs one comparison with its predecessor.
+//! A *claim run* is consecutive records with the same [`Claim`]. Most batches are a single run, so
+//! a record costs one comparison with its predecessor.
 
 use std::collections::BTreeMap;
 use std::ops::Range;

@@ -5,8 +5,8 @@
 //! for anything. So the queue holds no more than one turn of the connection, no write waits for a
 //! timer, and each partition keeps the order of arrival.
 //!
-//! The first batches of a transaction are not queued, because each request waits for a *permit*
-//! from the coordinator. Once appended, they are in a `Gathering`, which holds back their sync and
+//! The first batches of a transaction are not queued, because each request waits for a permit from
+//! the coordinator. Once appended, they are in a `Gathering`, which holds back their sync and
 //! replication until it is released. The queue only passes that gathering on to the next request,
 //! so that both share a sync.
 
@@ -112,8 +112,8 @@ impl AppendQueue {
     }
 }
 
-/// Appends the first batch of `batches`, together with the next batches if they form a *run*: new
-/// batches for the same log that continue each other, and so can share a write.
+/// Appends the first batch of `batches`, together with the next batches if they form a
+/// [run](thalweg_storage::Log::append_run) for the same log, and so can share a write.
 fn append_first(
     first: &QueuedBatch,
     batches: &[QueuedBatch],

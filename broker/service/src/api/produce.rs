@@ -6,11 +6,11 @@
 //!   a write with the batches of the next requests.
 //! - A *slow* batch is first checked on another thread, or waits for the schema registry
 //!   (`validation/`).
-//! - An *unpermitted* batch begins a transaction in its partition, and first needs a *permit* from
+//! - An *unpermitted* batch begins a transaction in its partition, and first needs a permit from
 //!   the transaction's coordinator.
 //!
 //! On a busy broker, small requests are also *paced*: their sync and replication wait in a
-//! `Gathering` for a common *round* (`pacing/`).
+//! `Gathering` for a common [round](crate::api::pacing).
 
 mod audit;
 mod commits;

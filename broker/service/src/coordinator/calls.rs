@@ -1,10 +1,9 @@
 //! Makes and answers the calls between shards and partitions. A call to this broker skips the
 //! network.
 //!
-//! A *shard* is a partition of `__consumer_offsets`, whose leader coordinates some groups, queues
-//! and transactions. A transaction's *participants* are the partitions and shards to which it
-//! writes. Each needs a *permit*, the transaction's number, before the first write, and gets a
-//! *marker* at the end. A *suspect* is an open transaction that perhaps no shard knows.
+//! Each participant of a transaction needs a [permit](super::transactions::permits) before the
+//! first write, and gets a marker at the end. Participants also ask about
+//! [suspects](super::transactions::orphans), which may be orphans.
 
 use std::fmt::Debug;
 use std::future::ready;

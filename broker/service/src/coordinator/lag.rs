@@ -8,9 +8,9 @@
 //! The lag of a queue is the unfinished records in its saved state, plus the records that it had
 //! not scanned yet when it was saved. It is unknown while the log may have been replaced since.
 //!
-//! `broker/base/src/group_position.rs` derives the *findings* from a position, such as unread
-//! records that were deleted, or an offset beyond the end. They need more offsets of a log
-//! (`FOR_FINDINGS`) than the lag alone (`FOR_LAG`).
+//! `broker/base/src/group_position.rs` derives the findings from a position, such as unread records
+//! that were deleted, or an offset beyond the end. They need more offsets of a log (`FOR_FINDINGS`)
+//! than the lag alone (`FOR_LAG`).
 
 mod elsewhere;
 mod record_time;

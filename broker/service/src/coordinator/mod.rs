@@ -7,6 +7,9 @@
 //! responses and markers once the records are committed. Shards and partitions reach each other by
 //! `calls`. `registry` runs the schema registry if `_schemas` is led here.
 //!
+//! A *shard round* is one step of the shard's state: for the requests that were queued together,
+//! for a tick, or for a change of topics. Its output is records, responses and markers.
+//!
 //! Invariants: a partition has at most one owner in a group; a response or marker is sent only
 //! after every record on which it is based was committed; while a shard is loading, requests wait,
 //! and then get "loading", never "no offset".

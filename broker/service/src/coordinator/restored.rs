@@ -1,9 +1,9 @@
 //! Builds the logs of `__consumer_offsets` for a cluster that is restored from a backup, one for
-//! each *shard* (partition). Ordinary groups get only their offsets here: loading a shard adds the
-//! records of the groups themselves.
+//! each shard. Ordinary groups get only their offsets here: loading a shard adds the records of the
+//! groups themselves.
 //!
-//! A queue continues from its *saves*, the stored states of its partitions. Without a save it
-//! repeats the finished records above its start offset, and skips none.
+//! A queue continues from its [saves](thalweg_groups::Save). Without a save it repeats the finished
+//! records above its start offset, and skips none.
 
 use std::collections::BTreeMap;
 

@@ -1,8 +1,7 @@
 //! The coordinator's interface for the rest of the broker.
 //!
 //! The coordinator manages groups, transactions and the saved state of queues. Each name hashes to
-//! a *shard*, a partition of `__consumer_offsets`, whose leader handles its requests. A
-//! transaction's *participants* are the partitions and shards to which it writes.
+//! a shard, whose leader handles its requests.
 
 use std::future::Future;
 use std::sync::{Arc, RwLock};

@@ -1,9 +1,8 @@
-//! A loaded shard: processes queued requests in rounds with the pure [`ShardState`], and passes
-//! records, responses and markers to its [`Writer`]. Rounds do not wait for the disk.
+//! A loaded shard: processes queued requests in [rounds](super) with the pure [`ShardState`], and
+//! passes records, responses and markers to its [`Writer`]. Rounds do not wait for the disk.
 //!
-//! A *round* is one step of the state: for the requests that were queued together, for a tick, or
-//! for a change of topics. *Markers* end transactions in their partitions. `counts` and `shares`
-//! tell the other shards how much of the broker's and of each user's limits this shard takes.
+//! `counts` and `shares` tell the other shards how much of the broker's and of each user's limits
+//! this shard takes.
 
 use std::collections::HashMap;
 use std::sync::Arc;

@@ -1,7 +1,5 @@
-//! Writes a shard's rounds in order, and sends their responses and markers once they are committed.
-//!
-//! A *shard* is a partition of `__consumer_offsets`. A *round* is the output of one step of its
-//! state machine: records, responses, and the *markers* that end transactions in other partitions.
+//! Writes a shard's [rounds](super) in order, and sends their responses and markers once they are
+//! committed.
 //!
 //! Runs on the data runtime, because the control runtime never touches a log file. Responses of
 //! rounds without records wait too, because they are based on the previous rounds.

@@ -1,6 +1,6 @@
 //! Executes the I/O that the state machine of a queue asks for: reads of the log or the object
-//! store, calls to the coordinator's shard that saves the queue's state, and appends of *dead
-//! letters*, which report failed records in another topic.
+//! store, calls to the coordinator's shard that saves the queue's state, and appends of dead
+//! letters.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,8 +1,8 @@
 //! Asks the controller for what this broker's replicas still need after a restart, once the broker
 //! is unfenced.
 //!
-//! A replica that was electable at the start is *recovering*: its disk may have lost records
-//! unnoticed. So it leads only after a *comparison* of its log end with that of a second replica.
+//! A replica that was electable at the start is [recovering](super::log_reports). So it leads only
+//! after the controller has compared its log end with that of a second replica.
 //!
 //! | replica | request |
 //! |---|---|

@@ -5,8 +5,8 @@
 //! [jobs](Job), which run on another thread. So no election waits for the folder of another log.
 //! Synchronous: the driver supplies the images, runs the jobs and sends the requests.
 //!
-//! A *folder* holds one replica's log, and lies in a *directory*, which is one disk. A replica's
-//! directory is *committed* once the metadata names it. The *table* has the replicas in service.
+//! A replica's directory is committed once the metadata names it. The *table* has the replicas in
+//! service.
 //!
 //! Invariants: images without this start's registration are ignored; a folder is created only for a
 //! replica that never had a directory, or when the controller has ordered a new one; nothing is

@@ -1,8 +1,7 @@
-//! The throttle: the limit on the rate at which this broker copies the backlogs of its replicas,
-//! summed over all leaders.
+//! The throttle: the limit on the rate at which this broker copies the
+//! [backlogs](super::fetch_state) of its replicas, summed over all leaders.
 //!
-//! A *backlog* is the committed records that a replica lacked when it fell behind. It is fetched in
-//! *parts*, and each part delays the next by its size divided by the rate.
+//! A backlog is fetched in parts, and each part delays the next by its size divided by the rate.
 //!
 //! ```text
 //!     copied:      1 MiB                        1 MiB

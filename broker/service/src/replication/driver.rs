@@ -1,9 +1,9 @@
 //! The thread that passes images to the [`Assignment`], its jobs to the [`FolderThread`], and its
 //! results to the controller and the fetchers.
 //!
-//! An *image* is a snapshot of the cluster's metadata, and the assignment makes this broker's
-//! replicas agree with it. A *job* is the part of that work which blocks on the disks: opening,
-//! creating and removing logs. One job runs at a time.
+//! The assignment makes this broker's replicas agree with each [image](thalweg_cluster::Image). Its
+//! [jobs](super::assignment::job) are the part of that work which blocks on the disks. One job runs
+//! at a time.
 
 use std::io;
 use std::sync::Arc;

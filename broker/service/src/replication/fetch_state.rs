@@ -1,14 +1,14 @@
 //! The state machine of a follower: which data to fetch from one leader broker, and how to handle
 //! its responses.
 //!
-//! A plain value, one for each *lane*, which is one of the parallel connections to a leader. The
-//! driver sends the fetches from [`FetchState::next`], passes responses to
-//! [`FetchState::answered`], executes the returned steps, and reports their results. Does not read
-//! clocks, open files or send anything.
+//! A plain value, one for each [lane](super). The driver sends the fetches from
+//! [`FetchState::next`], passes responses to [`FetchState::answered`], executes the returned steps,
+//! and reports their results. Does not read clocks, open files or send anything.
 //!
 //! A log is *behind* while it lacks committed records. These *old* records are fetched in *parts*
-//! of limited size, beside the *live* records of the other logs. The throttle counts only a log's
-//! *backlog*: the records that were committed when the log fell behind.
+//! of limited size, one in each response, beside the *live* records of the logs that keep up. The
+//! throttle counts only a log's *backlog*: the records that were committed when the log fell
+//! behind.
 //!
 //! Each partition passes through these states:
 //!

@@ -1,9 +1,8 @@
 //! The task that copies logs from one leader broker: sends the fetches of [`FetchState`], and
 //! executes its steps.
 //!
-//! A *lane* is one of the parallel connections to that broker, with its share of the partitions.
-//! The *inbox* brings changes of these partitions and their synced ends, which a *report* passes on
-//! to the leader between two fetches.
+//! Each [lane](super) has one such task. The *inbox* brings changes of the lane's partitions and
+//! their synced ends, which a *report* passes on to the leader between two fetches.
 
 use std::collections::BTreeMap;
 use std::mem::discriminant;

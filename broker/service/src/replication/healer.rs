@@ -1,8 +1,9 @@
 //! The task that has damaged replicas of this broker repaired, whether they lead or follow.
 //!
-//! Each such replica has a *case*, which tracks its attempts. A damaged leader *hands over* its
-//! leadership for the repair. A damaged replica outside the ISR waits for its repair before it
-//! joins, unless writes need it or `PATIENT_ATTEMPTS` attempts have failed.
+//! Each such replica has a *case*, which tracks its attempts. A damaged leader *hands over*: it has
+//! the controller elect another replica, so that clients need not wait for the repair. A damaged
+//! replica outside the ISR waits for its repair before it joins, unless writes need it or
+//! `PATIENT_ATTEMPTS` attempts have failed.
 //!
 //! ```text
 //!     intact   -> damaged : a start, a read, the scrub or compaction has found a damaged range

@@ -1,7 +1,6 @@
-//! The leader's side of replication: one session for each lane of each following broker.
+//! The leader's side of replication: one session for each [lane](super) of each following broker.
 //!
-//! A *lane* is one of a follower's parallel connections. An *incarnation* is one run of its
-//! process, which the broker epoch identifies.
+//! The broker epoch identifies the follower's [incarnation](thalweg_cluster).
 //!
 //! A session stores the position of each follower's log, so that a fetch contains only changed
 //! positions. Appends add their partitions to a queue of the session, so that a fetch checks only

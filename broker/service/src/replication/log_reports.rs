@@ -2,9 +2,9 @@
 //! replicas, where that log ends and whether it has lost records. Also lists the log directories
 //! that do not work.
 //!
-//! An *unclean* replica may lack committed records after an unclean stop. A *recovering* replica
-//! was electable when its broker started, but its disk may have lost records. The controller
-//! compares the ends of such logs to choose a leader.
+//! A *recovering* replica was electable when its broker started, but its disk may have lost records
+//! unnoticed. The controller compares the log ends of recovering and unclean replicas to choose a
+//! leader.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

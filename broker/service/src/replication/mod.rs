@@ -5,6 +5,10 @@
 //! committed to the metadata, and only then records may be appended. Followers pull: [`FetchState`]
 //! decides what to fetch from a leader's broker, whose [`LeaderSessions`] respond.
 //!
+//! A *folder* holds one replica's log, and lies in a *directory*, which is one disk. A *lane* is
+//! one of a follower's parallel connections to a leader's broker, with its share of the partitions
+//! and fetches of its own.
+//!
 //! Two threads apply the metadata, so that elections and writes do not wait while other logs are
 //! created, opened or deleted:
 //!

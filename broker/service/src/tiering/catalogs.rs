@@ -10,10 +10,9 @@
 //!     any      -> idle     : the image has another last catalog, or another controller
 //! ```
 //!
-//! A *catalog* is a copy, in the store, of the tiered topics and their *heads*, which name the
-//! uploaded objects. The cluster that knows the newest catalog owns the store. So the *claim*, a
-//! part of the metadata image, records each catalog before it is stored (*begun*) and afterwards
-//! (*written*).
+//! The cluster that knows the newest catalog owns the store. So the
+//! [claim](thalweg_cluster::StoreClaim) in the metadata records each catalog as begun before it is
+//! stored, and as written afterwards.
 //!
 //! A new controller always writes a catalog, because its predecessor may have ended just after the
 //! last change.

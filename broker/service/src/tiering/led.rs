@@ -1,7 +1,4 @@
-//! The tiered partitions that this broker leads.
-//!
-//! A partition's *head* is its entry in the metadata, with its log start, its last uploaded object,
-//! and the *remote end*, up to which the store has its records.
+//! The tiered partitions that this broker leads, with their [heads](thalweg_storage::Head).
 
 use std::sync::Arc;
 

@@ -1,10 +1,8 @@
-//! Creates the heads of the partitions that this broker leads, and raises their log starts by
-//! retention. Pure.
+//! Creates the [heads](thalweg_storage::Head) of the partitions that this broker leads, and raises
+//! their log starts by retention. Pure.
 //!
-//! A partition's *head* is its entry in the metadata, with its log start, its last uploaded object,
-//! and the *remote end*, up to which the store has its records. Each *round* returns the log starts
-//! that the controller should raise, and the partitions whose lists of objects the driver should
-//! read. A *suspicion* is a report that the store may lack objects of a partition.
+//! Each *retention round* returns the log starts that the controller should raise, and the
+//! partitions whose lists of objects the driver should read.
 //!
 //! Retention sees the objects, followed by the local records above the remote end, so no byte
 //! counts twice. Between rounds only the oldest object is remembered. All other objects count as a

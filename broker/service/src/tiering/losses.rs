@@ -1,9 +1,9 @@
 //! Tells which tiered partitions have lost records before their upload.
 //!
 //! A *lost range* is an object without batches, for offsets that no replica had. Only the lists of
-//! objects in the store record it, so each new leader searches those lists. A *gap* lies between
-//! the end of the store's records and the start of the disk's. It becomes a lost range once the
-//! leader can upload.
+//! objects in the store record it, so each new leader searches those lists. A
+//! [gap](thalweg_storage::object::ObjectRef::is_gap) lies between the end of the store's records
+//! and the start of the disk's. It becomes a lost range once the leader can upload.
 //!
 //! A new leader also compares the lists with the names in the store. It thereby finds the damage
 //! again that an earlier leader, or this broker before its restart, has known. The comparison is

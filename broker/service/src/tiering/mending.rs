@@ -1,10 +1,8 @@
 //! Stores the records again that the store has lost, as far as the leader's disk has them.
 //!
-//! A partition's *head* is its entry in the metadata, with its log start, its last uploaded object,
-//! and the *remote end*, up to which the store has its records. A *suspicion* is a report that the
-//! store may lack objects of a partition. It makes the leader run this check. A *hole* stands for
-//! missing objects whose names are unknown. A *loss mark* is a small object whose name has the
-//! offsets that another object has lost.
+//! A [suspicion](thalweg_storage::Suspicion) makes the leader run this check. Missing objects whose
+//! names are unknown appear as a [hole](thalweg_storage::object::ObjectRef::hole), and the offsets
+//! that an object has lost as a [loss mark](thalweg_tiering::loss_mark).
 //!
 //! | the object | what is stored |
 //! |---|---|

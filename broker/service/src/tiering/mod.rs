@@ -1,9 +1,11 @@
 //! Tiered storage: copies the records of leaders to the store, raises log starts, writes catalogs,
 //! and deletes needless objects.
 //!
-//! A partition's *head* is its entry in the metadata, with its log start, its last uploaded object,
-//! and the *remote end*, up to which the store has its records. A *catalog* is a copy, in the
-//! store, of the metadata of all tiered topics.
+//! A partition's [head](thalweg_storage::Head) is its entry in the metadata, with its log start,
+//! its remote end, and any [suspicion](thalweg_storage::Suspicion) that the store lacks objects.
+//! The objects between the log start and the remote end are its [chain](thalweg_tiering::Chain).
+//! [`thalweg_storage::object`] has the format of objects. `docs/reference/glossary.md` explains
+//! catalogs, sweeps and take-overs.
 //!
 //! | planner | runs on | decides |
 //! |---|---|---|

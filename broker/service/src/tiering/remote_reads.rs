@@ -7,9 +7,8 @@
 //!     |-- store ----|-- disk, or the store after local damage --|
 //! ```
 //!
-//! A partition's *head* is its entry in the metadata, with its log start, its last uploaded object,
-//! and the *remote end*, up to which the store has its records. The *local start* is the first
-//! offset on the disk, and a *chain* is the objects of one head.
+//! The disk begins at the local start. The records before it are in the
+//! [chain](thalweg_tiering::Chain) of the partition's [head](thalweg_storage::Head).
 //!
 //! Each read tries the disk first and takes the head afterwards. Local retention deletes only
 //! records that the head has, so a read that loses a race with that deletion finds its records in

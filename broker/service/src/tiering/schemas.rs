@@ -1,8 +1,7 @@
 //! The copies of the schema registry in the store.
 //!
-//! A *catalog* is a copy, in the store, of the metadata of all tiered topics. The controller
-//! *begins* it in the metadata before writing it. Each *take-over* of the store by a cluster starts
-//! a new *era* of catalogs.
+//! The controller [begins](super::catalogs) a catalog in the metadata before writing it, and each
+//! take-over starts a new era of catalogs.
 //!
 //! The leader of `_schemas` stores a copy under the name of a catalog once that catalog is begun,
 //! unless the newest copy is still right. Producers register a schema before they use its id, so

@@ -1,11 +1,8 @@
 //! Deletes the objects that no catalog will need again. Only the controller sweeps, from a catalog
 //! that it has written.
 //!
-//! A *catalog* is a copy, in the store, of the metadata of all tiered topics. A partition's *head*
-//! is its entry in the metadata, with its log start, its last uploaded object, and the *remote
-//! end*, up to which the store has its records. In a *take-over*, a cluster becomes the owner of a
-//! store that has catalogs already. That begins a new *era* of catalogs, and a *hold*, a time in
-//! which no records are swept.
+//! The [heads](thalweg_storage::Head) in that catalog tell which objects are needed. During the
+//! hold after a [take-over](super::take_overs), no records are swept.
 //!
 //! | object | decision |
 //! |---|---|

@@ -5,11 +5,6 @@
 //!                    ^ last       ^ first ^ last      ^ first: the hold begins
 //! ```
 //!
-//! A *catalog* is a copy, in the store, of the metadata of all tiered topics. The *sweep* deletes
-//! the objects that no catalog needs. In a *take-over*, a cluster becomes the owner of a store that
-//! has catalogs already. That begins a new *era* of catalogs, and a *hold*, a time in which no
-//! records are swept.
-//!
 //! The last catalog before a take-over and the first catalog after it stay in the store for good.
 //! If the first catalog lacks objects of the last catalog, the new owner has deleted their records
 //! while it did not own the store, as in a rehearsal of a recovery. Those objects are *spared*: no

@@ -10,11 +10,9 @@
 //!     any     -> forgotten : the leader epoch is over, or the head has changed in another way
 //! ```
 //!
-//! A partition's *head* is its entry in the metadata, with its log start, its last uploaded object,
-//! and the *remote end*, up to which the store has its records. An upload counts once the
-//! controller has *committed* it, by raising the remote end. A *catalog* is a copy, in the store,
-//! of the metadata of all tiered topics. A regular *check* of the newest catalog shows whether this
-//! cluster owns the store.
+//! An upload counts once the controller has *committed* it, by raising the remote end in the
+//! partition's [head](thalweg_storage::Head). A regular *check* of the newest catalog shows whether
+//! this cluster owns the store.
 //!
 //! Never deletes an object: a commit that seems to have failed may still take effect. The sweep
 //! removes forgotten objects.

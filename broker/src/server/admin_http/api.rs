@@ -1,9 +1,9 @@
 //! Passes requests to the routes of the HTTP API and the console, within the limits of
 //! `permits.rs`.
 //!
-//! A request gets a *ticket* at once, and through it a *permit* when its login succeeds. The permit
-//! lasts until the body of the response is sent. Meanwhile the connection leaves the *slots* of
-//! `guarded.rs`, in which newer connections evict older connections.
+//! A request gets a *ticket* at once, and through it a *request permit* when its login succeeds.
+//! The permit lasts until the body of the response is sent. Meanwhile the connection leaves its
+//! [slot](super::guarded), so that no newer connection evicts it.
 
 use std::sync::Arc;
 

@@ -1,8 +1,8 @@
 //! Accepts a bounded number of HTTP connections, and closes those that are idle.
 //!
-//! Each connection has a *slot*. When all slots are taken, a new connection evicts an older
-//! connection. Requests to the HTTP API *vacate* their slots, because `permits.rs` limits them
-//! instead.
+//! Each connection has a *connection slot*. When all slots are taken, a new connection evicts an
+//! older connection. Requests to the HTTP API *vacate* their slots, because `permits.rs` limits
+//! them instead.
 //!
 //! Without these limits, clients that send a byte now and then could occupy all connections and
 //! keep out health checks. The handshake of TLS runs in the task of its connection, under the same

@@ -4,9 +4,9 @@
 //! it has one of the slots in which a newer request evicts an older one, so that callers without
 //! credentials keep nobody out.
 //!
-//! A *worker* is a client that polls a queue for jobs. Its request, if it has to wait, exchanges
-//! its permit for the permit of another budget, so that idle workers keep out neither the jobs nor
-//! the acknowledgements. That permit stays with the connection.
+//! If a worker's request for the jobs of a queue has to wait, it exchanges its permit for the
+//! permit of another budget, so that idle workers keep out neither the jobs nor the
+//! acknowledgements. That permit stays with the connection.
 
 use std::future::pending;
 use std::net::IpAddr;

@@ -1,8 +1,8 @@
 //! The path of one request through its connection: from a complete frame to a response in the send
 //! queue.
 //!
-//! Never uses the socket, and waits only for a login. A request that has to wait becomes *pending*,
-//! or *blocking* if no later request may begin meanwhile. The connection's loop resumes it.
+//! Never uses the socket, and waits only for a login. A request that has to wait becomes [pending
+//! or blocking](super). The connection's loop resumes it.
 //!
 //! Some frames go through `screen` before `begin`: the requests of a login, the first request of a
 //! session, and a request without a valid session.

@@ -3,7 +3,7 @@
 //! Pure. The broker is *out of touch* when nothing has confirmed its image of the metadata for
 //! three seconds longer than its session timeout, and *stuck* when it fails to store the
 //! controller's entries. In both cases the image is *outdated*. A leadership is *doubted* if
-//! another broker may have taken it over; its clients are sent away. *Quarantine* is imposed by the
+//! another broker may have taken it over; its clients are sent away. Quarantine is imposed by the
 //! controller.
 //!
 //! | symptoms | ready | doubted leaderships | data connections |

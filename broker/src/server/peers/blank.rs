@@ -1,7 +1,7 @@
 //! Lets *blank* brokers, which have no cluster yet, find each other at the addresses of `join`.
 //!
-//! Each answers with its *plan*: whether it still waits for the others, has decided on a cluster,
-//! or only joins.
+//! Each answers with its *plan*: whether it still waits for the others, has decided to form a
+//! cluster, or only joins.
 
 use std::future::ready;
 use std::net::SocketAddr;

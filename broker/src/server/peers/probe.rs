@@ -1,4 +1,4 @@
-//! Asks the broker at an address for its *incarnation*, the random number of its current start.
+//! Asks the broker at an address for its current [incarnation](thalweg_cluster).
 
 use std::io;
 use std::net::SocketAddr;

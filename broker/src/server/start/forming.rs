@@ -1,9 +1,8 @@
 //! Finds the cluster of a broker without one at the addresses of `join`, or forms a new one with
 //! the brokers there.
 //!
-//! A broker without a cluster is *blank*. Blank brokers tell each other their *plans*: to wait for
-//! the others, to form a cluster, or only to join. The pure `Forming` decides; this file asks the
-//! addresses in a loop and executes the decision.
+//! Such [blank brokers](crate::server::peers::blank) tell each other their plans. The pure
+//! `Forming` decides; this file asks the addresses in a loop and executes the decision.
 
 use std::sync::Arc;
 use std::time::Duration;

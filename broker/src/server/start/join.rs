@@ -1,8 +1,7 @@
 //! Finds out which cluster this broker belongs to, and registers it there.
 //!
-//! The broker starts in one of three roles: as the sole *controller*, which keeps the metadata
-//! alone; as a *voter*, which takes part in electing the controller; or as an *observer*, which
-//! only copies the metadata.
+//! The broker starts in one of three roles: as the sole controller (which keeps the metadata
+//! alone), as a voter, or as an observer.
 //!
 //! Names may resolve late. A broker without a cluster waits ten minutes for the names in `join`, or
 //! without limit once it has found itself in that list. A member of a cluster waits without limit.

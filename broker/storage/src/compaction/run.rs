@@ -2,7 +2,7 @@
 //!
 //! A pass reads keys from the end of the last pass, as many as the memory limit allows, and then
 //! rewrites all segments below that point. Each group of neighbouring segments becomes one segment,
-//! oldest first. A tombstone or marker may be removed after its *horizon*, a time in its batch.
+//! oldest first. A tombstone or marker may be removed after its [delete horizon](super::rewrite).
 //! Because of that order, all records older than a tombstone are durably removed before the
 //! tombstone's batch gets its horizon, and so are all batches of a transaction before its marker
 //! gets one. A horizon counts only once a pass has recorded its end above the batch, so the pass

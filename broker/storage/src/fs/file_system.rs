@@ -219,7 +219,7 @@ pub trait Map: Debug + Send + Sync + 'static {
     }
 
     /// Passes as much of the range to `socket` as it takes, by `sendfile`, and returns the number
-    /// of bytes. The kernel *holds* their pages until the receiver has them, even if this process
+    /// of bytes. The kernel holds their pages until the receiver has them, even if this process
     /// ends. So the bytes must never change; see [`File::detach_page`].
     fn send(&self, _socket: BorrowedFd<'_>, _position: usize, _bytes: usize) -> io::Result<usize> {
         Err(io::ErrorKind::Unsupported.into())

@@ -1,9 +1,11 @@
-//! The checksum list of a segment: which batches the log has written into it.
+//! The *checksum list* of a segment: a file beside it with the checksum of each batch that the log
+//! has written into it.
 //!
 //! A checksum shows that a batch is whole, but not that it belongs here. A sector of another
-//! partition, or the content from before a compaction, has valid checksums, too. The list is
-//! independent evidence, a *second witness*; `checksum_reader.rs` compares batches with it. A
-//! *draft* is a new list under a temporary name, which later replaces the list in use.
+//! partition, or the content from before a compaction, has valid checksums, too. A batch that does
+//! not belong here, as after a misdirected write of the disk, is *foreign*. The list is independent
+//! evidence, a *second witness*; `checksum_reader.rs` compares batches with it. A *draft* is a new
+//! list under a temporary name, which later replaces the list in use.
 //!
 //! ```text
 //!     file:  |0 1|2|3 4 5|     |9|10 11|   memory: |12|13 14|

@@ -1,8 +1,6 @@
-//! `journal.checkpoint`: which entries a replay applies.
+//! `journal.checkpoint`: which entries a [replay](super) applies, and which are void.
 //!
-//! After a crash, the replay copies the entries of the journal's numbered frames to their segments.
-//! It skips the *void* entries, whose log was truncated, rewritten or deleted since. The numbers
-//! below are sizes in bytes.
+//! The numbers below are sizes in bytes.
 //!
 //! ```text
 //!     journal id 16, start 8, end 8,

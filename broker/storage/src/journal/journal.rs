@@ -1,9 +1,5 @@
 //! The driver of the [`Ledger`]: copies tails into frames, creates files, and stores checkpoints.
 //!
-//! The journal makes the *tails* of many logs, their unsynced last bytes, durable with one synced
-//! write: a *frame*, with one *entry* for each tail. A log then *waits* for its *write-back*, which
-//! syncs it *in place*, in its own files, so that the journal's files can be reused.
-//!
 //! Lock order: `writer` or `storing`, then `ledger`. The ledger is never locked during I/O.
 
 use std::io;

@@ -11,11 +11,7 @@
 //!                                              has passed its last frame
 //! ```
 //!
-//! The journal makes the *tails* of many logs, their unsynced last bytes, durable with one synced
-//! write: a *frame*, with one *entry* for each tail. A log then *waits* for its *write-back*, which
-//! syncs it *in place*, in its own files, so that the journal's files can be reused. *Void* entries
-//! are excluded from a replay. The *start* is the first frame that a replay needs, and the *end*
-//! follows the last synced frame.
+//! The *start* is the first frame that a replay needs, and the *end* follows the last synced frame.
 //!
 //! The active file also counts as full after some ticks, so that its frames can be erased
 //! (`remnants.rs`).

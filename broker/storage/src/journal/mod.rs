@@ -8,9 +8,11 @@
 //!                     ^ start: a replay begins here      ^ end
 //! ```
 //!
-//! A *frame* is one synced write to the journal, with an *entry* for each tail. The *write-back*
-//! later syncs each log *in place*, in its own files. After a crash, a *replay* copies the entries
-//! to their segments.
+//! A log's *tail* is its unsynced last bytes. A *frame* is one numbered and synced write to the
+//! journal, with an *entry* for each tail. The log then *waits* for its *write-back*, which syncs
+//! it *in place*, in its own files, so that the journal's files can be reused. After a crash, a
+//! *journal replay* copies the entries to their segments. It skips the *void* entries, whose log
+//! was truncated, rewritten or deleted since.
 //!
 //! Owns the folder `journal/` and the content of `journal.checkpoint`. Never creates or shortens a
 //! segment, and never reads a batch. ADR 24 has the rules, `ledger.rs` decides by them, and

@@ -2,7 +2,7 @@
 //!
 //! A *remnant* is the part of a journal's file with frames that no replay needs: all frames of a
 //! free file, or the old frames behind the new frames of a reused file. A busy journal overwrites
-//! most remnants by itself, so a remnant is erased only after some *ticks* of the caller's clock.
+//! most remnants by itself, so a remnant is erased only after some ticks of the caller's clock.
 
 use std::collections::BTreeMap;
 use std::ops::Range;

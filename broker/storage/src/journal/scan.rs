@@ -5,9 +5,6 @@
 //!     frames 7 8 9 -      the end; frame 10 is torn, or was never written
 //!     frames 7 - 9        damage: frame 9 was written only after frame 8 had been synced
 //! ```
-//!
-//! A *frame* is one numbered and synced write to the journal. Each of its *entries* has bytes of
-//! one segment.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;

@@ -5,8 +5,7 @@
 //!     written:               |the checked header, with base offset and epoch|  the same bytes
 //! ```
 //!
-//! A *marker* commits or aborts one transaction. A *seal* is a control batch at which the log
-//! forgets all producers.
+//! Markers and [seals](crate::producer) are appended here, too.
 //!
 //! Owns the order of these steps. Never validates records: that is done before batches get here.
 //! Invariants: the log end moves only after the batch is written and visible; a batch that fails
@@ -123,8 +122,8 @@ impl Log {
     /// Appends the run at the start of `batches` with one write, as far as it fits into one
     /// segment. The result may be empty. After an error no batch is appended.
     ///
-    /// A *run* consists of batches that need no decision of their own: each is new, outside any
-    /// transaction, and continues the previous batch. Every other batch goes through
+    /// An *append run* consists of batches that need no decision of their own: each is new, outside
+    /// any transaction, and continues the previous batch. Every other batch goes through
     /// [`Log::append`], so both ways store the same bytes.
     pub fn append_run(
         &mut self,

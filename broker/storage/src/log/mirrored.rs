@@ -6,7 +6,7 @@
 //!                     empty              empty          empty
 //! ```
 //!
-//! Also builds *seals*: control batches at which a log forgets all producers.
+//! Also builds [seals](crate::producer).
 //!
 //! The batches keep all bytes under their checksums, and get this log's leader epoch. The log then
 //! treats them as a follower treats its leader's batches.

@@ -5,10 +5,10 @@
 //! `sync_exchange` syncs those names; `forget` updates epochs and producers, and deletes the files.
 //! `abandon` follows a step that has failed.
 //!
-//! `truncate.rs` calls the steps. Never overwrites bytes that a reader may
-//! hold: a truncation inside a segment *seals* it there, which only lowers its visible size, and
-//! continues in a new segment. That segment *hides* the dropped batches, because it has their
-//! offsets. The next start removes the rest of the sealed file.
+//! `truncate.rs` calls the steps. Never overwrites bytes that a reader may hold: a truncation
+//! inside a segment [seals the segment](super::truncation_plan) there, and continues in a new
+//! segment. That segment *hides* the dropped batches, because it has their offsets. The next start
+//! removes the rest of the sealed file.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;

@@ -1,10 +1,9 @@
 //! The producers and transactions of a log, as its writer keeps them.
 //!
-//! A *snapshot* is a file with the table of producers at one offset. A segment's *aborted index*
-//! lists its aborted transactions, and its *doubts*: offsets whose outcome is unknown, because the
-//! marker may lie in damaged or lost records. A *mark* (`read/skipped.rs`) records damaged batches
-//! that the table lacks until their repair. At a *seal*, a control batch, the log forgets all
-//! producers. The *discarded end* is a producer id: the state of lower ids may have been dropped.
+//! A *snapshot* is a file with the table of producers at one offset. Each segment has an [aborted
+//! index](crate::segment::aborted), and [marks](crate::read::skipped) record the damaged batches
+//! that the table lacks until their repair. [`crate::producer`] explains seals and the discarded
+//! end.
 //!
 //! Owns the table of producers, what readers see of it, and when it gets a snapshot. Each appended
 //! batch changes the table. A start, a truncation or a repair rebuilds it: from the newest valid

@@ -7,10 +7,9 @@
 //!     removal:   all segments synced .... meta.properties version 1 .... files removed
 //! ```
 //!
-//! The journal makes the unsynced ends of many logs durable with one synced write, a *frame*. After
-//! a crash, the *replay* copies them to their segments. A *lost frame* was synced but cannot be
-//! read, so logs may lack acknowledged records; the directory remembers that until the controller
-//! has a report of those logs.
+//! A *lost frame* is a [frame](crate::journal) that was synced but cannot be read, so logs may lack
+//! acknowledged records; the directory remembers that until the controller has a report of those
+//! logs.
 //!
 //! Invariant: a start replays the journal exactly while `meta.properties` has version 2.
 

@@ -1,8 +1,7 @@
 //! Reads from one block of an object, with the same results as reads from a log.
 //!
-//! An object holds a range of a tiered partition, and a block is the part that is loaded and
-//! verified at once. A *doubt* covers batches whose outcome is unknown, because their marker may
-//! lie in damaged or lost records; readers of committed records get an error there.
+//! Readers of committed records get an error at the batches that a [doubt](crate::producer::Doubt)
+//! covers.
 
 use std::ops::Range;
 

@@ -1,8 +1,6 @@
 //! Builds an object, the unit of upload in tiered storage, from a range of a log.
 //!
-//! An object has the batches in *blocks*, an optional index of their keys, and a *trailer*, which
-//! describes the blocks and the aborted transactions and lists the earlier objects. *Pending
-//! markers* end transactions whose batches are in objects while their markers are not yet.
+//! *Pending markers* end transactions whose batches are in objects while their markers are not yet.
 //!
 //! The object will be the only copy of its records. So every batch is verified, even if a read
 //! would trust it as fresh.

@@ -5,6 +5,10 @@
 //!     |------- batches -------|             |---------------- trailer -----------------|
 //! ```
 //!
+//! An object holds a range of a tiered partition. It has the batches in *blocks*, each of which is
+//! loaded and verified at once, and an optional index of their keys. Its [`Trailer`] locates both,
+//! and has a [list](ObjectList) of the earlier objects.
+//!
 //! Owns the format, which `docs/formats/object-format.md` draws, and builds objects from a log.
 //! Never uses a store.
 //!

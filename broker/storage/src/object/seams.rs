@@ -1,8 +1,6 @@
 //! The places at which attachments have continued the objects of a partition.
 //!
-//! An *attachment* continues the tiered topics from a *catalog*, the copy of their metadata in the
-//! store, after a loss of metadata or in a new cluster. It leaves a *seam* at the end of the
-//! objects that the catalog lists.
+//! An attach of the store leaves a *seam* at the end of the objects that the catalog lists.
 //!
 //! ```text
 //!     former owner:  |--a--|--b--|--c--|--d--|

@@ -1,9 +1,8 @@
 //! The trailer of an object: sections with a checksum each, and a footer. Unknown sections are
 //! skipped.
 //!
-//! An object holds a range of a tiered partition. Its trailer locates the blocks of batches and the
-//! key index, and lists the earlier objects, the aborted transactions, and the *doubts*: offsets
-//! whose outcome is unknown, because the marker may lie in damaged or lost records.
+//! The trailer locates the blocks of batches and the key index, and lists the earlier objects, the
+//! aborted transactions, and the [doubts](crate::producer::Doubt).
 
 use std::collections::BTreeMap;
 use std::ops::Range;

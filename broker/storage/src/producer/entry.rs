@@ -1,8 +1,4 @@
 //! The state of one producer, and the decisions that need no other state.
-//!
-//! The first batch of a transaction needs a *permit*: the number of the transaction, as its
-//! coordinator has confirmed it. The *marker* that ends the transaction carries that number, too.
-//! So a delayed batch that its marker has overtaken can be refused.
 
 use thalweg_foundation::PRODUCER_KEPT_MS;
 use thalweg_foundation::defects::{Defect, planted};

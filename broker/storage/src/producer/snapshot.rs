@@ -1,8 +1,8 @@
 //! The `.snapshot` file: a table of producers in Kafka's format.
 //!
-//! Beyond Kafka's content, it may store the last *seal*, a control batch that ends all producers,
-//! and the *origin*, the first batch with a producer id after that seal. Its *tag* is a checksum of
-//! partition and offset, which exposes a file that was copied from elsewhere.
+//! Beyond Kafka's content, it may store the last [seal](super) and the *origin*, the first batch
+//! with a producer id after that seal. Its *tag* is a checksum of partition and offset, which
+//! exposes a file that was copied from elsewhere.
 //!
 //! ```text
 //!     0  2   version = 1 or 2
@@ -22,7 +22,7 @@
 //! if there are several. Before them comes a row with sequence -1 for its last marker. Producers
 //! are sorted by id, so that equal tables have equal files. Values that do not exist are -1.
 //!
-//! The first row describes the log. Its producer id is the *discarded end*, or -1 if that is
+//! The first row describes the log. Its producer id is the [discarded end](super), or -1 if that is
 //! unknown. Its sequence and timestamp are -1, its last offset is that of the newest marker, and
 //! its last field is the lowest offset that was ever aborted. In a file, its number is the tag of
 //! that file. Kafka also writes rows without a batch, but with a timestamp.

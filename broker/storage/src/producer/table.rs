@@ -1,10 +1,7 @@
 //! The table of producers, and the decision whether a batch is new.
 //!
-//! A *marker* commits or aborts a transaction, and a producer is *finished* if its last transaction
-//! has its marker. A *plain* batch belongs to no transaction. The first batch of a transaction
-//! needs a *permit*, the coordinator's confirmation that this partition takes part. A *seal* is a
-//! control batch that ends all producers at once, such as those that a mirror has copied from
-//! another cluster.
+//! A *plain* batch belongs to no transaction. The [parent module](super) explains permits and
+//! seals, and `finished.rs` the finished producers.
 
 use std::collections::HashMap;
 

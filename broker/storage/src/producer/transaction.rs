@@ -1,8 +1,6 @@
 //! The state of a partition's producers in transactions.
 //!
-//! A *marker* is the control batch that commits or aborts a transaction. A *permit* is the
-//! coordinator's confirmation that the partition takes part in it. Both carry the transaction's
-//! number.
+//! A [permit](super) and a marker both carry the transaction's number.
 //!
 //! ```text
 //!     none -> open: a transactional batch; the leader appends it only with a permit

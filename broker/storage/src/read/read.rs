@@ -6,11 +6,11 @@
 //! Selects whole batches, from the one that contains the offset up to a limit. Never returns bytes
 //! at or above the log end that it saw.
 //!
-//! The bytes of a read are in memory, and were just verified or are *fresh*: written by this
-//! process, and in the page cache ever since (`segment/freshness.rs`). Slices share their
-//! verification with other readers (`segment/verified.rs`); a copy is cheap to verify again.
-//! Threads that must not block use [`LogReader::read_nonblocking`], and leave the read to another
-//! thread if it needs the disk or a long verification.
+//! The bytes of a read are in memory, and were just verified or are
+//! [fresh](crate::segment::freshness). Slices share their verification with other readers
+//! (`segment/verified.rs`); a copy is cheap to verify again. Threads that must not block use
+//! [`LogReader::read_nonblocking`], and leave the read to another thread if it needs the disk or a
+//! long verification.
 //!
 //! All variants lead to `read_by`, which checks the range. `read_within` then picks the segment,
 //! and `SegmentRead` finds, loads and verifies the batches.

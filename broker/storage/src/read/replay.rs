@@ -2,7 +2,7 @@
 //! and to rebuild an aborted index.
 //!
 //! No unverified header may change the result, but reading every record would multiply the time of
-//! a start. So the checksum is verified for each marker, and for both ends of each *run*:
+//! a start. So the checksum is verified for each marker, and for both ends of each *producer run*:
 //!
 //! ```text
 //!     producer 7:   |0 1|2 3|4|5 6|COMMIT|7 8|9|        sequences

@@ -1,9 +1,8 @@
 //! Scrubbing: finds damage before a reader does. Checks all segments batch by batch, in small
 //! pieces.
 //!
-//! The *checksum list* is a file beside each segment that records the checksum of each batch. A
-//! batch that it lacks is *unlisted*. Such a batch is *foreign* if two other replicas agree on
-//! other records, and then counts as damaged.
+//! A batch that the [checksum list](crate::index::checksum_list) lacks is *unlisted*. Such a batch
+//! is foreign if two other replicas agree on other records, and then counts as damaged.
 //!
 //! Covers what is on stable storage, also in the active segment. Each header must continue the one
 //! before, each batch must pass the checks of `verify.rs`. A damaged range is recorded: reads of it

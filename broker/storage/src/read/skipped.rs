@@ -1,7 +1,7 @@
 //! Keeps the `<offset>.skipped` files of a log: empty files, called *marks*, that record which
 //! damaged batches are missing from the state of the producers.
 //!
-//! That state is rebuilt by a *replay* (`replay.rs`), which loads a snapshot and applies the
+//! That state is rebuilt by a [replay](super::replay), which loads a snapshot and applies the
 //! batches after it. A replay has to skip damaged batches:
 //!
 //! ```text

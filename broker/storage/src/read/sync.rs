@@ -14,9 +14,9 @@
 //!
 //! # Checksum lists
 //!
-//! The *checksum list* is a file beside each segment that records the checksum of each batch. A
-//! sync in place writes the lists of closed and small segments at once. The list of a large active
-//! segment waits for a full block of entries or a checkpoint, so that most syncs do not write it.
+//! A sync in place writes the [checksum lists](crate::index::checksum_list) of closed and small
+//! segments at once. The list of a large active segment waits for a full block of entries or a
+//! checkpoint, so that most syncs do not write it.
 //!
 //! # Checkpoints
 //!

@@ -1,7 +1,6 @@
 //! Visits the headers of all batches from an offset on, across segments and around damage.
 //!
-//! A *foreign* batch has a valid checksum but does not belong here, as after a misdirected write of
-//! the disk. The segment's list of checksums exposes it.
+//! The segment's [checksum list](crate::index::checksum_list) exposes foreign batches.
 
 use std::io;
 use std::ops::ControlFlow;

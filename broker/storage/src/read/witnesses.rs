@@ -1,8 +1,7 @@
 //! Compares batches that the checksum list lacks with the other replicas.
 //!
-//! The *checksum list* is a file beside each segment that records the checksum of each batch. It
-//! exposes *foreign* batches, which have a valid checksum but were written to the wrong place. For
-//! an unlisted batch, the scrub asks the other replicas, the *witnesses*, instead.
+//! The [checksum list](crate::index::checksum_list) exposes foreign batches. For an unlisted batch,
+//! the scrub asks the other replicas as witnesses instead.
 //!
 //! | the other replicas | verdict |
 //! |---|---|

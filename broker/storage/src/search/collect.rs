@@ -1,7 +1,4 @@
-//! Builds the next run of a key index from the batches.
-//!
-//! A segment's key index is a sequence of *runs*, each of which lists the key hashes of consecutive
-//! batches.
+//! Builds the next [run](super) of a key index from the batches.
 //!
 //! Batches that had no keys when this process appended them get an empty run, and are not read.
 //!

@@ -1,8 +1,5 @@
-//! Reads the key index of a segment: its runs, whether they match the segment, and the batches that
-//! may have a key.
-//!
-//! A segment's key index is a sequence of *runs*, each of which lists the key hashes of consecutive
-//! batches.
+//! Reads the key index of a segment: its [runs](super), whether they match the segment, and the
+//! batches that may have a key.
 //!
 //! Takes no lock, so the file may belong to an earlier or later segment of the same name, or grow
 //! meanwhile.

@@ -1,9 +1,6 @@
 //! Chooses the next step of indexing a log. The choice needs no file, so an idle log costs nearly
 //! nothing.
 //!
-//! A segment's key index is a sequence of *runs*, each of which lists the key hashes of consecutive
-//! batches.
-//!
 //! | state of a segment | step |
 //! |---|---|
 //! | its index was not examined yet, or a search or a write has failed | keep the runs that match the segment |

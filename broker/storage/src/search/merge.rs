@@ -1,7 +1,5 @@
-//! Merges the runs of a closed segment into few large runs, because a lookup reads from every run.
-//!
-//! A segment's key index is a sequence of *runs*, each of which lists the key hashes of consecutive
-//! batches.
+//! Merges the [key runs](super) of a closed segment into few large runs, because a lookup reads
+//! from every run.
 //!
 //! Each step appends one merged run to a new file. The last step renames that file over the index.
 

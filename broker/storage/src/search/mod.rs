@@ -6,6 +6,9 @@
 //!                    ^ scanned                               ^ scanned
 //! ```
 //!
+//! A segment's key index is a sequence of [key runs](crate::KeyRun), each of which lists the key
+//! hashes of consecutive batches. In this module, a run is always a key run.
+//!
 //! Owns the `.keys` files. The index only names batches that may have a key. All records come from
 //! ordinary reads, which verify them and know the aborted transactions. Never changes a segment,
 //! and never takes the writer's lock.

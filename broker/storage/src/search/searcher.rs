@@ -2,8 +2,7 @@
 //! by scanning elsewhere.
 //!
 //! `result.resume` is the cursor: the offsets from there on were searched, and each step lowers it.
-//! A segment's key index is a sequence of *runs*, each of which lists the key hashes of consecutive
-//! batches. Offsets that no usable run covers are scanned.
+//! Offsets that no usable [key run](super) covers are scanned.
 
 use std::collections::VecDeque;
 

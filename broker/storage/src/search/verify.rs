@@ -1,7 +1,4 @@
-//! Compares a run of a key index with the records of its segment.
-//!
-//! A segment's key index is a sequence of *runs*, each of which lists the key hashes of consecutive
-//! batches.
+//! Compares a [run](super) of a key index with the records of its segment.
 
 use thalweg_protocol::Offset;
 use thalweg_protocol::batch::Batch;

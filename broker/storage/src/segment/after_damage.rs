@@ -1,8 +1,7 @@
 //! Finds the batch at which reading continues after damage.
 //!
-//! A *foreign* batch has a valid checksum but does not belong here, as after a misdirected write of
-//! the disk. The *checksum list* is a file beside each segment that records the checksum of each
-//! batch. It may be incomplete.
+//! The [checksum list](crate::index::checksum_list) exposes foreign batches, but it may be
+//! incomplete.
 //!
 //! ```text
 //!     own batches     |40 41|42 43|44 45|46 47|48 49|50 51|

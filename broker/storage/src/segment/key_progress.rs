@@ -1,7 +1,5 @@
-//! The progress of a segment's key index. A segment that replaces another one begins without it.
-//!
-//! A segment's key index is a sequence of *runs*, each of which lists the key hashes of consecutive
-//! batches.
+//! The progress of a segment's [key index](crate::search). A segment that replaces another one
+//! begins without it.
 
 use std::ops::Range;
 use std::sync::Mutex;

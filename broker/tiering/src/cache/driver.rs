@@ -1,9 +1,9 @@
-//! Serves reads from cached blocks, and runs the loads on the runtime of the store.
+//! Serves reads from cached [blocks](thalweg_storage::object), and runs the loads on the runtime of
+//! the store.
 //!
-//! An object in the store consists of *blocks* of batches and a *trailer*, which locates the blocks
-//! and has a *list* of the earlier objects. The `Ledger` accounts for the memory of the blocks, and
-//! `Misses` has the waiting readers. A reader that finishes a block starts the read-ahead, which
-//! loads a *run* of consecutive blocks with each request.
+//! The `Ledger` accounts for the memory of the blocks, and `Misses` has the waiting readers. A
+//! reader that finishes a block starts the read-ahead, which loads a run of consecutive blocks with
+//! each request.
 //!
 //! A miss starts a task that finds the block, waits in line for memory and loads the block. The end
 //! of a load wakes all readers that wait for an offset of its block, whichever task they have

@@ -1,8 +1,7 @@
 //! Loads and verifies the parts of one object, and caches trailers.
 //!
-//! An object in the store consists of *blocks* of batches and a *trailer*, which locates the blocks
-//! and has a *list* of the earlier objects. Where a list is unusable, the previous object is
-//! searched by name (`names.rs`); those results are cached, too.
+//! Where the [list](thalweg_storage::object::ObjectList) of the earlier objects is unusable, the
+//! previous object is searched by name (`names.rs`); those results are cached, too.
 
 use std::collections::BTreeMap;
 use std::fmt;

@@ -1,9 +1,9 @@
 //! Finds objects by listing a partition's folder in the store. This is the fallback if the list of
 //! earlier objects in a trailer is missing or begins too late.
 //!
-//! A name has the object's offsets and leader epoch. In an *attachment*, a cluster continues the
-//! objects of a former owner of the store. A *seam* records the offset and the epochs at which that
-//! happened.
+//! A name has the object's offsets and leader epoch. A [seam](thalweg_storage::object::Seam)
+//! records the offset and the epochs at which a cluster has continued the objects of a former owner
+//! of the store.
 //!
 //! The store also has objects that were never committed. They have committed records, too, unless
 //! an unclean election or an attachment has replaced those records. So a name counts only if no

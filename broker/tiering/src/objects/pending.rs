@@ -1,5 +1,4 @@
-//! Finds the *pending markers* of a partition: the commits and aborts of transactions that have
-//! batches in the store, but end after its last object.
+//! Finds the [pending markers](thalweg_storage::object::PendingMarker) of a partition.
 //!
 //! A log that continues after that object has to write these markers again. The catalog, the copy
 //! of the metadata in the store, usually has them. Otherwise they are derived here: a producer's

@@ -1,8 +1,7 @@
 //! `Objects` uploads, finds, reads, verifies and repairs the objects of tiered partitions.
 //!
-//! An object in the store consists of *blocks* of batches and a *trailer*, which locates the blocks
-//! and has a *list* of the earlier objects. A `Chain` names a partition's last object, through
-//! which all others are found. A *hole* stands for offsets without an intact object.
+//! A `Chain` names a partition's last object, through which all others are found. A
+//! [hole](thalweg_storage::object::ObjectRef::hole) stands for offsets without an intact object.
 
 use std::sync::Arc;
 

@@ -1,8 +1,7 @@
 //! Finds records in the store by time, from the lists and one block. Timestamps need not rise.
 //!
-//! An object in the store consists of *blocks* of batches and a *trailer*, which locates the blocks
-//! and has a *list* of the earlier objects. The entries for blocks and objects have their largest
-//! timestamps.
+//! The entries of [trailers and lists](thalweg_storage::object) for blocks and objects have their
+//! largest timestamps.
 //!
 //! The caller provides the blocks: `block_at` returns the block with an offset, which lies within
 //! the chain.

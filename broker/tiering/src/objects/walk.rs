@@ -1,9 +1,9 @@
 //! Walks through the objects of a partition in the order of their offsets. Loads only the lists
 //! that it needs.
 //!
-//! The trailer of each object has a *list* of the objects before it. An entry of level 0 is one
-//! object. An entry of a higher level is *collapsed*: it stands for many objects, and the walk
-//! expands it by loading the list of the last of them.
+//! The trailer of each object has a [list](thalweg_storage::object::ObjectList) of the objects
+//! before it. An entry of level 0 is one object. An entry of a higher level is *collapsed*: it
+//! stands for many objects, and the walk expands it by loading the list of the last of them.
 //!
 //! Where a list is missing or begins too late, the walk continues with the list of an earlier
 //! object, which it may have to find by its name. The offsets between the two become a

@@ -1,9 +1,9 @@
 //! Turns fetched bytes into batches and records. Each batch is checked when it is next, and
 //! decompressed only if records are requested one by one.
 //!
-//! A *chunk* is one partition's data from one fetch response. A partition's *slot* is its index in
-//! the fetch buffer. Its *cursor* has the next offset to return. Records are *done*, and may be
-//! committed automatically, once the application makes its next call.
+//! A *chunk* is one partition's data from one fetch response. A partition is named by its [buffer
+//! slot](crate::consumer::fetch_buffer). Its *cursor* has the next offset to return. Records are
+//! *done*, and may be committed automatically, once the application makes its next call.
 
 use std::task::{Context, Poll};
 

@@ -1,8 +1,8 @@
 //! Sends due batches, grouped into requests by leader.
 //!
 //! A batch is due when it is full, or has *lingered* long enough for more records; until then it is
-//! *open*. A *round* takes at most one batch from each ready partition of a broker. Rounds repeat
-//! until nothing is due, or the limits of requests and bytes in flight are reached.
+//! *open*. A *dispatch round* takes at most one batch from each ready partition of a broker. Rounds
+//! repeat until nothing is due, or the limits of requests and bytes in flight are reached.
 //!
 //! While a broker has a *backlog*, an open batch *grows* until its partition has no batch in
 //! flight. Sent earlier, its records would wait just as long at the broker, but in many small

@@ -1,9 +1,9 @@
 //! The task of a worker: it sends the requests that `locks` and `links` ask for, and feeds their
 //! results back.
 //!
-//! A *job* is a record that is locked for this worker, and a *decision* is the application's
-//! verdict on it. `locks` schedules the renewals. `links` batches the decisions with the requests
-//! for further jobs, by leader.
+//! The jobs here are those that are locked for this worker. A *decision* is the application's
+//! verdict on a job. `locks` schedules the renewals. `links` batches the decisions with the
+//! requests for further jobs, by leader.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,9 +1,9 @@
 //! The leaders of a worker's partitions, and the next request to each.
 //!
-//! A *decision* is the application's verdict on a job. An *exchange* is a request that acknowledges
-//! decisions and then locks further records, so that the leader stores both in one write. A leader
-//! has one exchange in flight, and the decisions made meanwhile form its next exchange. A *wait* is
-//! a long poll that locks nothing, so the worker can wait at all leaders for one job.
+//! An *exchange* is a request that acknowledges [decisions](super::driver) and then locks further
+//! records, so that the leader stores both in one write. A leader has one exchange in flight, and
+//! the decisions made meanwhile form its next exchange. A *wait* is a long poll that locks nothing,
+//! so the worker can wait at all leaders for one job.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;

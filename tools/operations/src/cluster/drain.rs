@@ -1,4 +1,4 @@
-//! Checks whether a *drain*, which moves all replicas away from a broker, can finish.
+//! Checks whether the drain of a broker can finish.
 //!
 //! The controller accepts a drain if enough brokers remain, and lets it wait for space. This check
 //! also places the replicas on the disks as they are now, by the balancer's limit.

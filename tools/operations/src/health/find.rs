@@ -1,8 +1,8 @@
 //! Collects the list of problems: the brokers' check first, so that its entries keep their places,
 //! and then the client's view.
 //!
-//! A *survey* is the description of the cluster that this client has collected from all brokers. It
-//! calls a broker *silent* if that broker has not answered.
+//! A *survey* is the description of the cluster that this client has collected from all brokers. A
+//! broker that has not answered is [silent](crate::monitor::poll).
 
 use std::time::Duration;
 

@@ -1,6 +1,5 @@
-//! Finds the problems of *mirrors*, the topics that `thalweg migrate` copies from another cluster:
-//! nobody copies them, they have stopped, or they are far behind. Also reports the things in that
-//! cluster that are not copied at all.
+//! Finds the problems of mirrors: nobody copies them, they have stopped, or they are far behind.
+//! Also reports the things in their source that are not copied at all.
 
 use thalweg_base::{Problem, ProblemKind};
 use thalweg_client::{ClusterSurvey, TimestampMs};

@@ -1,6 +1,5 @@
-//! The progress of a *copier* (`thalweg migrate`) in each partition of a *mirror*, the copy of a
-//! topic in another cluster. The copier commits the mirror's end as an offset of `PROGRESS_GROUP`,
-//! with a `Report` as the commit metadata.
+//! The progress of a copier in each partition of a mirror. The copier commits the mirror's end as
+//! an offset of `PROGRESS_GROUP`, with a `Report` as the commit metadata.
 //!
 //! `CopyState` is ordered from good to bad. In its last five states, the source has an unreadable
 //! batch (`Damaged`) or a batch from before Kafka 0.11 (`Ancient`), contradicts the mirror

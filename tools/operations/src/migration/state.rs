@@ -1,6 +1,5 @@
 //! A small key-value store for the facts of migrations that must outlast every process, such as
-//! which topics were made writable. Its entries are the records of a compacted topic in the
-//! *target*, the cluster that is migrated to.
+//! which topics were made writable. Its entries are the records of a compacted topic in the target.
 //!
 //! A [`MigrationState`] is only a cache of that topic, so each task may have its own.
 

@@ -1,10 +1,8 @@
 //! The state of each mirror, for `thalweg migrate status`, the copier's own display and the
 //! console.
 //!
-//! A *mirror* is a read-only copy of a topic in another cluster, its *source*, until it is
-//! *promoted* to a writable topic. The *copier* (`thalweg migrate`) fills it, and stores a report
-//! about each partition. *Findings* name the things in the source that are neither copied nor
-//! excluded.
+//! The copier stores a report about each partition. *Findings* name the things in the source that
+//! are neither copied nor excluded.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

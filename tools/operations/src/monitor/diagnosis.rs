@@ -34,9 +34,9 @@
 //! Deleted records are counted by their offsets, which include markers and compacted records. The
 //! isolation of members is not known: a group right before an open transaction counts as waiting.
 //!
-//! A *copier* is `thalweg migrate`: it copies the offsets of another cluster's groups, and reports
-//! its progress as commits of a group of its own. A *job* is a record of a queue, and is *locked*
-//! while a worker has it. `Followed` is one partition as the group reads it.
+//! A copier copies the offsets of another cluster's groups, and reports its progress as commits of
+//! a group of its own. A job is *locked* while a worker has it. `Followed` is one partition as the
+//! group reads it.
 
 use std::cmp::Reverse;
 use std::ops::Deref;

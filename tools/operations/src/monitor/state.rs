@@ -1,5 +1,5 @@
 //! Keeps the figures that `thalweg top` and the console show, and updates them with the result of
-//! each *round* of requests to the brokers.
+//! each *polling round* of requests to the brokers.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -4,8 +4,8 @@
 //! `thalweg schema add` registers its schema with a new id. If the topic's readers would look up
 //! the id in another context, the command and the API warn, and the console refuses.
 //!
-//! A *context* is a group of the registry's subjects that has its own ids. A record carries only
-//! the id, so its readers choose the context by its topic.
+//! Each context of the registry has its own ids. A record carries only the id, so its readers
+//! choose the context by its topic.
 
 use std::borrow::Cow;
 use std::collections::VecDeque;

@@ -1,8 +1,7 @@
 //! Reads the dead letters of a queue. Several queues may share a dead-letter topic, and anybody may
 //! write to it.
 //!
-//! A *letter* is the record that a queue writes there when it gives up a job. Its headers name the
-//! queue and the job's position.
+//! The headers of a letter name the queue and the job's position.
 
 use std::borrow::Cow;
 use std::cmp::Reverse;

@@ -1,5 +1,4 @@
-//! Lists the *catalogs*, the copies of the tiered topics' metadata in their store, and explains the
-//! damage that the broker has found in them.
+//! Lists the catalogs in the store, and explains the damage that the broker has found in them.
 
 use schemars::JsonSchema;
 use serde::Serialize;

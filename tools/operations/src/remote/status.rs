@@ -1,9 +1,5 @@
-//! `thalweg remote status`: the state of the *store*, the bucket or folder with the older records
-//! of tiered topics. Sums up the reports of all brokers, and derives problems and notes from them.
-//!
-//! A *catalog* is the copy of the topics' metadata in the store. The *sweep* deletes the objects
-//! that no catalog needs. It pauses for a while, the *hold*, after a cluster has taken a store
-//! over.
+//! `thalweg remote status`: the state of the store of tiered topics. Sums up the reports of all
+//! brokers, and derives problems and notes from them.
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,5 @@
 //! Changes the settings of the schema registry or of one subject, and deletes subjects and
-//! versions. A subject inherits the registry's settings unless it has its *own*.
+//! versions. A subject inherits the registry's settings unless it has its [own](super).
 
 use std::fmt;
 

@@ -1,10 +1,8 @@
 //! Copies another registry into the cluster's, with its ids, versions, soft deletions, levels and
 //! modes.
 //!
-//! The other registry is the *source*, the cluster's the *target*. A *level* is a rule of
-//! compatibility, such as `BACKWARD`. A *mode* says which writes are allowed; only `IMPORT` accepts
-//! given ids. Both are set for a *scope*: the registry, a context (a group of subjects), or a
-//! subject.
+//! The other registry is the *source registry*, and the cluster's is the *target registry*. Only
+//! the mode `IMPORT` accepts given ids.
 //!
 //! Everything is read before anything is written. Each step looks at the target first, so an import
 //! can be repeated. A version that the target refuses is reported, and so are those that refer to

@@ -1,6 +1,9 @@
 //! The cluster's schema registry: its subjects, their changes, and the import of another registry.
 //!
 //! The registry decides on rights and compatibility. These functions only combine its calls.
+//!
+//! Settings and modes belong to a *scope*: the whole registry, a context, or a subject. A scope's
+//! *own* values are those that it does not inherit.
 
 mod add;
 mod change;

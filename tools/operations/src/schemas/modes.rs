@@ -1,8 +1,8 @@
 //! Switches the cluster's registry to the mode `IMPORT`, in which it accepts schemas with given
 //! ids, and restores the former modes when the import ends.
 //!
-//! A *scope* is a subject, or a context (a group of subjects). Its own mode would override the
-//! registry's, so it is *lifted*: removed for the time of the import.
+//! The [own](super) mode of a subject or context would override the registry's, so it is *lifted*:
+//! removed for the time of the import.
 
 use std::collections::BTreeMap;
 

@@ -1,12 +1,8 @@
-//! Reads the versions, settings and modes of a schema registry, for an import from another registry
-//! (the *source*) into the cluster's (the *target*).
+//! Reads the versions, settings and modes of a schema registry, for an [import](super::import) from
+//! another registry into the cluster's.
 //!
 //! The versions of a source come from two lists, its subjects and its schemas, because either may
 //! be incomplete.
-//!
-//! Settings belong to a *scope*: the whole registry, a context (a group of subjects), or a subject.
-//! The *level* is the setting for compatibility, and the *mode* says which writes are allowed. A
-//! scope's *own* values are those that it does not inherit.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -2,8 +2,7 @@
 //! unpins partitions.
 //!
 //! The controller validates all moves before any is started. A partition that was moved by hand is
-//! *pinned*: the balancer keeps its placement. A cancelled move is a move back, so its `to` equals
-//! its `from`.
+//! pinned. A cancelled move is a move back, so its `to` equals its `from`.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;

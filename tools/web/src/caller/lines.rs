@@ -3,8 +3,8 @@
 //! These clients serve nothing else, because waits would fill the connections that acknowledge and
 //! publish.
 //!
-//! A *line* holds the HTTP requests that wait for the jobs of one queue. Reference counts track the
-//! use: each waiting request holds its line, and each line holds its client.
+//! Reference counts track the use: each waiting request holds its line, and each line holds its
+//! client.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};

@@ -5,9 +5,9 @@
 //! its user may see. With logins, a sampler runs from the first visit until an hour after the last.
 //! Without logins, the only sampler always runs.
 //!
-//! A *round* polls the brokers, and publishes a `Snapshot`. A sampler runs a round every 2 seconds
-//! while a page is open. Otherwise it pauses 3 seconds for each broker, but at least 10, plus 20 ms
-//! for each partition.
+//! A *sampling round* polls the brokers, and publishes a `Snapshot`. A sampler runs a round every 2
+//! seconds while a page is open. Otherwise it pauses 3 seconds for each broker, but at least 10,
+//! plus 20 ms for each partition.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};

@@ -1,10 +1,10 @@
 //! The background work of the journal: creates and frees its files, and syncs its logs in place at
 //! the pace that it asks for.
 //!
-//! The journal holds copies of the tails of many logs. A *write-back* syncs one such log in its own
-//! file, so that the copy is no longer needed. *Maintenance* is the work on the journal's own
-//! files: a checkpoint, which frees files, or growth by a new file. After each *tick*, old frames
-//! are erased, so that the journal keeps no deleted records.
+//! Once a log is written back, that is, synced in its own file, the journal's copy of its tail is
+//! no longer needed. *Maintenance* is the work on the journal's own files: a checkpoint, which
+//! frees files, or growth by a new file. After each tick, old frames are erased, so that the
+//! journal keeps no deleted records.
 
 use std::sync::{Condvar, Mutex, PoisonError};
 use std::time::Duration;

@@ -4,8 +4,7 @@
 //! A batch is validated without a lock. Each write then takes the same steps: lock the log as its
 //! leader, append, report the log end to the replica, unlock, and announce the new records.
 //!
-//! A mirror is a read-only copy of a topic in another cluster, until a *promotion* makes it
-//! writable. A *seal* is the batch after which the log forgets the producers of that cluster.
+//! The promotion of a mirror adds a [seal](crate::driver::mirror).
 
 use std::sync::Arc;
 

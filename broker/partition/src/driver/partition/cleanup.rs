@@ -6,8 +6,8 @@
 //! deletes in hundreds of logs at the same time; these share one write of their directory's
 //! checkpoint.
 //!
-//! In a tiered partition, the *head* in the metadata has the log start for clients. The *local
-//! start* is the first offset on this disk. Without tiering the two starts are equal.
+//! In a tiered partition, the [head](thalweg_storage::Head) in the metadata has the log start for
+//! clients, and the disk begins at the local start. Without tiering the two starts are equal.
 
 use std::collections::BTreeMap;
 use std::ops::Range;

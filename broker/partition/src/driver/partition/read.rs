@@ -4,9 +4,10 @@
 //! To read records, a leader takes neither the `log` nor the `replica` lock: it uses only the log's
 //! reader and the published high watermark.
 //!
-//! A tiered partition has its older records as objects in a store. Its *head*, from the metadata,
-//! gives their range: from the log start to the *remote end*. The disk begins at the *local start*.
-//! This file never calls the store: it returns a `RemoteRead` for the caller to execute.
+//! A tiered partition has its older records as objects in a store. Its
+//! [head](thalweg_storage::Head) gives their range: from the log start to the remote end. The disk
+//! begins at the local start. This file never calls the store: it returns a `RemoteRead` for the
+//! caller to execute.
 
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex};

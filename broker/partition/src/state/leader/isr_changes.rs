@@ -1,7 +1,7 @@
 //! Decides which replicas should join or leave the ISR, and when to propose it.
 //!
-//! A follower's *counted end* is its synced end in a `synced` topic, and otherwise its log end.
-//! During a *hold*, the high watermark waits for a follower that is not in the ISR yet.
+//! During an *ISR hold*, the high watermark waits for the [counted end](super) of a follower that
+//! is about to join the ISR.
 //!
 //! ```text
 //!     in the ISR -> out    : not caught up for 10 s, and enough members stay; or it may lack

@@ -9,9 +9,7 @@
 //! Under constant load even a fast follower never reaches the leader's current end. So it is
 //! compared with an end that was noted earlier.
 //!
-//! A follower's *counted end* is its synced end in a `synced` topic, and otherwise its log end.
-//! During a *hold*, the high watermark waits for a follower that is about to join the ISR;
-//! `isr_changes.rs` decides that with the fields here.
+//! `isr_changes.rs` decides on [ISR holds](super::isr_changes) with the fields here.
 
 use std::time::Duration;
 

@@ -1,10 +1,10 @@
 //! Reads the partitions of a fetch. Most partitions of a large fetch are idle, so a partition
 //! without records is read again only after it has changed.
 //!
-//! An *item* is one partition entry of the request, and its *place* is its index there. The woken
-//! partitions of a session become items, too, with the places behind those of the request. An item
-//! is *idle* if its offset is at the readable end. The *store* is the object store of tiered
-//! topics, from which records are *loaded* into a cache in the background.
+//! An *item* is one partition entry of the request. The woken partitions of a session become items,
+//! too, with the [places](crate::api::standing_fetch) behind those of the request. An item is idle
+//! if its offset is at the readable end. Records in the store of tiered topics are *loaded* into a
+//! cache in the background.
 
 use std::cell::Cell;
 

@@ -1,7 +1,4 @@
 //! Appends the batches of another cluster to mirrors, and waits until they are committed.
-//!
-//! A *mirror* is a read-only topic with the offsets of its source. A *copier* is the client that
-//! fills it, until a *promotion* makes the topic writable.
 
 use std::sync::Arc;
 

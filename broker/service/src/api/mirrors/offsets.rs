@@ -1,7 +1,8 @@
 //! Commits the offsets that a group has in another cluster, with the rights of an ordinary commit.
 //!
-//! For a queue, the copier also sends *entries*: the state of single records above the offset. They
-//! become the queue's *save*, its stored state, if the metadata version allows that.
+//! For a queue, the copier also sends the [entries](thalweg_queues) of the records above the
+//! offset. They become the queue's [save](thalweg_groups::Save), if the metadata version allows
+//! that.
 
 use std::collections::HashMap;
 

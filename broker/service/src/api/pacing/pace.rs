@@ -1,5 +1,5 @@
-//! Decides how long small produce requests wait for the next *round*, in which they share one sync
-//! and one replication. A pure state machine, which adapts the interval between rounds to the load.
+//! Decides how long small produce requests wait for the next [paced round](super). A pure state
+//! machine, which adapts the interval between rounds to the load.
 //!
 //! ```text
 //!     requests:   .  . .   . .  . .  .    .  . .          .

@@ -1,8 +1,7 @@
 //! The driver of the [`Pace`]: measures the load, and releases each gathering when its round is
 //! due.
 //!
-//! In a *round*, small produce requests share one sync and one replication. Until then, a
-//! *gathering* holds back the announcement of their appended records.
+//! Until its [round](super), a *gathering* holds back the announcement of the appended records.
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;

@@ -1,9 +1,9 @@
 //! The limits on adding a topic to a queue that has dead letters.
 //!
-//! A *dead letter* reports a failed record in another topic, and may contain a copy of that record.
-//! Brokers write the letters without checking any rights. So if a queue makes copies, a user who
-//! adds a topic needs the right to write to the dead-letter topic. `configs/group_settings.rs`
-//! checks the user who switches the copies on.
+//! A dead letter may contain a copy of its failed record. Brokers write the letters without
+//! checking any rights. So if a queue makes copies, a user who adds a topic needs the right to
+//! write to the dead-letter topic. `configs/group_settings.rs` checks the user who switches the
+//! copies on.
 
 use thalweg_protocol::{ErrorCode, TopicId, TopicName};
 

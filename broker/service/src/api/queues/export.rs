@@ -1,8 +1,7 @@
 //! Exports the state of a queue, for a backup or a standby.
 //!
-//! Each partition has a *start offset*, below which all records are finished, and *entries* with
-//! the state of single records above it. The entries come from the *saves* that the coordinator
-//! stores.
+//! Each partition has a start offset, and the [entries](thalweg_queues) of the records above it.
+//! The entries come from the [saves](thalweg_groups::Save) that the coordinator stores.
 
 use bytes::Bytes;
 use thalweg_groups::ExportedSaves;

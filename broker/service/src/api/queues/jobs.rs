@@ -1,7 +1,7 @@
 //! Lists and changes single jobs of a queue, at the leader of their partition.
 //!
-//! A *job* is a record of the queue. An operator's commands reach the queue's task as variants of
-//! `Acknowledgement`, in a request that has no member and fetches nothing.
+//! An operator's commands reach the queue's task as variants of `Acknowledgement`, in a request
+//! that has no member and fetches nothing.
 
 use std::time::Duration;
 

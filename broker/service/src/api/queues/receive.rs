@@ -1,8 +1,8 @@
 //! Acknowledges and acquires records of a queue, at the leader of their partitions.
 //!
-//! To *acquire* a record is to lock it for the caller and deliver it. A fetch may also add its
-//! topics to the queue, with two exceptions: the queue's own dead-letter topic, and any topic if
-//! its records would be copied to a dead-letter topic that the caller may not write (`copies.rs`).
+//! Acquired records are locked for the caller, and delivered. A fetch may also add its topics to
+//! the queue, with two exceptions: the queue's own dead-letter topic, and any topic if its records
+//! would be copied to a dead-letter topic that the caller may not write (`copies.rs`).
 
 use std::collections::BTreeSet;
 use std::time::Duration;

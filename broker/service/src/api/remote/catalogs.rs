@@ -1,7 +1,7 @@
 //! Reads the catalogs in the store, for a short time. The client continues with further requests.
 //!
-//! A *catalog* is a copy of the metadata of the tiered topics. The list begins with the newest. The
-//! first response also checks the schemas that are stored for its newest intact catalog.
+//! The list begins with the newest catalog. The first response also checks the schemas that are
+//! stored for its newest intact catalog.
 
 use thalweg_foundation::MutexExt;
 use thalweg_protocol::native::{ListCatalogsRequest, ListCatalogsResponse, ListedCatalog};

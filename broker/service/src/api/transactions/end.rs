@@ -1,6 +1,6 @@
 //! Commits or aborts a transaction.
 //!
-//! A *pair* is a producer id with its epoch.
+//! The request names the producer by its [pair](thalweg_protocol::ProducerPair).
 
 use std::sync::Arc;
 

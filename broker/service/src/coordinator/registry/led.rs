@@ -1,8 +1,8 @@
 //! The state of the schema registry while this broker leads `_schemas` in one epoch. `Led` keeps
-//! that state current by *replaying* the log: it applies each committed record in order.
+//! that state current by replaying each committed record in order.
 //!
 //! Its *standing* is the result of the last replay, for health checks: an error, or the number of
-//! *faults*, which are contradictions among the records.
+//! contradictions ("faults") among the records.
 
 use std::sync::Arc;
 

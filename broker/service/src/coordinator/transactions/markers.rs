@@ -1,8 +1,6 @@
 //! Sends the markers that shards have released, and reports their confirmations to the shards.
 //!
-//! A *marker* is the record that commits or aborts a transaction in one *participant*, a partition
-//! to which it has written. The coordinator's shard *releases* markers once its decision is
-//! committed.
+//! The coordinator's shard *releases* markers once its decision is committed.
 //!
 //! A call carries the markers of one transaction for all participants that one broker leads.
 //! Transactions do not share a call, because a stalled partition would then delay transactions that

@@ -1,10 +1,9 @@
 //! Finds and aborts orphans: open transactions that no coordinator knows, such as after a shard has
 //! lost records.
 //!
-//! A *participant*, a partition or shard to which a transaction has written, does not know the
-//! transactional id. So it asks all *shards*, the coordinators' partitions of `__consumer_offsets`.
-//! It notes the transaction before it asks, and aborts only that same transaction: a later
-//! transaction may have been enlisted after the answers.
+//! A participant does not know the transactional id, so it asks all shards. It notes the
+//! transaction before it asks, and aborts only that same transaction: a later transaction may have
+//! been enlisted after the answers.
 //!
 //! The *suspects* are the transactions that were open during a whole
 //! `transactions.orphan_check_interval_ms`. Each shard writes a record before it answers, which a

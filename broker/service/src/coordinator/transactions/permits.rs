@@ -1,7 +1,7 @@
 //! Gets the permit with which a participant accepts the first write of a transaction.
 //!
-//! A *participant* is a partition to which the transaction writes. The *permit* is the number of
-//! the open transaction, from the coordinator's shard for its transactional id.
+//! The *permit* is the number of the open transaction, from the coordinator's shard for its
+//! transactional id.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,7 +1,7 @@
 //! Creates new replicas: chooses their directories and creates their folders.
 //!
-//! A *directory* is one disk, and a *folder* in it holds one replica's log. A folder that the
-//! metadata does not know is *set aside*: renamed to a *stray* folder, with its files intact.
+//! A folder that the metadata does not know is *set aside*: renamed to a [stray
+//! folder](super::strays), with its files intact.
 //!
 //! All folders of one job are created and synced, several concurrently. One request commits their
 //! directories, and nothing is appended to the replicas before an image contains them.

@@ -1,5 +1,5 @@
-//! Opens, creates and removes logs in *jobs*. This work blocks on the disks, so `next_job` packs it
-//! into a value, another thread runs it, and `finish` takes the results back.
+//! Opens, creates and removes logs in *folder jobs*. This work blocks on the disks, so `next_job`
+//! packs it into a value, another thread runs it, and `finish` takes the results back.
 //!
 //! A job touches only logs that are not in the table of served replicas. Metadata images are
 //! applied while it runs, so at its end its replicas are planned again by the newest image. For

@@ -1,6 +1,6 @@
 //! Handles the logs that may lack synced records because their directory's journal has lost a
-//! frame. The *journal* holds copies of the tails of many logs, in *frames*, so that one sync
-//! covers them all. The loss must be remembered for each log until the controller knows of it.
+//! frame, one of its synced writes. The loss must be remembered for each log until the controller
+//! knows of it.
 //!
 //! Only the first report of a start tells the controller that a log lacks records. That report
 //! leaves out the last electable replica if its log cannot be opened. Such a log stays offline, and

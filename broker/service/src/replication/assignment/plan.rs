@@ -2,7 +2,7 @@
 //! new one and the local replicas.
 //!
 //! The rows are the replica in the new metadata image, and the columns its `Local` state. The image
-//! names a replica's *directory*, its disk, only after the broker has created the folder there.
+//! names a replica's directory only after the broker has created the folder there.
 //!
 //! | image | absent | created | open | offline |
 //! |---|---|---|---|---|

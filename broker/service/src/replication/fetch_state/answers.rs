@@ -1,7 +1,8 @@
 //! Handles the responses of a leader broker, and the results of the steps that they cause.
 //!
 //! A *step* is a change that the driver makes to the follower's log, such as an append. A log's
-//! *position* is its offsets and epochs, and is *due* if the next fetch must send it to the leader.
+//! position, which is its offsets and epochs, is *due* if the next fetch must send it to the
+//! leader.
 
 use thalweg_protocol::{ErrorCode, LeaderEpoch, Offset, TopicPartition};
 

@@ -1,8 +1,4 @@
-//! Decides when to fetch the next part of old records, and how large it is.
-//!
-//! *Old* records are committed records that a follower lacks, and a *part* is the amount of them in
-//! one response. *Live* records are those for logs that keep up. A *backlog* is the old records
-//! that existed when the log fell behind.
+//! Decides when to fetch the next part of [old records](super), and how large it is.
 //!
 //! ```text
 //!     near leader:     .=part=. . . . .=part=. . . . .=part=       . a round trip

@@ -1,7 +1,7 @@
 //! One attempt to repair the damaged ranges of one replica.
 //!
-//! For each range, the other replicas are asked for the records. A leader *hands over* by having
-//! the controller elect another replica, so that clients need not wait for the repair.
+//! For each range, the other replicas are asked for the records. A damaged leader [hands
+//! over](super).
 //!
 //! | the other replicas | a leader | then |
 //! |---|---|---|

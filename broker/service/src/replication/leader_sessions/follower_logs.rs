@@ -1,8 +1,9 @@
 //! A leader's view of one follower's logs in a fetch session, which decides for which logs a
 //! response has something to send.
 //!
-//! A log's *position* is its end and epoch, as the follower has named them in a fetch. The leader's
-//! *offsets* are its high watermark and log start. They travel with records, or else alone.
+//! A log's *position* is its end and epoch, as the follower has named them in a fetch. The
+//! *leader's offsets* are its high watermark and log start. They travel with records, or else
+//! alone.
 //!
 //! ```text
 //!     named    -> ready : its history matches; there may be records for it

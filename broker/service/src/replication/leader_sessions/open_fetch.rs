@@ -1,8 +1,7 @@
 //! A pending fetch: collects the records for the follower.
 //!
-//! A *candidate* is a log for which there may be something to send: records, or only the leader's
-//! *offsets*, its high watermark and log start. A log *catches up* while it lacks committed
-//! records.
+//! A *candidate* is a log for which there may be something to send: records, or only the [leader's
+//! offsets](super::follower_logs). A log *catches up* while it lacks committed records.
 //!
 //! Logs that keep up come first. Those that are catching up share a limit that the follower sets,
 //! so that live records are hardly delayed.

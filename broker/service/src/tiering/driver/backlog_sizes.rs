@@ -1,5 +1,5 @@
-//! Measures and caches the size of each partition's *backlog*, the records that are not uploaded
-//! yet. No other input of the uploads needs the disk.
+//! Measures and caches the size of each partition's *upload backlog*, the records that are not
+//! uploaded yet. No other input of the uploads needs the disk.
 //!
 //! A size is measured again only after its offsets have changed. While a log directory hangs, its
 //! partitions keep their last sizes, and the age of their backlogs goes on rising.

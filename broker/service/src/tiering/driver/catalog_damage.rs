@@ -1,6 +1,4 @@
 //! Keeps the report on damage to the newest catalog up to date.
-//!
-//! A *catalog* is a copy, in the store, of the metadata of all tiered topics.
 
 use thalweg_foundation::MutexExt;
 use thalweg_tiering::{Store, StoreError};

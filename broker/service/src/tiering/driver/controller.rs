@@ -1,10 +1,8 @@
 //! The controller's work on the store: executes the steps of the [`CatalogWriter`], and starts the
 //! sweeps.
 //!
-//! A *catalog* is a copy, in the store, of the metadata of all tiered topics. A *sweep* deletes the
-//! objects that a catalog no longer needs, except during the *hold*, the time after this cluster
-//! has taken the store over. The two tasks share the last written catalog through a channel; `None`
-//! there cancels the sweep.
+//! During the hold after a take-over, a sweep deletes no object. The two tasks share the last
+//! written catalog through a channel; `None` there cancels the sweep.
 
 use std::sync::Arc;
 

@@ -1,10 +1,11 @@
 //! Follows up the damage that reads and verifications have found in the objects with records.
 //!
 //! The broker reports such damage until the records are readable again, or deleted. A damaged
-//! object also gets a *loss mark*, a small object beside it whose name has the damaged offsets. By
-//! that mark the next leader and the controller's sweeps find the damage after a restart. Only the
-//! store's owner writes marks. If the disk still has the records, the partition gets a *suspicion*:
-//! the disks then keep their records until the leader has stored them again.
+//! object also gets a [loss mark](thalweg_tiering::loss_mark) for the damaged offsets. By that mark
+//! the next leader and the controller's sweeps find the damage after a restart. Only the store's
+//! owner writes marks. If the disk still has the records, the partition gets a
+//! [suspicion](thalweg_storage::Suspicion): the disks then keep their records until the leader has
+//! stored them again.
 
 use std::collections::BTreeMap;
 use std::ops::Range;

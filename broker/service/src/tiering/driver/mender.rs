@@ -1,10 +1,10 @@
 //! Checks the objects of suspected partitions, one partition at a time, and stores missing objects
 //! again.
 //!
-//! A *suspicion* is a report that the store may lack objects of a partition. It is kept in the
-//! partition's *head*, its entry in the metadata, and the disks keep all records until this task
-//! has cleared it. If the store lacks the cluster's *catalog*, the copy of the heads that proves
-//! its ownership, the task reports all partitions that this broker leads and that have objects.
+//! The disks keep all records until this task has cleared the
+//! [suspicion](thalweg_storage::Suspicion) in the partition's head. If the store lacks the catalog
+//! that proves the cluster's ownership, the task reports all partitions that this broker leads and
+//! that have objects.
 
 use std::sync::Arc;
 

@@ -1,10 +1,9 @@
 //! Executes the rounds of [`LogStarts`]. It also runs without a store, and never waits for the
 //! store.
 //!
-//! This is the retention of tiered partitions. Each *survey* brings those that this broker leads. A
-//! *round* decides which log starts the controller should raise, and for which *chains*, the
-//! uploaded objects of one partition, the oldest objects have to be looked up. Those lookups run
-//! beside the rounds.
+//! This is the retention of tiered partitions. Each [survey](mod@super::survey) brings those that
+//! this broker leads. A round also asks for the oldest objects of some
+//! [chains](thalweg_tiering::Chain). Those lookups run beside the rounds.
 
 use std::collections::BTreeMap;
 

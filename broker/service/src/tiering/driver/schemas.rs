@@ -1,7 +1,7 @@
 //! Keeps the copy of the schema registry in the store current, on the leader of `_schemas`.
 //!
-//! A *catalog* is a copy, in the store, of the metadata of all tiered topics. The controller stores
-//! a catalog only after this task has confirmed that the store has the schemas of its records.
+//! The controller stores a catalog only after this task has confirmed that the store has the
+//! schemas of its records.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,8 +1,8 @@
 //! Executes the steps of [`Uploads`], and reports whether this broker can use the store.
 //!
-//! Each *survey* brings the tiered partitions that this broker leads. Their *backlog* is the
-//! records that are not in the store yet. A *catalog* is a copy, in the store, of the metadata of
-//! all tiered topics. The cluster may upload only while it knows the newest catalog.
+//! Each [survey](mod@super::survey) brings the tiered partitions that this broker leads. The
+//! cluster may upload their [backlogs](super::backlog_sizes) only while it knows the newest
+//! catalog.
 
 use std::time::Duration;
 

@@ -1,10 +1,8 @@
 //! Finds the needless and the missing objects of one partition.
 //!
-//! A *catalog* is a copy, in the store, of the metadata of all tiered topics. A partition's *head*
-//! has its log start and the *remote end* of its uploads; its *chain* is the objects between the
-//! two. A *listing* asks the store for the names in a folder, whereas a *list* is the part of an
-//! object's trailer that names the earlier objects. A *loss mark* is a small object whose name has
-//! the offsets that another object has lost.
+//! It compares the store with the partition's [chain](thalweg_tiering::Chain) and its [loss
+//! marks](thalweg_tiering::loss_mark). A *listing* asks the store for the names in a folder,
+//! whereas a [list](thalweg_storage::object::ObjectList) is a part of an object's trailer.
 //!
 //! A listing of a long history takes a request for each 1,000 objects. So between two listings, the
 //! lists of the last sweep's head name the objects that have expired since.

@@ -1,10 +1,8 @@
 //! The two accesses of uploads to a log: observing it, and building an object. Both may block on
 //! the disk.
 //!
-//! A partition's *head* is its entry in the metadata, with its log start, its last uploaded object,
-//! and the *remote end*, up to which the store has its records. The records below the *uploadable
-//! end* are synced, committed and outside of open transactions. A *lost range* is an object without
-//! batches, for offsets that no replica has.
+//! The records below the *uploadable end* are synced, committed and outside of open transactions.
+//! For offsets that no replica has, the object is a [lost range](crate::tiering::losses).
 
 use std::ops::Range;
 

@@ -1,10 +1,9 @@
 //! The uploads of one partition in one leader epoch.
 //!
-//! A partition's *head* is its entry in the metadata, with its log start, its last uploaded object,
-//! and the *remote end*, up to which the store has its records. Each object is built, stored, and
-//! then committed by the controller, which raises the remote end. It contains a *list* of the
-//! earlier objects. The planner in `uploads.rs` asks for the next step with `wish`, grants it with
-//! `start`, and passes the result back.
+//! Each object is built, stored, and then committed by the controller, which raises the remote end
+//! in the [head](thalweg_storage::Head). The object contains a
+//! [list](thalweg_storage::object::ObjectList) of the earlier objects. The planner in `uploads.rs`
+//! asks for the next step with `wish`, grants it with `start`, and passes the result back.
 //!
 //! Invariant: the objects are consecutive from the remote end on, and the list of each continues
 //! the head's last object.

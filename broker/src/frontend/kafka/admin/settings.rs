@@ -1,8 +1,9 @@
 //! Shows settings under Kafka's names: those of topics with their sources, and those of this
 //! broker.
 //!
-//! A *source* is a level at which a value is set, such as the topic or the broker. Kafka's
-//! *synonyms* of a setting list its value at each source, beginning with the value that applies.
+//! The *source of a setting* is a level at which a value is set, such as the topic or the broker.
+//! Kafka's *synonyms* of a setting list its value at each source, beginning with the value that
+//! applies.
 
 use std::collections::BTreeMap;
 

@@ -1,6 +1,6 @@
 //! Translates `ShareFetch` and `ShareAcknowledge`, the requests of Kafka's share groups, which are
 //! queues here. Both continue the member's session, and become one `Receive` call, which
-//! acknowledges earlier records and *acquires* (locks and returns) new ones.
+//! acknowledges earlier records and locks and returns new ones.
 //!
 //! A fetch gets `TOPIC_AUTHORIZATION_FAILED` for a topic that it would add to the queue, if that is
 //! the queue's dead-letter topic, or if dead letters contain copies of the records and the user may

@@ -1,7 +1,7 @@
 //! Starts to read assigned partitions and stops to read revoked ones.
 //!
-//! `owned.rs` lists the stages of a partition. A partition's *slot* is its index in the fetch
-//! buffer.
+//! `owned.rs` lists the stages of a partition. A partition is named by its [buffer
+//! slot](crate::consumer::fetch_buffer).
 //!
 //! A revocation waits for the application, commits, and then releases the partitions. Lost
 //! partitions are dropped at once.

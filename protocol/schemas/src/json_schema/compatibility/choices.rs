@@ -1,5 +1,6 @@
 //! Checks that a reader's schema accepts the writer's values (`written`) if either has a *choice*:
-//! `anyOf` or `oneOf`. A *trial* compares without reporting, so an empty result means compatible.
+//! `anyOf` or `oneOf`. A [trial](crate::walk) compares without reporting, so an empty result means
+//! compatible.
 //!
 //! Under the lenient policy, nearly any object reads any other. Branches usually stand for kinds of
 //! events. So that no kind gets lost, each branch of the writer then needs a branch of its own, as

@@ -1,8 +1,8 @@
 //! Accepts, releases and rejects records by their receipts, and renews their locks.
 //!
-//! A *receipt* is the token that `receive` returns with each locked record. A request has its
-//! receipts in the query, in the body, or in both. Without a receipt in the query, the body must be
-//! a valid `ReceiptList`. Otherwise the usable parts of the body count, and the rest is ignored.
+//! `receive` returns a receipt with each locked record. A request has its receipts in the query, in
+//! the body, or in both. Without a receipt in the query, the body must be a valid `ReceiptList`.
+//! Otherwise the usable parts of the body count, and the rest is ignored.
 
 use std::time::Duration;
 

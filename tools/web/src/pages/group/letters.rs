@@ -2,7 +2,7 @@
 //! and their redrive.
 //!
 //! A listing reads the dead-letter topic, so the browser's periodic refresh (`is_refresh`) gets the
-//! page without the list. A *redrive* runs the job of a letter again.
+//! page without the list.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

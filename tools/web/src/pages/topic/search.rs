@@ -1,8 +1,8 @@
 //! The search form of a topic, and the stream of its hits and its progress.
 //!
-//! A search that stops early returns a cursor, with which the button "Continue" resumes it. A *gap*
-//! is a range of offsets that was not searched. The route `/command` returns the equivalent command
-//! line while the user types.
+//! A search that stops early returns a cursor, with which the button "Continue" resumes it. A
+//! *search gap* is a range of offsets that was not searched. The route `/command` returns the
+//! equivalent command line while the user types.
 
 use std::time::Duration;
 
