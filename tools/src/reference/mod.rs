@@ -1,4 +1,5 @@
-//! The generated pages of the manual: commands, settings, metrics, problems and JSON output.
+//! The generated pages of the manual: commands, settings, metrics, problems, verdicts and JSON
+//! output.
 //!
 //! Each test fails if its page differs from the code; `make reference` rewrites the pages. The
 //! texts come only from declarations, never from the machine, the release or the terminal.
@@ -10,3 +11,4 @@ mod outputs;
 mod page;
 mod problems;
 mod settings;
+mod verdicts;

@@ -1,0 +1,88 @@
+//! The reference of the codes in verdicts, from their table.
+
+use std::collections::BTreeSet;
+
+use clap::{Arg, Command};
+use thalweg_verdicts::table::COMMANDS;
+use thalweg_verdicts::{Certainty, Code, Handling};
+
+use super::commands;
+use super::page::{Page, prose};
+
+/// The codes of each command. A command may have several files in the table.
+fn codes_by_command() -> Vec<(&'static str, Vec<&'static Code>)> {
+    let mut all: Vec<(&str, Vec<&Code>)> = Vec::new();
+    for command in COMMANDS {
+        match all.iter_mut().find(|(name, _)| *name == command.name) {
+            Some((_, codes)) => codes.extend_from_slice(command.codes),
+            None => all.push((command.name, command.codes.to_vec())),
+        }
+    }
+    all
+}
+
+/// Finds repeated names, and accepting options that the command's `--help` does not show.
+fn mistakes(codes: &[&Code], command: &Command) -> Vec<String> {
+    let shown = command.get_arguments().filter(|arg| !arg.is_hide_set());
+    let options: Vec<_> = shown.filter_map(Arg::get_long).map(|long| format!("--{long}")).collect();
+    let mut names = BTreeSet::new();
+    let mut mistakes = Vec::new();
+    for code in codes {
+        if !names.insert(code.name) {
+            mistakes.push(format!("two codes have the name {}", code.name));
+        }
+        if let Handling::RefuseWithout(option) = code.handling
+            && !options.iter().any(|known| known == option)
+        {
+            mistakes.push(format!("{} needs the unknown option {option}", code.name));
+        }
+    }
+    mistakes
+}
+
+fn entry(code: &Code) -> String {
+    let certainty = match code.certainty {
+        Certainty::Proven => "Proven",
+        Certainty::Lost => "Lost",
+        Certainty::Unknown => "Unknown",
+    };
+    let handling = match code.handling {
+        Handling::Refuse => "Refuses, and no option accepts it.".to_owned(),
+        Handling::RefuseWithout(option) => format!("Refuses without `{option}`."),
+        Handling::Warn => "Only warns.".to_owned(),
+    };
+    let name = code.name;
+    let message = prose(&[code.sentence, code.remedy].concat());
+    let meaning = prose(code.meaning);
+    format!("\n### `{name}`\n\n> {message}\n\n**{certainty}. {handling}** {meaning}\n")
+}
+
+#[test]
+fn page_of_verdicts_is_current() {
+    let commands = commands::all();
+    let mut parts = Vec::new();
+    for (name, codes) in codes_by_command() {
+        let found = commands.iter().find(|(known, _)| known == name);
+        let (_, command) = found.unwrap_or_else(|| panic!("`thalweg {name}` is no command"));
+        assert_eq!(mistakes(&codes, command), [""; 0], "in the codes of `thalweg {name}`");
+        parts.push(format!("\n## thalweg {name}\n"));
+        parts.extend(codes.into_iter().map(entry));
+    }
+    Page::read("verdicts").compare(&parts.concat());
+}
+
+#[test]
+fn repeated_name_and_unknown_option_are_found() {
+    let code = Code {
+        name: "lost",
+        meaning: "Records are lost.",
+        certainty: Certainty::Lost,
+        handling: Handling::RefuseWithout("--force"),
+        sentence: "the step loses {subjects}",
+        remedy: "",
+    };
+    let with_option = |long: &'static str| Command::new("step").arg(Arg::new(long).long(long));
+    assert_eq!(mistakes(&[&code], &with_option("force")), [""; 0]);
+    assert_eq!(mistakes(&[&code, &code], &with_option("force")), ["two codes have the name lost"]);
+    assert_eq!(mistakes(&[&code], &with_option("yes")), ["lost needs the unknown option --force"]);
+}
