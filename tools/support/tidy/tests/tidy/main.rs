@@ -17,6 +17,7 @@ mod manifests;
 mod modules;
 mod source;
 mod test_names;
+mod verdicts;
 mod words;
 
 use source::workspace;
@@ -110,6 +111,11 @@ fn planted_defects_stand_alone() {
 #[test]
 fn every_planted_defect_has_a_test() {
     demand_none(&defects::untested(&source::all()));
+}
+
+#[test]
+fn every_code_of_a_verdict_has_a_test() {
+    demand_none(&verdicts::untested(&source::all()));
 }
 
 #[test]
