@@ -3,7 +3,7 @@
 use std::fmt::Display;
 
 use crate::words::fill;
-use crate::{Code, Subject};
+use crate::{Code, Handling, Subject};
 
 /// The statement that a [`Code`] applies to a [`Subject`].
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -32,11 +32,15 @@ impl Finding {
 
     /// The sentence and the remedy for this finding alone.
     pub fn message(&self) -> String {
-        self.message_about(&self.subject.to_string())
+        self.message_about(&self.subject.to_string(), &[])
     }
 
-    pub(crate) fn message_about(&self, subjects: &str) -> String {
-        let template = [self.code.sentence, self.code.remedy].concat();
+    /// Leaves out a remedy that advises the accepting option, if the user has given that option.
+    pub(crate) fn message_about(&self, subjects: &str, given_options: &[&str]) -> String {
+        let Code { sentence, remedy, handling, .. } = *self.code;
+        let is_followed = matches!(handling, Handling::RefuseWithout(option)
+            if given_options.contains(&option) && remedy.contains(option));
+        let template = [sentence, if is_followed { "" } else { remedy }].concat();
         fill(&template, |name| if name == "subjects" { Some(subjects) } else { self.detail(name) })
     }
 

@@ -73,7 +73,7 @@ impl Verdict {
                 Handling::Warn => false,
             };
             let messages = if is_refused { &mut ruling.refusals } else { &mut ruling.warnings };
-            messages.push(first.message_about(&subjects));
+            messages.push(first.message_about(&subjects, given_options));
         }
         ruling
     }
@@ -148,6 +148,14 @@ mod tests {
         assert_eq!(verdict.rule(&[]), refused);
         assert_eq!(verdict.rule(&["--yes"]), refused);
         assert_eq!(verdict.rule(&["--force"]), Ruling { refusals: Vec::new(), warnings: messages });
+    }
+
+    #[test]
+    fn warning_does_not_advise_the_given_option() {
+        const ADVISING: &Code = &Code { remedy: "; add --force", ..*sample::LOST };
+        let verdict = Verdict::from_iter([Finding::new(ADVISING, Subject::Everything)]);
+        assert_eq!(verdict.rule(&[]).refusals, ["the step loses everything; add --force"]);
+        assert_eq!(verdict.rule(&["--force"]).warnings, ["the step loses everything"]);
     }
 
     #[test]
